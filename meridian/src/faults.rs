@@ -1,6 +1,7 @@
 //! Faults on request: how a router's orders reach the cells, and how the process of a cell crashes and comes back.
 
 use crate::remote;
+use crate::restart::{self, DOWN_FOR};
 use async_trait::async_trait;
 use cell::{node::Cell, transport::LocalPeers};
 use kv::{CellDescriptor, StoreId};
@@ -8,13 +9,8 @@ use kv_client::CellTransport;
 use proto::{AdminClient, Peers, admin::AdminError, wire::InjectFaultRequest};
 use router::faults::FaultInjector;
 use std::collections::BTreeMap;
-use std::os::unix::process::CommandExt;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// Tells the program that takes the place of a crashed one for how many milliseconds it stays down.
-const DOWN_FOR: &str = "MERIDIAN_CRASHED_FOR_MS";
 
 /// Reaches cells over the network.
 pub struct RemoteFaults(pub Arc<Peers>);
@@ -57,16 +53,7 @@ fn unknown() -> AdminError {
 
 /// Replaces this program by itself. As with `kill -9`, nothing is saved or closed in order, but no supervisor is needed to come back.
 pub fn crash(down_for: Duration) {
-    let mut arguments = std::env::args_os();
-    let name = arguments.next().unwrap_or_default();
-    let error = match std::env::current_exe() {
-        Ok(program) => Command::new(program)
-            .arg0(name)
-            .args(arguments)
-            .env(DOWN_FOR, down_for.as_millis().to_string())
-            .exec(),
-        Err(error) => error,
-    };
+    let error = restart::replace_program(Some(down_for));
     tracing::error!(%error, "the process does not crash, because it could not start again");
 }
 

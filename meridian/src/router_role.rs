@@ -150,9 +150,9 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     if let Some(console) = console {
         console.serve(&router, tls.clone(), stop.clone());
     }
-    let (stopping, linger_seconds) = (router.clone(), options.linger);
+    let (stopping, asked, linger_seconds) = (router.clone(), stop.clone(), options.linger);
     tokio::spawn(async move {
-        stop.cancelled().await;
+        asked.cancelled().await;
         if linger_seconds > 0 {
             tracing::info!(linger_seconds, "stopping: waiting for the clients to disconnect");
             stopping.linger(Duration::from_secs(linger_seconds)).await;
@@ -160,10 +160,10 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         tracing::info!("stopping: transactions may finish");
         stopping.shutdown();
     });
-    let served = serve_router(router, upkeep, listener).await;
+    let served = peers.superseded().run_until_cancelled(serve_router(router, upkeep, listener)).await;
     freshen.abort();
     proving.abort();
-    served
+    served.unwrap_or_else(|| if stop.is_cancelled() { Ok(()) } else { Err(crate::restart::for_new_epoch()) })
 }
 
 /// Shows again and again that the cells answer.

@@ -89,6 +89,8 @@ pub struct CellConfig {
     pub persist_every: Duration,
     /// Entries that a purge must free at least, unless they are large or a disk is short of room.
     pub purge_entries_min: u64,
+    /// The size of each budget in `raft::memory`. Not 0.
+    pub log_memory_bytes: u32,
     /// What must be left on the disk: below it writes are refused. 0: no reserve.
     pub disk_reserve_bytes: u64,
     /// Versions that were replaced longer ago are collected. Longer than a commit may be repeated (`collect::AFTER_MIN`).
@@ -119,6 +121,8 @@ pub struct CellConfig {
     pub task_host: Option<Arc<dyn kv_client::TaskServer>>,
     /// `None`: faults on request are refused.
     pub injected: Option<Arc<InjectedFaults>>,
+    /// The commands that an administrator has told every replica to skip.
+    pub skipped_commands: Vec<proto::wire::FailedCommand>,
 }
 
 impl CellConfig {
@@ -157,6 +161,7 @@ impl CellConfig {
             split_sizes: SplitSizes::default(),
             persist_every: Duration::from_secs(10),
             purge_entries_min: 2_000,
+            log_memory_bytes: crate::raft::memory::BUDGET_BYTES_DEFAULT,
             disk_reserve_bytes: DISK_RESERVE_BYTES,
             collect_after: collect::AFTER,
             collect_every: collect::EVERY,
@@ -173,6 +178,7 @@ impl CellConfig {
             dead_limits: DeadLimits::default(),
             task_host: None,
             injected: None,
+            skipped_commands: Vec::new(),
         }
     }
 }

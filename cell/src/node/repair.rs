@@ -6,14 +6,18 @@
 use super::{Cell, CellError, Inner};
 use crate::{
     raft::codec::kind,
-    replica::{Host, state},
+    replica::{
+        Host,
+        split::meta_cut,
+        state::{self, LocalState},
+    },
     seam::StoreError,
     transport::TransportError,
 };
 use futures::future::{join_all, try_join_all};
 use kv::{
-    BatchRequest, Bytes, DomicileDescriptor, DomicileId, Key, KvError, RangeDescriptor, RangeId, Reply,
-    Request, Span, StoreId,
+    BatchRequest, Bytes, DomicileDescriptor, DomicileId, Key, KvError, RangeDescriptor, RangeId, ReplicaId,
+    Reply, Request, Span, StoreId,
     command::{Keyspace, Repair},
     key, mvcc,
     request::{Delete, Header, Scan},
@@ -21,11 +25,11 @@ use kv::{
 use prost::Message;
 use proto::{
     admin::AdminError,
-    wire::{DomicileName, RemovedReplicas, RepairReply, Revival},
+    wire::{DomicileName, Epoch, RemovedReplicas, RepairReply, ReplicaReport, Revival},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
@@ -126,6 +130,35 @@ fn uncovered(domicile_ids: Vec<u32>, held: &[Held]) -> Vec<u32> {
     domicile_ids.into_iter().filter(|id| !is_whole(id)).collect()
 }
 
+/// The spans of a domicile in which no survivor has rows, not even in a stopped replica.
+fn gaps(domicile: DomicileId, mut held: Vec<Held>) -> Vec<Span> {
+    held.retain(|held| !held.is_witness);
+    let held = without_merged(held);
+    let mut spans: Vec<&Span> = newest_of_each(held.iter()).into_values().map(|range| &range.span).collect();
+    spans.sort_by(|a, b| a.start.cmp(&b.start));
+
+    let whole = key::domicile_span(domicile);
+    let (mut gaps, mut covered_to) = (Vec::new(), &whole.start);
+    for span in spans {
+        if *covered_to < span.start {
+            gaps.push(Span::new(covered_to.clone(), span.start.clone()));
+        }
+        covered_to = covered_to.max(&span.end);
+    }
+    if *covered_to < whole.end {
+        gaps.push(Span::new(covered_to.clone(), whole.end.clone()));
+    }
+
+    // Every region stores the descriptor of a domicile's first range, so that range must not end at the key of a row.
+    if let Some(span) = gaps.first().cloned()
+        && let Some(cut) = meta_cut(&RangeDescriptor { span, domicile_id: domicile.0, ..Default::default() })
+    {
+        let end = std::mem::replace(&mut gaps[0].end, cut.clone());
+        gaps.insert(1, Span::new(cut, end));
+    }
+    gaps
+}
+
 fn failed(error: impl std::fmt::Display) -> AdminError {
     AdminError::Failed(error.to_string())
 }
@@ -140,13 +173,66 @@ impl Cell {
         self.inner.config.blocking.run(move || inner.survey()).await
     }
 
-    /// The domiciles in which the survivors have no sound replica of some keys.
+    /// Stops splits and moves while `epoch` is pending: the counter of range ids may have gone back.
+    pub fn follow_epoch(&self, epoch: &Epoch) {
+        self.inner.is_epoch_pending.store(epoch.is_pending, Ordering::Release);
+    }
+
+    /// Finds the domiciles in which the survivors have no sound replica of some keys, and the ranges that were merged away. The stopped
+    /// replicas of the `restartable` ranges count as sound.
     ///
     /// # Errors
     /// A survivor does not answer, or this store has no replica in one of the domiciles.
-    pub async fn uncovered(&self, domicile_ids: Vec<u32>, survivors: &[u64]) -> Result<Vec<u32>, AdminError> {
-        let held = self.inner.gather_spans(&domicile_ids, survivors).await?;
-        Ok(uncovered(domicile_ids, &held))
+    pub async fn coverage(
+        &self,
+        domicile_ids: Vec<u32>,
+        restartable: &[u64],
+        survivors: &[u64],
+    ) -> Result<RepairReply, AdminError> {
+        let mut held = self.inner.gather_spans(&domicile_ids, survivors).await?;
+        for held in &mut held {
+            held.has_stopped &= !restartable.contains(&held.range.range_id);
+        }
+        Ok(RepairReply {
+            merged_ranges: merged_away(&held).into_iter().map(|range| range.0).collect(),
+            uncovered_domicile_ids: uncovered(domicile_ids, &held),
+            ..Default::default()
+        })
+    }
+
+    /// The spans of a domicile that have no replica left. The caller has checked that this cell may store the domicile.
+    ///
+    /// # Errors
+    /// A survivor does not answer, or the epoch is not pending: a range that splits or moves could then look like a gap.
+    pub async fn gaps(&self, domicile: DomicileId, survivors: &[u64]) -> Result<Vec<Span>, AdminError> {
+        if self.inner.check_epoch().is_ok() {
+            return Err(AdminError::Refused("ranges are recreated only in a pending epoch".to_owned()));
+        }
+        let mut held = self.inner.held_in(&[domicile.0]);
+        held.extend(self.inner.held_by_others(&[domicile.0], survivors).await?);
+        Ok(gaps(domicile, held))
+    }
+
+    /// Deletes this store's replica of a range with its rows, if it has stopped or is quarantined.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub async fn discard_stopped(&self, range: RangeId) -> Result<(), StoreError> {
+        let own = match self.replica(range) {
+            Some(replica) if replica.report().is_some() => None,
+            Some(replica) => Some(replica.replica_id().0),
+            None => state::descriptor(&*self.inner.config.state, range)?
+                .and_then(|stored| stored.replica_on(self.store_id()).map(|own| own.replica_id)),
+        };
+        let Some(own) = own else { return Ok(()) };
+
+        // Retiring a replica whose apply has failed only quarantines it.
+        tracing::warn!(%range, store = %self.store_id(), "a repair deletes a stopped replica");
+        self.inner.retire(range, ReplicaId(own + 1)).await?;
+        if self.inner.shared.quarantine.discard(range).await? {
+            self.inner.retire(range, ReplicaId(own + 1)).await?;
+        }
+        Ok(())
     }
 
     /// Gives ranges new members, on top of the logs here. It goes on without its caller.
@@ -190,6 +276,17 @@ impl Cell {
 }
 
 impl Inner {
+    /// # Errors
+    /// The epoch is pending, so ranges may neither split nor move.
+    pub(super) fn check_epoch(&self) -> Result<(), KvError> {
+        match self.is_epoch_pending.load(Ordering::Acquire) {
+            true => Err(KvError::unavailable(
+                "ranges neither split nor move until `meridian cell repair` has finished",
+            )),
+            false => Ok(()),
+        }
+    }
+
     fn survey(&self) -> Result<RepairReply, StoreError> {
         let mut reply = RepairReply { store_id: self.config.store_id.0, ..Default::default() };
         for slot in self.slots() {
@@ -201,6 +298,15 @@ impl Inner {
             reply.domiciles.extend(self.domiciles_in(&slot.replica.descriptor())?);
         }
         reply.stopped_ranges.extend(self.broken.lock().keys().map(|range| range.0));
+
+        let has_backlog =
+            |report: &&ReplicaReport| report.last.unwrap_or_default().index > report.applied_index;
+        let behind = reply.replicas.iter().filter(has_backlog).map(|report| &report.range_id);
+        for range in behind.chain(&reply.stopped_ranges) {
+            if let Ok(Some(local)) = LocalState::load(&*self.config.state, RangeId(*range)) {
+                reply.failed_commands.extend(self.shared.skipped.dry_run(&local, &*self.config.log));
+            }
+        }
 
         for (range, tombstone) in state::tombstones(&*self.config.state)? {
             reply
@@ -231,15 +337,27 @@ impl Inner {
 
     fn held_in(&self, domicile_ids: &[u32]) -> Vec<Held> {
         let wanted: BTreeSet<u32> = domicile_ids.iter().copied().collect();
-        let replicas = self.slots().into_iter().map(|slot| slot.replica);
-        replicas
-            .filter(|replica| wanted.contains(&replica.descriptor().domicile_id))
-            .map(|replica| Held {
-                range: (*replica.descriptor()).clone(),
-                has_stopped: replica.fault().is_some(),
-                is_witness: replica.is_witness(),
-            })
-            .collect()
+
+        // Without the lock, the right half of a split could pass unseen from its left half to its own slot.
+        let (unstarted, running): (Vec<RangeId>, Vec<_>) = {
+            let unstarted = self.shared.unstarted.lock();
+            let running = self.slots().into_iter().map(|slot| (slot.replica.descriptor(), slot.replica));
+            (unstarted.keys().copied().collect(), running.collect())
+        };
+
+        let running = running.into_iter().map(|(range, replica)| Held {
+            range: (*range).clone(),
+            has_stopped: replica.fault().is_some(),
+            is_witness: replica.is_witness(),
+        });
+        let stored =
+            unstarted.into_iter().filter_map(|range| state::descriptor(&*self.config.state, range).ok()?);
+        let stored = stored.map(|range| Held {
+            has_stopped: self.broken.lock().contains_key(&range.id()),
+            is_witness: range.replica_on(self.config.store_id).is_some_and(|own| own.is_witness),
+            range,
+        });
+        running.chain(stored).filter(|held| wanted.contains(&held.range.domicile_id)).collect()
     }
 
     pub(super) fn tell_spans(&self, payload: Bytes) -> Result<Bytes, TransportError> {
@@ -256,6 +374,13 @@ impl Inner {
             return Err(AdminError::Refused(format!("{own} has no replica in domicile {other}")));
         }
 
+        held.extend(self.held_by_others(domicile_ids, survivors).await?);
+        Ok(held)
+    }
+
+    /// The caller has checked that this cell may know the keys of the domiciles.
+    async fn held_by_others(&self, domicile_ids: &[u32], survivors: &[u64]) -> Result<Vec<Held>, AdminError> {
+        let (mut held, own) = (Vec::new(), self.config.store_id);
         let question = SpansWanted { domicile_ids: domicile_ids.to_vec() }.encode_to_vec();
         let others = survivors.iter().copied().map(StoreId).filter(|store| *store != own);
         let asked: Vec<_> = others.map(|store| self.ask_cell(store, kind::SPANS, question.clone())).collect();
@@ -378,6 +503,14 @@ mod tests {
 
         // If no replica with rows could get that log, the left range has gone on without the merge.
         assert!(merged_away(&[at(2 + Repair::LEAP, left), right, witness]).is_empty());
+    }
+
+    #[test]
+    fn a_stopped_replica_leaves_no_gap_and_a_witness_does() {
+        let around = |middle: Held| gaps(DOMICILE, vec![held(0, 1), middle, held(2, 3)]);
+        assert!(around(Held { has_stopped: true, ..held(1, 2) }).is_empty());
+        assert_eq!(around(Held { is_witness: true, ..held(1, 2) }), [held(1, 2).range.span]);
+        assert_eq!(gaps(DOMICILE, vec![held(1, 3)]).len(), 2, "the addressing rows get a range of their own");
     }
 
     #[test]

@@ -217,10 +217,15 @@ pub(crate) fn command_in(entry: &Bytes) -> Option<Bytes> {
     (entry.len() >= ENTRY_HEAD && entry[5] == COMMAND).then(|| entry.slice(ENTRY_HEAD..))
 }
 
+/// The bytes of an entry that holds a command.
+pub fn encode_command(log_id: LogId, command: Bytes) -> Bytes {
+    encode_entry(&Entry { log_id, payload: EntryPayload::Normal(Data(command)) })
+}
+
 /// The bytes of the first entry of a log.
 #[cfg(test)]
 pub(crate) fn entry_with(command: Bytes) -> Bytes {
-    encode_entry(&Entry { log_id: log_id(1, 1, 1), payload: EntryPayload::Normal(Data(command)) })
+    encode_command(log_id(1, 1, 1), command)
 }
 
 fn seal(body: &[u8]) -> Bytes {
@@ -286,6 +291,8 @@ pub mod kind {
     pub const MISSED: u8 = 15;
     /// Whether the store has two ranges durably as a merge needs them: `node::merges::Pair`. One byte, 0 or 1.
     pub const READY: u8 = 20;
+    /// A step in the comparison of replicas: `node::comparison::Call`. Since release 0.10.
+    pub const COMPARE: u8 = 30;
 }
 
 /// What a message of that kind is for. Of appends [`traffic_of_append`] knows more.
@@ -479,6 +486,22 @@ pub fn encode_append_reply(reply: &Appended, last: Option<LogId>) -> Bytes {
     };
     let hint = hint.map(|hint| HintProto { log_ids: hint.log_ids.iter().map(LogIdProto::from).collect() });
     AppendReplyProto { result: Some(result), hint }.encode_to_vec().into()
+}
+
+/// A further field of `AppendReplyProto`, which releases before 0.10 ignore.
+#[derive(Clone, PartialEq, prost::Message)]
+struct BacklogProto {
+    #[prost(bool, tag = "1010")]
+    has_backlog: bool,
+}
+
+/// Adds to the answer to an append that the follower has a backlog to apply.
+pub(crate) fn with_backlog(reply: Bytes) -> Bytes {
+    [&reply[..], &BacklogProto { has_backlog: true }.encode_to_vec()].concat().into()
+}
+
+pub(super) fn reports_backlog(reply: &[u8]) -> bool {
+    BacklogProto::decode(reply).is_ok_and(|reply| reply.has_backlog)
 }
 
 /// The answer to an append of the entries after `prev` up to `last`.

@@ -19,7 +19,7 @@ use prost::Message;
 use proto::wire::{GroupMember, LogPosition, ReplicaReport, Revival, VoterSet};
 use std::io;
 
-fn position(entry: LogId) -> LogPosition {
+pub(super) fn position(entry: LogId) -> LogPosition {
     let leader = entry.committed_leader_id();
     LogPosition { term: leader.term, leader: leader.node_id, index: entry.index }
 }

@@ -3,7 +3,7 @@
 //! Routers register nowhere, so their streams are the only sign that one of an old release still runs.
 
 use parking_lot::Mutex;
-use proto::wire::Hello;
+use proto::wire::{Epoch, Hello};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -19,6 +19,7 @@ pub struct Callers(Arc<Mutex<State>>);
 struct State {
     rule: Option<Rule>,
     lost_stores: BTreeSet<u64>,
+    epoch: Epoch,
     streams: BTreeMap<u64, (Hello, CancellationToken)>,
     last_id: u64,
 }
@@ -57,12 +58,22 @@ impl Callers {
         }
     }
 
+    /// Ends the streams of the processes that `epoch` excludes, and admits none of them.
+    pub fn follow_epoch(&self, epoch: &Epoch) {
+        let mut state = self.0.lock();
+        state.epoch = epoch.clone();
+        for (_, closing) in state.streams.values().filter(|(hello, _)| check_epoch(epoch, hello).is_err()) {
+            closing.cancel();
+        }
+    }
+
     /// Lists a new stream, which ends when `closing` is cancelled.
     pub(super) fn admit(&self, hello: Hello, closing: CancellationToken) -> Result<Admitted, String> {
         let mut state = self.0.lock();
         if state.lost_stores.contains(&hello.store_id) {
             return Err(format!("s{} was given up by `meridian cell repair`", hello.store_id));
         }
+        check_epoch(&state.epoch, &hello)?;
         if let Some(rule) = &state.rule {
             rule(&hello.version)?;
         }
@@ -72,6 +83,20 @@ impl Callers {
         state.streams.insert(id, (hello, closing));
         Ok(Admitted { callers: self.clone(), id })
     }
+}
+
+/// Cells enter a pending epoch one by one, and need each other meanwhile.
+fn check_epoch(epoch: &Epoch, hello: &Hello) -> Result<(), &'static str> {
+    let is_router = hello.store_id == 0;
+    if is_router && (epoch.is_pending || hello.epoch > epoch.number) {
+        return Err("the cluster is being repaired; if `meridian cell repair` was interrupted, run it again");
+    }
+    if !epoch.is_pending && hello.epoch < epoch.number {
+        return Err(
+            "this process predates a repair that may have lost commits; restart it with release 0.10 or later",
+        );
+    }
+    Ok(())
 }
 
 impl Drop for Admitted {

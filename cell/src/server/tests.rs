@@ -106,7 +106,7 @@ impl AdminHandler for Handler {
             cluster_id: CLUSTER.into(),
             cells: vec![cell(2, "b:2").into(), cell(3, "c:3").into()],
             root_range: RangeDescriptor { range_id: 1, ..Default::default() }.encode_to_vec().into(),
-            lost_stores: Vec::new(),
+            ..Default::default()
         })
     }
     async fn create_range(&self, _: wire::CreateRangeRequest) -> Result<(), AdminError> {

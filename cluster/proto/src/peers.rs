@@ -19,6 +19,7 @@ use std::{
     time::Duration,
 };
 use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
 
 /// For one cell to say who is there.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,6 +35,7 @@ pub struct Peers {
     streams: Mutex<BTreeMap<(StoreId, Class), Arc<StreamClient>>>,
     /// Runs the connections. Their first caller may be on the threads for long queries.
     runtime: Option<Handle>,
+    superseded: CancellationToken,
 }
 
 impl Peers {
@@ -44,6 +46,7 @@ impl Peers {
             cluster_id,
             store_id: store.0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            epoch: 0,
         };
         Arc::new(Peers {
             dialer,
@@ -53,6 +56,7 @@ impl Peers {
             root_range: RwLock::default(),
             streams: Mutex::default(),
             runtime: Handle::try_current().ok(),
+            superseded: CancellationToken::new(),
         })
     }
     /// What the next connections say of this process.
@@ -61,6 +65,22 @@ impl Peers {
         me.store_id = store.0;
         me.cluster_id = cluster_id;
     }
+
+    /// The epoch in which this process started. Cells refuse the streams of earlier epochs.
+    pub fn epoch(&self) -> u64 {
+        self.me.read().epoch
+    }
+
+    /// The process must have cached nothing from an earlier epoch.
+    pub fn set_epoch(&self, number: u64) {
+        self.me.write().epoch = number;
+    }
+
+    /// Is cancelled once the cluster is in a later epoch than this process, which must then restart.
+    pub fn superseded(&self) -> &CancellationToken {
+        &self.superseded
+    }
+
     pub fn cluster_id(&self) -> Bytes {
         self.me.read().cluster_id.clone()
     }
@@ -173,6 +193,15 @@ impl Peers {
         }
         let bad =
             |e: prost::DecodeError| AdminError::Failed(format!("answer of {address} does not decode: {e}"));
+
+        // A process that knows no cell cannot have read anything yet.
+        let epoch = reply.epoch.map_or(0, |epoch| epoch.number);
+        if self.cells.read().is_empty() && self.root_range().is_none() {
+            self.set_epoch(epoch);
+        } else if epoch > self.epoch() {
+            self.superseded.cancel();
+        }
+
         self.give_up(&reply.lost_stores);
         for cell in reply.cells {
             self.learn(CellDescriptor::decode(cell).map_err(bad)?);

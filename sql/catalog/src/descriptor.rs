@@ -303,6 +303,9 @@ pub struct EnumDescriptor {
     /// `pg_enum.enumsortorder` of each member. Empty: they count from 1, which is as true, so an older release may lose these.
     #[prost(float, repeated, tag = "101")]
     pub sort_orders: Vec<f32>,
+    /// The places of new members end in this, so that they differ from those that a repair has lost (`schema::epoch`).
+    #[prost(string, tag = "1030")]
+    pub place_suffix: String,
 }
 
 /// What a type other than an enum type consists of. `types` reads it.

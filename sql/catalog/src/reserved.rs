@@ -81,6 +81,11 @@ pub fn setting_key(name: &str) -> Key {
     out.into()
 }
 
+/// The cluster's epoch, which each repair that may lose commits raises: 8 bytes, big-endian. An absent row means 0.
+pub fn epoch_key() -> Key {
+    setting_key("meridian.epoch")
+}
+
 pub fn unused_domicile_key(domicile: DomicileId) -> Key {
     key::system_row(TABLE_UNUSED_DOMICILES, domicile.0.into())
 }

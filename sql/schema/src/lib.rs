@@ -44,6 +44,7 @@ mod unattended;
 mod seed;
 mod abandoned;
 mod upgrade;
+pub mod epoch;
 mod earlier_literals;
 mod store;
 

@@ -41,6 +41,7 @@ impl Node {
             if let Some(book) = stores.book()? {
                 self.learn(&book.cells, &book.root_range)?;
                 self.give_up(&book.lost_stores);
+                self.follow_epoch(book.epoch.unwrap_or_default());
             }
             if let Some(row) = stores.cluster()? {
                 self.set_cluster(row);
@@ -77,6 +78,7 @@ impl Node {
         wire::PeersReply {
             cluster_id: self.peers.cluster_id(),
             lost_stores: self.peers.lost_stores(),
+            epoch: Some(self.epoch()),
             cells: self.peers.cells().iter().map(|c| c.encode_to_vec().into()).collect(),
             root_range: self.peers.root_range().map(|r| r.encode_to_vec().into()).unwrap_or_default(),
         }
@@ -87,8 +89,10 @@ impl Node {
     /// # Errors
     /// The store failed.
     pub(super) async fn save_book(&self) -> ControlResult<()> {
+        // The book is read under the lock, so that a concurrent call cannot store an older epoch afterwards.
+        let stores = self.stores.clone().lock_owned().await;
         let (book, cluster) = (self.book(), self.cluster());
-        self.write_stores(move |stores| stores.save_book(&book, cluster.as_ref())).await
+        self.blocking.run(move || stores.save_book(&book, cluster.as_ref())).await
     }
 
     /// Reads the cluster's row and checks this process against it.

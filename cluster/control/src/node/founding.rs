@@ -57,14 +57,15 @@ impl Node {
             cell.store_id = number;
         }
 
-        // The cells that are not chosen join by themselves, under other numbers.
+        // The chosen cells also get the first database, which no witness can hold. The others join by themselves, under other numbers.
+        cells.retain(|cell| !cell.is_witness);
         let range = domiciles::root_range(&cells)?;
         cells.retain(|cell| range.replica_on(StoreId(cell.store_id)).is_some());
         let book = wire::PeersReply {
             cluster_id: Bytes::copy_from_slice(&self.entropy.txn_id().0),
             cells: cells.iter().map(|cell| cell.encode_to_vec().into()).collect(),
             root_range: range.encode_to_vec().into(),
-            lost_stores: Vec::new(),
+            ..Default::default()
         };
         self.become_member(FOUNDER, book).await.map(drop)
     }

@@ -68,8 +68,8 @@ impl Node {
 
             registry::compatible(registry::binary_version(), &reply.cluster_version)
                 .map_err(ControlError::Incompatible)?;
-            let wire::JoinReply { cluster_id, store_id, cells, root_range, lost_stores, .. } = reply;
-            let book = wire::PeersReply { cluster_id, cells, root_range, lost_stores };
+            let wire::JoinReply { cluster_id, store_id, cells, root_range, lost_stores, epoch, .. } = reply;
+            let book = wire::PeersReply { cluster_id, cells, root_range, lost_stores, epoch };
             return match self.become_member(StoreId(store_id), book).await {
                 // A founder has chosen this store meanwhile.
                 Ok(_) | Err(ControlError::HasIdentity { .. }) => Ok(()),
@@ -100,6 +100,7 @@ impl Node {
                 match self.ask_to_join(address, request).await {
                     Ok(reply) => {
                         self.give_up(&reply.lost_stores);
+                        self.enter_missed_epoch(reply.epoch.unwrap_or_default()).await;
                         if let Err(error) = self.learn(&reply.cells, &reply.root_range) {
                             tracing::warn!(address, %error, "the answer does not decode");
                         }
@@ -138,6 +139,18 @@ impl Node {
         self.network.join(address, wire::JoinRequest { cell, ..request }).await
     }
 
+    /// The counter may have gone back until a repair has opened its epoch.
+    async fn new_store_id(&self) -> ControlResult<u64> {
+        let before = self.epoch();
+        if !before.is_pending {
+            let id = registry::next_number(&self.db, registry::store_id_counter()).await?;
+            if self.epoch() == before {
+                return Ok(id);
+            }
+        }
+        Err(kv::KvError::unavailable("no cell can join until `meridian cell repair` has finished").into())
+    }
+
     /// Answers a cell that joins or is back.
     pub(super) async fn admit(&self, request: wire::JoinRequest) -> ControlResult<wire::JoinReply> {
         let cell: CellDescriptor = decode(&request.cell, "the descriptor of a cell")?;
@@ -149,7 +162,7 @@ impl Node {
 
         let store_id = match request.store_id {
             0 if cluster.is_none() => return Err(ControlError::InitIncomplete),
-            0 => registry::next_number(&self.db, registry::store_id_counter()).await?,
+            0 => self.new_store_id().await?,
             known if request.cluster_id == self.peers.cluster_id() => known,
             _ => {
                 let (theirs, ours) =
@@ -170,6 +183,7 @@ impl Node {
             cells: book.cells,
             root_range: book.root_range,
             lost_stores: book.lost_stores,
+            epoch: book.epoch,
         })
     }
 }

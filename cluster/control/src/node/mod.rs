@@ -8,6 +8,7 @@
 //! Invariant: the identity is durable before the store holds anything, and the cluster's row is written last by `init`, so
 //! that an interrupted one is taken up by calling it again.
 
+mod epoch;
 mod book;
 mod founding;
 mod joining;
@@ -101,6 +102,7 @@ pub struct Node {
     cluster: RwLock<Option<ClusterRow>>,
     init: Mutex<()>,
     caught_up: AtomicBool,
+    epoch: RwLock<wire::Epoch>,
 }
 
 impl Node {
@@ -135,6 +137,7 @@ impl Node {
             cluster: RwLock::new(None),
             init: Mutex::new(()),
             caught_up: AtomicBool::new(false),
+            epoch: RwLock::default(),
         })
     }
 
@@ -201,6 +204,7 @@ impl Node {
 
         self.learn(&book.cells, &book.root_range)?;
         self.give_up(&book.lost_stores);
+        self.follow_epoch(book.epoch.unwrap_or_default());
         self.start().await
     }
 
@@ -218,10 +222,12 @@ impl Node {
         let raft = self.network.clone().raft_transport();
         let config = CellConfig {
             blocking: self.blocking,
+            skipped_commands: self.epoch().skipped,
             ..CellConfig::with_executors(store, state, log, self.clock.clone(), raft)
         };
         let cell = Cell::start(self.policies.apply(config, &self.db)).await?;
 
+        cell.follow_epoch(&self.epoch());
         let descriptor = self.descriptor(&cell);
         self.peers.learn(descriptor.clone());
         self.network.attach(descriptor, &cell);
@@ -290,6 +296,7 @@ impl Node {
                 cell.allow_reshaping();
                 self.until_allowed(Feature::Of0_10("the handover of locks")).await;
                 cell.allow_lock_handover();
+                cell.allow_comparison();
             };
             let users = self.catalog.domicile_users();
             let remover = Remover { cells: std::slice::from_ref(cell), db: &self.db, users, grace };

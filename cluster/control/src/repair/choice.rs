@@ -15,6 +15,14 @@ pub(super) type Surveys = BTreeMap<StoreId, RepairReply>;
 /// a later term it would overwrite what the new group has committed.
 const TERM_LEAP: u64 = 1 << 20;
 
+/// Which surviving log a range continues from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Choice {
+    LongestLog,
+    /// A planted fault, which the simulator must detect.
+    ShortestLog,
+}
+
 /// A range without a majority.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RangeRepair {
@@ -42,6 +50,8 @@ pub(super) struct Judged {
     pub ranges: Vec<RangeRepair>,
     /// Every range with a majority has applied its last membership, and so every split before it.
     pub are_members_applied: bool,
+    /// The ranges that have stopped replicas and no running majority.
+    pub stalled: BTreeSet<RangeId>,
 }
 
 /// What has become of a member of a group.
@@ -89,7 +99,7 @@ impl<'a> Found<'a> {
     }
 }
 
-pub(super) fn judge(surveys: &Surveys, lost: &BTreeSet<StoreId>) -> Judged {
+pub(super) fn judge(surveys: &Surveys, lost: &BTreeSet<StoreId>, choice: Choice) -> Judged {
     let mut by_range: BTreeMap<u64, Found<'_>> = BTreeMap::new();
     for (store, survey) in surveys {
         for report in &survey.replicas {
@@ -109,11 +119,13 @@ pub(super) fn judge(surveys: &Surveys, lost: &BTreeSet<StoreId>) -> Judged {
 
     by_range.values_mut().for_each(Found::set_witnesses_without_heir_aside);
 
-    let mut judged = Judged { ranges: Vec::new(), are_members_applied: true };
+    let stalled = surveys.values().flat_map(|survey| &survey.stopped_ranges).copied().map(RangeId).collect();
+    let mut judged = Judged { ranges: Vec::new(), are_members_applied: true, stalled };
     for found in by_range.values() {
-        let Some(group) = Group::of(found, surveys, lost) else { continue };
+        let Some(group) = Group::of(found, surveys, lost, choice) else { continue };
         if group.best.voters.iter().all(|set| group.is_majority(set, &[Fate::Runs])) {
             judged.are_members_applied &= group.best.applied_index >= group.best.membership_index;
+            judged.stalled.remove(&RangeId(group.best.range_id));
         } else if let Some(verdict) = group.verdict(found) {
             let (range, domicile) = (RangeId(group.best.range_id), DomicileId(group.best.domicile_id));
             judged.ranges.push(RangeRepair { range, domicile, verdict });
@@ -132,7 +144,12 @@ struct Group<'a> {
 
 impl<'a> Group<'a> {
     /// `None`: no replica runs.
-    fn of(found: &Found<'a>, surveys: &Surveys, lost: &BTreeSet<StoreId>) -> Option<Group<'a>> {
+    fn of(
+        found: &Found<'a>,
+        surveys: &Surveys,
+        lost: &BTreeSet<StoreId>,
+        choice: Choice,
+    ) -> Option<Group<'a>> {
         // A log of a later term may lack what another replica has applied, if the entries that committed it are lost.
         let applied = found.reports.values().map(|report| report.applied_index).max()?;
         let rank = |report: &ReplicaReport| {
@@ -141,8 +158,11 @@ impl<'a> Group<'a> {
             let has_all_applied = report.last.unwrap_or_default().index >= applied;
             (has_all_applied, order(report.last), !report.is_witness, votes)
         };
-        let (store, best) =
-            found.reports.iter().map(|(store, report)| (*store, *report)).max_by_key(|(_, r)| rank(r))?;
+        let logs = found.reports.iter().map(|(store, report)| (*store, *report));
+        let (store, best) = match choice {
+            Choice::LongestLog => logs.max_by_key(|(_, report)| rank(report))?,
+            Choice::ShortestLog => logs.min_by_key(|(_, report)| rank(report))?,
+        };
 
         let fate = |member: &GroupMember| {
             let store = StoreId(member.store_id);
@@ -253,7 +273,7 @@ mod tests {
                 surveys.insert(StoreId(id), survey);
             }
         }
-        judge(&surveys, &lost).ranges.pop().map(|repair| repair.verdict)
+        judge(&surveys, &lost, Choice::LongestLog).ranges.pop().map(|repair| repair.verdict)
     }
 
     /// The chosen store, the term before the leap, the new voters, and whether commits may be lost.

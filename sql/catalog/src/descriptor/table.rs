@@ -51,6 +51,12 @@ pub struct TableDescriptor {
     pub next_column_id: u32,
     #[prost(uint32, tag = "10")]
     pub next_index_id: u32,
+    /// New columns get no id below this, because a repair may have lost columns with such ids (`schema::epoch`).
+    #[prost(uint32, tag = "1030")]
+    pub column_id_min: u32,
+    /// The first index id of the current epoch; 0: no repair has skipped any.
+    #[prost(uint32, tag = "1031")]
+    pub index_id_min: u32,
     #[prost(message, repeated, tag = "11")]
     pub grants: Vec<Grant>,
     /// REGIONAL BY TABLE: the domicile of its rows.
@@ -168,6 +174,14 @@ impl TableDescriptor {
         all.dedup();
         all
     }
+
+    /// Allocates the id of a new column.
+    pub fn take_column_id(&mut self) -> u32 {
+        let id = self.next_column_id.max(self.column_id_min);
+        self.next_column_id = id + 1;
+        id
+    }
+
     pub fn column(&self, id: u32) -> Option<&ColumnDescriptor> {
         self.columns.iter().find(|c| c.id == id)
     }

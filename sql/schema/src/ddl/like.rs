@@ -73,8 +73,7 @@ pub async fn copy_columns<'a>(
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text));
         }
 
-        let id = table.next_column_id;
-        table.next_column_id += 1;
+        let id = table.take_column_id();
         column_ids.insert(old.id, id);
 
         // The copy owns no sequence, so its default must name the schema.

@@ -67,8 +67,7 @@ pub fn resolve(
             if let Some(name) = own {
                 return named_column(table, region_type, name).map(Locality::by_row);
             }
-            let id = table.next_column_id;
-            table.next_column_id += 1;
+            let id = table.take_column_id();
             // Rows from before the column stay where they are.
             let home = match &*table.locality.region {
                 "" => &database.primary_region,

@@ -174,10 +174,7 @@ pub fn shard_key(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &Poli
         table.primary.constraint && table.primary.columns.iter().any(|k| Some(k.column_id) == id)
     };
     if let Some(name) = call.columns.iter().find(|name| !in_key(name)) {
-        let text = format!("SHARD BY of table \"{}\" needs column \"{name}\" in the primary key", table.name);
-        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
-            .with_hint("Without it, rows with one primary key could lie in two places.")
-            .with_position(call.at));
+        return Err(unusable_shard_column(table, name).with_position(call.at));
     }
     let module = edit.snapshot().policy_module_named(table.database_id, &call.module).map_or(0, |(id, _)| id);
     add_shard_column(edit, table, module, sql).map_err(|error| error.with_position(call.at))?;
@@ -186,6 +183,29 @@ pub fn shard_key(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &Poli
         table.primary.shard_key_bytes = u32::try_from(shape.width).unwrap_or(0);
     }
     Ok(())
+}
+
+/// Explains why SHARD BY cannot use a column that is not in the keys of the table's rows.
+fn unusable_shard_column(table: &TableDescriptor, name: &str) -> SqlError {
+    let id = table.column_by_name(name).map(|column| column.id);
+    let key = table
+        .primary_key()
+        .filter(|key| key.columns.iter().any(|part| Some(part.declared_column_id()) == id));
+    let (problem, hint) = match key {
+        None => (
+            format!("needs column \"{name}\" in the primary key"),
+            "Without it, rows with one primary key could lie in two places.",
+        ),
+        Some(key) if key.is_deferrable() => {
+            ("cannot use a deferrable primary key".to_owned(), "Make the primary key NOT DEFERRABLE.")
+        }
+        Some(_) => (
+            "cannot use a primary key with citext or a nondeterministic collation".to_owned(),
+            "Use text with a deterministic collation in the primary key, and add a unique index on lower(...).",
+        ),
+    };
+    let text = format!("SHARD BY of table \"{}\" {problem}", table.name);
+    SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(hint)
 }
 
 /// Gives a new table the shard key of the one that it is interleaved in, if that has one. Its primary key begins with that of `parent`.
@@ -234,8 +254,7 @@ fn add_shard_column(
         version_must_rest(edit, module)?;
     }
 
-    let id = table.next_column_id;
-    table.next_column_id += 1;
+    let id = table.take_column_id();
     table.columns.push(ColumnDescriptor {
         id,
         name: SHARD_COLUMN.to_owned(),

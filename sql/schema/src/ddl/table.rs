@@ -186,8 +186,7 @@ pub async fn add_column(
     def: &ColumnDef,
     state: ElementState,
 ) -> SqlResult<u32> {
-    let id = table.next_column_id;
-    table.next_column_id += 1;
+    let id = table.take_column_id();
     let mut column = ColumnDescriptor {
         id,
         name: def.name.clone(),
@@ -224,8 +223,7 @@ pub async fn add_column(
 
 /// The primary index over a hidden row id, for a table without a primary key.
 pub fn hidden_primary(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult<IndexDescriptor> {
-    let column_id = table.next_column_id;
-    table.next_column_id += 1;
+    let column_id = table.take_column_id();
     let mut name = ROW_ID.to_owned();
     while table.columns.iter().any(|c| c.name == name) {
         name.push('_');

@@ -61,7 +61,7 @@ impl Garbage {
                 let domiciles: BTreeSet<_> = gone.iter().flat_map(|index| index.domiciles()).collect();
                 garbage.domicile_ids = domiciles.into_iter().map(|domicile| domicile.0).collect();
 
-                let made = old.map_or(1, |old| old.next_index_id)..new.next_index_id;
+                let made = old.map_or(new.index_id_min.max(1), |old| old.next_index_id)..new.next_index_id;
                 let mut ids: BTreeSet<u32> = made.filter(|id| is_gone(*id)).collect();
                 if !ids.is_empty() {
                     garbage.anywhere_in_database = new.database_id;

@@ -1,4 +1,4 @@
-//! The one function that writes descriptors, and with them the rows of their names, mentions and wishes.
+//! The one function that writes descriptors while routers run, and with them the rows of their names, mentions and wishes.
 
 use super::read::stored_cluster_version;
 use super::{mentions, wishes};

@@ -1,0 +1,193 @@
+//! Advances the counters of the catalog and of sequences after a repair that may have lost commits.
+//!
+//! A lost commit may have allocated an id under which rows survive in another range. If the id were allocated again, a new table or
+//! column would show these rows. Nobody knows how far a counter had come, so each one skips a fixed number of ids.
+//!
+//! No router runs meanwhile (`control::repair`), so descriptors are written without leases or fences. Each transaction also writes the
+//! epoch's number to a marker row, and a repeated repair thus skips nothing twice.
+
+use crate::lease::PreparedDetails;
+use crate::rows;
+use catalog::{Descriptor, DescriptorKind, SequenceDescriptor, reserved};
+use futures::{StreamExt, future::BoxFuture};
+use kv::{DomicileId, Key};
+use prost::Message;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tables::error::{SqlResult, came_of};
+use tables::sequence;
+use txn::{Db, Transaction, Verdict};
+
+/// For object ids, the index ids of each table, and the versions of the catalog and of each descriptor. Range types need
+/// object ids below 2^23, which leaves room for 31 repairs.
+const IDS_SKIPPED: u32 = 1 << 18;
+/// `pg_attribute` has a row for each skipped column, and its numbers have 15 bits.
+const COLUMNS_SKIPPED: u32 = 500;
+/// A composite value stores a NULL for each skipped attribute before its last one.
+const ATTRIBUTES_SKIPPED: u32 = 100;
+const SEQUENCE_VALUES_SKIPPED_MAX: i128 = 1_000_000_000;
+/// A sequence skips at most this fraction of its remaining values.
+const SEQUENCE_SHARE_DIVISOR: i128 = 16;
+const DOMICILES_AT_ONCE: usize = 16;
+const DOMICILE_TIMEOUT: Duration = Duration::from_secs(30);
+
+type Sequences = Vec<(u32, SequenceDescriptor)>;
+
+/// The cluster's epoch. It is constant for the life of a router.
+///
+/// # Errors
+/// The system domicile cannot be read.
+pub fn current(db: &Db) -> BoxFuture<'_, SqlResult<u64>> {
+    Box::pin(async move { rows::counter_value(db.get(reserved::epoch_key()).await?.as_deref()) })
+}
+
+/// Records `epoch`, and advances the counters that are stored in the domiciles `at_risk`. Returns the domiciles whose sequences
+/// are unavailable.
+///
+/// # Errors
+/// The system domicile cannot be written; it is safe to call again.
+pub fn advance<'a>(
+    db: &'a Db,
+    epoch: u64,
+    at_risk: &'a BTreeSet<DomicileId>,
+) -> BoxFuture<'a, SqlResult<Vec<DomicileId>>> {
+    Box::pin(async move {
+        if current(db).await? < epoch {
+            end_prepared_schema_changes(db).await?;
+        }
+        let work = |txn: Transaction| async move { came_of(advance_catalog(&txn, epoch, at_risk).await) };
+        let descriptors = db.run(Default::default(), work).await??;
+
+        let mut by_domicile = BTreeMap::<DomicileId, Sequences>::new();
+        for Descriptor { id, kind, .. } in descriptors {
+            if let Some(DescriptorKind::Sequence(sequence)) = kind
+                && !sequence.dropped
+                && at_risk.contains(&DomicileId(sequence.domicile_id))
+            {
+                by_domicile.entry(DomicileId(sequence.domicile_id)).or_default().push((id, sequence));
+            }
+        }
+
+        let calls: Vec<_> = by_domicile
+            .into_iter()
+            .map(|(domicile, all)| advance_domicile(db, epoch, domicile, all))
+            .collect();
+        let results: Vec<_> = futures::stream::iter(calls).buffered(DOMICILES_AT_ONCE).collect().await;
+        Ok(results.into_iter().filter_map(Result::err).collect())
+    })
+}
+
+/// Their intents would block the repair while no client can connect to end them, and their descriptors have the old counters.
+async fn end_prepared_schema_changes(db: &Db) -> SqlResult<()> {
+    db.finish_numbered(reserved::catalog_version_key()).await?;
+    for entry in db.prepared_txns().await? {
+        if PreparedDetails::of(&entry)?.change.is_some() && db.end_prepared(&entry, Verdict::RollBack).await?
+        {
+            tracing::warn!(name = entry.name, "a repair has rolled back a prepared schema change");
+        }
+    }
+    Ok(())
+}
+
+/// Raises the marker row to `epoch`. Returns false if an earlier transaction has done so.
+async fn mark(txn: &Transaction, marker: Key, epoch: u64) -> SqlResult<bool> {
+    if rows::counter_value(txn.get(marker.clone()).await?.as_deref())? >= epoch {
+        return Ok(false);
+    }
+    txn.put(marker, epoch.to_be_bytes().to_vec()).await?;
+    Ok(true)
+}
+
+/// Returns all descriptors, as they were before.
+async fn advance_catalog(
+    txn: &Transaction,
+    epoch: u64,
+    at_risk: &BTreeSet<DomicileId>,
+) -> SqlResult<Vec<Descriptor>> {
+    let descriptors = rows::read_all(txn).await?;
+    if !mark(txn, reserved::epoch_key(), epoch).await? || !at_risk.contains(&DomicileId::SYSTEM) {
+        return Ok(descriptors);
+    }
+
+    for counter in [reserved::id_counter_key(), reserved::catalog_version_key()] {
+        let value = rows::counter_value(txn.get(counter.clone()).await?.as_deref())?;
+        txn.put(counter, (value + u64::from(IDS_SKIPPED)).to_be_bytes().to_vec()).await?;
+    }
+
+    // Names, mentions and placement constraints stay as they are, so the rows that `rows::write` derives from them do too.
+    for descriptor in &descriptors {
+        let advanced = with_ids_skipped(descriptor.clone(), epoch);
+        txn.put(reserved::descriptor_key(descriptor.id), advanced.encode_to_vec()).await?;
+    }
+    Ok(descriptors)
+}
+
+fn with_ids_skipped(mut descriptor: Descriptor, epoch: u64) -> Descriptor {
+    descriptor.version += u64::from(IDS_SKIPPED);
+    match &mut descriptor.kind {
+        Some(DescriptorKind::Table(table)) if !table.is_plain_view() => {
+            table.column_id_min = table.next_column_id.max(table.column_id_min) + COLUMNS_SKIPPED;
+            table.next_index_id += IDS_SKIPPED;
+            table.index_id_min = table.next_index_id;
+        }
+        Some(DescriptorKind::Enum(ty)) => match &mut ty.definition {
+            Some(composite) if composite.next_column_id > 0 => composite.next_column_id += ATTRIBUTES_SKIPPED,
+            Some(_) => {}
+            // Bisection does not arrive at alternating highest and lowest digits, and a suffix keeps a place between its neighbours.
+            None => ty.place_suffix = format!("~!~!{epoch}"),
+        },
+        _ => {}
+    }
+    descriptor
+}
+
+/// # Errors
+/// Returns the domicile if its sequences were not advanced.
+async fn advance_domicile(
+    db: &Db,
+    epoch: u64,
+    domicile: DomicileId,
+    sequences: Sequences,
+) -> Result<(), DomicileId> {
+    let sequences = &sequences;
+    let work =
+        |txn: Transaction| async move { came_of(advance_sequences(&txn, epoch, domicile, sequences).await) };
+    let error = match tokio::time::timeout(DOMICILE_TIMEOUT, db.run(Default::default(), work)).await {
+        Ok(Ok(Ok(()))) => return Ok(()),
+        Ok(Ok(Err(error))) => error.to_string(),
+        Ok(Err(error)) => error.to_string(),
+        Err(error) => error.to_string(),
+    };
+    tracing::warn!(%domicile, error, "a repair cannot advance the sequences of a domicile");
+    Err(domicile)
+}
+
+async fn advance_sequences(
+    txn: &Transaction,
+    epoch: u64,
+    domicile: DomicileId,
+    sequences: &Sequences,
+) -> SqlResult<()> {
+    if !mark(txn, reserved::setting_key(&format!("meridian.epoch.{}", domicile.0)), epoch).await? {
+        return Ok(());
+    }
+
+    let keys: Vec<Key> = sequences.iter().map(|(id, descriptor)| sequence::key(*id, descriptor)).collect();
+    let stored = txn.get_many(&keys).await?;
+    for ((id, descriptor), row) in sequences.iter().zip(stored) {
+        let (last, _) = sequence::position(descriptor, row.as_deref());
+        txn.put(sequence::key(*id, descriptor), last_skipped(descriptor, last).to_be_bytes().to_vec())
+            .await?;
+    }
+    Ok(())
+}
+
+/// The last value that a sequence skips if it stands at `last`.
+fn last_skipped(sequence: &SequenceDescriptor, last: i64) -> i64 {
+    let end = if sequence.increment > 0 { sequence.max } else { sequence.min };
+    let increment = i128::from(sequence.increment);
+    let remaining = (i128::from(end) - i128::from(last)).checked_div(increment).unwrap_or(0);
+
+    let skipped = (remaining / SEQUENCE_SHARE_DIVISOR).clamp(0, SEQUENCE_VALUES_SKIPPED_MAX);
+    i64::try_from(i128::from(last) + skipped * increment).expect("it lies between `last` and `end`")
+}
