@@ -251,9 +251,7 @@ impl Replica {
             {
                 continue;
             }
-            let asked = self.network().call(member.store(), member.replica(), kind::PRESENT, Bytes::new());
-            let Ok(Ok(answer)) = timeout(ANSWER_WAIT, asked).await else { continue };
-            if answer.first() != Some(&0) {
+            if self.is_present(member).await != Some(false) {
                 continue;
             }
             let vote = raft.metrics().borrow_watched().vote;
@@ -261,6 +259,51 @@ impl Replica {
                 drop(raft.trigger().reset_backoff([member.replica_id]).await);
             }
         }
+    }
+
+    /// Sends a snapshot to an absent voter if the range cannot elect a leader without it.
+    ///
+    /// A cell that was down during a split may learn of it from a snapshot of the left half, and then has no replica of the right half
+    /// with which to vote. Any replica can create that one: applied state is committed, and a replica that never existed has promised nothing.
+    pub(super) async fn create_absent_voter(self: Arc<Self>) {
+        let range = self.descriptor();
+        // The first replicas of a domicile are seeded.
+        if self.is_witness() || range.generation <= 1 {
+            return;
+        }
+        let Ok(_one) = self.creating_voter.try_lock() else { return };
+
+        let (mut present, mut absent) = (Vec::new(), Vec::new());
+        let voters: Vec<&ReplicaDescriptor> = range.replicas.iter().filter(|r| r.votes()).collect();
+        for &voter in &voters {
+            match if voter.replica() == self.replica_id { Some(true) } else { self.is_present(voter).await } {
+                Some(true) => present.push(voter),
+                Some(false) => absent.push(voter),
+                None => {}
+            }
+        }
+
+        // Only the first full voter sends, because two snapshots of one range would keep interrupting each other.
+        let is_sender =
+            present.iter().find(|r| !r.is_witness).is_some_and(|r| r.replica() == self.replica_id);
+        let lacks_majority = present.len() * 2 <= voters.len();
+        if !is_sender || !lacks_majority || self.fault().is_some() || self.has_ended() {
+            return;
+        }
+
+        for voter in absent {
+            // A new replica ignores the sender's vote. If the replica exists by now, Raft rejects a snapshot of term 0.
+            if self.send_snapshot(voter.store(), voter.replica(), crate::raft::vote(0, 0)).await.is_ok() {
+                return;
+            }
+        }
+    }
+
+    /// Asks whether a member's store has the replica. Returns `None` if the store does not answer.
+    async fn is_present(&self, member: &ReplicaDescriptor) -> Option<bool> {
+        let asked = self.network().call(member.store(), member.replica(), kind::PRESENT, Bytes::new());
+        let answer = timeout(ANSWER_WAIT, asked).await.ok()?.ok()?;
+        Some(answer.first() != Some(&0))
     }
 }
 

@@ -216,8 +216,8 @@ async fn who_was_away_for_long_gets_a_snapshot_when_its_disk_has_room() {
     assert_eq!(c.get(299).await.unwrap(), "while it was away");
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_right_half_that_was_passed_over_comes_as_a_snapshot() {
+/// Returns a cluster and its crashed cell, which has missed a split that no log holds any more.
+async fn with_a_missed_split() -> (Arc<Cluster>, u64) {
     let mut c = Cluster::new();
     c.purge_entries_min = 50;
     let c = Arc::new(c);
@@ -233,6 +233,35 @@ async fn a_right_half_that_was_passed_over_comes_as_a_snapshot() {
     })
     .await;
     writing.abort();
+    (c, follower)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_right_half_that_was_passed_over_gets_its_voter_without_a_leader() {
+    let (c, follower) = with_a_missed_split().await;
+    until("no cell has the split in its log", 300, || {
+        c.cells().iter().all(|cell| cell.ranges().iter().any(|r| r.purged_index > 200))
+    })
+    .await;
+
+    // The restart leaves the remaining replica of the right half a follower.
+    let survivor = follower % 3 + 1;
+    c.crash(survivor % 3 + 1).await;
+    c.crash(survivor).await;
+    c.start(survivor).await;
+    c.start(follower).await;
+    until("the right half has a leader", 60, || {
+        let mut replicas = c.cells().into_iter().flat_map(|cell| cell.ranges());
+        replicas.any(|r| r.raft_leader && r.descriptor.contains(&key(300)))
+            && c.cell(follower).ranges().len() == 3
+    })
+    .await;
+    assert_eq!(c.get(300).await.unwrap(), "right");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_right_half_that_was_passed_over_comes_as_a_snapshot() {
+    let (c, follower) = with_a_missed_split().await;
     c.start(follower).await;
     until("both halves are there", 60, || {
         let ranges = c.cell(follower).ranges();
