@@ -30,6 +30,8 @@ pub struct Faults {
     merge_without_asking: AtomicBool,
     thaw_without_asking: AtomicBool,
     merge_keeps_trail: AtomicBool,
+    merge_drops_read_summary: AtomicBool,
+    witness_purges_early: AtomicBool,
     ignore_moved_intents: AtomicBool,
     ignore_future_writes: AtomicBool,
     ignore_inherited_writes: AtomicBool,
@@ -240,6 +242,24 @@ impl Faults {
 
     pub(crate) fn merge_keeps_trail(&self) -> bool {
         self.merge_keeps_trail.load(Ordering::Relaxed)
+    }
+
+    /// A merged range forgets the reads that its right half has served.
+    pub fn set_merge_drops_read_summary(&self, on: bool) {
+        self.merge_drops_read_summary.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn merge_drops_read_summary(&self) -> bool {
+        self.merge_drops_read_summary.load(Ordering::Relaxed)
+    }
+
+    /// A witness purges log entries that a silent full voter still lacks.
+    pub fn set_witness_purges_early(&self, on: bool) {
+        self.witness_purges_early.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn witness_purges_early(&self) -> bool {
+        self.witness_purges_early.load(Ordering::Relaxed)
     }
 
     /// A leaseholder narrows uncertainty past intents that have committed above their timestamps.

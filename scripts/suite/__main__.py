@@ -15,7 +15,7 @@ from pathlib import Path
 
 from shared_target import take_turn
 
-from suite import rust, schedule, tiers
+from suite import rust, schedule, search, tiers
 from suite.report import Report, print_step
 from suite.schedule import Lane, Test
 
@@ -120,8 +120,12 @@ def main() -> bool:
     parser = argparse.ArgumentParser("test.sh", None, __doc__, choices, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--all", action="store_true", help="also runs the long tests")
     parser.add_argument("--only", default="", help="crates or parts, separated by commas")
+    parser.add_argument("--search", action="store_true", help="runs the simulations with new seeds for $MINUTES minutes")
     parser.add_argument("arguments", nargs="*", help="words in the names of Rust tests, or the options of a part")
     options = parser.parse_args()
+    if options.search:
+        binaries = sorted({f"--test={name.split()[0]}" for name in tiers.SEARCHED})
+        return search.search(rust.build_tests(["--workspace", *binaries], []), options.arguments)
 
     parts = tiers.SHORT | tiers.LONG | tiers.ON_REQUEST if options.all else tiers.SHORT
     names: list[str] = options.only.replace(",", " ").split()

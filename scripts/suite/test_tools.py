@@ -12,7 +12,7 @@ from pathlib import Path
 
 from shared_target import take_turn
 
-from suite import rust, schedule, tiers
+from suite import rust, schedule, search, tiers
 from suite.report import Report
 from suite.schedule import Lane, Outcome, Test
 
@@ -20,6 +20,19 @@ from suite.schedule import Lane, Outcome, Test
 def run_scripts(scripts: dict[str, str], seconds_max: float = 120, lane: Lane = Lane.FOREGROUND) -> dict[str, Outcome]:
     tests = [Test("step", name, ["bash", "-c", script], lane=lane) for name, script in scripts.items()]
     return {outcome.test.name: outcome for outcome in schedule.run(tests, dict.fromkeys(Lane, 2), seconds_max)}
+
+
+class SearchTest(unittest.TestCase):
+    def test_a_search_goes_on_after_a_failure_and_prints_how_to_replay_it(self) -> None:
+        test = Test("sim_it", "seeds", ["bash", "-c", "[ $SEED != 8 ] || kill -9 $$"])
+        runs = [search.with_seed(test, seed) for seed in range(7, 13)]
+        with redirect_stdout(io.StringIO()) as printed:
+            self.assertFalse(search.run_until(runs, [], 0))
+        self.assertIn("5 seeds passed, 1 failed", printed.getvalue())
+        self.assertIn("ONLY=search ARGS='sim_it seeds' SEED=8", printed.getvalue())
+
+    def test_each_kept_seed_belongs_to_a_searched_simulation(self) -> None:
+        self.assertLessEqual({name for name, _ in search.kept_seeds()}, set(tiers.SEARCHED))
 
 
 class RunnerTest(unittest.TestCase):

@@ -73,7 +73,9 @@ impl Replica {
 
         let (ended, own) = (&right.lease.lease, seen.replica_on(self.shared.store_id));
         let command = |lease: &Lease, summary: Timestamp, locks: Option<LockHandover>| {
-            let summary = summary.max(ended.expiration);
+            let drops_reads =
+                self.shared.faults.get().is_some_and(|faults| faults.merge_drops_read_summary());
+            let summary = if drops_reads { summary } else { summary.max(ended.expiration) };
             let mut lease = self.passed(lease, summary, own);
             lease.locks = locks.zip(right_locks).map(|(left, right)| left.merged_with(right));
             lease.lease.sequence = lease.lease.sequence.max(ended.sequence) + SEQUENCE_LEAP;

@@ -57,7 +57,7 @@ fn is_urgent_for_followers(command: &Command) -> bool {
     match &command.change {
         Some(Change::Lease(change)) => change.transfer,
         Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) => true,
-        Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_)) => true,
+        Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_) | Change::Compare(_)) => true,
         None => false,
     }
 }
@@ -252,6 +252,7 @@ impl Replica {
             return;
         };
 
+        self.shared.counters.proposals_overtaken.fetch_add(1, Ordering::Relaxed);
         self.shared.runtime.spawn(async move {
             let (_only_one, lease) = (only_one, replica.lease());
             let empty = Box::pin(replica.propose_command(&lease, Proposal::default(), None));

@@ -36,6 +36,7 @@ impl Replica {
 
     /// The last entry that no full voter can need from here.
     pub(crate) fn needless_through(&self) -> u64 {
-        if self.is_witness { self.matched_by_full.load(Ordering::Relaxed) } else { u64::MAX }
+        let purges_early = self.shared.faults.get().is_some_and(|faults| faults.witness_purges_early());
+        if self.is_witness && !purges_early { self.matched_by_full.load(Ordering::Relaxed) } else { u64::MAX }
     }
 }

@@ -1,12 +1,13 @@
 //! Cells and client processes, whatever the network between them is: made, looked at, crashed and started again.
 
 use crate::{
+    bad_files::BAD_BLOCK,
     clock::{Clocks, SKEW_MAX_MS, Skew, Time},
     disk::{Disk, Life},
     lossy::Losses,
     pauses::Pauses,
     steps::{Coverage, Crash},
-    tally::Tally,
+    tally::{Counts, Tally},
     trace::Trace,
     wires::{FIRST_CLIENT, Host, Wires, address_book},
 };
@@ -61,6 +62,8 @@ struct Machine {
     /// The present life, and the cell once it has started.
     life: Option<Life>,
     cell: Option<Cell>,
+    /// The sums of the counters of all earlier lives.
+    past_counts: Counts,
 }
 
 /// The cluster of one run.
@@ -76,6 +79,8 @@ pub struct Cluster {
     pub tally: Tally,
     /// What a story with SQL adds to each cell.
     pub cell_policies: std::sync::OnceLock<Arc<dyn control::seam::CellPolicies>>,
+    /// The load, in microseconds of cost per second, at which a cell reports full processor use. If it is unset, cells report none.
+    pub capacity_us: std::sync::OnceLock<u64>,
     /// Clocks are off, and jump.
     pub skewed: bool,
     /// Otherwise most clients have not heard yet that they may use the requests of this release.
@@ -104,7 +109,18 @@ impl Cluster {
         let mut rng = StdRng::seed_from_u64(seed);
         let machine = |(host, region)| {
             let (disk, skew) = (Disk::new(rng.random()), Skew::default());
-            (Host(host), Machine { disk, skew, region, store: None, life: None, cell: None })
+            (
+                Host(host),
+                Machine {
+                    disk,
+                    skew,
+                    region,
+                    store: None,
+                    life: None,
+                    cell: None,
+                    past_counts: Counts::new(),
+                },
+            )
         };
         let machines = Mutex::new((1..).zip(layout.regions.iter().copied()).map(machine).collect());
         let cluster = Cluster {
@@ -117,6 +133,7 @@ impl Cluster {
             pauses: Arc::default(),
             tally: Tally::default(),
             cell_policies: Default::default(),
+            capacity_us: Default::default(),
             skewed,
             is_upgraded: !seed.is_multiple_of(7),
             time,
@@ -155,6 +172,20 @@ impl Cluster {
     /// The store that a host has served last.
     pub fn store(&self, host: Host) -> Option<StoreId> {
         self.machines.lock()[&host].store
+    }
+
+    /// The host that has served this store last.
+    pub fn host(&self, store: StoreId) -> Option<Host> {
+        self.hosts().into_iter().find(|host| self.store(*host) == Some(store))
+    }
+
+    /// The sum of a counter of `Cell::counts` over all lives of all cells.
+    pub fn total(&self, name: &str) -> u64 {
+        let of_machine = |machine: &Machine| {
+            let present = machine.cell.iter().flat_map(Cell::counts).find(|count| count.name == name);
+            present.map_or(0, |count| count.value) + machine.past_counts.get(name).unwrap_or(&0)
+        };
+        self.machines.lock().values().map(of_machine).sum()
     }
 
     /// The stores of the hosts that are not lost.
@@ -240,6 +271,9 @@ impl Cluster {
         let mut machines = self.machines.lock();
         let machine = machines.get_mut(&host).expect("a host of this cluster");
         assert!(machine.life.as_ref().is_none_or(Life::is_over), "{host} runs already");
+        for count in machine.cell.iter().flat_map(Cell::counts) {
+            *machine.past_counts.entry(count.name).or_default() += count.value;
+        }
         (machine.life, machine.cell) = (Some(life.clone()), None);
         life
     }
@@ -283,13 +317,20 @@ impl Cluster {
         if let Some(failure) = self.failure.lock().clone() {
             return Some(failure);
         }
-        if let Some(cause) = self.serving().iter().find_map(|(_, cell)| cell.last_restart_cause()) {
+        let is_unprovoked = |cause: &String| !cause.contains(BAD_BLOCK);
+        if let Some(cause) =
+            self.serving().iter().find_map(|(_, cell)| cell.last_restart_cause().filter(is_unprovoked))
+        {
             return Some(format!("a replica stopped and was started again: {cause}"));
         }
         let ranges =
             self.serving().into_iter().flat_map(|(s, cell)| cell.ranges().into_iter().map(move |r| (s, r)));
         ranges
-            .filter_map(|(s, r)| r.fault.map(|f| format!("range {} on {s} stopped: {f}", r.descriptor.id())))
+            .filter_map(|(s, r)| {
+                r.fault
+                    .filter(is_unprovoked)
+                    .map(|f| format!("range {} on {s} stopped: {f}", r.descriptor.id()))
+            })
             .next()
     }
     pub fn serving(&self) -> Vec<(StoreId, Cell)> {
@@ -304,7 +345,7 @@ impl Cluster {
         ranges
             .map(|(s, r)| {
                 format!(
-                    "\n  {s} {} generation {} {} on {}: lease {} of {} (mine now: {}), leader {:?}, asleep: {}, applied {}, durable {}, purged {}",
+                    "\n  {s} {} generation {} {} on {}: lease {} of {} (mine now: {}), leader {:?}, asleep: {}, applied {}, durable {}, purged {}{}{}",
                     r.descriptor.id(),
                     r.descriptor.generation,
                     r.descriptor.span,
@@ -316,7 +357,9 @@ impl Cluster {
                     r.asleep,
                     r.applied_index,
                     r.durable_index,
-                    r.purged_index
+                    r.purged_index,
+                    if r.descriptor.frozen.is_some() { ", frozen" } else { "" },
+                    r.fault.map(|fault| format!(", stopped: {fault}")).unwrap_or_default()
                 )
             })
             .collect()

@@ -106,6 +106,7 @@ impl Conductor {
     pub fn turn(&mut self, stage: &mut dyn Stage) -> Duration {
         let now = self.cluster.time().elapsed();
         let phase = self.act.phase();
+        self.healed &= phase != Phase::Faults;
         if phase == Phase::Peace && !std::mem::replace(&mut self.healed, true) {
             self.heal(stage);
         }

@@ -2,16 +2,19 @@
 //! tasks that outlive the cell cannot write to the disk of the next life.
 
 use crate::{
+    bad_files::{Damage, DamagedSnapshot},
     clock::Time,
     steps::{Crash, Moment, Point, Step, Traps},
 };
 use bytes::Bytes;
 use cell::{
     memory::{MemoryLog, MemoryStore},
-    seam::{LogChange, LogDone, LogEntry, LogStore, Pairs, Room, StateReader, StateStore, StoreError},
+    seam::{
+        CheckedFile, LogChange, LogDone, LogEntry, LogStore, Pairs, Room, StateReader, StateStore, StoreError,
+    },
 };
 use kv::{
-    RangeId,
+    RangeId, Span,
     command::{Keyspace, WriteBatch},
 };
 use parking_lot::Mutex;
@@ -34,6 +37,7 @@ pub struct Disk {
     pub state: MemoryStore,
     pub log: MemoryLog,
     pub traps: Traps,
+    pub damage: Damage,
     sync_us_max: Arc<AtomicU64>,
     /// No sync of the log ends before this time.
     hangs_until: Arc<Mutex<Option<(Time, Duration)>>>,
@@ -47,6 +51,7 @@ impl Disk {
             state: MemoryStore::default(),
             log: MemoryLog::default(),
             traps: Traps::default(),
+            damage: Damage::default(),
             sync_us_max: sync_us_max.clone(),
             hangs_until: Arc::default(),
             entry_bytes_max: Arc::default(),
@@ -209,11 +214,16 @@ pub struct StateOfLife(pub Access);
 impl StateReader for StateOfLife {
     fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.0.check()?;
+        self.0.disk.damage.check_key(keyspace, key)?;
         self.0.disk.state.get(keyspace, key)
     }
     fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
         match self.0.check() {
-            Ok(()) => self.0.disk.state.range(keyspace, start, end, reverse),
+            Ok(()) => self
+                .0
+                .disk
+                .damage
+                .check_rows(keyspace, self.0.disk.state.range(keyspace, start, end, reverse)),
             Err(e) => Box::new(std::iter::once(Err(e))),
         }
     }
@@ -222,7 +232,14 @@ impl StateReader for StateOfLife {
 impl StateStore for StateOfLife {
     fn snapshot(&self) -> Box<dyn StateReader> {
         // Of a later life, perhaps: who asks can send its answer to nobody.
-        self.0.disk.state.snapshot()
+        Box::new(DamagedSnapshot { rows: self.0.disk.state.snapshot(), damage: self.0.disk.damage.clone() })
+    }
+    fn check_file(&self, within: &Span, from: u64) -> Option<CheckedFile> {
+        self.0.disk.damage.check_file(within, from)
+    }
+    fn drop_files(&self, within: &Span) -> Result<(), StoreError> {
+        self.0.check()?;
+        self.0.disk.damage.drop_file(within, &self.0.disk.state)
     }
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         let step = Step::of_write(batches);

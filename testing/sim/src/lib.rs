@@ -14,7 +14,7 @@
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
 //! programs   a program for scans, and how clients read by it          merges     ranges are cut and merged all the time
-//! columns    columnar copies for that program
+//! columns    columnar copies for that program                         bad_files  damaged files on a disk
 //! trace      what happened, in order                                  idle       ranges that sleep, domiciles that go
 //! ```
 //! The code of `control`, `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
@@ -23,6 +23,7 @@
 pub mod clock;
 pub mod tally;
 pub mod steps;
+pub mod bad_files;
 pub mod disk;
 pub mod trace;
 pub mod wires;

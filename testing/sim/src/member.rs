@@ -5,6 +5,7 @@ use crate::{
     cluster::{Cluster, FIRST_UNCLAIMED, WITNESS_REGION},
     disk::{Access, Life, LogOfLife, StateOfLife},
     programs::{self, Lister},
+    steps::Crash,
     wires::Host,
 };
 use async_trait::async_trait;
@@ -43,6 +44,8 @@ const SLEEP_AFTER: Duration = Duration::from_secs(2);
 const REMOVE_AFTER: Duration = Duration::from_secs(4);
 /// How often clients learn from a cell where look-ups start.
 const TELL_EVERY: Duration = Duration::from_secs(1);
+/// A process that restarts itself has this long to answer its open calls.
+const SHUTDOWN: Duration = Duration::from_millis(200);
 /// A table that no workload has.
 const CATALOG_TABLE: key::TableId = 202;
 
@@ -123,6 +126,7 @@ impl Cluster {
         tokio::select! {
             biased;
             () = life.over() => {}
+            () = until_superseded(node) => self.crash(host, Crash::Process),
             ended = self.serve(host, life, node) => drop(self.unless_failed(host, life, ended)),
         }
         if let Some(cell) = node.cell() {
@@ -142,13 +146,20 @@ impl Cluster {
         life.started();
         self.note_cell(host, cell);
 
+        let cpu_percent = || self.cpu_percent(cell).unwrap_or(0);
         tokio::select! {
             biased;
-            error = node.keep_registered(cell, || 0, &|| ()) => Err(error),
+            error = node.keep_registered(cell, &cpu_percent, &|| ()) => Err(error),
             () = driver::run(cell, &node.db, self.layout.lost_after, &|_| ()) => Ok(()),
             () = node.tend_idle_ranges(cell, REMOVE_AFTER) => Ok(()),
             () = self.tell_clients(node, cell) => Ok(()),
         }
+    }
+
+    /// Work takes no virtual time, so a cell's processor use is derived from the estimated cost of its requests.
+    fn cpu_percent(&self, cell: &Cell) -> Option<u32> {
+        let capacity_us = self.capacity_us.get()?;
+        Some((cell.load()?.cost_us * 100 / capacity_us).min(100) as u32)
     }
 
     async fn tell_clients(&self, node: &Node, cell: &Cell) {
@@ -172,6 +183,12 @@ impl Cluster {
         }
         outcome.ok()
     }
+}
+
+/// Waits until a repair has begun a new epoch, in which the product's process restarts itself.
+async fn until_superseded(node: &Node) {
+    node.peers.superseded().cancelled().await;
+    tokio::time::sleep(SHUTDOWN).await;
 }
 
 /// Cells persist, purge, collect and merge often, and obey planted faults.

@@ -22,8 +22,9 @@ const PAUSE_MS: std::ops::Range<u64> = 20..300;
 const CRASH_MS: std::ops::Range<u64> = 0..40;
 const CRASH_ONE_IN: u32 = 4;
 
+/// Whether a cell may crash in the middle of a merge.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Crashes {
+pub enum Crashes {
     Sometimes,
     Never,
 }
@@ -46,13 +47,27 @@ impl Merger<'_> {
 
     async fn work_beside(&self, draw_key: impl Fn(&mut StdRng) -> Key, crashes: Crashes) {
         loop {
-            self.order(self.cluster.draw(&draw_key), Order::Cut(Timestamp::ZERO)).await;
+            self.split_at(self.cluster.draw(&draw_key)).await;
             sleep(Duration::from_millis(self.cluster.draw(|r| r.random_range(PAUSE_MS)))).await;
 
             if let Some((left, right)) = self.draw_pair() {
                 self.merge(&left, &right, crashes).await;
             }
             sleep(Duration::from_millis(self.cluster.draw(|r| r.random_range(PAUSE_MS)))).await;
+        }
+    }
+
+    /// Splits a range so that the halves may merge again, and returns whether that succeeded.
+    pub async fn split_at(&self, key: Key) -> bool {
+        self.order(key, Order::Cut(Timestamp::ZERO)).await
+    }
+
+    /// Merges the two ranges that meet at `border`, and returns whether that succeeded.
+    pub async fn merge_at(&self, border: &Key, crashes: Crashes) -> bool {
+        let ranges = in_order(self.cluster);
+        match ranges.windows(2).find(|pair| pair[1].span.start == *border) {
+            Some(pair) => self.merge(&pair[0], &pair[1], crashes).await,
+            None => false,
         }
     }
 
@@ -74,7 +89,7 @@ impl Merger<'_> {
         Some((pair[0].clone(), pair[1].clone()))
     }
 
-    async fn merge(&self, left: &RangeDescriptor, right: &RangeDescriptor, crashes: Crashes) {
+    async fn merge(&self, left: &RangeDescriptor, right: &RangeDescriptor, crashes: Crashes) -> bool {
         let border = right.span.start.clone();
         if right.kept_until().is_none() {
             let release = Release { within: Span::point(border.clone()), bytes_min: 0 };
@@ -88,6 +103,7 @@ impl Merger<'_> {
         if is_merged {
             self.cluster.tally.count(MERGES);
         }
+        is_merged
     }
 
     /// The conductor starts the cell again.
@@ -113,7 +129,7 @@ impl Merger<'_> {
         let store = right.replicas[cluster.draw(|r| r.random_range(0..right.replicas.len()))].store();
         let how = cluster
             .draw(|r| Crash::Power { writes: r.random_range(0..4), submissions: r.random_range(0..4) });
-        if let Some(host) = cluster.hosts().into_iter().find(|host| cluster.store(*host) == Some(store)) {
+        if let Some(host) = cluster.host(store) {
             cluster.crash(host, how);
             cluster.tally.count(CRASHES);
         }

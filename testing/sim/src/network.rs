@@ -283,7 +283,13 @@ impl Port {
             return Err(unreachable("the sender has crashed"));
         }
         let cell = self.book.cell(to).ok_or_else(|| unreachable("its address is not known"))?;
-        Ok((Host::at(&cell.address), to))
+        let host = Host::at(&cell.address);
+        // The product's handshake refuses a connection to a host whose disk was replaced.
+        let serving = self.network.host(host.0).and_then(|running| running.node.cell().map(Cell::store_id));
+        if serving.is_some_and(|store| store != to) {
+            return Err(unreachable("another store has its address"));
+        }
+        Ok((host, to))
     }
 
     /// Calls the relay between routers at a cell.

@@ -172,6 +172,16 @@ pub enum Failure {
     Stuck(String),
 }
 
+impl Failure {
+    /// Adds where in a run the failure appeared.
+    pub fn within(self, context: &str) -> Failure {
+        match self {
+            Failure::Wrong(text) => Failure::Wrong(format!("{context}: {text}")),
+            Failure::Stuck(text) => Failure::Stuck(format!("{context}: {text}")),
+        }
+    }
+}
+
 /// What all parts of a run share.
 #[derive(Clone)]
 pub struct Play {

@@ -14,6 +14,11 @@ impl Tally {
         *self.0.lock().entry(kind).or_default() += 1;
     }
 
+    /// Raises a count to at least `value`, and returns the count.
+    pub fn raise_to(&self, kind: &'static str, value: u64) -> u64 {
+        *self.0.lock().entry(kind).and_modify(|count| *count = value.max(*count)).or_insert(value)
+    }
+
     pub fn counts(&self) -> Counts {
         self.0.lock().clone()
     }

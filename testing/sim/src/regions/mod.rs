@@ -6,14 +6,16 @@
 //! members    a cell is decommissioned, or started on an old copy of its disk; it is refused, and joins anew with an empty one
 //! death      a region dies and domiciles are sent there; the region comes back, or its cells are decommissioned
 //! ```
-//! `six`, `witness` and `whatif` are stories of their own with the same means.
+//! `six`, `witness`, `whatif` and `combined` are stories of their own with the same means.
 
 mod rows;
 mod members;
 mod death;
+mod repair_tool;
 pub mod six;
 pub mod witness;
 pub mod whatif;
+pub mod combined;
 
 use crate::{
     calls,

@@ -9,27 +9,21 @@
 //! ```
 //! Twelve seeds in a row lose each zone with each further cell. The thirteenth loses four cells, and needs `--accept-loss`.
 
-use super::{PATIENCE, REQUEST_MS, Report, Story, TURMOIL, rows, text};
-use crate::{
-    cluster::{Cluster, HOME, Layout, OPEN},
-    conductor::{Act, Phase},
-    disk::Life,
-    network::Port,
-    steps::Crash,
-    story::{CLIENTS, Failure},
-    wires::{FIRST_CLIENT, Host},
+use super::{
+    PATIENCE, REQUEST_MS, Report, Story, TURMOIL,
+    repair_tool::{Cut, Tool, cuts},
+    rows, text,
 };
-use async_trait::async_trait;
-use cell::server::AdminHandler;
-use control::repair::{Cells, Loss, Plan, RangeRepair, Repair};
+use crate::{
+    cluster::{HOME, Layout, OPEN},
+    conductor::{Act, Phase},
+    story::{CLIENTS, Failure},
+    wires::Host,
+};
+use control::repair::{Choice, Loss, Plan, RangeRepair};
 use kv::{
     DomicileDescriptor, DomicileId, RangeDescriptor, Request, StoreId, SurvivalGoal, Timestamp, key,
     request::AdminSplit,
-};
-use parking_lot::Mutex;
-use proto::{
-    admin::AdminError,
-    wire::{RepairReply, RepairRequest, RepairStep},
 };
 use rand::{RngExt, rngs::StdRng};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -43,7 +37,6 @@ const LAYOUT: Layout = Layout {
 const ZONES: [[u64; 2]; 3] = [[1, 4], [2, 5], [3, 6]];
 /// The survivors serve what is so much older than the loss of the majority.
 const READABLE_BEFORE: Duration = Duration::from_secs(20);
-const STEP_WAIT: Duration = Duration::from_secs(20);
 
 /// Runs one seed.
 ///
@@ -156,27 +149,17 @@ impl Story {
         self.eventually("the past is not served", async || self.rows.check_past(&db, OPEN, past).await).await
     }
 
-    fn repair_tool(&self, cuts: Vec<Cut>) -> Tool {
-        let port = self.network.seen_from(FIRST_CLIENT, Life::default(), self.cluster.book.clone());
-        Tool { cluster: self.cluster.clone(), port, cuts: Mutex::new(cuts) }
-    }
-
     /// What a repair would do without these stores.
     pub(super) async fn plan_repair(&self, lost: &BTreeSet<StoreId>) -> Result<Plan, Failure> {
-        let (tool, join): (Tool, Vec<String>) =
-            (self.repair_tool(Vec::new()), self.cluster.hosts().iter().map(Host::to_string).collect());
-        let plan =
-            async || Repair::find(&tool, &join, lost.clone()).await.map_err(text)?.plan().await.map_err(text);
-        self.eventually("there is no plan", plan).await
+        let tool = Tool::new(&self.cluster, &self.network, Vec::new());
+        self.eventually("there is no plan", async || tool.plan(lost).await).await
     }
 
     /// Runs the tool until it succeeds, as an administrator would.
     async fn repair(&self, lost: &[Host], loss: Loss, cuts: Vec<Cut>) -> Result<(), Failure> {
-        let tool = self.repair_tool(cuts);
-        let join: Vec<String> = self.cluster.hosts().iter().map(Host::to_string).collect();
+        let tool = Tool::new(&self.cluster, &self.network, cuts);
         let stores: BTreeSet<StoreId> = lost.iter().filter_map(|host| self.cluster.store(*host)).collect();
 
-        let find = async || Repair::find(&tool, &join, stores.clone()).await.map_err(text);
         let plan = self.plan_repair(&stores).await?;
         let mut of_six =
             plan.ranges.iter().filter(|range| [DomicileId::SYSTEM, OPEN].contains(&range.domicile));
@@ -187,11 +170,7 @@ impl Story {
         // What `init` has made beside them has three voters, of which two may be lost.
         let loss = if plan.may_lose_commits() { Loss::Accepted } else { loss };
 
-        let attempt = async || {
-            let repair = find().await?;
-            let left = repair.carry_out(&repair.plan().await.map_err(text)?, loss).await.map_err(text)?;
-            if left.is_empty() { Ok(()) } else { Err(format!("{left:?}")) }
-        };
+        let attempt = async || tool.repair(&stores, loss, Choice::LongestLog).await;
         self.eventually("the repair does not end", attempt).await?;
         if let Some(cut) = tool.cuts.lock().pop() {
             return Err(Failure::Wrong(format!("the repair has ended without {cut:?}")));
@@ -215,74 +194,5 @@ impl Story {
             end = &range.span.end;
         }
         if *end == whole.end { Ok(()) } else { Err("the last keys have no range".to_owned()) }
-    }
-}
-
-/// When the power of a survivor fails, measured by a step that it is asked to take.
-#[derive(Clone, Copy, Debug)]
-enum Moment {
-    Before,
-    Within,
-    After,
-}
-
-/// A crash that is still to come.
-#[derive(Debug)]
-struct Cut {
-    step: RepairStep,
-    moment: Moment,
-    /// Calls of the step that pass first, so that other survivors have taken it.
-    spared: u32,
-}
-
-/// One cut for each step that changes something. Three seeds in a row give each step each moment.
-fn cuts(seed: u64, rng: &mut StdRng) -> Vec<Cut> {
-    let steps = [RepairStep::Seal, RepairStep::Revive, RepairStep::Record, RepairStep::Publish];
-    let cut = |(turn, step): (u64, RepairStep)| {
-        let is_for_all = matches!(step, RepairStep::Seal | RepairStep::Publish);
-        let moment = [Moment::Before, Moment::Within, Moment::After][(turn % 3) as usize];
-        Cut { step, moment, spared: if is_for_all { rng.random_range(0..2) } else { 0 } }
-    };
-    (seed % 3..).zip(steps).map(cut).collect()
-}
-
-/// The administrator's way to the cells. The tool hears no answer to a step that is cut, and is run again.
-struct Tool {
-    cluster: Arc<Cluster>,
-    port: Arc<Port>,
-    cuts: Mutex<Vec<Cut>>,
-}
-
-impl Tool {
-    fn take_cut(&self, step: RepairStep) -> Option<Moment> {
-        let mut cuts = self.cuts.lock();
-        let place = cuts.iter().position(|cut| cut.step == step)?;
-        if cuts[place].spared > 0 {
-            cuts[place].spared -= 1;
-            return None;
-        }
-        Some(cuts.remove(place).moment)
-    }
-}
-
-#[async_trait]
-impl Cells for Tool {
-    async fn ask(&self, address: &str, request: RepairRequest) -> Result<RepairReply, AdminError> {
-        let (host, cut) = (Host::at(address), self.take_cut(request.step()));
-        let call =
-            self.port.admin(host, "repair", STEP_WAIT, move |node| async move { node.repair(request).await });
-        let Some(moment) = cut else { return call.await };
-
-        let (after_us, writes, submissions) = self
-            .cluster
-            .draw(|rng| (rng.random_range(0..15_000), rng.random_range(0..4), rng.random_range(0..4)));
-        match moment {
-            Moment::Before => drop(call),
-            Moment::Within => drop(timeout(Duration::from_micros(after_us), call).await),
-            Moment::After => drop(call.await),
-        }
-        self.cluster.crash(host, Crash::Power { writes, submissions });
-        self.cluster.tally.count("steps of repairs cut short");
-        Err(AdminError::Failed(format!("{host} has crashed")))
     }
 }

@@ -66,7 +66,7 @@ impl Story {
         self.cluster.failure().map_or(Ok(()), |failure| Err(Failure::Wrong(failure)))
     }
 
-    fn lose_region(&self, region: &str) {
+    pub(super) fn lose_region(&self, region: &str) {
         self.hosts_in(region).into_iter().for_each(|host| self.cluster.lose(host));
     }
 

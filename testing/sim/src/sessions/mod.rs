@@ -20,7 +20,7 @@ use kv::{Key, Timestamp, command::Keyspace, mvcc::split_version_key, request::Wa
 pub use mix::Mix;
 use parking_lot::Mutex;
 use rand::{RngExt, rngs::StdRng};
-pub use rows::Row;
+pub use rows::{DOMICILES, Row, receipts, span};
 use session::{Session, Stop};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout};

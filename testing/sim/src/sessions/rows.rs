@@ -56,6 +56,11 @@ pub fn receipt(domicile: DomicileId, number: u64) -> Key {
     key.into()
 }
 
+/// The rows and the receipts of a domicile.
+pub fn span(domicile: DomicileId) -> Span {
+    Span::new(key::index_prefix(domicile, TABLE, 1), receipts(domicile).end)
+}
+
 pub fn receipts(domicile: DomicileId) -> Span {
     key::index_span(domicile, RECEIPTS, 1)
 }

@@ -4,7 +4,7 @@ use super::{
     mix::Statement,
     rows::{Row, Value, decode, encode},
 };
-use crate::{planted::Planted, tally::Tally};
+use crate::{bad_files::BAD_BLOCK, planted::Planted, tally::Tally};
 use kv::{Span, mvcc::LockStrength, request::WaitPolicy};
 use rand::{RngExt, rngs::StdRng};
 use std::{collections::BTreeMap, time::Duration};
@@ -31,6 +31,7 @@ pub enum Stop {
 impl From<TxnError> for Stop {
     fn from(error: TxnError) -> Stop {
         match error.kind() {
+            TxnErrorKind::Corrupt if error.to_string().contains(BAD_BLOCK) => Stop::Failed(error),
             TxnErrorKind::Corrupt | TxnErrorKind::Bug => Stop::Wrong(format!("{error:?}")),
             _ => Stop::Failed(error),
         }

@@ -1,5 +1,6 @@
 //! Seeds of the simulator on the fast network. See `sim::seeds` for how to run others.
 
+mod combined;
 mod counters;
 mod external;
 mod isolation;

@@ -12,12 +12,12 @@ const SEEDS: u64 = 3;
 /// Seeds within which the planted fault must be found.
 const FOUND_WITHIN: u64 = 20;
 
-fn assert_seeds_pass(count: u64, run: impl Fn(u64) -> Result<Report, Failure>) {
+pub fn assert_seeds_pass(count: u64, run: impl Fn(u64) -> Result<Report, Failure>) {
     let fails = |seed: &u64| {
         let outcome = run(*seed);
         match &outcome {
             Ok(report) => println!("seed {seed}: {report:?}"),
-            Err(failure) => println!("seed {seed} FAILED (again: make sim SEED={seed}): {failure}"),
+            Err(failure) => println!("seed {seed} FAILED (again: run this test with SEED={seed}): {failure}"),
         }
         outcome.is_err()
     };
