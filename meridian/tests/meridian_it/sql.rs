@@ -27,3 +27,31 @@ pub async fn refused(client: &Client, sql: &str, code: &str, text: &str) {
     let said = error.as_db_error().unwrap_or_else(|| panic!("{sql}: {error:?}"));
     assert!(said.code().code() == code && said.message().contains(text), "{sql}: {said:?}");
 }
+
+/// A connection that collects the warnings of its statements.
+pub struct WarnedClient {
+    pub client: Client,
+    warnings: std::sync::mpsc::Receiver<String>,
+}
+
+impl WarnedClient {
+    pub async fn connect(url: &str) -> WarnedClient {
+        let (sender, warnings) = std::sync::mpsc::channel();
+        let hear = move |notice: tokio_postgres::error::DbError| {
+            if notice.severity() == "WARNING" {
+                drop(sender.send(format!("{} {}", notice.message(), notice.detail().unwrap_or_default())));
+            }
+        };
+        WarnedClient {
+            client: workload::postgres::connect_and_hear(url, hear).await.expect("a connection"),
+            warnings,
+        }
+    }
+
+    /// Runs statements, and returns a line with the message and the detail of each warning.
+    pub async fn warnings_of(&self, sql: &str) -> String {
+        self.warnings.try_iter().for_each(drop);
+        run(&self.client, sql).await;
+        Vec::from_iter(self.warnings.try_iter()).join("\n")
+    }
+}

@@ -69,6 +69,18 @@ async fn a_token_shows_its_commit_at_every_router_and_the_views_tell_of_time() {
         }
     }
 
+    let session = crate::sql::WarnedClient::connect(&demo.url).await;
+    for (sql, warns) in [
+        ("update t set v = 0; select meridian_commit_timestamp()", true),
+        ("update t set v = 0 returning meridian_commit_timestamp()", true),
+        ("do 'begin update t set v = 0; perform meridian_commit_timestamp(); end'", true),
+        ("begin; update t set v = 0; commit; select meridian_commit_timestamp()", false),
+        ("select meridian_commit_timestamp()", false),
+        ("update t set v = 0", false),
+    ] {
+        assert_eq!(session.warnings_of(sql).await.contains("its own transaction"), warns, "{sql}");
+    }
+
     run(writer, "begin; select * from t").await;
     refused(writer, "set meridian.consistency = 'external'", "25001", "before any query").await;
     run(writer, "rollback").await;

@@ -75,6 +75,8 @@ pub struct Settings {
     pub(crate) transaction_id: Option<i64>,
     /// What `pg_export_snapshot()` answers in this statement and transaction.
     pub(crate) exported: Option<kv::Timestamp>,
+    /// The transaction has called `meridian_commit_timestamp()`.
+    pub(crate) has_read_commit_timestamp: bool,
     /// A setting has got a value that may come from a row, and the `ReadTracker` has not been told yet.
     pub(crate) has_computed_value: bool,
     /// Names of reported parameters that changed since the client was last told.
@@ -109,6 +111,7 @@ impl Settings {
             derived: Derived::default(),
             transaction_id: None,
             exported: None,
+            has_read_commit_timestamp: false,
             has_computed_value: false,
             levels: Levels::default(),
             changed: Vec::new(),
@@ -281,6 +284,7 @@ impl Settings {
         self.savepoints.clear();
         (self.levels.of_block, self.levels.began_deferrable) = (None, None);
         (self.transaction_id, self.exported) = (None, None);
+        self.has_read_commit_timestamp = false;
         let begin = self.at_begin.take();
         let had_local = !self.local.is_empty();
         if had_local {

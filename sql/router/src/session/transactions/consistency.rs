@@ -50,6 +50,7 @@ fn set_too_late() -> SqlError {
 impl SessionShared {
     /// `meridian_commit_timestamp()`.
     pub(crate) fn commit_timestamp(&self) -> Datum {
+        self.settings.lock().has_read_commit_timestamp = true;
         let last = *self.last_commit.lock();
         last.map_or(Datum::Null, |at| Datum::Numeric(as_number(at)))
     }
@@ -60,6 +61,18 @@ impl SessionShared {
 }
 
 impl Session {
+    /// Notes the commit of a transaction that has written. The statements of one query string are one transaction, so a client
+    /// easily mistakes the timestamp of the previous commit for that of this one.
+    pub(crate) fn note_own_commit(&mut self, at: Timestamp) {
+        self.shared.note_commit(at);
+        if self.shared.settings.lock().has_read_commit_timestamp {
+            let text =
+                "the result of meridian_commit_timestamp() does not cover the writes of its own transaction";
+            let hint = "Call it after COMMIT, or in a separate query.";
+            self.notice(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
+        }
+    }
+
     pub(crate) fn wants_external(&self) -> bool {
         self.shared.settings.lock().derived().is_external
     }

@@ -207,7 +207,7 @@ impl Session {
         }
 
         if let Some(at) = txn.as_ref().and_then(Transaction::commit_ts) {
-            self.shared.note_commit(at);
+            self.note_own_commit(at);
         }
 
         // The uses go first: the jobs of a schema change would wait for them.
