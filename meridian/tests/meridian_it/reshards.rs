@@ -1,7 +1,7 @@
 //! Resharding as a user sees it: groups, Citus's function, the view, rights, regions and the past.
 
 use super::demo::Demo;
-use super::sql::{refused, rows, run};
+use super::sql::{WarnedClient, refused, rows, run, table};
 use tokio_postgres::Client;
 use workload::postgres::connect;
 
@@ -41,6 +41,10 @@ async fn live_tables_get_other_shard_keys() {
     a_wrong_row_stops_the_switch(&client).await;
     distributed_tables_are_altered(&client).await;
     what_cannot_be_resharded_is_refused(&client).await;
+    unusable_keys_are_refused_with_their_reason(&client).await;
+    migrations_run_while_a_reshard_is_paused(&client, &connect_to(&demo.urls[1], "shop").await).await;
+    split_points_get_their_shard_key(&WarnedClient::connect(&demo.url.replace("/app?", "/shop?")).await)
+        .await;
 
     run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
         .await;
@@ -237,4 +241,86 @@ async fn rows_are_resharded_in_their_regions(here: &Client, there: &Client) {
     run(there, "alter table people drop shard by").await;
     let by_region = "select meridian_region::text, count(*) from people group by 1 order by 1";
     assert_eq!(rows(here, by_region).await, "eu-west|30\nus-east|29");
+}
+
+async fn unusable_keys_are_refused_with_their_reason(client: &Client) {
+    run(client, "create extension citext; create table mails (id citext primary key)").await;
+    run(
+        client,
+        "create collation caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+    )
+    .await;
+    for (column, reason) in [
+        ("int primary key deferrable", "a deferrable primary key"),
+        ("text collate caseless primary key", "nondeterministic collation"),
+        ("int, mail citext, primary key (id, mail)", "citext"),
+    ] {
+        refused(client, &format!("create table odd (id {column}) shard by spread(id)"), "42P16", reason)
+            .await;
+    }
+    refused(client, "alter table mails set shard by spread(id)", "42804", "citext").await;
+
+    let error =
+        client.batch_execute("select create_distributed_table('mails', 'id')").await.expect_err("a refusal");
+    assert!(
+        error.as_db_error().and_then(|error| error.detail()).is_some_and(|detail| detail.contains("citext")),
+        "{error:?}"
+    );
+}
+
+async fn migrations_run_while_a_reshard_is_paused(client: &Client, writer: &Client) {
+    let create = "create schema early;
+        create table early.m (id serial primary key, a int not null constraint small check (a < 9) constraint positive check (a > 0),
+            b int constraint once unique, twice int generated always as (a * 2) stored);
+        create index by_a on early.m (a); create index by_sum on early.m ((a + b)) where a > 0; insert into early.m (a, b) values (1, 1)";
+    run(client, create).await;
+    run(client, "alter table early.m set shard by spread(id) rest before switch").await;
+    for sql in [
+        "alter schema early rename to late",
+        "alter table late.m alter b set default 1, alter a drop not null, drop constraint small",
+        "alter table late.m rename id to key",
+        "begin; alter table late.m drop constraint once; insert into late.m (a) values (20); commit",
+        "begin; drop index late.by_sum; delete from late.m; rollback",
+        "alter index late.by_sum set copies 3",
+        "alter table late.m reshard switch",
+        "alter table late.m rename a to amount",
+        "alter table late.m rename constraint positive to above_zero",
+        "alter index late.by_sum rename to by_total",
+        "drop index late.by_a",
+    ] {
+        run(client, sql).await;
+        run(writer, "update late.m set b = b + 10").await;
+    }
+    assert_eq!(shown(client, "new_key", "m").await, "spread(key)");
+    for action in ["alter b set not null", "add check (b > 0)", "add unique (b)", "drop b"] {
+        refused(client, &format!("alter table late.m {action}"), "55000", "being resharded").await;
+    }
+
+    // Each switch verifies that both shapes have the same rows and index entries.
+    for step in ["reverse", "complete"] {
+        run(client, &format!("alter table late.m reshard {step}")).await;
+        let insert = "insert into late.m (amount) values (30), (null) returning b, twice";
+        assert_eq!(rows(writer, insert).await, "1|60\n1|NULL", "{step}");
+        refused(writer, "update late.m set amount = 0 where key = 1", "23514", "above_zero").await;
+        let indexes = "select indexname from pg_indexes where schemaname = 'late' order by 1";
+        assert_eq!(rows(writer, indexes).await, "by_total\nm_pkey", "{step}");
+        assert!(rows(writer, "show create table late.m").await.contains("by_total SET COPIES 3"), "{step}");
+    }
+}
+
+async fn split_points_get_their_shard_key(session: &WarnedClient) {
+    let client = &session.client;
+    let create = "create table rides (city text, id int, primary key (city, id)) shard by spread(id)";
+    run(client, &format!("{create}; insert into rides values ('paris', 50)")).await;
+
+    let shard_key = rows(client, "select meridian_shard from rides").await;
+    let points = table(client, "alter table rides split at values ('paris', 50)").await;
+    for literal in [format!("'{shard_key}'"), format!("'{shard_key}'::bytea")] {
+        assert_eq!(
+            table(client, &format!("alter table rides split at values ({literal}, 'paris', 50)")).await,
+            points
+        );
+    }
+    let warnings = session.warnings_of("alter table rides unsplit at values ('paris'), ('rome')").await;
+    assert_eq!(warnings.matches("the bytes of its shard key").count(), 1, "{warnings}");
 }

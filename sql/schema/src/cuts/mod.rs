@@ -3,6 +3,7 @@
 //! ```text
 //! lasting     which relations may be cut
 //! keys        values to boundaries
+//! shard_key   computes the hidden first value in a table with SHARD BY
 //! send        asks the ranges
 //! release     lets cuts be merged away
 //! align       gives the tables of a group each other's boundaries
@@ -14,6 +15,7 @@
 
 mod lasting;
 mod keys;
+mod shard_key;
 mod send;
 mod release;
 mod align;
@@ -27,3 +29,4 @@ pub use keys::{CUTS_MAX, Cut, convert_key_value, cuts_at, too_many_cuts};
 pub use lasting::must_last;
 pub use release::{release, release_within};
 pub use send::{split, split_until};
+pub use shard_key::with_shard_key;

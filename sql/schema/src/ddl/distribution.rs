@@ -183,7 +183,18 @@ pub fn check_unique(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResu
     if !index.unique || index.over_row_ids || index.columns.iter().any(|key| key.column_id == column.id) {
         return Ok(());
     }
-    Err(SqlError::unsupported(format!("cannot create constraint on \"{}\"", table.name))
+
+    let error = SqlError::unsupported(format!("cannot create constraint on \"{}\"", table.name));
+    if index.columns.iter().any(|key| key.declared_column_id() == column.id) {
+        let detail = format!(
+            "\"{}\" compares the distribution column \"{}\" as citext or by a collation, but shards are chosen by its bytes.",
+            index.name, column.name
+        );
+        return Err(error
+            .with_detail(detail)
+            .with_hint("Distribute the table by another column, or use text with the collation \"C\"."));
+    }
+    Err(error
         .with_detail(
             "Distributed relations cannot have UNIQUE or PRIMARY KEY constraints that do not include the partition column.",
         )

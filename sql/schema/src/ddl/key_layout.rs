@@ -1,7 +1,7 @@
 //! Gives a new index its buckets, directions and storage parameters, and notes where it is to be cut.
 
 use super::storage_parameters::{Holder, checked};
-use crate::cuts::{CUTS_MAX, cuts_at, must_last, too_many_cuts};
+use crate::cuts::{CUTS_MAX, cuts_at, must_last, too_many_cuts, with_shard_key};
 use crate::editor::Editor;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
@@ -67,6 +67,8 @@ pub async fn note_cuts(
             let bound = planner::constant(expr, "SPLIT AT", &edit.catalog)?;
             values.push((edit.evaluate(&bound, &[]).await?, bound.ty().id));
         }
+        let values =
+            with_shard_key(&edit.catalog.snapshot, table, index, &values, ctx, &mut edit.outcome.notices);
         edit.schema.cuts.extend(cuts_at(&codec, &values, ctx)?.into_iter().map(|cut| cut.key));
     }
     Ok(())

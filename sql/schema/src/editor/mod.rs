@@ -12,6 +12,7 @@ mod type_usage;
 mod edit;
 mod evaluate;
 mod routine_copies;
+mod paused_reshard;
 mod table;
 mod names;
 mod load;

@@ -115,7 +115,10 @@ fn prepare(
 
         let (codec, mut keys) = (IndexCodec::new(table.id, &table.descriptor, &index)?, BTreeSet::new());
         for point in points {
-            for cut in cuts::cuts_at(&codec, point, &admin.eval)? {
+            let (eval, warnings) = (&admin.eval, &mut admin.notices);
+            let point =
+                cuts::with_shard_key(&catalog.snapshot, &table.descriptor, &index, point, eval, warnings);
+            for cut in cuts::cuts_at(&codec, &point, &admin.eval)? {
                 rows.push(vec![Datum::bytea(&cut.key), Datum::text(&cut.pretty)]);
                 keys.insert(cut.key);
             }
