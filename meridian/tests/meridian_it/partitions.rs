@@ -27,6 +27,7 @@ async fn partitions_hold_beside_other_sessions() {
     keys_that_bytes_cannot_compare_are_refused(&demo).await;
     a_look_up_asks_only_the_region_of_its_partition(&demo).await;
     a_moved_row_keeps_its_region(&demo).await;
+    bounds_name_their_objects(&demo).await;
 }
 
 async fn a_new_bound_waits_for_writers(s: Scene) {
@@ -161,4 +162,24 @@ async fn a_look_up_asks_only_the_region_of_its_partition(demo: &Demo) {
     };
     assert!(asks_us("US").await);
     assert!(!asks_us("DE").await);
+}
+
+/// The second router has not loaded the named objects before.
+async fn bounds_name_their_objects(demo: &Demo) {
+    let (client, other) = (session(demo, 0, "keys").await.0, session(demo, 1, "keys").await.0);
+    run(&client, "create schema far; create table far.named (); create type far.mood as enum ()").await;
+    for (ty, name) in [("regclass", "far.named"), ("regtype", "far.mood"), ("regnamespace", "far")] {
+        let bound = format!("FOR VALUES IN ('{name}')");
+        let parent = format!("create table by_{ty} (r {ty}) partition by list (r)");
+        run(&client, &format!("{parent}; create table of_{ty} partition of by_{ty} {bound}")).await;
+
+        for query in [
+            format!("select pg_get_expr(relpartbound, oid) from pg_class where relname = 'of_{ty}'"),
+            format!("show create table of_{ty}"),
+        ] {
+            let shown = rows(&other, &query).await;
+            assert!(shown.contains(&bound), "{shown}");
+        }
+        run(&other, &format!("insert into by_{ty} values ('{name}')")).await;
+    }
 }

@@ -26,6 +26,8 @@ pub enum Reader {
 pub struct Printer<'a> {
     pub view: &'a dyn CatalogView,
     pub ctx: &'a EvalContext,
+    /// Names the object in a value of `regclass` or a similar type. For `None`, the value is printed as `ctx` prints it.
+    pub object_name: &'a (dyn Fn(TypeId, u32) -> Option<String> + Sync),
 }
 
 /// The parts in parentheses, unless there is only one.
@@ -73,6 +75,13 @@ impl Key {
 
 impl Printer<'_> {
     fn text(&self, value: &Datum, ty: TypeId) -> String {
+        if let Datum::Oid(oid) = value
+            && ty.is_reg()
+            && let Some(name) = (self.object_name)(ty, *oid)
+        {
+            return name;
+        }
+
         let mut value = value.clone();
         if let Ok(members) = self.view.enums().get(ty.element().unwrap_or(ty)) {
             // A member is never removed.

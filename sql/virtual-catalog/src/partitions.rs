@@ -23,10 +23,15 @@ fn context(catalog: &SessionCatalog) -> EvalContext {
     EvalContext { time_zone: zone.map_or(plain.time_zone.clone(), |row| row.value.into()), ..plain }
 }
 
+/// Bounds name their objects, because an OID means something else in the database that restores a dump.
+fn object_name(catalog: &SessionCatalog) -> impl Fn(TypeId, u32) -> Option<String> + Sync {
+    move |ty, oid| catalog.virtuals.reg_out(catalog, ty.0, oid)
+}
+
 /// `relpartbound`.
 pub fn bound(catalog: &SessionCatalog, id: u32, table: &TableDescriptor) -> Option<String> {
     table.parent_id()?;
-    Printer { view: catalog, ctx: &context(catalog) }.bound(id, table)
+    Printer { view: catalog, ctx: &context(catalog), object_name: &object_name(catalog) }.bound(id, table)
 }
 
 /// `RANGE (a, lower(b))`.
@@ -242,7 +247,8 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<
             text(catalog.snapshot.table(oid).and_then(|table| key_definition(catalog, &table.descriptor)))
         }
         "pg_get_partition_constraintdef" => {
-            let printer = Printer { view: catalog, ctx: &context(catalog) };
+            let printer =
+                Printer { view: catalog, ctx: &context(catalog), object_name: &object_name(catalog) };
             text(
                 catalog
                     .snapshot

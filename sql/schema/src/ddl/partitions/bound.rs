@@ -76,7 +76,7 @@ async fn range(
     let (lower, upper) = (edges(edit, parent, from).await?, edges(edit, parent, to).await?);
     let (start, end) = (parent.compared_edges(lower.clone())?, parent.compared_edges(upper.clone())?);
     if compare_edges(&parent.partition_key_types(), &start, &end).is_ge() {
-        let printer = Printer { view: &edit.catalog, ctx: &edit.session.eval };
+        let printer = Printer { view: &edit.catalog, ctx: &edit.session.eval, object_name: &|_, _| None };
         let [lower, upper] = [lower, upper].map(|edges| printer.edges(parent, &edges));
         return Err(invalid_object(format!("empty range bound specified for partition \"{name}\""))
             .with_detail(format!(
@@ -189,7 +189,7 @@ pub enum Rows {
 pub async fn renew_checks(edit: &mut Editor<'_>, id: u32, rows: Rows) -> SqlResult<()> {
     for id in subtree(edit, id)? {
         let own = table(edit, id)?;
-        let sql = Printer { view: &edit.catalog, ctx: &EvalContext::default() }
+        let sql = Printer { view: &edit.catalog, ctx: &EvalContext::default(), object_name: &|_, _| None }
             .constraint(&own, Reader::Writers)?;
         let mut changed = (*own.descriptor).clone();
         changed.checks.retain(|check| !is_bound_check(&check.name));
