@@ -135,3 +135,34 @@ async fn a_follower_that_is_cut_off_sends_readers_on() {
         assert_eq!(got.as_deref(), Some("b"), "seed {seed}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_forged_future_timestamp_is_refused_and_leaves_no_trace() {
+    const HOUR_NS: u64 = 3_600_000_000_000;
+    let (c, client) = cluster().await;
+    client.put(1, "a").await.unwrap();
+    let (cell, future) = (c.cell(c.leaseholder(FIRST).unwrap()), c.now().add_ns(HOUR_NS));
+    let honest = Header {
+        version: kv::WIRE_VERSION,
+        range_id: FIRST.0,
+        principal: "test".to_owned(),
+        ..Default::default()
+    };
+    let put = Request::Put(Put { key: key(1), value: "b".into(), sequence: 0 });
+
+    let forged_clock = kv::ClockTimestamp { wall_ns: future.wall_ns, logical: 0 };
+    for (header, reason) in [
+        (Header { now: forged_clock, ..honest.clone() }, "ahead of this node's"),
+        (Header { timestamp: future, ..honest.clone() }, "too far in the future"),
+    ] {
+        for request in [Request::Get(Get { key: key(1), lock: 0 }), put.clone()] {
+            let error = cell.handle_batch(BatchRequest::new(header.clone(), [request])).await.unwrap_err();
+            assert!(error.to_string().contains(reason), "{error}");
+        }
+    }
+
+    // A moved clock, an entry in the timestamp cache or a stored version would each push this write into the future.
+    assert_eq!(client.get(1).await.as_deref(), Some("a"));
+    let reply = cell.handle_batch(BatchRequest::new(honest, [put])).await.unwrap();
+    assert!(reply.timestamp < future && reply.now < forged_clock, "{reply:?}");
+}

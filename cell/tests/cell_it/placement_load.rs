@@ -251,6 +251,19 @@ fn a_range_is_not_cut_if_that_would_help_nobody() {
 }
 
 #[test]
+fn the_buckets_of_a_hashed_index_spread_over_all_leaseholders() {
+    let mut world = World::new(1, 3, Some(1_000_000));
+    (0..16).for_each(|_| world.add(0, [1, 2, 3], 100_000, 10));
+    // The keys still ascend within each bucket, so no split would help.
+    world.work.iter_mut().for_each(|work| work.pattern = Pattern::OneEnd);
+
+    world.settle(20, "sixteen buckets");
+    assert!(world.costs_us().iter().all(|cost_us| *cost_us < 750_000), "{:?}", world.costs_us());
+    assert!((1..=3).all(|store| world.work.iter().any(|work| work.holder == StoreId(store))));
+    assert_eq!(world.ranges.len(), 16);
+}
+
+#[test]
 fn leases_move_before_replicas_do() {
     let mut world = World::new(1, 3, Some(1_000_000));
     (0..12).for_each(|_| world.add(0, [1, 2, 3], 100_000, 0));

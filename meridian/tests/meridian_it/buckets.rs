@@ -2,7 +2,7 @@
 
 use super::demo::Demo;
 use super::sql::{refused, rows, run, table};
-use super::together::has_ranges;
+use super::together::{becomes, has_ranges};
 use tokio_postgres::Client;
 use workload::postgres::connect;
 
@@ -121,6 +121,8 @@ async fn buckets_show_in_plans_and_ranges_and_not_in_the_catalog_of_postgresql()
     let index = rows(&client, "select pg_get_indexdef('by_time'::regclass)").await;
     assert_eq!(index, "CREATE UNIQUE INDEX by_time ON public.events USING btree (at)");
 
+    ascending_keys_reach_every_range(&client).await;
+
     // Another locality builds all indexes anew.
     run(&client, "alter table events set locality regional by table in \"us-east\"").await;
     assert!(definition(&client, "events").await.contains("(at) USING HASH WITH (bucket_count = 3)"));
@@ -137,4 +139,15 @@ async fn buckets_show_in_plans_and_ranges_and_not_in_the_catalog_of_postgresql()
     ] {
         refused(&client, &format!("create index on events {sql}"), code, text).await;
     }
+}
+
+/// The leases of these ranges spread only under load, which `cell/tests/cell_it/placement_load.rs` shows.
+async fn ascending_keys_reach_every_range(client: &Client) {
+    run(client, "create table log (id serial primary key using hash with (bucket_count = 4), line text)")
+        .await;
+    has_ranges(client, "log_pkey", 4).await;
+    run(client, "insert into log (line) select repeat('x', 2000) from generate_series(1, 200)").await;
+    let even =
+        "select count(*) from meridian_catalog.table_ranges where table_name = 'log' and bytes > 60000";
+    becomes(client, even, "4").await;
 }

@@ -79,7 +79,7 @@ async fn a_plan_says_what_then_moves() {
     let share = moved_by_plan(&client, relocate).await;
     assert!((share - 1.0).abs() <= ERROR_MAX, "{relocate}: {share}");
 
-    a_rebalance_runs_until_nothing_is_left(&client).await;
+    a_rebalance_runs_until_nothing_is_left(&client, &connect(&url).await).await;
     whatif_answers_without_a_region(&client).await;
 }
 
@@ -209,14 +209,15 @@ async fn whatif_goes_by_the_replicas(client: &Client, url: &str) {
     run(client, "reset role").await;
 }
 
-async fn a_rebalance_runs_until_nothing_is_left(client: &Client) {
+async fn a_rebalance_runs_until_nothing_is_left(client: &Client, writer: &Client) {
     assert_eq!(rows(client, "select citus_rebalance_start()").await, "NULL");
     assert_eq!(rows(client, "select count(*) from citus_rebalance_status()").await, "0");
     refused(client, "select citus_rebalance_stop()", "55000", "no ongoing rebalance").await;
     refused(client, "select citus_rebalance_start('by_luck')", "22023", "rebalance strategy").await;
 
     // So many ranges that the driver needs many looks for them.
-    run(client, "create table small (id int primary key)").await;
+    run(client, "create table small (id int primary key, updates int)").await;
+    run(client, "insert into small select generate_series(1, 12), 0").await;
     run(client, "alter table small split at select generate_series(1, 12)").await;
     run(client, r#"alter database shop set primary region "us-east""#).await;
     let first =
@@ -231,7 +232,19 @@ async fn a_rebalance_runs_until_nothing_is_left(client: &Client) {
     refused(client, "select citus_rebalance_start()", "55006", "already running as job 1").await;
     let status = "select job_id, state, job_type, finished_at is null, details -> 'task_state_counts' ? 'runnable' from citus_rebalance_status()";
     assert_eq!(rows(client, status).await, "1|running|rebalance|t|t");
-    run(client, "select citus_rebalance_wait()").await;
+
+    // Each update writes to all the ranges that move, and none may fail.
+    let writing = async {
+        let mut updates = 0;
+        while updates == 0 || rows(writer, status).await.contains("running") {
+            run(writer, "update small set updates = updates + 1").await;
+            updates += 1;
+        }
+        updates
+    };
+    let (updates, ()) = tokio::join!(writing, run(client, "select citus_rebalance_wait()"));
+    assert!(updates > 1, "no update has committed while the rebalance ran");
+    assert_eq!(rows(client, "select updates, count(*) from small group by 1").await, format!("{updates}|12"));
     assert_eq!(rows(client, status).await, "1|finished|rebalance|f|f");
     assert_eq!(rows(client, PENDING).await, "0");
 }

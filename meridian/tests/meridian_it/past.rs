@@ -58,9 +58,30 @@ async fn the_past_is_read_as_it_was() {
         format!("select v from t as of system time '{before}' where id = 1; select v from t where id = 1");
     assert_eq!(rows(&there, &both).await, "old\nnew", "a statement's time is its own");
 
+    reads_of_the_past_take_no_lock(&here, &there, &before).await;
     run(&here, "drop table t").await;
     assert_eq!(rows(&there, &past).await, "1|old\n2|gone", "what was dropped since");
     bounds(&here, &there).await;
+}
+
+/// Neither session ends its transaction before the other's statement, so any wait for a lock would reach the timeout.
+async fn reads_of_the_past_take_no_lock(writer: &Client, reader: &Client, time: &str) {
+    const LIMIT: &str = "set local lock_timeout = '60 s'";
+    let (begin, read) =
+        (format!("begin as of system time '{time}'; {LIMIT}"), "select v from t where id = 1");
+    let lock =
+        format!("begin; {LIMIT}; select from t for update nowait; lock table t; update t set v = 'newer'");
+
+    run(reader, &begin).await;
+    assert_eq!(rows(reader, read).await, "old");
+    run(writer, &lock).await;
+    run(reader, "commit").await;
+
+    run(reader, &begin).await;
+    assert_eq!(rows(reader, read).await, "old");
+    run(writer, "alter table t drop w; commit").await;
+    assert_eq!(error(reader, &format!("{read} for share")).await, "25006");
+    run(reader, "rollback").await;
 }
 
 /// The time is one that the replicas near by serve.

@@ -43,6 +43,11 @@ async fn policies_decide_where_rows_are() {
     a_filled_table_gets_a_policy(&here, &there).await;
     a_module_in_use_is_kept(&here, &there).await;
     a_module_makes_shard_keys(&here).await;
+    a_looping_module_fails_only_its_statement(
+        &here,
+        &connect(&shop(&demo.urls[0])).await.expect("a connection"),
+    )
+    .await;
 
     // Rows that may not leave their region are read and compared by the routers there.
     run(
@@ -464,4 +469,33 @@ async fn shard_keys_are_compared_in_all_regions(vault: &[Client]) {
         assert_eq!(rows(client, "select count(*) from docs where tenant = 't1'").await, "30");
     }
     assert_eq!(rows(&vault[0], "select count(*) from docs where tenant = 't9'").await, "3");
+}
+
+/// Both sessions are at the same router.
+async fn a_looping_module_fails_only_its_statement(client: &Client, neighbour: &Client) {
+    const ROUNDS: usize = 10;
+    // The module loops for only one value, so it passes the tests of CREATE POLICY MODULE.
+    let looping = "(loop $ever (br_if $ever (i64.eq (local.get $n) (i64.const 424242)))) (local.set $region";
+    let code = wat::parse_str(include_str!("by_number.wat").replace("(local.set $region", looping))
+        .expect("a module");
+    let code: String = code.iter().map(|byte| format!("{byte:02x}")).collect();
+    run(client, &format!("create policy module looping from '\\x{code}'")).await;
+    let tables =
+        "create table stuck (n int) residency looping(n); create table sibling (n int) residency looping(n);
+        create table unrelated (n int)";
+    run(client, tables).await;
+
+    for n in 0..ROUNDS {
+        let writes = format!("insert into sibling values ({n}); insert into unrelated values ({n})");
+        tokio::join!(
+            refused(client, "insert into stuck values (1), (424242)", "38000", "looping"),
+            run(neighbour, &writes)
+        );
+    }
+    run(client, "insert into stuck values (2)").await;
+    assert_eq!(rows(client, "select n from stuck").await, "2");
+    assert_eq!(
+        rows(client, "select count(*) from sibling join unrelated using (n)").await,
+        ROUNDS.to_string()
+    );
 }
