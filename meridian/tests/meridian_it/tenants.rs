@@ -2,10 +2,12 @@
 
 use crate::cut_off::{answer, connect};
 use crate::demo::Demo;
-use crate::sql::{refused, rows, run};
+use crate::sql::{WarnedClient, refused, rows, run};
 use crate::together::becomes;
+use std::time::Duration;
 use tokio_postgres::Client;
 
+const MOVE_WAIT_MAX: Duration = Duration::from_secs(120);
 const TENANTS: &str = "select string_agg(concat_ws(' ', table_name, tenant, cell_class, copies, state), ', ' order by table_name) \
     from meridian_catalog.placement where database = current_database() and kind = 'tenant'";
 
@@ -33,12 +35,22 @@ async fn a_tenant_gets_ranges_and_copies_of_its_own() {
     tables_and_indexes_wish_for_copies(&client).await;
     statements_count_for_their_tenant(&client).await;
     it_outlasts_a_new_number_of_shards(&client).await;
+    the_end_of_an_isolation_is_announced(&WarnedClient::connect(&demo.url.replace("/app?", "/plain?")).await)
+        .await;
 
     run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
         .await;
     let [home, abroad] = [0, 1].map(|region| demo.urls[region].replace("/app?", "/vault?"));
     a_restricted_tenant_is_named_only_at_home(&connect(&home).await, &connect(&abroad).await).await;
     nor_in_another_database(&connect(&demo.urls[0]).await).await;
+
+    let relocate = r#"alter table files set locality regional by table in "us-east""#;
+    assert!(
+        rows(&connect(&home).await, &format!("explain {relocate}")).await.contains("lose their isolation")
+    );
+    let warnings =
+        WarnedClient::connect(&abroad).await.warnings_of("select undistribute_table('files')").await;
+    assert!(warnings.ends_with("Affected tenants: any in region \"eu-west\"."), "{warnings}");
 }
 
 async fn wrong_calls_are_refused(client: &Client) {
@@ -61,7 +73,7 @@ async fn its_range_holds_no_other_tenant(client: &Client) {
     let isolate =
         "select isolate_tenant_to_new_shard('orders', 7, 'CASCADE', shard_transfer_mode => 'force_logical')";
     let range = rows(client, isolate).await;
-    assert_eq!(rows(client, TENANTS).await, "items 7 met, orders 7 met");
+    becomes(client, TENANTS, "items 7 met, orders 7 met").await;
     refused(client, isolate, "55000", "already been isolated").await;
 
     // Its neighbours get 200 kB, and then it gets 10.
@@ -80,9 +92,9 @@ async fn its_range_holds_no_other_tenant(client: &Client) {
 
     run(client, "create table notes (id int8, tenant int8, primary key (id, tenant))").await;
     run(client, "select create_distributed_table('notes', 'tenant', colocate_with => 'orders')").await;
-    assert_eq!(rows(client, TENANTS).await, "items 7 met, notes 7 met, orders 7 met");
+    becomes(client, TENANTS, "items 7 met, notes 7 met, orders 7 met").await;
     run(client, "drop table notes; alter table items alter body type varchar(10) using left(body, 10)").await;
-    assert_eq!(rows(client, TENANTS).await, "items 7 met, orders 7 met", "it outlasts a rewrite");
+    becomes(client, TENANTS, "items 7 met, orders 7 met").await;
 }
 
 async fn it_is_placed_and_released(client: &Client) {
@@ -94,7 +106,16 @@ async fn it_is_placed_and_released(client: &Client) {
 
     run(client, "select meridian_place_tenant('orders', 7, 'gold', 5)").await;
     becomes(client, TENANTS, "items 7 gold 5 unmet, orders 7 gold 5 unmet").await;
-    let shown = rows(client, "show placement for table orders").await;
+    // A move for balance can begin at any time, and hides the reason while it lasts.
+    let settled = async {
+        loop {
+            let shown = rows(client, "show placement for table orders").await;
+            if !shown.contains("|moving|") {
+                return shown;
+            }
+        }
+    };
+    let shown = tokio::time::timeout(MOVE_WAIT_MAX, settled).await.expect("the moves end");
     assert!(
         shown.ends_with("0 of 5 copies lie on cells of the class \"gold\": 0 live cells have that class"),
         "{shown}"
@@ -108,7 +129,7 @@ async fn it_is_placed_and_released(client: &Client) {
         answer(client, "select meridian_release_tenant('orders', t) from generate_series(7, 8) t").await,
         "t f"
     );
-    assert_eq!(rows(client, TENANTS).await, "NULL");
+    becomes(client, TENANTS, "NULL").await;
 }
 
 async fn tables_and_indexes_wish_for_copies(client: &Client) {
@@ -116,6 +137,9 @@ async fn tables_and_indexes_wish_for_copies(client: &Client) {
     refused(client, "alter table alone set copies 2", "22023", "3, 5, 6 or 7").await;
     let plan = rows(client, "explain alter index by_v set copies 5").await;
     assert!(plan.starts_with("Moves ") && plan.contains("of plain/primary"), "{plan}");
+
+    let plan = rows(client, "explain alter table alone set columnar replica 1").await;
+    assert!(plan.starts_with("Builds columnar replicas from 1 row of \"alone\""), "{plan}");
 
     run(client, "alter index by_v set copies 5; alter table alone set cell class 'gold'").await;
     let wishes = "select string_agg(concat_ws(' ', kind, index_name, cell_class, copies, state), ', ' order by kind) \
@@ -163,6 +187,25 @@ async fn it_outlasts_a_new_number_of_shards(client: &Client) {
     )
     .await;
     assert_eq!(rows(client, "select count(*) from orders where tenant = 8").await, "6");
+}
+
+async fn the_end_of_an_isolation_is_announced(session: &WarnedClient) {
+    let client = &session.client;
+    run(client, "create policy module spread from builtin 'hash-buckets' with (buckets = 4)").await;
+    for (change, tables) in [
+        ("select alter_distributed_table('orders', shard_count => 3)", 0),
+        ("alter table orders add note text", 0),
+        ("select alter_distributed_table('orders', 'id')", 1),
+        ("alter table orders set shard by spread(id)", 1),
+        ("alter table orders set shard by spread(tenant)", 2),
+    ] {
+        let warnings = session.warnings_of(&format!("begin; {change}; rollback")).await;
+        assert_eq!(warnings.matches("Affected tenants: 8.").count(), tables, "{change}: {warnings}");
+    }
+
+    run(client, "alter table orders set shard by spread(tenant)").await;
+    let warnings = session.warnings_of("begin; alter table orders drop shard by; rollback").await;
+    assert!(warnings.contains("no longer co-located") && !warnings.contains("isolation"), "{warnings}");
 }
 
 async fn a_restricted_tenant_is_named_only_at_home(home: &Client, abroad: &Client) {

@@ -13,6 +13,7 @@ use crate::seam::{Forecast, Obstacle};
 use crate::statement::Statement;
 use crate::transaction::SchemaTransaction;
 use catalog::Feature;
+use catalog::job::JobDetails;
 use kv::{TxnId, request::WaitPolicy};
 use planner::parse::ddl::Ddl;
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,6 +81,9 @@ pub async fn forecast(
         };
         work.push(rows_line(statement, verb, id).await?);
     }
+    for id in tables_gaining_columnar_replicas(&edit, schema) {
+        work.push(rows_line(statement, "Builds columnar replicas from", id).await?);
+    }
     if work.is_empty() {
         work.push(if edit.touched.is_empty() { "Changes nothing" } else { ONLY_THE_CATALOG }.to_owned());
     }
@@ -87,6 +91,10 @@ pub async fn forecast(
     let held = edit.schema.attached.held.iter().filter(|id| !schema.attached.held.contains(*id));
     for table in held.filter_map(|id| edit.snapshot().table(*id)) {
         work.push(format!("Makes writers of \"{}\" wait until the transaction ends", table.descriptor.name));
+    }
+
+    for warning in Box::pin(statement.isolation_warnings(&edit)).await? {
+        work.push(format!("Warning: {}", warning.0.message));
     }
 
     obstacles.extend(transactions_ahead(&edit, uses, publisher).await?);
@@ -118,6 +126,18 @@ fn of_jobs(edit: &Editor<'_>, before: &SchemaTransaction) -> (BTreeMap<u32, RowW
     // Of the pairs with one key, the map keeps the last.
     work.sort_unstable();
     (work.into_iter().collect(), uses)
+}
+
+/// The cells build these replicas, so the job that waits for them reports no work on rows.
+fn tables_gaining_columnar_replicas(edit: &Editor<'_>, before: &SchemaTransaction) -> Vec<u32> {
+    let mut ids = Vec::new();
+    for job in edit.schema.jobs.values().filter(|job| !before.jobs.contains_key(&job.id)) {
+        if let Some(JobDetails::BuildCopies(build)) = &job.details {
+            ids.extend(build.earlier.iter().filter(|(_, count)| **count < build.replicas).map(|(id, _)| *id));
+        }
+    }
+    ids.retain(|id| edit.snapshot().table(*id).is_some_and(|table| !table.descriptor.is_partitioned()));
+    ids
 }
 
 async fn rows_line(statement: &Statement<'_>, verb: &str, id: u32) -> SqlResult<String> {

@@ -5,9 +5,10 @@ use crate::editor::{Desk, Editor, Run};
 use crate::publish::DeferredLocks;
 use crate::rows::locks::Lock;
 use crate::seam::{DdlOutcome, DdlSession};
+use crate::tenants::isolation_warning;
 use crate::transaction::{SchemaTransaction, without_scaffolding};
 use planner::parse::ddl::Ddl;
-use tables::error::{Retry, SqlResult};
+use tables::error::{Retry, SqlError, SqlResult};
 use tables::policy::Reader;
 use tables::snapshot::{Entry, Object};
 use txn::{Savepoint, Transaction};
@@ -90,6 +91,8 @@ impl Statement<'_> {
                     self.txn.rollback_to(start)?;
                 }
                 ran?;
+                let warnings = Box::pin(self.isolation_warnings(&edit)).await?;
+                edit.outcome.notices.extend(warnings);
                 let (edited, outcome) = edit.close();
                 *schema = edited;
                 return Ok(outcome);
@@ -122,6 +125,29 @@ impl Statement<'_> {
             }
         }
         Err(self.txn.retry("the schema has changed meanwhile").by_schema_change().into())
+    }
+
+    /// Returns a warning for each table whose tenants lose their isolation through the edits of this statement.
+    ///
+    /// # Errors
+    /// The tenants cannot be read.
+    pub async fn isolation_warnings(&self, edit: &Editor<'_>) -> SqlResult<Vec<SqlError>> {
+        let mut warnings = Vec::new();
+        if !matches!(self.ddl, Ddl::AlterTable { .. } | Ddl::Reshard(_)) {
+            return Ok(warnings);
+        }
+
+        for &id in &edit.touched {
+            let before = self.session.catalog.snapshot.loaded(id).map(|entry| &entry.object);
+            let after = edit.snapshot().loaded(id).map(|entry| &entry.object);
+            if let (Some(Object::Table(before)), Some(Object::Table(after))) = (before, after)
+                && before.primary.together.is_some()
+            {
+                let database = edit.database()?;
+                warnings.extend(isolation_warning(edit.db, &database, id, before, after).await?);
+            }
+        }
+        Ok(warnings)
     }
 
     /// Gives up the locks of the statement, which the jobs need for their steps, and waits for the jobs.

@@ -36,7 +36,7 @@ pub struct TenantValue {
     is_descending: bool,
     /// For a column that has got another type since.
     #[prost(string, tag = "4")]
-    text: String,
+    pub(super) text: String,
 }
 
 impl TenantValue {

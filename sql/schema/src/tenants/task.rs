@@ -174,7 +174,7 @@ pub async fn follow_erased(db: &Db, domicile: DomicileId, spans: &[Span]) -> Sql
     Ok(())
 }
 
-async fn has_tenants(db: &Db, domicile: DomicileId) -> SqlResult<bool> {
+pub(super) async fn has_tenants(db: &Db, domicile: DomicileId) -> SqlResult<bool> {
     let first_key = ScanOptions { keys_max: 1, values: Values::None, ..Default::default() };
     Ok(!db.scan(tenants_span(domicile), first_key).await?.rows.is_empty())
 }

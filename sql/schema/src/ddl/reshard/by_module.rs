@@ -89,7 +89,15 @@ fn set_alone(
 /// 2BP01: something reads the shard key.
 pub async fn remove(edit: &mut Editor<'_>, named: (u32, &TableDescriptor)) -> SqlResult<Tables> {
     let mut shapes = Tables::new();
-    for (id, table) in group::members(edit, named) {
+    let members = group::members(edit, named);
+    if members.len() > 1 && named.1.shared_columns().len() == 1 {
+        edit.warn(
+            format!("table \"{}\" is no longer co-located with the tables of its group", named.1.name),
+            "They share only the shard key. create_distributed_table co-locates them again.",
+        );
+    }
+
+    for (id, table) in members {
         let column = table.primary.policy_column_id();
         if column == 0 {
             continue;
