@@ -68,6 +68,12 @@ pub(crate) fn compress_command(command: &mut Command) {
     command.is_compressed = true;
 }
 
+/// The bytes that `expand_command` allocates.
+pub(crate) fn expanded_bytes(command: &Command) -> usize {
+    let parts = command.blocks.iter().map(|block| &block.entries).chain([&command.writes]);
+    parts.filter(|_| command.is_compressed).filter_map(|part| take_length(part)).map(|(len, _)| len).sum()
+}
+
 pub(crate) fn expand_command(command: &mut Command) -> Result<(), DecodeError> {
     if std::mem::take(&mut command.is_compressed) {
         for part in parts(command) {

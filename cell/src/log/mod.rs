@@ -43,6 +43,7 @@ use std::{
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU64, AtomicUsize, Ordering},
+        mpsc,
     },
     task::{Wake, Waker},
     thread::JoinHandle,
@@ -151,7 +152,9 @@ impl Wake for Filled {
 
 struct Inner {
     engine: Engine,
-    id: fetch::EngineId,
+    reads: mpsc::SyncSender<fetch::Job>,
+    /// Readers of files queue here before they lock their group, which async tasks need for appends.
+    read_turn: Mutex<()>,
     options: LogOptions,
     groups: RwLock<BTreeMap<RangeId, Arc<Mutex<Group>>>>,
     queue: Mutex<Queue>,
@@ -204,9 +207,11 @@ impl RaftEngineLog {
                 groups.insert(RangeId(id), Arc::new(Mutex::new(group)));
             }
         }
+        let (reads, jobs) = mpsc::sync_channel(0);
         let inner = Arc::new(Inner {
             engine,
-            id: fetch::EngineId::unused(),
+            reads,
+            read_turn: Mutex::default(),
             cached_bytes_max: AtomicUsize::new(options.cache_bytes),
             options,
             groups: RwLock::new(groups),
@@ -219,12 +224,16 @@ impl RaftEngineLog {
             cached_bytes: AtomicUsize::new(0),
             completions: OnceLock::new(),
         });
-        let spawn = |name: &'static str, run: fn(&Inner)| {
+        let spawn = |name: &'static str, run: Box<dyn FnOnce(&Inner) + Send>| {
             let inner = inner.clone();
             let thread = watch::thread(name, move || run(&inner));
             thread.map_err(|e| StoreError::Io(format!("cannot start thread {name}: {e}")))
         };
-        let threads = vec![spawn("log-writer", writer::run)?, spawn("log-purge", purge)?];
+        let threads = vec![
+            spawn("log-writer", Box::new(writer::run))?,
+            spawn("log-reader", Box::new(move |inner: &Inner| fetch::run(inner, &jobs)))?,
+            spawn("log-purge", Box::new(purge))?,
+        ];
         Ok(RaftEngineLog { inner, threads, directory })
     }
 
@@ -329,6 +338,9 @@ impl LogStore for RaftEngineLog {
         bytes_max: usize,
     ) -> Result<Vec<LogEntry>, StoreError> {
         let Some(state) = self.inner.group(group) else { return Ok(Vec::new()) };
+        let is_cached = state.lock().cached_from().is_some_and(|first| first <= start);
+        let _turn = (!is_cached).then(|| self.inner.read_turn.lock());
+
         let state = state.lock();
         let Some((first, last)) = state.bounds.span else { return Ok(Vec::new()) };
         let (start, end) = (start.max(first), end.min(last + 1));
@@ -388,6 +400,7 @@ impl Drop for RaftEngineLog {
         self.inner.filled.0.notify_all();
         *self.inner.purge.0.lock() = true;
         self.inner.purge.1.notify_all();
+        drop(self.inner.reads.send(fetch::Job::Close));
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
                 tracing::error!("a thread of the log ended by a panic");

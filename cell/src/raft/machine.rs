@@ -1,23 +1,23 @@
-//! The state machine that openraft drives: hands runs of committed entries to the replica.
+//! The state machine that openraft drives: tells the replica how far to apply its log.
 
-use super::{Entry, LogId, StoredMembership, Types, codec::entry_bytes};
+use super::{LogId, StoredMembership, Types};
 use futures::{Stream, StreamExt, future::BoxFuture};
 use openraft::{
     OptionalSend, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
     alias::{SnapshotMetaOf, SnapshotOf},
     storage::{EntryResponder, RaftStateMachine},
 };
-use std::{io, sync::Arc};
+use std::{collections::VecDeque, io, sync::Arc};
 
 /// What applies a range's log. Called by one task, in log order.
 pub trait Apply: Send + Sync {
     /// Applied log id and membership, as they are in the state store.
     fn applied(&self) -> (Option<LogId>, StoredMembership);
-    /// Applies a run of entries in order as one write of the state store (more than one if an entry demands it).
+    /// Reads the next run of entries, which ends at index `through` or before, and applies it. Returns the applied index.
     ///
     /// # Errors
     /// Stops the replica for good, by name.
-    fn apply(&self, entries: Vec<Entry>) -> BoxFuture<'_, io::Result<()>>;
+    fn apply(&self, through: u64) -> BoxFuture<'_, io::Result<u64>>;
     /// Puts the staged snapshot, which ends at `at`, in the place of the state.
     ///
     /// # Errors
@@ -36,11 +36,6 @@ pub async fn wait_until_gone(alive: &Alive) {
         tokio::time::sleep(STEP).await;
     }
 }
-
-/// Entries in one run.
-const RUN_ENTRIES_MAX: usize = 256;
-/// Bytes at which a run takes no further entry.
-const RUN_BYTES_MAX: usize = 1 << 20;
 
 /// openraft's view of a replica.
 pub struct Machine {
@@ -79,22 +74,21 @@ impl RaftStateMachine<Types> for Machine {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
+        // The entries are placeholders; see `GroupLog::entries_stream`.
+        let (mut through, mut responders) = (0, VecDeque::new());
+        while let Some(item) = entries.next().await {
+            let (placeholder, responder) = item?;
+            through = placeholder.log_id.index;
+            responders.extend(responder.map(|responder| (through, responder)));
+        }
+
         loop {
-            let mut run = Vec::new();
-            let mut responders = Vec::new();
-            let mut bytes = 0;
-            while run.len() < RUN_ENTRIES_MAX && bytes < RUN_BYTES_MAX {
-                let Some(item) = entries.next().await else { break };
-                let (entry, responder) = item?;
-                bytes += entry_bytes(&entry);
-                run.push(entry);
-                responders.extend(responder);
-            }
-            if run.is_empty() {
+            let applied = self.target.apply(through).await?;
+            let done = responders.partition_point(|(index, _)| *index <= applied);
+            responders.drain(..done).for_each(|(_, responder)| responder.send(()));
+            if applied >= through {
                 return Ok(());
             }
-            self.target.apply(run).await?;
-            responders.into_iter().for_each(|r| r.send(()));
         }
     }
     async fn get_snapshot_builder(&mut self) -> Builder {

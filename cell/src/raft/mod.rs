@@ -14,12 +14,14 @@
 mod runtime;
 pub mod codec;
 mod traced;
+pub mod memory;
 pub mod log;
 pub mod machine;
 mod rounds;
 pub mod pace;
 mod proposer;
 mod appends;
+mod window;
 pub mod network;
 
 pub(crate) use proposer::Proposer;
@@ -90,6 +92,15 @@ pub(crate) fn set_timers(raft: &Raft, timers: Timers) {
     // Setting them wakes the group, also if nothing changes.
     if config.is_tick_enabled() != run {
         config.tick(run);
+        config.elect(run);
+    }
+}
+
+/// Starts or stops only a group's own elections.
+pub(crate) fn set_election_timer(raft: &Raft, timers: Timers) {
+    let config = raft.runtime_config();
+    let run = timers == Timers::Running && config.is_tick_enabled();
+    if config.is_elect_enabled() != run {
         config.elect(run);
     }
 }

@@ -47,6 +47,9 @@ const HEARD_LATELY: Duration = Duration::from_millis(3 * raft::HEARTBEAT_MS);
 /// a range cost once a load spreads over many.
 const SHORT_LEASES_GROUPS_MAX: u32 = 12;
 
+/// The greatest bound between clocks. A lease stops serving one offset before its end, and must cover a read's uncertainty, which is another.
+pub const CLOCK_OFFSET_MS_MAX: u64 = LEASE.as_millis() as u64 / 2;
+
 fn lease_ns() -> u64 {
     u64::try_from(LEASE.as_nanos()).expect("three seconds")
 }
@@ -144,7 +147,7 @@ impl Replica {
                 Step::NoQuorum | Step::Elect if self.has_just_woken() => RETRY_WAKING,
                 Step::NoQuorum => RETRY,
                 Step::Elect => {
-                    if elected.is_none_or(|t| t.elapsed() >= ELECT_EVERY) {
+                    if elected.is_none_or(|t| t.elapsed() >= ELECT_EVERY) && !self.has_backlog() {
                         elected = Some(Instant::now());
                         self.elect().await;
                     }
@@ -217,7 +220,7 @@ impl Replica {
     /// Proposes a lease that follows `before` and waits until it is decided (or for a while). Says whether a quorum
     /// took part.
     async fn ask(&self, before: &Lease, change: LeaseChange) -> Result<bool, KvError> {
-        if self.is_stalled() && !change.transfer {
+        if (self.is_stalled() || self.has_backlog()) && !change.transfer {
             return Ok(false);
         }
 
@@ -279,6 +282,9 @@ impl Replica {
             *heard = Instant::now() - patience + ELECT_EVERY;
         }
         self.elect().await;
+        if let Some(replica) = self.this.upgrade() {
+            tokio::spawn(replica.create_absent_voter());
+        }
     }
     /// Extends the lease of a range in use before it ends. For the maintenance of the cell.
     pub(crate) async fn extend_if_due(&self) {
@@ -344,6 +350,9 @@ impl Replica {
         }
         if !self.has_sound_clock(&to) {
             return Err(KvError::unavailable(format!("the clock of {target} is out of bounds")));
+        }
+        if self.is_backlogged(&to) {
+            return Err(KvError::unavailable(format!("{target} has yet to apply its backlog of log")));
         }
         self.check_locks_fit_handover()?;
         self.pass_lease(Some(&to)).await?;
@@ -430,6 +439,10 @@ impl Replica {
         !self.shared.clock.is_wrong_at(replica.store())
     }
 
+    fn could_use_lease(&self, follower: &ReplicaDescriptor) -> bool {
+        self.has_sound_clock(follower) && !self.is_backlogged(follower)
+    }
+
     /// Lets another voter lead while this cell's clock is suspected, because only a leader can take a lease.
     pub(crate) async fn yield_if_fenced(&self) {
         // All cells start unchecked.
@@ -472,7 +485,7 @@ impl Replica {
         let range = self.descriptor();
         let voters = range.replicas.iter().filter(|r| r.is_heir() && among.contains(&r.store()));
         let ready = voters.filter(|r| is_heard(&metrics, r) && self.is_close(&metrics, r));
-        let ready = ready.filter(|r| self.has_sound_clock(r));
+        let ready = ready.filter(|r| self.could_use_lease(r));
         ready.map(|r| r.store()).find(|heir| self.has_stand_in(&metrics, *heir))
     }
     /// The voter that was heard lately and has most of the log.
@@ -482,7 +495,7 @@ impl Replica {
         let matched = metrics.replication.as_ref()?;
         let range = self.descriptor();
         let heirs = range.replicas.iter().filter(|r| r.is_heir() && is_heard(&metrics, r));
-        let heirs = heirs.filter(|r| r.replica_id != self.replica_id.0 && self.has_sound_clock(r));
+        let heirs = heirs.filter(|r| r.replica_id != self.replica_id.0 && self.could_use_lease(r));
         heirs.max_by_key(|r| matched.get(&r.replica_id).copied().flatten().map(|l| l.index)).cloned()
     }
     /// Gives the group's leadership to the holder of a lease that runs, if that one answers: a group that waits for a dead
@@ -494,7 +507,7 @@ impl Replica {
         let Some(raft) = self.raft().filter(|r| elsewhere && r.is_leader()) else { return };
         let range = self.descriptor();
         let holder = range.replicas.iter().find(|r| r.replica_id == lease.replica_id);
-        if holder.is_some_and(|r| self.has_sound_clock(r) && is_heard(&raft.metrics().borrow_watched(), r)) {
+        if holder.is_some_and(|r| self.could_use_lease(r) && is_heard(&raft.metrics().borrow_watched(), r)) {
             drop(raft.trigger().transfer_leader(lease.replica_id).await);
         }
     }

@@ -64,8 +64,16 @@ fn entry(term: u64, index: u64) -> Entry {
 /// A log as a restart finds it, with the entries 1 to 100 of term 2.
 async fn restarted() -> (Arc<Metered>, GroupLog) {
     let store = Arc::new(Metered::default());
-    let open =
-        || GroupLog::open(GROUP, store.clone(), Arc::new(MemoryStore::default()), Blocking::Inline).unwrap();
+    let open = || {
+        GroupLog::open(
+            GROUP,
+            store.clone(),
+            Arc::new(MemoryStore::default()),
+            Blocking::Inline,
+            Arc::default(),
+        )
+        .unwrap()
+    };
     let mut log = open();
     log.save_vote(&vote(2, 1)).await.unwrap();
     log.append((1..=100).map(|index| entry(2, index)), IOFlushed::noop()).await.unwrap();
@@ -73,15 +81,12 @@ async fn restarted() -> (Arc<Metered>, GroupLog) {
 }
 
 #[tokio::test]
-async fn a_long_tail_is_read_part_by_part() {
+async fn one_placeholder_stands_for_the_backlog_of_an_earlier_process() {
     let (store, mut log) = restarted().await;
-    let mut tail = Box::pin(log.entries_stream(1..101).await);
-
-    for index in 1..=100 {
-        assert_eq!(tail.next().await.unwrap().unwrap().index(), index);
-        assert!(store.entries_read.load(Ordering::Relaxed) as u64 <= index + 10);
-    }
-    assert!(tail.next().await.is_none());
+    let placeholders: Vec<_> =
+        log.entries_stream(1..101).await.map(|entry| entry.unwrap().index()).collect().await;
+    assert_eq!(placeholders, [100]);
+    assert_eq!(store.entries_read.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test]
@@ -91,8 +96,6 @@ async fn later_entries_never_stand_in_for_purged_ones() {
 
     assert!(log.limited_get_log_entries(50, 60).await.unwrap().is_empty());
     assert_eq!(log.limited_get_log_entries(51, 60).await.unwrap()[0].index(), 51);
-    let error = Box::pin(log.entries_stream(50..60).await).next().await.unwrap().unwrap_err();
-    assert!(error.to_string().contains("entry 50 is missing"), "{error}");
 }
 
 #[tokio::test]
