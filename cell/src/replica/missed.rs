@@ -5,6 +5,9 @@
 //!                        this cell wakes late itself    the machine is busy
 //!                     -> the voters are asked           a majority misses the leader too, and has no better log: elect
 //! ```
+//! A failed connection shows that the leader's cell is gone, but silence may come from a cell that is starved. Silence therefore counts
+//! only when a lease in use is about to end, before which no successor could serve, and not if the cell has lately answered late.
+//!
 //! In every other case the usual election comes after its time (`lease`). Nothing here bears on safety: it only decides when
 //! votes are asked for.
 
@@ -18,7 +21,12 @@ use crate::{
 };
 use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
 use kv::{Bytes, DomicileId, ReplicaId, StoreId};
-use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
+use parking_lot::Mutex;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
+    time::Duration,
+};
 use tokio::time::{Instant, sleep, timeout};
 
 const HEARTBEAT: Duration = Duration::from_millis(HEARTBEAT_MS);
@@ -31,6 +39,24 @@ const LEADER_WAIT: Duration = Duration::from_millis(200);
 const OWN_DELAY_MAX: Duration = Duration::from_millis(40);
 /// A round trip over an ocean.
 const VOTERS_WAIT: Duration = Duration::from_millis(300);
+/// A lease with less time left ends before the next look of the maintenance could elect a successor.
+const LEASE_ENDING_NS: u64 = 400_000_000;
+/// A cell counts as slow for so long after a late answer.
+const SLOW_FOR: Duration = Duration::from_secs(60);
+
+/// The cells that have answered a probe late, and when. All ranges of a cell learn from each other.
+#[derive(Default)]
+pub(super) struct SlowCells(Mutex<BTreeMap<StoreId, Instant>>);
+
+impl SlowCells {
+    fn note(&self, store: StoreId) {
+        self.0.lock().insert(store, Instant::now());
+    }
+
+    fn contains(&self, store: StoreId) -> bool {
+        self.0.lock().get(&store).is_some_and(|at| at.elapsed() < SLOW_FOR)
+    }
+}
 
 impl Replica {
     /// How late the leader's heartbeat is. A leader of the system may be in a quiet cell, which leaves out every other one.
@@ -74,12 +100,29 @@ impl Replica {
     async fn is_leader_gone(&self, group: &Group, leader: u64) -> bool {
         let Some(store) = group.nodes.get(&leader).copied().map(StoreId) else { return false };
         let asked = Instant::now();
-        let answer = self.network.call(store, ReplicaId(leader), kind::PRESENT, Bytes::new());
-        let (answer, ()) = tokio::join!(timeout(LEADER_WAIT, answer), sleep(LEADER_WAIT));
+        let mut probe = self.network.call(store, ReplicaId(leader), kind::PRESENT, Bytes::new());
+        let (answer, ()) = tokio::join!(timeout(LEADER_WAIT, &mut probe), sleep(LEADER_WAIT));
 
-        !matches!(answer, Ok(Ok(_)))
-            && asked.elapsed() <= LEADER_WAIT + OWN_DELAY_MAX
-            && self.overdue() >= MISSED
+        let is_gone = match answer {
+            Ok(answer) => answer.is_err(),
+            Err(_) => {
+                let slow_cells = self.shared.slow_cells.clone();
+                tokio::spawn(async move {
+                    if let Ok(Ok(_)) = timeout(LEADER_SILENT, probe).await {
+                        slow_cells.note(store);
+                    }
+                });
+                self.is_lease_ending() && !self.shared.slow_cells.contains(store)
+            }
+        };
+        is_gone && asked.elapsed() <= LEADER_WAIT + OWN_DELAY_MAX && self.overdue() >= MISSED
+    }
+
+    /// Whether the lease has ended during the leader's silence, or is about to.
+    fn is_lease_ending(&self) -> bool {
+        let now = self.shared.clock.now().to_timestamp();
+        let last_heard = now.saturating_sub_ns(self.silent_for().as_nanos() as u64);
+        (last_heard..now.add_ns(LEASE_ENDING_NS)).contains(&self.lease().expiration)
     }
 
     async fn has_support(&self, group: &Group, vote: Vote, last: Option<LogId>) -> bool {

@@ -2,7 +2,10 @@
 
 use crate::raft_cluster::{Cluster, FIRST, first_range, key, until};
 use async_trait::async_trait;
-use cell::transport::{LocalPeers, Verdict};
+use cell::{
+    execute::RangeReplica,
+    transport::{LocalPeers, Verdict},
+};
 use kv::{
     BatchReply, BatchRequest, CellDescriptor, Header, KvError, RangeDescriptor, Request, StoreId,
     error::Message,
@@ -176,6 +179,49 @@ async fn a_leader_that_answers_or_that_a_majority_hears_is_not_replaced_early() 
     cut(&c, move |from, _| from == holder);
     sleep(Duration::from_secs(10)).await;
     assert_eq!(early_elections(&c), 0);
+}
+
+/// Holds back all messages to and from a cell for a time, as if it got no processor.
+async fn starve(c: &Cluster, store: u64, time: Duration) {
+    let end = Instant::now() + time;
+    let judge = move |from: StoreId, to: StoreId| match [from.0, to.0].contains(&store) {
+        true => Verdict::Delay(end - Instant::now()),
+        false => Verdict::Deliver,
+    };
+    c.peers.set_hook(Some(Arc::new(judge)));
+    sleep(time).await;
+    c.peers.set_hook(None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_starved_leader_is_not_replaced_early_and_one_that_stays_silent_is() {
+    let (c, _, _, holder) = started().await;
+    // A range outside the system domicile has the short lease and the short patience.
+    let domicile = kv::DomicileId(16);
+    let span = kv::key::domicile_span(domicile);
+    let range = RangeDescriptor { range_id: 900, domicile_id: domicile.0, span, ..first_range() };
+    for cell in c.cells() {
+        cell.create_range(range.clone()).await.unwrap();
+    }
+    let leader = c.cell(holder).replica(range.id()).unwrap();
+    let keep_busy = async |seconds: u64| {
+        for _ in 0..10 * seconds {
+            leader.acquire_lease(kv::Timestamp::ZERO).await.unwrap();
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+
+    // The first pause ends within a long lease. It shows that the cell is slow, which protects the short lease in later pauses.
+    leader.acquire_lease(kv::Timestamp::ZERO).await.unwrap();
+    for _ in 0..4 {
+        starve(&c, holder, Duration::from_millis(1_400)).await;
+        keep_busy(5).await;
+    }
+    assert_eq!(early_elections(&c), 0);
+
+    keep_busy(60).await;
+    starve(&c, holder, Duration::from_millis(1_700)).await;
+    assert!(early_elections(&c) > 0);
 }
 
 #[tokio::test(start_paused = true)]
