@@ -187,6 +187,21 @@ start_cells() {
 stop_cells() { "$scripts/three-cells.sh" stop "$work"; }
 url_of() { sed -n "s/^$1 postgresql/postgresql/p" "$work/urls"; } # NAME
 
+# replicas_agree all|reachable [COMMAND...]: compares the replicas of all ranges, as each test with cells does at its end.
+# With `reachable`, some cells may be down. The command replaces `meridian cell compare` for the cells of start_cells.
+replicas_agree() {
+  local status end=$((SECONDS + 120)) command=("${@:2}")
+  [ $# -gt 1 ] || command=("$MERIDIAN" cell compare --join "${join:?}" --certs "$work/certs/admin")
+  while true; do
+    status=0
+    "${command[@]}" >"$work/compared" 2>&1 || status=$?
+    case $1:$status in *:0 | reachable:4) break ;; esac
+    if [ $status = 3 ] || [ $SECONDS -ge $end ]; then fail "$1 replicas agree: $(cat "$work/compared")"; fi
+    sleep 0.5
+  done
+  ok "$1 replicas agree ($(grep '^ranges: ' "$work/compared"))"
+}
+
 # http_get NUMBER PATH: asks that cell, or the router for 0.
 http_get() { curl -s "http://127.0.0.1:$((${BASE_PORT:?} + 10 + $1))$2"; }
 readiness_is() { grep -q "$2" <<<"$(http_get "$1" /readyz)"; } # NUMBER REGEX

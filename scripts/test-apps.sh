@@ -44,5 +44,6 @@ for database in $databases; do
   scripts/check-dump.sh "$url" "$database" || fail "$database: its dump restores"
   ok "$database: its dump restores"
 done
+replicas_agree all
 stop_cells
 echo "$passed checks passed"

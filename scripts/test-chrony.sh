@@ -60,3 +60,4 @@ follow
 until_true "the error shrinks when chronyd is back" 60 all_clocks "source = 'chrony' and error_ms < 5"
 ok "the error shrinks when chronyd is back"
 is "no row is lost" 40 "$(sql "$second" 'select count(*) from events')"
+replicas_agree all

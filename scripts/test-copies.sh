@@ -69,4 +69,5 @@ timeout 60 "$MERIDIAN" cell --store "$work/cell1" --region local --zone a --join
   --listen "127.0.0.1:$((BASE_PORT + 1))" >"$work/said.log" 2>&1 || true
 grep -q "was given up" "$work/said.log" || fail "a lost cell is refused"
 ok "a lost cell is refused"
+replicas_agree all
 echo "copies: $passed passed, 0 failed"

@@ -82,4 +82,5 @@ for kind in link all voice; do
     at_most "$kind of leaseholder $holder lost: the longest wait at cell $n" $WAIT_MAX "$waited" s
   done
 done
+replicas_agree all at 1 "$MERIDIAN" cell compare --join $join --certs "$work/admin"
 echo "cuts: $passed passed, 0 failed"

@@ -13,4 +13,5 @@ case " $* " in *" --help "* | *" --install "*) exit ;; esac
 make_work drivers
 start_both test
 python3 -B -u scripts/drivers/main.py "$@" --meridian "$meridian_url" --postgres "$postgres_url"
+replicas_agree all
 stop_cells

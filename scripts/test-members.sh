@@ -73,4 +73,5 @@ is "balances equal the history" "t" "$(sql "$url" "$sums")"
 until_true "the rows of a dropped table are erased" 150 sh -c "cat $work/*.log | grep -q 'what was dropped are erased'"
 ok "the rows of a dropped table are erased"
 is "every row is there" "20000" "$(sql "$url" "select count(*) from wide where length(v) = 1000")"
+replicas_agree all
 echo "members: $passed passed, 0 failed"

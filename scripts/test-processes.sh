@@ -23,6 +23,7 @@ cell_on=("$MERIDIAN" cell --join "$join" --certs "$work/certs/cell1" --listen 12
 here="--region local --zone zone-1"
 refuses "a second init is refused with the cluster's id" "initialised already as cluster [0-9a-f]{32}" \
   "$MERIDIAN" init --join "$join" --certs "$work/certs/admin" --password-file "$work/password"
+refuses "a clock offset that no lease outlasts is refused" "choose at most 1500" "$MERIDIAN" cell --max-offset-ms 1501
 refuses "a second process on a store is refused" "in use by process $(pid cell1)" "${cell_on[@]}" "$work/cell1" $here
 # A frozen process is as one that was killed: its files are whole.
 kill -STOP "$(pid cell1)"
@@ -108,6 +109,7 @@ start_cells
 is "after kill -9 of everything what was acknowledged is there" "1000" "$(sql "$url" "select count(*) from kept")"
 ok "served again after $(seconds_since "$at") s"
 is "balances equal the history" "t" "$(sql "$url" "$sums")"
+replicas_agree all
 stop_cells || fail "SIGTERM stops everything"
 ok "SIGTERM stops everything"
 echo "processes: $passed passed, 0 failed"

@@ -132,4 +132,5 @@ for store in "${dead[@]}"; do tool decommission "$store" >>"$work/gone" 2>&1 & e
 for job in "${emptying[@]}"; do wait "$job" || fail "a dead cell is decommissioned: $(cat "$work/gone")"; done
 until_true "every other cell may stop again" 90 all_may_stop
 ok "the dead cells are decommissioned"
+replicas_agree reachable tool compare
 echo "regions: $passed passed, 0 failed"

@@ -47,4 +47,5 @@ make_work regress
 start_both test --lc-ctype=C.UTF-8
 python3 -B meridian/tests/sql/compare.py --count --cache "$cache/answers" --out "$cache/differences" "$postgres_url" "$meridian_url" "${files[@]}"
 echo "What differs and what was left out is in $cache/differences."
+replicas_agree all
 stop_cells

@@ -88,6 +88,7 @@ ok "at the reserve writes are refused with 53100, and reads go on"
 rm "$disk/ballast"
 until_true "writes come back when there is room" 20 sql "$url" "insert into filled values (2)"
 ok "writes come back when there is room"
+replicas_agree all
 
 # --- the test of the test
 # The state's own syncs flush the whole disk. One that comes just before the loss saves the log too, so a round may lose nothing.

@@ -29,3 +29,4 @@ done
 start_cells
 
 run_python scripts/starvation/main.py --dir "$work" "$@" || fail "the cluster comes back by itself"
+replicas_agree all

@@ -226,6 +226,7 @@ done
 # --- forward for good
 roll "$new" cell1 cell2 cell3
 if raises_version; then
+  refuses "replicas are not compared before the finish" "once the upgrade to 0.10 is finished" admin cell compare
   refuses "an old router holds the upgrade up" "a router that runs $from" admin upgrade finish
   stop cell3
   refuses "a cell that is down holds the upgrade up" "cell 3 at .* does not answer" admin upgrade finish
@@ -298,4 +299,5 @@ wait
 is "all $(wc -l <"$work/acknowledged") acknowledged transfers are there" "" \
   "$(comm -23 <(sort "$work/acknowledged") <(on router "select id from transfers" | sort))"
 is "the accounts balance" 2000 "$(on router "select sum(balance) from accounts")"
+replicas_agree all
 echo "upgrade: $passed passed, 0 failed"

@@ -12,3 +12,4 @@ if [[ " $* " != *" --meridian"* && " $* " != *" --help "* ]]; then
   set -- --meridian "$meridian_url" --postgres "$postgres_url" "$@"
 fi
 run_python -m work "$@"
+[ -z "$work" ] || replicas_agree all

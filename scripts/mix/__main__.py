@@ -125,6 +125,7 @@ class Run:
             generator.audit()
             if not options.no_dump:
                 generator.dump()
+            self.servers.cluster.compare_replicas()
         except Failure as failure:
             options.scripts = options.scripts or Path(tempfile.mkdtemp(prefix="meridian-mix-failures-"))
             self.report(f"seed {seed} FAILS", failure, options.scripts / f"mix-{seed}.sql")

@@ -312,6 +312,7 @@ def main():
             run = Run(options, peers)
             run.load()
             run.chosen_cases() if options.only else run.all_cases()
+            peers.cluster.compare_replicas()
         finally:
             if run:
                 run.faults.end()

@@ -71,6 +71,11 @@ pub enum Effect {
     Split(Box<(Split, LocalState)>),
     /// This neighbour is absorbed. The wider descriptor follows, and then the new lease.
     Merge(Box<RangeDescriptor>),
+    /// The data is to be hashed for this comparison, whose command is at `index`.
+    Compare {
+        id: u64,
+        index: u64,
+    },
 }
 
 /// A range's applied state as a run of entries changes it.
@@ -179,6 +184,10 @@ impl Applying {
                     invariants::lease_change(change, &self.lease.lease).map_err(broken)?;
                     self.lease_change(change.clone(), run);
                 }
+                return Ok(());
+            }
+            Some(Change::Compare(id)) => {
+                run.effects.push(Effect::Compare { id: *id, index });
                 return Ok(());
             }
             Some(Change::Thaw(generation)) => {

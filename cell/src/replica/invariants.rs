@@ -59,7 +59,7 @@ pub(super) fn before_propose(
         Some(Change::Merge(proposed)) => {
             keeps_closed(&proposed.lease, applied).and(merge(proposed, range, lease))
         }
-        Some(Change::Thaw(_)) => Ok(()),
+        Some(Change::Thaw(_) | Change::Compare(_)) => Ok(()),
         Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) | None => {
             let (index, last) = (proposed.lease_index, applied.lease_index);
             require!(index > last, "lease index {index} is given out after {last} was applied");
@@ -141,7 +141,7 @@ pub(super) fn command(command: &Command, range: &RangeDescriptor) -> Result<(), 
             require!(new.next_replica_id >= range.next_replica_id, "replica ids would be used again");
         }
         Some(Change::Descriptor(_) | Change::Lease(_) | Change::Repair(_)) | None => {}
-        Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_)) => {}
+        Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_) | Change::Compare(_)) => {}
     }
     if command.is_compressed { Ok(()) } else { writes(&command.writes, &range.span) }
 }

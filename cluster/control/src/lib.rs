@@ -20,6 +20,7 @@
 //! lineage       refuses old copies of a store
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
 //! decommission  empties a cell for good
+//! comparison    has the replicas of all ranges compared
 //! removal       removes domiciles that no database uses
 //! repair        brings back ranges that have lost their majority for good
 //! node          a cell's process: founding, joining, heartbeats, admin calls
@@ -47,6 +48,7 @@ pub mod layout;
 mod lineage;
 pub mod seam;
 mod decommission;
+mod comparison;
 pub mod removal;
 pub mod repair;
 pub mod node;

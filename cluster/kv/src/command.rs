@@ -176,7 +176,7 @@ pub struct Command {
     /// Flat form of [`WriteBatch`].
     #[prost(bytes = "bytes", tag = "6")]
     pub writes: Bytes,
-    #[prost(oneof = "Change", tags = "7,8,9,720,840,841,842")]
+    #[prost(oneof = "Change", tags = "7,8,9,720,840,841,842,1010")]
     pub change: Option<Change>,
     /// Bytes that the range gained (negative: lost), an estimate for splits.
     #[prost(sint64, tag = "10")]
@@ -218,6 +218,9 @@ pub enum Change {
     Thaw(u64),
     #[prost(message, tag = "842")]
     Merge(Box<Merge>),
+    /// Has each replica hash its data for the comparison with this id. It changes nothing and needs no lease. Since release 0.10.
+    #[prost(uint64, tag = "1010")]
+    Compare(u64),
 }
 
 /// Stops a range for its merge. Until it thaws, apply drops every command but a repair, so its rows and its lease stay as they are.

@@ -26,7 +26,7 @@ struct Cell {
     child: Option<Child>,
 }
 
-/// The cells; killed when dropped, so also when a test fails.
+/// The cells. Dropping them compares their replicas and kills them, so it must come before their directory is removed.
 pub struct Cluster {
     dir: PathBuf,
     cells: Vec<Cell>,
@@ -115,7 +115,7 @@ impl Cluster {
         self.cells[at].child = Some(self.launch(&self.cells[at], &self.join()));
     }
 
-    fn kill(&mut self) {
+    pub fn kill(&mut self) {
         for child in self.cells.iter_mut().filter_map(|cell| cell.child.as_mut()) {
             drop(child.kill());
         }
@@ -174,6 +174,32 @@ impl Cluster {
             panic!("{region} does not serve {database} ({last_error:?}); the log of {}:\n{log}", cell.name)
         })
     }
+
+    /// Runs `meridian cell compare`, and returns its output unless the replicas agree. Some may be missing only if a cell is down.
+    pub fn compare_replicas(&mut self) -> Result<(), String> {
+        let runs =
+            |cell: &mut Cell| cell.child.as_mut().is_some_and(|child| matches!(child.try_wait(), Ok(None)));
+        let mut command = crate::binary::command();
+        command
+            .args(["cell", "compare", "--join", &self.join(), "--certs"])
+            .arg(self.dir.join("certs/admin"));
+
+        let began = Instant::now();
+        loop {
+            let output = command.output().expect("the program starts");
+            match output.status.code() {
+                Some(0) => return Ok(()),
+                Some(4) if !self.cells.iter_mut().all(runs) => return Ok(()),
+                Some(1 | 4) if began.elapsed() < START => std::thread::sleep(ASK_AGAIN),
+                _ => {
+                    return Err(
+                        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+                    );
+                }
+            }
+        }
+    }
+
     /// Where each cell shows its metrics.
     pub fn http(&self) -> impl Iterator<Item = String> {
         self.cells.iter().map(|cell| address(cell.ports[2]))
@@ -182,7 +208,10 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        let has_cells = self.cells.iter().any(|cell| cell.child.is_some());
+        let compared = if has_cells && !std::thread::panicking() { self.compare_replicas() } else { Ok(()) };
         self.kill();
+        compared.expect("the replicas agree");
     }
 }
 

@@ -9,7 +9,7 @@ use super::cluster::{Cluster, REGIONS};
 use super::reports::{is_clean, plant_log_files, report_that, residency};
 use super::sql::{refused, rows, run};
 use bytes::Bytes;
-use cell::seam::StateStore as _;
+use cell::seam::{StateReader as _, StateStore as _};
 use cell::store::{FjallStore, StoreOptions};
 use evidence::{Finding, Verdict, attestation};
 use futures::SinkExt as _;
@@ -107,8 +107,8 @@ fn look_into_traffic(markers: &Markers, mut records: &[u8], found: &mut Found) {
 
 /// The cells, and all that they leave behind.
 struct Place {
-    dir: tempfile::TempDir,
     cluster: Cluster,
+    dir: tempfile::TempDir,
 }
 
 impl Place {
@@ -364,6 +364,7 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }
     keep_reports(&place).await;
+    place.cluster.compare_replicas().expect("the replicas agree");
     let of_homes = "select count(*) >= 2 from pg_stat_statements where query like 'update notes%'";
     becomes_true(&client, of_homes).await;
     let log =
@@ -383,6 +384,35 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     }
     leaks_on_purpose_are_found(&place, &eu, &us).await;
     a_report_finds_what_is_planted_and_shows_none_of_it(&mut place, &us).await;
+    a_comparison_names_a_planted_difference_and_shows_no_key(&mut place).await;
+}
+
+async fn a_comparison_names_a_planted_difference_and_shows_no_key(place: &mut Place) {
+    let (client, planted) = (place.connect("eu-west").await, Markers::new("us-east"));
+    let table = rows(&client, "select 'notes_us'::regclass::oid").await.parse().expect("a number");
+    let cell = rows(&client, "select store_id from meridian_catalog.cells where zone = 'us-east-b'").await;
+
+    place.cluster.kill_cell("us-east-b");
+    let state = place.dir.path().join("data/us-east/us-east-b/state");
+    let store = FjallStore::open(&state, &StoreOptions::small()).expect("a store");
+    let prefix = store.range(kv::command::Keyspace::Versions, &[], &[], false).find_map(|row| {
+        let (domicile, found, index, _) = kv::key::split_prefix(&row.as_ref().ok()?.0).ok()?;
+        (found == table).then(|| kv::key::index_prefix(domicile, table, index))
+    });
+    let (mut row, mark) = (kv::block::BlockBuilder::default(), planted.all[0].as_bytes());
+    row.push(&[&prefix.expect("a row of the table")[..], mark].concat(), Some(mark));
+    store.write(&[&row.finish(kv::Timestamp::new(1, 0)).to_batch()]).expect("a write");
+    drop(store);
+    place.cluster.start_cell("us-east-b");
+
+    // The tool asks a cell in eu-west.
+    let said = place.cluster.compare_replicas().expect_err("a difference");
+    assert!(
+        said.contains(&format!("against cell {cell}; table {table}, ")) && said.contains(", 1 differ,"),
+        "{said}"
+    );
+    assert_eq!((planted.find(said.as_bytes()), place.outside(&planted)), (None, Found::new()));
+    place.cluster.kill();
 }
 
 /// Each region makes a residency report, also those that know boundaries of ranges. Reports and pages lie among the logs, and are searched
