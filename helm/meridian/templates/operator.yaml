@@ -70,5 +70,11 @@ spec:
   selector:
     matchLabels: {{- include "meridian.selector" . | nindent 6 }}
   # The label `namespace` of a Database's metrics is that of the Database, by which alerts are routed.
-  podMetricsEndpoints: [{ port: http, path: /metrics, honorLabels: true }]
+  podMetricsEndpoints:
+    - port: http
+      path: /metrics
+      honorLabels: true
+      # Queries written for 0.9 find it in `exported_namespace`.
+      metricRelabelings:
+        - { sourceLabels: [__name__, namespace], regex: "meridian_database_condition;(.+)", targetLabel: exported_namespace }
 {{- end }}
