@@ -258,3 +258,33 @@ async fn a_restore_undoes_a_later_setval_and_has_the_last_commit_of_a_dropped_da
     refused(&admin, &format!("explain analyze {BACKUP}"), "0A000", "ANALYZE").await;
     refused(&admin, &format!("create role r; set role r; explain {BACKUP}"), "42501", "").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tables_do_not_rely_on_objects_that_were_replaced_or_moved() {
+    let (demo, [eu, us]) = (Demo::start(), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+    let (admin, shop) =
+        shop(&demo, r#"primary region "eu-west" regions "us-east" placement restricted"#).await;
+    add_site(&admin, "eu-west", eu.path()).await;
+    add_site(&admin, "us-east", us.path()).await;
+    let create = r#"create role guest; grant create on schema public to guest;
+        create table readers (who name); create table secrets as select 1 as id;
+        alter table secrets enable row level security; grant select on secrets, readers to guest;
+        create policy listed on secrets using (current_user in (select who from readers));
+        create type vote as enum ('no', 'yes'); create type reply as enum ('yes', 'no');
+        create table answers (a vote, b reply);
+        create table parent (id int primary key);
+        create table child (id int references parent) locality regional by table in "eu-west""#;
+    run(&shop, create).await;
+    job(&admin, BACKUP).await;
+    run(&shop, "drop table secrets, readers, answers, child").await;
+
+    run(&shop, "set role guest; create table readers (who name); insert into readers values ('guest')").await;
+    reports(&admin, &restore("secrets", "into_db = 'shop'"), &["readers1"]).await;
+    assert_eq!(rows(&shop, "select count(*) from secrets; reset role").await, "0");
+
+    run(&shop, "drop type vote; alter type reply rename to vote").await;
+    refused(&admin, &restore("answers", "into_db = 'shop'"), "55000", "type \"vote\"").await;
+
+    run(&shop, r#"alter database shop set primary region "us-east""#).await;
+    reports(&admin, &restore("child", "into_db = 'shop'"), &[r#"left out: "child.child_id_fkey""#]).await;
+}

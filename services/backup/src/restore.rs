@@ -374,12 +374,14 @@ impl<'a> Restore<'a> {
         }
 
         if let Some(existing) = existing {
+            let owners = self.roles().await?.owners(existing.database.owner);
             destination.database_id = existing.id;
             destination.counterparts = transplant::counterparts(
                 (all, source_id),
                 (&existing.descriptors[..], existing.id),
                 options,
                 self.lineage,
+                &owners,
             )?;
             destination.domiciles = existing.domiciles(
                 &transplant::select(all, &destination, options)?,
@@ -677,14 +679,14 @@ impl<'a> Restore<'a> {
     }
 }
 
-fn lower(database: &mut DatabaseDescriptor, goal: RestoredGoal) {
+pub fn lower(database: &mut DatabaseDescriptor, goal: RestoredGoal) {
     if goal != RestoredGoal::Original {
         database.survival = SurvivalGoal::Zone as i32;
     }
 }
 
 /// A database of the backup under its new name and in its new regions, with its old domiciles.
-fn moved(old: &DatabaseDescriptor, name: &str, options: &RestoreOptions) -> DatabaseDescriptor {
+pub fn moved(old: &DatabaseDescriptor, name: &str, options: &RestoreOptions) -> DatabaseDescriptor {
     let primary_region = region_here(options, &old.primary_region).to_owned();
     let mut database = DatabaseDescriptor { name: name.to_owned(), primary_region, ..old.clone() };
     for region in &mut database.regions {

@@ -2,7 +2,7 @@
 
 use crate::history::bare_role;
 use crate::remarks::listing;
-use crate::transplant::{Lineage, Selection};
+use crate::transplant::{Lineage, Owners, Selection};
 use catalog::{Descriptor, DescriptorKind, RoleDescriptor, reserved, rights};
 use std::collections::BTreeMap;
 
@@ -35,6 +35,11 @@ impl Roles {
             Some((*id, *by_name.get(role.name.as_str()).or((*id == reserved::ROOT_ROLE_ID).then_some(id))?))
         };
         self.backup.iter().filter_map(here).collect()
+    }
+
+    pub fn owners(&self, database_owner: u32) -> Owners {
+        let superusers = self.present.iter().filter(|(_, role)| role.superuser).map(|(id, _)| *id);
+        Owners { ids: self.existing_ids(), administrators: superusers.chain([database_owner]).collect() }
     }
 
     /// The roles that a part of one database needs, without any attribute.

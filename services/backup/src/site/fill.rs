@@ -46,7 +46,8 @@ type Row = (Key, Bytes);
 #[derive(Default)]
 struct Lot {
     blocks: Vec<Ingest>,
-    large: Vec<Row>,
+    /// Each of these is written by a transaction.
+    transactional: Vec<Row>,
 }
 
 struct Filling<'a> {
@@ -268,7 +269,14 @@ impl Filling<'_> {
             set.extend(counter.was_set.then_some(name));
             rows.extend(counter.value.map(|value| (reserved::sequence_key(self.new, new_id), value)));
         }
-        write(self.cx.db.clone(), blocks_of(rows, self.part.at), self.part.at, Closed::of(self.part)).await?;
+
+        // Backups already follow the counters of an open database, and would miss a version that is ingested into the past.
+        let closed = Closed::of(self.part);
+        let lot = match closed {
+            Closed::Database { .. } => blocks_of(rows, self.part.at),
+            Closed::Table { .. } => Lot { blocks: Vec::new(), transactional: rows },
+        };
+        write(self.cx.db.clone(), lot, self.part.at, closed).await?;
 
         let set = listing("sequences were set just after the restored time, which is undone", set);
         Ok(set.into_iter().chain(listing("sequences skip values", advanced)).collect())
@@ -327,7 +335,7 @@ fn blocks_of(mut rows: Vec<Row>, at: Timestamp) -> Lot {
             (start, bytes) = (position + 1, 0);
         }
     }
-    Lot { blocks, large }
+    Lot { blocks, transactional: large }
 }
 
 async fn write(db: Db, lot: Lot, at: Timestamp, closed: Closed) -> SqlResult<()> {
@@ -336,7 +344,7 @@ async fn write(db: Db, lot: Lot, at: Timestamp, closed: Closed) -> SqlResult<()>
     }
 
     // These get the timestamp of their commit, so it must come before the database opens.
-    for (key, value) in &lot.large {
+    for (key, value) in &lot.transactional {
         records::transact(&db, |txn| {
             Box::pin(async move {
                 if !closed.holds(&txn).await? {

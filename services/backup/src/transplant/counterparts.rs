@@ -7,7 +7,7 @@ use super::numbers::Numbers;
 use super::selection::{lasting_objects, named_tables};
 use super::settle::{self, Objects, identity};
 use catalog::backup::RestoreOptions;
-use catalog::{Descriptor, DescriptorKind};
+use catalog::{Descriptor, DescriptorKind, rights};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::SqlResult;
 
@@ -16,6 +16,25 @@ use tables::error::SqlResult;
 pub enum Lineage {
     SameCluster,
     OtherCluster,
+}
+
+/// Decides whose objects may stand in for those of the backup. Any role can take the name of a dropped table or routine, and would then
+/// control the row-security policies and triggers that use it.
+pub struct Owners {
+    /// From the ids of roles in the backup to those here.
+    pub ids: BTreeMap<u32, u32>,
+    /// The superusers, and the owner of the existing database.
+    pub administrators: BTreeSet<u32>,
+}
+
+impl Owners {
+    fn trusts(&self, old: &DescriptorKind, namesake: &DescriptorKind) -> bool {
+        // A schema gives no access to rows, and `graft` compares the code of modules.
+        matches!(old, DescriptorKind::Schema(_) | DescriptorKind::PolicyModule(_))
+            || rights::Object::of(old).zip(rights::Object::of(namesake)).is_some_and(|(old, new)| {
+                self.ids.get(&old.owner) == Some(&new.owner) || self.administrators.contains(&new.owner)
+            })
+    }
 }
 
 /// From ids in the backup to ids in the existing database. Each side is given by its descriptors and the id of its database.
@@ -27,10 +46,11 @@ pub fn counterparts(
     existing: (&[Descriptor], u32),
     options: &RestoreOptions,
     lineage: Lineage,
+    owners: &Owners,
 ) -> SqlResult<BTreeMap<u32, u32>> {
     let (old, live) = (lasting_objects(backup.0, backup.1), lasting_objects(existing.0, existing.1));
     let mut matching =
-        Matching { old: &old, live: &live, lineage, found: BTreeMap::from([(backup.1, existing.1)]) };
+        Matching { old: &old, live: &live, lineage, owners, found: BTreeMap::from([(backup.1, existing.1)]) };
 
     // Names are relative to schemas, and signatures consist of types.
     matching.add(|own| matches!(own, DescriptorKind::Schema(_) | DescriptorKind::PolicyModule(_)));
@@ -47,6 +67,7 @@ struct Matching<'o> {
     old: &'o Objects,
     live: &'o Objects,
     lineage: Lineage,
+    owners: &'o Owners,
     found: BTreeMap<u32, u32>,
 }
 
@@ -56,11 +77,24 @@ impl Matching<'_> {
         let by_name: BTreeMap<_, u32> =
             self.live.iter().map(|(id, object)| (key(object, &same), *id)).collect();
 
+        let (mut matches, mut renamed) = (BTreeMap::new(), Vec::new());
         for (id, object) in self.old.iter().filter(|(_, object)| is_due(object)) {
-            let is_renamed = self.lineage == Lineage::SameCluster && self.live.contains_key(id);
-            let Some(new) = by_name.get(&key(object, &mapped)).or(is_renamed.then_some(id)) else { continue };
-            self.found.insert(*id, *new);
-            if matches!(object, DescriptorKind::Enum(_)) {
+            let itself =
+                Some(id).filter(|id| self.lineage == Lineage::SameCluster && self.live.contains_key(id));
+            let namesake = by_name.get(&key(object, &mapped));
+            match namesake.filter(|new| namesake == itself || self.owners.trusts(object, &self.live[*new])) {
+                Some(new) => matches.extend([(*new, *id)]),
+                None => renamed.extend(itself.copied()),
+            }
+        }
+        // An existing object stands for only one of the backup, since `graft` compares it with only one.
+        for id in renamed {
+            matches.entry(id).or_insert(id);
+        }
+
+        for (new, id) in matches {
+            self.found.insert(id, new);
+            if matches!(self.old[&id], DescriptorKind::Enum(_)) {
                 // The next id is that of the type's arrays.
                 self.found.insert(id + 1, new + 1);
             }

@@ -135,9 +135,10 @@ impl Grafting<'_> {
 
             for key in std::mem::take(&mut table.foreign_keys) {
                 let name = format!("{}.{}", table.name, key.name);
-                if self.new.contains_key(&key.parent_id) {
+                if let Some(parent) = settle::table(&self.new, key.parent_id) {
+                    self.check_confinement(&table, parent, &key)?;
                     table.foreign_keys.push(key);
-                } else if !table.is_in_partition_tree() && self.has_parent(&key) {
+                } else if !table.is_in_partition_tree() && self.has_parent(&table, &key) {
                     unchecked.push(name);
                     table.foreign_keys.push(key);
                 } else {
@@ -187,8 +188,29 @@ impl Grafting<'_> {
         Ok(())
     }
 
-    /// The locality must be the old one, for which the key was checked against restricted placement.
-    fn has_parent(&self, key: &ForeignKey) -> bool {
+    /// A foreign key that stayed within one region in the backup may cross regions now.
+    fn check_confinement(
+        &self,
+        child: &TableDescriptor,
+        parent: &TableDescriptor,
+        key: &ForeignKey,
+    ) -> SqlResult<()> {
+        if !self.database.restricted || self.database.regions.len() < 2 {
+            return Ok(());
+        }
+        if !parent.is_partitioned() {
+            return schema::check_key_confinement(&self.database, child, parent, key);
+        }
+
+        for partition in parent.members().iter().filter_map(|own| settle::table(&self.new, own.table_id)) {
+            let in_partition = |id: &u32| Some(partition.shared_column(parent.column(*id)?)?.id);
+            let parent_column_ids = key.parent_column_ids.iter().filter_map(in_partition).collect();
+            self.check_confinement(child, partition, &ForeignKey { parent_column_ids, ..key.clone() })?;
+        }
+        Ok(())
+    }
+
+    fn has_parent(&self, child: &TableDescriptor, key: &ForeignKey) -> bool {
         let [old, new] =
             [&self.transplant.shared, &self.live].map(|objects| settle::table(objects, key.parent_id));
         old.zip(new).is_some_and(|(old, new)| {
@@ -196,7 +218,7 @@ impl Grafting<'_> {
                 && !old.is_partitioned()
                 && !new.is_partitioned()
                 && new.index_of_key(key).is_some()
-                && (!self.database.restricted || old.locality == new.locality)
+                && self.check_confinement(child, new, key).is_ok()
         })
     }
 

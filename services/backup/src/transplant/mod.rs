@@ -26,7 +26,7 @@ mod graft;
 #[cfg(test)]
 mod tests;
 
-pub use counterparts::{Lineage, counterparts};
+pub use counterparts::{Lineage, Owners, counterparts};
 pub use graft::{Graft, graft};
 pub use selection::{Selection, select};
 pub use target::{Target, Transplant, transplant};

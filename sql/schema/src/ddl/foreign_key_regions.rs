@@ -51,7 +51,7 @@ pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
             for parent in tables.iter().filter(|parent| !parent.descriptor.is_partitioned()) {
                 let Some(parent_column_ids) = catalog.referenced_columns(key, parent) else { continue };
                 let key = ForeignKey { parent_column_ids, ..key.without_derived() };
-                check_key(database, &child, &parent.descriptor, &key)?;
+                check_key_confinement(database, &child, &parent.descriptor, &key)?;
             }
         }
     }
@@ -59,7 +59,10 @@ pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
 }
 
 /// `parent`: a table with rows, whose columns `key` names.
-fn check_key(
+///
+/// # Errors
+/// 42P16: it would take keys out of their region.
+pub fn check_key_confinement(
     database: &DatabaseDescriptor,
     child: &TableDescriptor,
     parent: &TableDescriptor,

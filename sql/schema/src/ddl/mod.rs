@@ -4,6 +4,7 @@
 mod database;
 pub use alter::position as column_position;
 pub use database::{public_database, public_schema};
+pub use foreign_key_regions::check_key_confinement;
 mod defaults;
 mod moving;
 mod referenced;
