@@ -143,6 +143,9 @@ fn show(plan: &Plan) {
     } else if !at_risk.is_empty() {
         println!("all cells and routers restart themselves, and serve no SQL until the repair has finished");
     }
+    if !at_risk.is_empty() {
+        println!("unfinished schema changes and restores are paused; SHOW JOBS lists them afterwards");
+    }
     if !plan.may_lose_commits() {
         println!("no acknowledged commit is lost");
     }

@@ -263,6 +263,7 @@ async fn new_objects_show_nothing_of_those_that_a_repair_has_lost() {
     ask(&old, BEFORE_THE_LOSS).await;
     ask(&old, "begin; alter table undecided add column more int; prepare transaction 'undecided'").await;
     ask(&old, "create sequence up as int; create sequence down increment -3 cycle").await;
+    let (_writer, job) = begin_blocked_job(&lab).await;
     until("every replica has that", async || lab.administer("compare").ok()).await;
 
     // This router has no block of ids yet, so the counter moves in the commits that are lost.
@@ -301,6 +302,7 @@ async fn new_objects_show_nothing_of_those_that_a_repair_has_lost() {
         assert_eq!(lab.log(number).matches("so this process restarts").count(), 1);
     }
     check_new_objects(&lab.connect(ROUTER).await, &lost_oid).await;
+    check_paused_job(&lab.connect(ROUTER).await, job).await;
 
     // A repeated repair restarts nothing, and skips no further values.
     let app = lab.connect(ROUTER).await;
@@ -311,6 +313,32 @@ async fn new_objects_show_nothing_of_those_that_a_repair_has_lost() {
     assert!(lab.administer(&repair).unwrap().contains("no acknowledged commit is lost"));
     assert_eq!(ask(&app, "select currval('up') + 1 = nextval('up')").await, "t");
     until("the replicas agree", async || lab.administer("compare").ok()).await;
+}
+
+/// Returns a session with an open transaction, and the id of a job that waits for it.
+async fn begin_blocked_job(lab: &Lab) -> (Client, i64) {
+    let (writer, owner) = (lab.connect(ROUTER).await, lab.connect(ROUTER).await);
+    ask(&writer, "create table busy (id int primary key, v int); insert into busy values (1, 1)").await;
+    ask(&writer, "begin; insert into busy values (2, 2)").await;
+    tokio::spawn(async move { drop(owner.simple_query("create index concurrently on busy (v)").await) });
+
+    let observer = lab.connect(ROUTER).await;
+    let job = until("the job is filed", async || {
+        let jobs = observer.query("show jobs", &[]).await.unwrap();
+        jobs.iter().find(|job| job.get::<_, &str>(1).contains("busy")).map(|job| job.get::<_, i64>(0))
+    })
+    .await;
+    (writer, job)
+}
+
+async fn check_paused_job(app: &Client, id: i64) {
+    let state = async || -> String {
+        let jobs = app.query("show jobs", &[]).await.unwrap();
+        jobs.iter().find(|job| job.get::<_, i64>(0) == id).unwrap().get(2)
+    };
+    assert_eq!(state().await, "paused");
+    ask(app, &format!("cancel job {id}")).await;
+    until("the job is cancelled", async || (state().await == "cancelled").then_some(())).await;
 }
 
 async fn check_new_objects(app: &Client, lost_oid: &str) {

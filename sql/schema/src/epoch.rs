@@ -6,6 +6,7 @@
 //! No router runs meanwhile (`control::repair`), so descriptors are written without leases or fences. Each transaction also writes the
 //! epoch's number to a marker row, and a repeated repair thus skips nothing twice.
 
+use crate::jobs::after_loss::pause_jobs_in_doubt;
 use crate::lease::PreparedDetails;
 use crate::rows;
 use catalog::{Descriptor, DescriptorKind, SequenceDescriptor, reserved};
@@ -54,6 +55,7 @@ pub fn advance<'a>(
     Box::pin(async move {
         if current(db).await? < epoch {
             end_prepared_schema_changes(db).await?;
+            pause_jobs_in_doubt(db).await?;
         }
         let work = |txn: Transaction| async move { came_of(advance_catalog(&txn, epoch, at_risk).await) };
         let descriptors = db.run(Default::default(), work).await??;

@@ -35,6 +35,7 @@ mod follow;
 mod adopt;
 mod erase;
 mod commands;
+pub(crate) mod after_loss;
 mod service_jobs;
 mod service;
 pub(crate) mod restoring;
