@@ -272,6 +272,12 @@ impl GroupLog {
         ])
         .await?;
         *self.shared.purged.lock() = Some(through);
+
+        // After a snapshot, the entries in memory would make the log seem to end before its purged part.
+        let mut recent = self.shared.recent.lock();
+        if recent.last().is_some_and(|last| last.index() <= through.index) {
+            recent.clear();
+        }
         Ok(())
     }
 

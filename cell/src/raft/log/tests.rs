@@ -99,6 +99,15 @@ async fn later_entries_never_stand_in_for_purged_ones() {
 }
 
 #[tokio::test]
+async fn a_log_ends_at_a_snapshot_that_has_passed_its_entries() {
+    let (_, mut log) = restarted().await;
+    log.append([entry(2, 101)], IOFlushed::noop()).await.unwrap();
+    log.purge(log_id(2, 1, 104)).await.unwrap();
+
+    assert_eq!(log.last().unwrap(), Some(log_id(2, 1, 104)));
+}
+
+#[tokio::test]
 async fn votes_and_applied_entries_are_never_taken_back() {
     let (_, mut log) = restarted().await;
     log.record_durable(log_id(2, 1, 50)).await.unwrap();
