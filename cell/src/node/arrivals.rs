@@ -203,7 +203,9 @@ impl Inner {
         let head = install::staged_head(&*self.config.state, range).map_err(refused)?;
         if let Some(Slot { replica, .. }) = self.slot(range) {
             self.check_place(&head.descriptor, request.to_replica)?;
-            replica.check_history(&vote, std::iter::once(head.applied.log_id())).map_err(refused)?;
+            replica
+                .check_history(&vote, head.term_starts.log_ids().chain([head.applied.log_id()]))
+                .map_err(refused)?;
             replica.wake().await;
             let raft = replica.raft().ok_or_else(|| refused("the replica has stopped"))?;
             let meta =

@@ -85,6 +85,7 @@ pub struct Applying {
     pub lease: LeaseState,
     pub applied: AppliedState,
     pub membership: StoredMembership,
+    pub term_starts: Arc<state::TermStarts>,
 }
 
 /// A run: what to write and what to tell.
@@ -124,6 +125,7 @@ impl Applying {
             lease: local.lease.clone(),
             applied: local.applied,
             membership: local.membership.clone(),
+            term_starts: Arc::new(local.term_starts.clone()),
         }
     }
 
@@ -135,6 +137,10 @@ impl Applying {
         for entry in entries.iter().skip_while(|entry| entry.log_id.index <= self.applied.log_id().index) {
             let broken = |why| ApplyError::Violation { index: entry.log_id.index, why };
             invariants::entry_follows(&entry.log_id, &next.applied.log_id()).map_err(broken)?;
+            if entry.log_id.committed_leader_id() != next.applied.log_id().committed_leader_id() {
+                Arc::make_mut(&mut next.term_starts).push(&entry.log_id);
+                next.term_starts.put(&mut run.local, next.descriptor.id());
+            }
             next.entry(entry, &mut run)?;
         }
 

@@ -6,6 +6,7 @@
 //!                                7 install: a snapshot takes the place of the rows (see `install`)
 //!                                8 clearing: the rows of a removed replica go
 //!                                9 quarantine: the replica never starts again (see `quarantine`)
+//!                               10 term starts: absent in stores before format 10
 //! ```
 //! Applied state and data are written in one batch. The rows of a right half are written by the apply of the split in
 //! the same batch as the left half's, then synced, and only then the log is seeded (DESIGN 4); a start that finds the
@@ -32,6 +33,10 @@ const TAG_TOMBSTONE: u8 = 6;
 pub(super) const TAG_INSTALL: u8 = 7;
 pub(super) const TAG_CLEARING: u8 = 8;
 pub(super) const TAG_QUARANTINE: u8 = 9;
+const TAG_TERM_STARTS: u8 = 10;
+
+/// A replica remembers where so many terms began.
+const TERM_STARTS_MAX: usize = 64;
 
 pub(super) fn row(range: RangeId, tag: u8) -> [u8; 9] {
     let mut key = [tag; 9];
@@ -120,6 +125,31 @@ impl Seed {
     }
 }
 
+/// The first applied entry of each recent leader. They outlast the log, so that the receiver of a snapshot can tell whether its own
+/// applied entries belong to the sender's history. The list may have gaps, because earlier releases do not keep it.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct TermStarts {
+    #[prost(message, repeated, tag = "1")]
+    entries: Vec<Seed>,
+}
+
+impl TermStarts {
+    pub(super) fn push(&mut self, first: &LogId) {
+        if self.entries.len() >= TERM_STARTS_MAX {
+            self.entries.remove(0);
+        }
+        self.entries.push(Seed::at(first));
+    }
+
+    pub(crate) fn log_ids(&self) -> impl Iterator<Item = LogId> + '_ {
+        self.entries.iter().map(Seed::log_id)
+    }
+
+    pub(super) fn put(&self, batch: &mut WriteBatch, range: RangeId) {
+        batch.put(Keyspace::Local, &row(range, TAG_TERM_STARTS), &self.encode_to_vec());
+    }
+}
+
 /// What a snapshot says of its range besides the rows.
 #[derive(Clone, PartialEq, prost::Message)]
 struct SnapshotHead {
@@ -131,6 +161,8 @@ struct SnapshotHead {
     applied: AppliedState,
     #[prost(bytes = "bytes", tag = "4")]
     membership: Bytes,
+    #[prost(message, required, tag = "1010")]
+    term_starts: TermStarts,
 }
 
 /// Left by a removed replica: the range may come back only with a higher replica id.
@@ -178,6 +210,7 @@ pub struct LocalState {
     pub applied: AppliedState,
     pub membership: StoredMembership,
     pub seed: Seed,
+    pub term_starts: TermStarts,
 }
 
 /// The group's members by a descriptor whose replicas are not changing.
@@ -202,7 +235,7 @@ impl LocalState {
         let mut applied = AppliedState { closed, bytes, ..Default::default() };
         applied.set_log_id(&seed.log_id());
         let membership = StoredMembership::new(Some(seed.log_id()), membership(&descriptor));
-        LocalState { descriptor, lease, applied, membership, seed }
+        LocalState { descriptor, lease, applied, membership, seed, term_starts: TermStarts::default() }
     }
     pub fn range_id(&self) -> RangeId {
         self.descriptor.id()
@@ -218,6 +251,7 @@ impl LocalState {
             lease: self.lease.clone(),
             applied: self.applied,
             membership: codec::encode_membership(&self.membership),
+            term_starts: self.term_starts.clone(),
         };
         head.encode_to_vec().into()
     }
@@ -234,6 +268,7 @@ impl LocalState {
             descriptor: head.descriptor,
             lease: head.lease,
             applied: head.applied,
+            term_starts: head.term_starts,
         })
     }
     /// All rows.
@@ -243,6 +278,7 @@ impl LocalState {
         put_lease(batch, range, &self.lease);
         put_applied(batch, range, &self.applied);
         put_membership(batch, range, &self.membership);
+        self.term_starts.put(batch, range);
         batch.put(Keyspace::Local, &row(range, TAG_SEED), &self.seed.encode_to_vec());
     }
     /// The rows of a range, if it has any.
@@ -270,6 +306,8 @@ impl LocalState {
             applied: decode(want(TAG_APPLIED, "applied state")?).map_err(|e| bad("applied state", &e))?,
             membership: codec::decode_membership(&membership).map_err(|e| bad("membership", &e))?,
             seed: decode(want(TAG_SEED, "seed")?).map_err(|e| bad("seed", &e))?,
+            term_starts: decode(get(TAG_TERM_STARTS)?.unwrap_or_default())
+                .map_err(|e| bad("term starts", &e))?,
         }))
     }
     /// Whether the range has rows here, though no replica may run on them: it is being born, or does not load.
@@ -327,7 +365,9 @@ pub fn put_membership(batch: &mut WriteBatch, range: RangeId, membership: &Store
 }
 /// A removed replica's rows go, but for its tombstone.
 pub(super) fn remove_rows(batch: &mut WriteBatch, range: RangeId, next_replica_id: u64) {
-    for tag in [TAG_DESCRIPTOR, TAG_LEASE, TAG_APPLIED, TAG_MEMBERSHIP, TAG_SEED, TAG_QUARANTINE] {
+    for tag in
+        [TAG_DESCRIPTOR, TAG_LEASE, TAG_APPLIED, TAG_MEMBERSHIP, TAG_SEED, TAG_QUARANTINE, TAG_TERM_STARTS]
+    {
         batch.delete(Keyspace::Local, &row(range, tag));
     }
     let tombstone = Tombstone { next_replica_id };

@@ -20,7 +20,11 @@ const ALL_TIMERS: Duration = Duration::from_secs(70);
 
 /// Cells 1 and 2 acknowledge rows while cell 3 is down. They are large enough for several pages of an export.
 async fn acknowledged_by_two() -> (Arc<Cluster>, Client) {
-    let (c, client) = cluster().await;
+    acknowledge(cluster().await.0).await
+}
+
+async fn acknowledge(c: Arc<Cluster>) -> (Arc<Cluster>, Client) {
+    let client = Client(c.distributor(77));
     client.get(0).await;
     c.crash(3).await;
     for n in 0..ROWS as u64 {
@@ -29,8 +33,16 @@ async fn acknowledged_by_two() -> (Arc<Cluster>, Client) {
     (c, client)
 }
 
-/// Cell 2 forgets everything, and goes on with cell 3 while cell 1 is down. Then cell 1 returns.
+/// As `go_on_without_commits`. Then cell 1 returns.
 async fn lose_commits(c: &Arc<Cluster>, later_writes: u64) -> Client {
+    let client = go_on_without_commits(c, later_writes).await;
+    c.start(1).await;
+    until_reported(c, 1, Condition::Quarantined).await;
+    client
+}
+
+/// Cell 2 forgets everything, and goes on with cell 3 while cell 1 is down.
+async fn go_on_without_commits(c: &Arc<Cluster>, later_writes: u64) -> Client {
     // The log does not learn that the state is durable.
     c.disks[&1].state.persist().unwrap();
     c.crash(1).await;
@@ -51,8 +63,6 @@ async fn lose_commits(c: &Arc<Cluster>, later_writes: u64) -> Client {
     for n in 0..later_writes {
         client.put(100 + n, "later").await.unwrap();
     }
-    c.start(1).await;
-    until_reported(c, 1, Condition::Quarantined).await;
     client
 }
 
@@ -94,6 +104,35 @@ async fn lost_commits_outlast_removal_snapshots_and_restarts_until_they_are_disc
         c.crash(1).await;
         assert!(c.start(1).await.broken_ranges().is_empty());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_reveals_lost_commits_after_the_log_is_purged() {
+    let (c, _) = acknowledge(Cluster::with_executors(|config| config.purge_entries_min = 1).await).await;
+    let client = go_on_without_commits(&c, 1).await;
+
+    // The new history overtakes the lost one in every counter, so that only the terms tell them apart.
+    for _ in 0..2 {
+        for store in [2, 3] {
+            c.crash(store).await;
+        }
+        for store in [2, 3] {
+            c.start(store).await;
+        }
+        client.put(100, "later").await.unwrap();
+    }
+    for n in 0..100 {
+        client.put(100 + n, "later").await.unwrap();
+        sleep(Duration::from_secs(1)).await;
+    }
+    let lost_through = c.disks[&1].log.last_index(FIRST).unwrap();
+    for store in [2, 3] {
+        assert!(c.disks[&store].log.read(FIRST, 1, lost_through + 2, usize::MAX).unwrap().is_empty());
+    }
+
+    c.start(1).await;
+    until_reported(&c, 1, Condition::Quarantined).await;
+    assert_eq!(exported_rows(&c).await, ROWS);
 }
 
 #[tokio::test(start_paused = true)]
