@@ -213,11 +213,18 @@ impl super::Executor {
         if matches!(want, Want::Lock(_)) && !place.is_first(holder.txn_id) {
             return Ok(Fate::Pending);
         }
-        self.push(passage, conflicts, holder, place.key(), want).await.or_else(|error| {
-            // The lock stays; the next round asks again.
-            tracing::debug!(%error, holder = %holder.txn_id, "the holder of a lock could not be asked");
-            Ok(Fate::Pending)
-        })
+        match self.push(passage, conflicts, holder, place.key(), want).await {
+            Ok(fate) => return Ok(fate),
+            Err(error) => {
+                tracing::debug!(%error, holder = %holder.txn_id, "the holder of a lock could not be asked")
+            }
+        }
+
+        // The next round asks again, unless the lease is lost: a cell that is cut off from the others never learns that the lock has ended.
+        if self.replica.check_lease(Timestamp::ZERO).is_err() {
+            self.replica.acquire_lease(Timestamp::ZERO).await?;
+        }
+        Ok(Fate::Pending)
     }
 
     async fn push(

@@ -294,6 +294,23 @@ async fn waiters_leave_when_the_lease_ends() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn waiters_leave_a_replica_that_never_hears_of_the_next_lease() {
+    let range = Arc::new(Range::new());
+    range.one(with_txn(&txn(1, 2)), put("k", "1", 1)).await.unwrap();
+    let waiters = [(2, get("k")), (3, lock("k")), (4, lock("k"))]
+        .map(|(id, request)| spawn(&range, with_txn(&txn(id, 3)), vec![request]));
+    tokio::task::yield_now().await;
+    assert_eq!(range.concurrency.waiting(), 3);
+
+    *range.replica.lease.write() = None;
+    for waiter in waiters {
+        let outcome =
+            tokio::time::timeout(Duration::from_secs(600), waiter).await.expect("it waits for ever");
+        assert!(matches!(outcome.unwrap(), Err(KvError::NotLeaseholder(_))));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_new_lease_takes_all_before_it_as_read() {
     let range = Arc::new(Range::new());
     range.grant_lease(2, 5, 1_000);
