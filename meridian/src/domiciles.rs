@@ -13,14 +13,13 @@ pub struct CatalogDomiciles(pub Arc<Domiciles>);
 impl DomicileMaker for CatalogDomiciles {
     async fn make(&self, wanted: DomicileDescriptor) -> SqlResult<DomicileId> {
         let name = wanted.name.clone();
-        self.0.make_domicile(wanted).await.map_err(|e| {
-            let state = match e {
-                ControlError::NoPlace(_) => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                _ => SqlState::CANNOT_CONNECT_NOW,
-            };
-            SqlError::new(state, format!("no place can be made for \"{name}\": {e:#}"))
-        })
+        self.0.make_domicile(wanted).await.map_err(|error| no_place(&name, &error))
     }
+
+    async fn check_cells(&self, wanted: &DomicileDescriptor) -> SqlResult<()> {
+        self.0.check_cells(wanted).await.map_err(|error| no_place(&wanted.name, &error))
+    }
+
     async fn premises(&self) -> SqlResult<Premises> {
         let read = async { anyhow::Ok((self.0.usable_cells().await?, self.0.usual_voters().await?)) };
         let (cells, voters) = read.await.map_err(|e| {
@@ -43,4 +42,12 @@ impl DomicileMaker for CatalogDomiciles {
             SqlError::new(SqlState::CANNOT_CONNECT_NOW, text)
         })
     }
+}
+
+fn no_place(name: &str, error: &ControlError) -> SqlError {
+    let state = match error {
+        ControlError::NoPlace(_) => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        _ => SqlState::CANNOT_CONNECT_NOW,
+    };
+    SqlError::new(state, format!("no place can be made for \"{name}\": {error:#}"))
 }

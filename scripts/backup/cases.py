@@ -14,7 +14,7 @@ from random import Random
 
 from cluster import SECOND_BASE_PORT, Cluster, Failure, until
 
-from . import disaster, ledger, markers, memory
+from . import disaster, ledger, markers, memory, slow_bucket
 from .bank import DATABASE, REGIONS, Bank, timestamp
 from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
 from .proxy import FLAKY, Fault, Proxy
@@ -377,6 +377,11 @@ def empty_cluster(trial: Trial) -> None:
         new.check_health()
 
 
+def slow_table_restore(trial: Trial) -> None:
+    """A table that is restored from a slow bucket into a live database reaches that database's log with its sequence."""
+    slow_bucket.check_sequence_is_logged(trial.cluster, trial.cluster.home.with_name("slow"))
+
+
 def smaller_cluster(trial: Trial) -> None:
     """Backups are restored without a region's key, without that region, and into fewer cells."""
     disaster.restore_what_is_left(trial.cluster.home.with_name("disaster"))
@@ -395,4 +400,4 @@ SHORT: list[Case] = [any_second, no_row_abroad, damage]
 NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
 # The search for markers comes after the faults, and before retention deletes what they have left.
 ALL: list[Case] = [any_second, merges, rewrites, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
-ALL += [smaller_cluster, limited_memory]
+ALL += [slow_table_restore, smaller_cluster, limited_memory]

@@ -44,6 +44,11 @@ def without_key(cluster: Cluster, site: Site) -> None:
 
 
 def with_fewer_cells(cluster: Cluster) -> None:
+    for options, would_fail in ("", True), ("with survive = 'zone'", False):
+        plan = str(cluster.ask(f"explain {RESTORE.format('six')} {options}"))
+        if ("Would fail" in plan) != would_fail:
+            raise Failure(f"EXPLAIN RESTORE misjudges the number of cells: {plan}")
+
     Job(cluster, RESTORE.format("six")).fail(NO_PLACE, "survive = 'zone'")
     reports(Job(cluster, VERIFY.format("six"), "level = 'restore'"), "survival goal is lowered")
 

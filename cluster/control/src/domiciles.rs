@@ -125,6 +125,20 @@ fn pick(cells: &[CellDescriptor], turn: usize, wanted: &DomicileDescriptor) -> C
     cell::placement::place(&in_turn(cells, turn), held, wanted).map_err(ControlError::NoPlace)
 }
 
+/// As `pick`. A domicile that names no number of voters gets the `usual` one if there are enough cells.
+fn first_stores(
+    cells: &[CellDescriptor],
+    turn: usize,
+    wanted: &DomicileDescriptor,
+    usual: u32,
+) -> ControlResult<Vec<StoreId>> {
+    let with = |voters| pick(cells, turn, &DomicileDescriptor { voters, ..wanted.clone() });
+    match wanted.voters {
+        0 => with(usual).or_else(|_| with(VOTERS as u32)),
+        voters => with(voters),
+    }
+}
+
 /// What the system's own ranges and databases without regions want.
 fn anywhere(name: String, voters: usize) -> DomicileDescriptor {
     DomicileDescriptor { voters: voters as u32, ..DomicileDescriptor::anywhere(name) }
@@ -262,11 +276,7 @@ impl Domiciles {
             self.seeder.meet(&cells);
             let number: u32 = registry::next_number(&self.db, key::domicile_id_counter()).await?;
             let (turn, usual) = (number as usize, self.usual_voters().await?);
-            let with = |voters| pick(&cells, turn, &DomicileDescriptor { voters, ..wanted.clone() });
-            let stores = match wanted.voters {
-                0 => with(usual).or_else(|_| with(VOTERS as u32))?,
-                voters => with(voters)?,
-            };
+            let stores = first_stores(&cells, turn, &wanted, usual)?;
 
             let id = DomicileId(number + DomicileId::FIRST_USER.0 - 1);
             let range_id = registry::next_number::<u64>(&self.db, key::range_id_counter()).await?
@@ -287,6 +297,12 @@ impl Domiciles {
             self.db.put(key::domicile_row(id), domicile.encode_to_vec()).await?;
             Ok(id)
         })
+    }
+
+    /// # Errors
+    /// `NoPlace`: `make_domicile` would find too few cells now.
+    pub async fn check_cells(&self, wanted: &DomicileDescriptor) -> ControlResult<()> {
+        first_stores(&self.usable_cells().await?, 0, wanted, self.usual_voters().await?).map(drop)
     }
 }
 

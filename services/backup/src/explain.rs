@@ -4,14 +4,15 @@ use crate::context::Context;
 use crate::history::domiciles_of;
 use crate::order::Task;
 use crate::placement::site_name;
-use crate::restore::Restore;
+use crate::restore::{Restore, lower, moved};
 use crate::sites::{Asker, Sites};
 use crate::source::with_remedy;
 use crate::{moment, records, transplant};
-use catalog::backup::{Destination, Work};
+use catalog::DatabaseDescriptor;
+use catalog::backup::{Destination, RestoredGoal, Work};
 use schema::{Restoring, ServiceWorker};
 use std::collections::BTreeMap;
-use tables::error::SqlResult;
+use tables::error::{SqlResult, SqlState};
 
 /// Leaves the lines of the answer in `Work::remarks`.
 pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<()> {
@@ -37,6 +38,8 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
             let goal = restore.first_goal(selection.database());
             restore.note_goal(&destination, selection.database(), goal);
             lines.push(format!("Creates database \"{}\"", destination.name));
+            let database = moved(selection.database(), &destination.name, &restore.work.restore);
+            lines.extend(lack_of_cells(cx, database, goal).await?);
         } else {
             // These ids must differ from those of the existing objects.
             destination.first_id = Restoring::new(&cx.jobs, worker).take_ids(selection.ids_needed()).await?;
@@ -51,6 +54,28 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
     lines.extend(restore.work.remarks.drain(..).map(|remark| format!("Differs: {remark}")));
     lines.push("Differs: objects get new OIDs, and statistics and manual splits are not restored".to_owned());
     records::save(worker, &Work { is_checked: true, remarks: lines, ..restore.work }).await
+}
+
+/// Returns a warning if the restore would find too few cells for the database.
+async fn lack_of_cells(
+    cx: &Context,
+    mut database: DatabaseDescriptor,
+    goal: RestoredGoal,
+) -> SqlResult<Option<String>> {
+    lower(&mut database, goal);
+    let voters = if goal == RestoredGoal::OneReplica { 1 } else { cx.domiciles.premises().await?.voters };
+    for home in database.homes() {
+        match cx.domiciles.check_cells(&database.domicile(home, voters)).await {
+            Err(error) if error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {
+                return Ok(Some(format!(
+                    "Would fail: {}; or lower the goal with the option survive",
+                    error.0.message
+                )));
+            }
+            checked => checked?,
+        }
+    }
+    Ok(None)
 }
 
 /// A line for each site that is read. Files count in full, with the older versions and the other tables in them.

@@ -88,6 +88,10 @@ pub async fn show_events(cx: &Context, location: &str, filter: &EventFilter) -> 
         let warning = |error| SqlError::warning(SqlState::WARNING, format!("events may be missing: {error}"));
         outcome.notices.extend(unreadable.map(warning));
     }
+    if events.is_empty() {
+        let hint = "An event appears once it is backed up, and SHOW BACKUPS says how far that is. min_rows = 1 shows small deletions.";
+        outcome.notices.push(SqlError::notice("the backups contain no such event").with_hint(hint));
+    }
     if events.len() > SHOWN_EVENTS_MAX {
         events.pop_first();
         let notice = SqlError::notice(format!("only the newest {SHOWN_EVENTS_MAX} events are shown"));

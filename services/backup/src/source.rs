@@ -394,6 +394,9 @@ fn not_covered(site: &Site, asked: Timestamp, found: &[Found]) -> SqlError {
             return error.with_hint("Check the site's URL.");
         }
     };
+    if found.iter().any(|own| own.last > asked) {
+        return not_now(text).with_hint("SHOW BACKUPS lists the moments.");
+    }
     not_now(text).with_hint("SHOW BACKUPS lists the moments. The log reaches the present within a minute.")
 }
 

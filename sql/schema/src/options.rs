@@ -14,6 +14,13 @@ pub trait DomicileMaker: Send + Sync {
     /// # Errors
     /// The cells cannot be reached, or there are not enough of them.
     async fn make(&self, wanted: DomicileDescriptor) -> SqlResult<DomicileId>;
+    /// Fails as `make` would for lack of cells, and creates nothing.
+    ///
+    /// # Errors
+    /// As `make`.
+    async fn check_cells(&self, _wanted: &DomicileDescriptor) -> SqlResult<()> {
+        Ok(())
+    }
     /// What there is to live in.
     ///
     /// # Errors
