@@ -504,6 +504,9 @@ impl View {
             let (up, down): (Vec<StoreId>, Vec<StoreId>) =
                 voters.iter().copied().filter(|s| *s != store).partition(|s| self.runs(range, *s));
             if up.len() * 2 <= voters.len() {
+                if down.is_empty() {
+                    return Some(format!("range {} has too few replicas to keep a majority", range.id()));
+                }
                 let down: Vec<String> = down.iter().map(StoreId::to_string).collect();
                 return Some(format!(
                     "range {} would keep {} of {} replicas: {} does not answer or is catching up",
