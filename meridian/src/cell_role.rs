@@ -308,7 +308,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         Err(error) => tracing::warn!(%error, "the listener did not close well"),
     }
     if outcome.is_none() && !stop.is_cancelled() {
-        return Err(crate::restart::for_new_epoch());
+        return Err(crate::restart::for_new_epoch(&node.peers));
     }
     outcome.unwrap_or(Ok(())).and(stopped.map_err(Into::into))
 }

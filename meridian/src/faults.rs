@@ -53,7 +53,7 @@ fn unknown() -> AdminError {
 
 /// Replaces this program by itself. As with `kill -9`, nothing is saved or closed in order, but no supervisor is needed to come back.
 pub fn crash(down_for: Duration) {
-    let error = restart::replace_program(Some(down_for));
+    let error = restart::replace_program(DOWN_FOR, &down_for.as_millis().to_string());
     tracing::error!(%error, "the process does not crash, because it could not start again");
 }
 

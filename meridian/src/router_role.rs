@@ -108,14 +108,14 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         let bound = health::serve(address, vec![metrics.clone()], ready, closing).await?;
         tracing::info!(address = %bound, "serving metrics");
     }
-    let Some(status) = wait_for_cells(&dialer, &options.join, &stop).await? else { return Ok(()) };
+    let join = [crate::restart::survivors(), options.join.clone()].concat();
+    let Some(status) = wait_for_cells(&dialer, &join, &stop).await? else { return Ok(()) };
 
     let clock = options.clock.start(status.max_offset_ms, None);
     readiness.needs_clock(&clock);
     crate::metrics::register_clock(&metrics, clock.clone())?;
     let peers = Peers::new(dialer, StoreId(0), status.cluster_id);
-    let freshen =
-        runtime::watch::spawn("address book", peers.clone().keep_fresh(options.join.clone(), FRESHEN_EVERY));
+    let freshen = runtime::watch::spawn("address book", peers.clone().keep_fresh(join, FRESHEN_EVERY));
     let transport: Arc<dyn CellTransport> = Arc::new(RemoteCells::new(peers.clone(), None, clock.clone()));
     let route_options = RouteOptions { region: options.region.clone(), ..Default::default() };
     let sender: Arc<dyn Sender> =
@@ -163,7 +163,9 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let served = peers.superseded().run_until_cancelled(serve_router(router, upkeep, listener)).await;
     freshen.abort();
     proving.abort();
-    served.unwrap_or_else(|| if stop.is_cancelled() { Ok(()) } else { Err(crate::restart::for_new_epoch()) })
+    served.unwrap_or_else(|| {
+        if stop.is_cancelled() { Ok(()) } else { Err(crate::restart::for_new_epoch(&peers)) }
+    })
 }
 
 /// Shows again and again that the cells answer.
