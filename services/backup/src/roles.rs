@@ -16,6 +16,12 @@ pub struct Roles {
     present: RolesById,
 }
 
+impl rights::Roles for Roles {
+    fn find_role(&self, id: u32) -> Option<&RoleDescriptor> {
+        self.present.get(&id)
+    }
+}
+
 impl Roles {
     pub fn new(backup: &[Descriptor], present: &[Descriptor], lineage: Lineage) -> Roles {
         let (mut backup, present, mut former_names) = (roles_in(backup), roles_in(present), BTreeMap::new());
@@ -38,7 +44,8 @@ impl Roles {
     }
 
     pub fn owners(&self, database_owner: u32) -> Owners {
-        let superusers = self.present.iter().filter(|(_, role)| role.superuser).map(|(id, _)| *id);
+        let superusers =
+            self.present.keys().copied().filter(|id| rights::may(self, *id, rights::Need::Superuser).is_ok());
         Owners { ids: self.existing_ids(), administrators: superusers.chain([database_owner]).collect() }
     }
 
