@@ -240,7 +240,12 @@ async fn a_restore_undoes_a_later_setval_and_has_the_last_commit_of_a_dropped_da
     run(&shop, "select setval('t_id_seq', 2147483647), setval('ring', 9); insert into t values (0)").await;
     job(&admin, &restore("t", "into_db = 'shop', new_table_name = 'grafted'")).await;
     run(&shop, "insert into grafted values (-2)").await;
+
+    // The log's next worker starts after the drop.
+    let schedule = rows(&admin, "select job_id from meridian_catalog.backup_schedules").await;
+    run(&admin, &format!("pause job {schedule}")).await;
     run(&admin, "drop database shop with (force)").await;
+    run(&admin, &format!("resume job {schedule}")).await;
     job(&admin, &restore("", "new_db_name = 'last'")).await;
     let last = session(&demo, 0, "last").await.0;
     assert_eq!(rows(&last, "select id from grafted where id < 0 order by id").await, "-2\n-1");

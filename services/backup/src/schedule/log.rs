@@ -27,7 +27,7 @@ use kv::Timestamp;
 use layers::{Kind, Window};
 use std::convert::Infallible;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// A window ends so far back that ranges in use have closed it.
@@ -261,13 +261,28 @@ impl Log<'_> {
         Ok(base)
     }
 
+    /// Returns the database to follow. If it was dropped or renamed while no log was running, its last commits are still to be written.
+    async fn subject(&self, seen: &Status) -> SqlResult<Subject> {
+        if let Some(subject) = self.subject {
+            return Ok(subject);
+        }
+
+        let (following, end) = (self.following, seen.last_restorable);
+        let (cx, name) = (following.cx, following.schedule.database.as_str());
+        let may_continue = end > self.floor && following.may_hold(end);
+        match Subject::named(cx, name, cx.now()).await {
+            Err(error) if may_continue && error.code() == SqlState::INVALID_CATALOG_NAME => {
+                let former = Subject::named(cx, name, end).await?;
+                if former.series() == seen.series { Ok(former) } else { Err(error) }
+            }
+            present => present,
+        }
+    }
+
     /// It prefers the end of the log to a later backup, so that no moment between them is lost. `seen` was read before.
     async fn survey(&self, sites: &Sites<'_>, seen: &Status) -> SqlResult<Option<Frontier>> {
         let following = self.following;
-        let subject = match self.subject {
-            Some(subject) => subject,
-            None => Subject::named(following.cx, &following.schedule.database, following.cx.now()).await?,
-        };
+        let subject = self.subject(seen).await?;
         let series = subject.series();
         let is_usable = |at: &Timestamp| *at > self.floor && following.may_hold(*at);
         let newest = Chain::newest(sites, &series, Timestamp::MAX).await?;
