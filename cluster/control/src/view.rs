@@ -52,7 +52,7 @@ pub struct View {
     pub silent: Vec<DomicileId>,
     /// Of `advise`. The driver puts that of its cell here.
     pub budget: Budget,
-    /// Of `advise` too. Every view has the damage, and only the driver adds the rest.
+    /// The steering that `advise` follows. Every view has the damage, and only the driver adds the rest.
     pub steering: Steering,
     /// Of each store in `descriptors`, `cells` and `steady`.
     positions: BTreeMap<StoreId, usize>,

@@ -12,7 +12,7 @@ use prost::Message;
 use tables::error::{SqlError, SqlResult, SqlState, came_of};
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
 
-/// What a series holds: one database of this cluster, or all of them, during one epoch.
+/// The contents of a series: one database of this cluster, or all of them, during one epoch.
 ///
 /// A repair with data loss takes back commits that the buckets may have. Chains are found by the windows of roots alone, so only a
 /// separate series keeps later backups from building on those commits.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 pub type RolesById = BTreeMap<u32, RoleDescriptor>;
 
 pub struct Roles {
-    /// Those of the backup. A role that was renamed since has its present name.
+    /// The roles of the backup. A role that was renamed since has its present name.
     pub backup: RolesById,
     /// The names that the renamed ones had.
     former_names: BTreeMap<u32, String>,

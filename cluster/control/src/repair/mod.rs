@@ -60,7 +60,7 @@ pub enum Loss {
     Accepted,
 }
 
-/// What the administrator allows beyond reviving ranges. Each of these loses data.
+/// The remedies that the administrator allows beyond reviving ranges. Each of these loses data.
 #[derive(Clone, Debug, Default)]
 pub struct Remedies {
     pub skip_failed_commands: bool,
@@ -142,7 +142,7 @@ pub struct Repair<'a> {
     choice: Choice,
 }
 
-/// What the cells have found by comparing the spans of all replicas.
+/// The result of comparing the spans of all replicas.
 #[derive(Default)]
 struct Coverage {
     uncovered: BTreeSet<DomicileId>,

@@ -30,7 +30,7 @@ pub struct Selection {
     pub(super) objects: Objects,
     /// The objects that these need, and that have counterparts in the existing database.
     pub(super) shared: Objects,
-    /// Those of `shared` that are more than parents of foreign keys, so that the restore fails without them.
+    /// The objects in `shared` that are more than parents of foreign keys, so that the restore fails without them.
     pub(super) required: Vec<u32>,
     /// The tables that the statement names.
     pub(super) asked: Vec<u32>,
