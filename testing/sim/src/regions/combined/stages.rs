@@ -129,11 +129,19 @@ pub async fn overload_a_range(world: &World<'_>) -> Result<(), Failure> {
         }
     };
     let readers = futures::future::select_all((0..HOT_READERS).map(|_| Box::pin(read_until_wrong())));
-    let split = world.until("no range is split by its load", || world.cluster.total("splits_by_load") > 0);
+    let await_split =
+        || world.until("no range is split by its load", || world.cluster.total("splits_by_load") > 0);
+    let split = async {
+        match world.while_reshaping(await_split()).await {
+            // The reshaper also crashes cells, and the driver splits a range only if a steady cell could take a part of it.
+            Err(Failure::Stuck(_)) => await_split().await,
+            outcome => outcome,
+        }
+    };
     tokio::select! {
         biased;
         (failure, ..) = readers => Err(failure),
-        outcome = world.while_reshaping(split) => outcome,
+        outcome = split => outcome,
     }
 }
 
