@@ -18,9 +18,7 @@ pub trait DomicileMaker: Send + Sync {
     ///
     /// # Errors
     /// As `make`.
-    async fn check_cells(&self, _wanted: &DomicileDescriptor) -> SqlResult<()> {
-        Ok(())
-    }
+    async fn check_cells(&self, wanted: &DomicileDescriptor) -> SqlResult<()>;
     /// What there is to live in.
     ///
     /// # Errors

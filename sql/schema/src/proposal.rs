@@ -76,6 +76,10 @@ impl DomicileMaker for Pretence<'_> {
         Ok(DomicileId(self.next_id.fetch_add(1, Ordering::Relaxed)))
     }
 
+    async fn check_cells(&self, wanted: &DomicileDescriptor) -> SqlResult<()> {
+        self.real.check_cells(wanted).await
+    }
+
     async fn premises(&self) -> SqlResult<Premises> {
         self.real.premises().await
     }

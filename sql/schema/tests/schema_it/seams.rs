@@ -111,6 +111,10 @@ impl DomicileMaker for Places {
         self.0.make_domicile(wanted).await.map_err(unavailable)
     }
 
+    async fn check_cells(&self, wanted: &DomicileDescriptor) -> SqlResult<()> {
+        self.0.check_cells(wanted).await.map_err(unavailable)
+    }
+
     async fn premises(&self) -> SqlResult<Premises> {
         let cells = self.0.usable_cells().await.map_err(unavailable)?;
         let voters = self.0.usual_voters().await.map_err(unavailable)?;
