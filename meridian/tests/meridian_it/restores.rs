@@ -279,7 +279,9 @@ async fn tables_do_not_rely_on_objects_that_were_replaced_or_moved() {
         create table answers (a vote, b reply);
         create table parent (id int primary key);
         create table child (id int references parent) locality regional by table in "eu-west""#;
-    run(&shop, create).await;
+    for sql in [create, RENAMED_ROLES, MOVED_SOURCES, SERIALS] {
+        run(&shop, sql).await;
+    }
     job(&admin, BACKUP).await;
     run(&shop, "drop table secrets, readers, answers, child").await;
 
@@ -290,6 +292,76 @@ async fn tables_do_not_rely_on_objects_that_were_replaced_or_moved() {
     run(&shop, "drop type vote; alter type reply rename to vote").await;
     refused(&admin, &restore("answers", "into_db = 'shop'"), "55000", "type \"vote\"").await;
 
+    after_roles_were_renamed(&admin, &shop).await;
+    after_a_source_has_moved(&admin, &shop).await;
+
     run(&shop, r#"alter database shop set primary region "us-east""#).await;
     reports(&admin, &restore("child", "into_db = 'shop'"), &[r#"left out: "child.child_id_fkey""#]).await;
+    after_the_primary_region_has_changed(&admin, &session(&demo, 1, "shop").await.0).await;
+}
+
+const RENAMED_ROLES: &str = "create role boss; create role intern; create role auditor;
+    create table wages (id int);
+    grant select on wages to boss, auditor; grant insert on wages to intern";
+
+async fn after_roles_were_renamed(admin: &Client, shop: &Client) {
+    run(shop, "drop table wages; drop role boss, auditor; create role newcomer").await;
+    run(shop, "alter role intern rename to boss; alter role newcomer rename to auditor").await;
+    let wages = restore("wages", "into_db = 'shop'");
+    let differences =
+        [r#"role "boss" is now called "boss_dropped_"#, r#"dropped roles of their names: "auditor""#];
+    for sql in [&format!("explain {wages}"), &wages] {
+        reports(admin, sql, &differences).await;
+    }
+
+    // A second restore uses the role that the first one has created.
+    job(admin, &format!("{wages}, new_table_name = 'again'")).await;
+    let privileges =
+        "select has_table_privilege(oid, 'again', 'select'), has_table_privilege(oid, 'again', 'insert')
+        from pg_roles where rolname like 'boss%' order by rolname";
+    assert_eq!(rows(shop, privileges).await, "f|t\nt|f");
+}
+
+const MOVED_SOURCES: &str = "create table source (id int primary key); insert into source values (1);
+    create view plain as select id from source;
+    create function highest() returns int language plpgsql as 'begin return (select max(id) from source); end';
+    create materialized view direct as select id from source;
+    create materialized view by_view as select id from plain;
+    create materialized view by_function as select highest();
+    create materialized view unfilled as select id from source with no data";
+
+async fn after_a_source_has_moved(admin: &Client, shop: &Client) {
+    let relocate = r#"alter table source set locality regional by table in "us-east""#;
+    run(shop, "drop materialized view direct, by_view, by_function, unfilled").await;
+    job(admin, &restore("by_function", "into_db = 'shop'")).await;
+    assert_eq!(rows(shop, "select * from by_function").await, "1");
+    refused(shop, relocate, "42P16", "by_function").await;
+
+    run(shop, "drop materialized view by_function").await;
+    run(shop, relocate).await;
+    for view in ["direct", "by_view", "by_function"] {
+        refused(admin, &restore(view, "into_db = 'shop'"), "42P16", r#"rows of table "source""#).await;
+    }
+    job(admin, &restore("unfilled", "into_db = 'shop'")).await;
+    assert_eq!(rows(shop, "select count(*) from meridian_catalog.misplaced_views").await, "0");
+}
+
+const SERIALS: &str = r#"create table pinned (id serial primary key) locality regional by table in "eu-west";
+    create table spread (id int generated always as identity, primary key (meridian_region, id)) locality regional by row;
+    insert into pinned default values; insert into spread (meridian_region) values ('eu-west'), ('us-east')"#;
+
+async fn after_the_primary_region_has_changed(admin: &Client, shop: &Client) {
+    run(shop, "drop table pinned, spread, wages").await;
+    let moved = r#"sequences move to region "us-east": "pinned_id_seq", "spread_id_seq""#;
+    reports(admin, &restore("pinned, spread", "into_db = 'shop'"), &[moved]).await;
+    for (table, count) in [("pinned", "2"), ("spread", "3")] {
+        let sql = format!("insert into {table} default values; select count(distinct id) from {table}");
+        assert_eq!(rows(shop, &sql).await, count);
+    }
+
+    refused(admin, &restore("wages", "into_db = 'shop'"), "55000", r#"restricted to region "eu-west""#).await;
+
+    // A materialized view whose rows are omitted must not pass for an empty result.
+    job(admin, &restore("direct", "into_db = 'shop', without_regions = 'eu-west'")).await;
+    refused(shop, "select * from direct", "55000", "populated").await;
 }

@@ -4,6 +4,7 @@
 //! either nothing or the complete tables.
 
 use crate::failure::{no_database, not_now};
+use crate::remarks::listing;
 use crate::selection::region_here;
 use crate::transplant::{self, Graft, Selection, Transplant};
 use catalog::backup::{Destination, RestoreOptions};
@@ -47,7 +48,7 @@ impl Existing {
         Err(no_database(&destination.name))
     }
 
-    /// From the domiciles of the backup to those of this database.
+    /// From the domiciles of the backup to those of this database. Sequences serve all regions, so they follow a new primary region.
     ///
     /// # Errors
     /// 55000: one that the tables need is missing, or restricted rows would leave their region.
@@ -71,16 +72,24 @@ impl Existing {
                 _ => home,
             };
             let (from, to) = (old.domicile(home, 0), self.database.domicile(here, 0));
-            let leaves_region = from.hides_keys
-                && region_here(options, &from.home_region) != to.home_region
-                && !destination.lost_domiciles.contains(&from.domicile_id);
-            if used.contains(&from.domicile_id)
-                && (to.domicile_id == 0 || leaves_region || from.hides_keys != to.hides_keys)
-            {
+            if used.contains(&from.domicile_id) && (to.domicile_id == 0 || from.hides_keys != to.hides_keys) {
                 return Err(not_now(format!(
                     "database \"{name}\" has no place like {} of the backup; give it the same regions and placement, \
                      or use region_map, without_regions or new_db_name",
                     from.name
+                )));
+            }
+
+            let region = region_here(options, &from.home_region);
+            if from.hides_keys
+                && region != to.home_region
+                && !destination.lost_domiciles.contains(&from.domicile_id)
+                && let Some(table) = selection.table_stored_in(from.id())
+            {
+                return Err(not_now(format!(
+                    "the rows of \"{}\" are restricted to region \"{region}\", which is not the primary region of database \"{name}\"; \
+                     restore with new_db_name and copy the rows",
+                    table.name
                 )));
             }
             domiciles.extend((to.domicile_id != 0).then_some((from.domicile_id, to.domicile_id)));
@@ -103,6 +112,16 @@ impl Existing {
                 self.database.name
             )));
         }
-        transplant::graft(selection, transplant, &self.descriptors, &options.new_table_name)
+
+        let mut graft = transplant::graft(selection, transplant, &self.descriptors, &options.new_table_name)?;
+        let primary = &self.database.primary_region;
+        if self.database.restricted && region_here(options, &selection.database().primary_region) != primary {
+            let sequences = graft.new.iter().filter_map(|own| match &own.kind {
+                Some(DescriptorKind::Sequence(sequence)) => Some(&sequence.name),
+                _ => None,
+            });
+            graft.notes.extend(listing(&format!("sequences move to region \"{primary}\""), sequences));
+        }
+        Ok(graft)
     }
 }

@@ -4,12 +4,12 @@ use crate::context::Context;
 use crate::history::domiciles_of;
 use crate::order::Task;
 use crate::placement::site_name;
-use crate::restore::{Restore, lower, moved};
+use crate::restore::Restore;
 use crate::sites::{Asker, Sites};
 use crate::source::with_remedy;
 use crate::{moment, records, transplant};
 use catalog::DatabaseDescriptor;
-use catalog::backup::{Destination, RestoredGoal, Work};
+use catalog::backup::{Destination, Work};
 use schema::{Restoring, ServiceWorker};
 use std::collections::BTreeMap;
 use tables::error::{SqlResult, SqlState};
@@ -38,8 +38,8 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
             let goal = restore.first_goal(selection.database());
             restore.note_goal(&destination, selection.database(), goal);
             lines.push(format!("Creates database \"{}\"", destination.name));
-            let database = moved(selection.database(), &destination.name, &restore.work.restore);
-            lines.extend(lack_of_cells(cx, database, goal).await?);
+            let (database, voters) = restore.layout(selection.database(), &destination.name, goal).await?;
+            lines.extend(lack_of_cells(cx, &database, voters).await?);
         } else {
             // These ids must differ from those of the existing objects.
             destination.first_id = Restoring::new(&cx.jobs, worker).take_ids(selection.ids_needed()).await?;
@@ -59,11 +59,9 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
 /// Returns a warning if the restore would find too few cells for the database.
 async fn lack_of_cells(
     cx: &Context,
-    mut database: DatabaseDescriptor,
-    goal: RestoredGoal,
+    database: &DatabaseDescriptor,
+    voters: u32,
 ) -> SqlResult<Option<String>> {
-    lower(&mut database, goal);
-    let voters = if goal == RestoredGoal::OneReplica { 1 } else { cx.domiciles.premises().await?.voters };
     for home in database.homes() {
         match cx.domiciles.check_cells(&database.domicile(home, voters)).await {
             Err(error) if error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {

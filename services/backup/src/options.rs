@@ -11,7 +11,7 @@ use tables::error::{SqlError, SqlResult};
 
 /// Of any value, and of a name.
 const VALUE_BYTES_MAX: usize = 4_096;
-const NAME_BYTES_MAX: usize = 63;
+pub const NAME_BYTES_MAX: usize = 63;
 const LABEL_BYTES_MAX: usize = 200;
 /// They stand in the row of the job.
 const TABLES_MAX: usize = 1_000;

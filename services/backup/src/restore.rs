@@ -498,22 +498,33 @@ impl<'a> Restore<'a> {
         }
     }
 
+    /// Returns a database of the backup as it is created for `goal`, and the number of voters with which its ranges start.
+    pub async fn layout(
+        &self,
+        old: &DatabaseDescriptor,
+        name: &str,
+        goal: RestoredGoal,
+    ) -> SqlResult<(DatabaseDescriptor, u32)> {
+        let mut database = moved(old, name, &self.work.restore);
+        lower(&mut database, goal);
+        let voters = match goal {
+            RestoredGoal::OneReplica => 1,
+            _ => self.sites.cx.domiciles.premises().await?.voters,
+        };
+        Ok((database, voters))
+    }
+
     /// Returns the new ids by the old ones, and the goal that they meet. A verification takes any goal, since its rows are thrown away.
     async fn make_domiciles(
         &self,
         old: &DatabaseDescriptor,
         name: &str,
     ) -> SqlResult<(BTreeMap<u32, u32>, RestoredGoal)> {
-        let (mut database, mut goal) = (moved(old, name, &self.work.restore), self.first_goal(old));
-        let usual_voters = self.sites.cx.domiciles.premises().await?.voters;
+        let mut goal = self.first_goal(old);
         loop {
-            lower(&mut database, goal);
+            let (database, voters) = self.layout(old, name, goal).await?;
             let is_lowest = goal == RestoredGoal::OneReplica;
-            let error = match self
-                .catalog
-                .make_domiciles(&database, if is_lowest { 1 } else { usual_voters })
-                .await
-            {
+            let error = match self.catalog.make_domiciles(&database, voters).await {
                 Err(error) if !is_lowest && error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {
                     error
                 }
@@ -608,13 +619,17 @@ impl<'a> Restore<'a> {
         let database =
             self.catalog.database(destination.database_id).await?.filter(|database| !database.dropped);
         let database = database.ok_or_else(schema::dropped_meanwhile)?;
-        let mut tables =
-            if pass == Pass::Check { self.tables_by_domicile(destination)? } else { BTreeMap::new() };
+        let mut tables = self.tables_by_domicile(destination)?;
 
         let mut asked = Vec::new();
         for (site, part) in self.parts(destination)? {
             let new = destination.domiciles[&part.domicile_id];
-            let region = region_for(&database, DomicileId(new), &site.region)?;
+            let region = if self.creates_databases() || tables.contains_key(&new) {
+                region_for(&database, DomicileId(new), &site.region)?
+            } else {
+                // The domicile gets only sequences, which a router of any region may write.
+                site.region.clone()
+            };
             let task = match pass {
                 Pass::Fill => Task::Fill(part),
                 Pass::Compare => Task::Compare(part),
@@ -679,14 +694,14 @@ impl<'a> Restore<'a> {
     }
 }
 
-pub fn lower(database: &mut DatabaseDescriptor, goal: RestoredGoal) {
+fn lower(database: &mut DatabaseDescriptor, goal: RestoredGoal) {
     if goal != RestoredGoal::Original {
         database.survival = SurvivalGoal::Zone as i32;
     }
 }
 
 /// A database of the backup under its new name and in its new regions, with its old domiciles.
-pub fn moved(old: &DatabaseDescriptor, name: &str, options: &RestoreOptions) -> DatabaseDescriptor {
+fn moved(old: &DatabaseDescriptor, name: &str, options: &RestoreOptions) -> DatabaseDescriptor {
     let primary_region = region_here(options, &old.primary_region).to_owned();
     let mut database = DatabaseDescriptor { name: name.to_owned(), primary_region, ..old.clone() };
     for region in &mut database.regions {

@@ -1,19 +1,21 @@
 //! Matches the roles of a backup with those of this cluster. A restore creates missing roles, and never changes existing ones.
 
 use crate::history::bare_role;
+use crate::options::NAME_BYTES_MAX;
 use crate::remarks::listing;
 use crate::transplant::{Lineage, Owners, Selection};
 use catalog::{Descriptor, DescriptorKind, RoleDescriptor, reserved, rights};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub type RolesById = BTreeMap<u32, RoleDescriptor>;
 
 pub struct Roles {
-    /// The roles of the backup. A role that was renamed since has its present name.
+    /// The roles of the backup. A role that was renamed since has its present name, and no two have the same name.
     pub backup: RolesById,
     /// The names that the renamed ones had.
     former_names: BTreeMap<u32, String>,
     present: RolesById,
+    lineage: Lineage,
 }
 
 impl rights::Roles for Roles {
@@ -30,7 +32,33 @@ impl Roles {
                 former_names.insert(*id, std::mem::replace(&mut role.name, same.name.clone()));
             }
         }
-        Roles { backup, former_names, present }
+
+        let mut roles = Roles { backup, former_names, present, lineage };
+        roles.rename_displaced();
+        roles
+    }
+
+    /// Renames each dropped role whose name another role of the backup has taken, since that one would get its objects and privileges.
+    /// The new name depends on the old id, so a repeated step or a later restore finds the role that this one creates.
+    fn rename_displaced(&mut self) {
+        let taken: BTreeSet<String> =
+            self.former_names.keys().map(|id| self.backup[id].name.clone()).collect();
+        let mut names: BTreeSet<String> = self.backup.values().map(|role| role.name.clone()).collect();
+        for (id, role) in &mut self.backup {
+            if self.present.contains_key(id) || !taken.contains(&role.name) {
+                continue;
+            }
+            let numbered = |attempt: usize| {
+                let suffix = format!("_dropped_{}", *id as usize + attempt);
+                format!(
+                    "{}{suffix}",
+                    &role.name[..role.name.floor_char_boundary(NAME_BYTES_MAX - suffix.len())]
+                )
+            };
+            let free = (0..=names.len()).map(numbered).find(|name| names.insert(name.clone()));
+            let free = free.expect("there are more candidates than taken names");
+            self.former_names.insert(*id, std::mem::replace(&mut role.name, free));
+        }
     }
 
     /// From the ids in the backup to those of the existing roles. The first superuser is this cluster's, if no other has its name.
@@ -60,11 +88,11 @@ impl Roles {
         let ids = self.existing_ids();
         let missing = needed.iter().filter(|(id, _)| !ids.contains_key(id)).map(|(_, role)| &role.name);
         let created = listing("roles are created without login, password or memberships", missing);
-        created.into_iter().chain(self.renamings(needed)).collect()
+        created.into_iter().chain(self.name_changes(needed)).collect()
     }
 
     pub fn remarks_for_cluster(&self) -> Vec<String> {
-        let (ids, mut remarks) = (self.existing_ids(), self.renamings(&self.backup));
+        let (ids, mut remarks) = (self.existing_ids(), self.name_changes(&self.backup));
         for (old_id, id) in &ids {
             let (old, Some(role)) = (&self.backup[old_id], self.present.get(id)) else { continue };
             let mut lacking = Vec::new();
@@ -86,11 +114,20 @@ impl Roles {
         remarks
     }
 
-    fn renamings(&self, among: &RolesById) -> Vec<String> {
+    /// Remarks on the roles that have other names now, and on the names that belong to other roles now.
+    fn name_changes(&self, among: &RolesById) -> Vec<String> {
         let renaming = |(id, old): (&u32, &String)| {
             Some(format!("role \"{old}\" is now called \"{}\"", among.get(id)?.name))
         };
-        self.former_names.iter().filter_map(renaming).collect()
+        let ids = self.existing_ids();
+        let is_replaced =
+            |id: &u32| self.lineage == Lineage::SameCluster && ids.get(id).is_some_and(|new| new != id);
+        let replaced = among.iter().filter(|(id, _)| is_replaced(id)).map(|(_, role)| &role.name);
+        let replaced = listing(
+            "newer roles get the objects and privileges of the dropped roles of their names",
+            replaced,
+        );
+        self.former_names.iter().filter_map(renaming).chain(replaced).collect()
     }
 }
 

@@ -10,6 +10,7 @@ use super::settle::{self, Objects, identity, name_of};
 use super::target::Transplant;
 use super::walk::{Visitor, walk};
 use crate::failure::not_now;
+use crate::options::NAME_BYTES_MAX;
 use crate::remarks::listing;
 use catalog::collation::Rules;
 use catalog::descriptor::TypeDefinition;
@@ -19,8 +20,8 @@ use planner::parse::stored::rename_relations;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::names::{qualified, split_relation};
-
-const NAME_BYTES_MAX: usize = 63;
+use tables::residency;
+use tables::snapshot::CatalogSnapshot;
 
 /// The arguments of `Restoring::publish`, and remarks on them.
 pub struct Graft {
@@ -32,7 +33,8 @@ pub struct Graft {
 /// `existing` are the database and all its objects. `new_name` is that of the only named table, or empty.
 ///
 /// # Errors
-/// 42P07: the name of a table is taken. 55000: an object that the tables need has changed.
+/// 42P07: the name of a table is taken. 55000: an object that the tables need has changed. 42P16: a materialized view would store
+/// restricted rows abroad.
 pub fn graft(
     selection: &Selection,
     transplant: &Transplant,
@@ -51,10 +53,12 @@ pub fn graft(
     grafting.choose_names(selection, new_name)?;
     grafting.follow_sequence_names(selection);
     grafting.link();
+    let sources = grafting.check_materialized_views()?;
 
     let Grafting { mut live, new, notes, .. } = grafting;
     assert!(new.keys().all(|id| !live.contains_key(id)), "a restore replaces no object");
-    let relied_on = existing.iter().filter(|own| transplant.shared.contains_key(&own.id));
+    let relied_on =
+        existing.iter().filter(|own| transplant.shared.contains_key(&own.id) || sources.contains(&own.id));
     Ok(Graft {
         new: new.into_iter().map(|(id, object)| Descriptor::new(id, object)).collect(),
         existing: relied_on
@@ -208,6 +212,32 @@ impl Grafting<'_> {
             self.check_confinement(child, partition, &ForeignKey { parent_column_ids, ..key.clone() })?;
         }
         Ok(())
+    }
+
+    /// Applies the residency rule of REFRESH to the rows of the restored views, whose sources may have moved since the backup.
+    /// Returns these sources, which must not change before the views are published.
+    fn check_materialized_views(&self) -> SqlResult<BTreeSet<u32>> {
+        let is_populated =
+            |table: &&TableDescriptor| table.view.as_ref().is_some_and(|view| view.is_populated);
+        let views: Vec<_> = settle::tables(&self.new).map(|(_, table)| table).filter(is_populated).collect();
+        let mut sources = BTreeSet::new();
+        if views.is_empty() || self.database.regions.len() < 2 {
+            return Ok(sources);
+        }
+
+        let objects = self.live.iter().chain(&self.new);
+        let catalog =
+            CatalogSnapshot::new(0, objects.map(|(id, object)| Descriptor::new(*id, object.clone())));
+        for view in views {
+            sources.extend(residency::sources_of_view(&catalog, &self.database, view).map_err(|leak| {
+                let text = format!(
+                    "materialized view \"{}\" would store {leak}; restore without it, or move its sources back first",
+                    view.name
+                );
+                SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
+            })?);
+        }
+        Ok(sources)
     }
 
     fn has_parent(&self, child: &TableDescriptor, key: &ForeignKey) -> bool {

@@ -43,8 +43,11 @@ pub fn without_rows(objects: &mut Objects, lost: &[u32], notes: &mut Vec<String>
             }
         }
     }
-    for object in objects.values_mut() {
+    for (id, object) in objects {
         let DescriptorKind::Table(table) = object else { continue };
+        if let Some(view) = table.view.as_mut().filter(|_| empty.contains(id)) {
+            (view.is_populated, view.filled_from) = (false, None);
+        }
         table.foreign_keys.iter_mut().for_each(|key| key.not_valid |= doubtful.contains(&key.oid));
     }
     notes.extend(listing("foreign keys are NOT VALID, because their parents lack rows", names));

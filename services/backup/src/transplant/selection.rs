@@ -15,6 +15,7 @@ use catalog::backup::{Destination, RestoreOptions};
 use catalog::reserved::FIRST_USER_ID;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, IndexDescriptor, TableDescriptor};
 use datum::TypeId;
+use kv::DomicileId;
 use planner::parse::lexer::{Tok, tokenize};
 use planner::parse::stored::rename_relations;
 use std::collections::{BTreeMap, BTreeSet};
@@ -202,6 +203,12 @@ impl Selection {
             _ => Vec::new(),
         };
         self.objects.values().flat_map(of_object).collect()
+    }
+
+    /// Returns one of the tables that store rows in a domicile of the backup.
+    pub fn table_stored_in(&self, domicile: DomicileId) -> Option<&TableDescriptor> {
+        let mut tables = settle::tables(&self.objects).map(|(_, table)| table);
+        tables.find(|table| settle::has_rows(table) && table.primary.domiciles().contains(&domicile))
     }
 
     pub fn ids_needed(&self) -> u32 {

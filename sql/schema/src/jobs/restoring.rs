@@ -12,6 +12,7 @@ use crate::cuts::NewCuts;
 use crate::lease::Waiter;
 use crate::publish::Manner;
 use crate::rows::garbage::Garbage;
+use crate::rows::locks::{self, Lock};
 use crate::{domiciles, rows};
 use catalog::backup::Destination;
 use catalog::descriptor::StoredSetting;
@@ -198,8 +199,12 @@ impl Restoring {
             let name_keys: Vec<_> =
                 created.iter().flat_map(DescriptorChange::new_names).map(|name| name.key()).collect();
 
+            let source_locks = &source_locks(new, existing);
             let (ids, created, name_keys) = (&ids[..], &created[..], &name_keys[..]);
             step::run(&self.cx, &self.job, &[], move |step| async move {
+                if !source_locks.is_empty() {
+                    locks::take_all(&step.txn, source_locks).await?;
+                }
                 let outdated = || super::failure::try_again("the database has changed during the restore");
                 if step.txn.get_many(name_keys).await?.iter().any(Option::is_some) {
                     return Err(outdated());
@@ -338,6 +343,16 @@ impl Restoring {
 /// What a restore ends with if somebody drops its database.
 pub fn dropped_meanwhile() -> SqlError {
     SqlError::new(SqlState::INVALID_CATALOG_NAME, "the new database was dropped while it was being restored")
+}
+
+/// Returns the locks that keep the sources of new materialized views in their regions, as those of REFRESH do. An open transaction that
+/// moves a source has not seen these views.
+fn source_locks(new: &[Descriptor], existing: &[Descriptor]) -> BTreeSet<Lock> {
+    let mut views = new.iter().filter_map(|own| own.table()?.view.as_ref());
+    if !views.any(|view| view.is_populated) {
+        return BTreeSet::new();
+    }
+    existing.iter().filter(|own| own.table().is_some()).map(|own| Lock::Change(own.id)).collect()
 }
 
 /// The roles of the same names. The first superuser of a backup is this cluster's, if no other has its name.
