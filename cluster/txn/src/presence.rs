@@ -103,6 +103,7 @@ impl Coordinator {
         basis: Basis,
     ) -> Result<Vec<bool>, TxnError> {
         // A check of a weak transaction must not leave a deleter the chance to fail its commit.
+        let kind = if self.state.lock().tasks.rechecked.is_some() { PresenceKind::Lock } else { kind };
         let (kind, basis) =
             if basis == Basis::Check { (PresenceKind::Lock, basis) } else { (kind, Basis::Serial) };
         let (mut found, written, untouched, sequence) = {

@@ -458,9 +458,17 @@ impl Coordinator {
             let span = read_span(request, reply);
             match (request, &reply.reply) {
                 (Request::Presence(_), Some(Reply::Get(got))) if got.value.is_some() => {
+                    if let Some(leaf) = &mut state.tasks.rechecked {
+                        leaf.proofs.note_presence(&span, state.read_ts);
+                    }
                     state.statement_presences.insert(span);
                 }
-                _ => view.read_set(state).insert(span),
+                _ => {
+                    if let Some(leaf) = &mut state.tasks.rechecked {
+                        leaf.proofs.note_read(&span, state.read_ts);
+                    }
+                    view.read_set(state).insert(span);
+                }
             }
         }
     }

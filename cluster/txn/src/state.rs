@@ -291,8 +291,7 @@ impl State {
     }
 
     pub fn read_spans(&self) -> Vec<kv::Span> {
-        let looked =
-            self.weak.iter().flat_map(|weak| weak.looked.iter()).chain(self.tasks.searches.running_spans());
+        let looked = self.weak.iter().flat_map(|weak| weak.looked.iter());
         let copied = self.copy_reads.iter().chain(self.finished_copy_reads.iter());
         self.reads.iter().chain(self.statement_reads.iter()).chain(copied).chain(looked).collect()
     }
@@ -314,7 +313,6 @@ impl State {
             .all(|set| set.is_empty())
             && !self.has_copy_reads()
             && !self.tasks.have_read()
-            && self.tasks.searches.running_spans().next().is_none()
             && self.weak.as_ref().is_none_or(|weak| weak.looked.is_empty())
     }
     /// Learns from a reply how far the writes were pushed, and the reads moved.

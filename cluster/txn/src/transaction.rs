@@ -405,7 +405,17 @@ impl Transaction {
     /// # Errors
     /// `Restart` if the answer was lost. After an error, or if the future is dropped, the transaction is as after a failed flush.
     pub fn run_task(&self, task: RemoteTask) -> BoxFuture<'_, Result<Bytes, TxnError>> {
-        Box::pin(self.inner.run_task(task))
+        self.run_rechecked_task(task, |_| false)
+    }
+
+    /// As `run_task`. If `is_rechecked` accepts the answer, a change in the task's reads only makes the commit run its rechecks. The
+    /// caller must add rechecks that cover these reads.
+    pub fn run_rechecked_task(
+        &self,
+        task: RemoteTask,
+        is_rechecked: fn(&[u8]) -> bool,
+    ) -> BoxFuture<'_, Result<Bytes, TxnError>> {
+        Box::pin(self.inner.run_task(task, is_rechecked))
     }
 
     /// Has a cell of another region read for this transaction, which then stands as if this handle had made those reads. The future

@@ -87,6 +87,7 @@ impl Coordinator {
         if let Some(weak) = &mut state.weak {
             weak.note_write(key, sequence);
         }
+        state.tasks.note_write(key);
         Ok(self.after_write(state))
     }
 
@@ -141,8 +142,10 @@ impl Coordinator {
             places.extend(self.state.lock().buffer.conditions().map(|write| write.key.clone()));
             Box::pin(self.lock_everywhere(places)).await?;
         }
-        let found =
-            self.get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, view, Values::None).await?;
+        // The remote task of a weak transaction locks as it reads, so that a rival waits instead of failing the commit.
+        let is_rechecked = self.state.lock().tasks.rechecked.is_some();
+        let lock = if is_rechecked { LockStrength::NoKeyUpdate } else { LockStrength::None };
+        let found = self.get_at_ranges(&keys, lock, WaitPolicy::Block, view, Values::None).await?;
         let taken = open.drain(..).zip(found).find(|(_, reply)| reply.value.is_some());
         let Some((Requirement { key, tag, .. }, _)) = taken else { return Ok(()) };
 

@@ -27,6 +27,16 @@ const REMOTE_TABLES: &str = r#"create table kinds (id int primary key) locality 
     insert into items values (0, 0, null, null, null, null), (1, 0, null, null, 1, null), (2, 0, null, null, 2, 1),
         (3, 0, null, 3, null, 2);
     insert into parts values (0, 0, null), (1, 0, 1), (2, 0, 2)"#;
+const CASCADE_TABLES: &str = r#"create extension if not exists btree_gist;
+    create table rooms (id int primary key) locality global;
+    create table seats (id text primary key, n int, room int references rooms on delete cascade on update cascade)
+        locality regional by table in "eu-west";
+    create table stays (id int primary key, during int4range, exclude using gist (room with =, during with &&),
+        room int default 0 references rooms on delete set default) locality regional by table in "eu-west";
+    create table lamps (id int primary key, room int default 9 references rooms on delete set default)
+        locality regional by table in "eu-west";
+    insert into rooms select generate_series(0, 9); insert into lamps values (1, 8);
+    insert into seats select lpad(i::text, 100, '0'), 0, sign(i % 20) from generate_series(1, 2000) i"#;
 const UNRELATED_WRITES: &str =
     "update items set n = n + 1 where id = 0; update parts set n = n + 1 where id = 0";
 
@@ -45,6 +55,11 @@ async fn foreign_keys_cause_no_false_errors() {
     run(&scene.one, REMOTE_TABLES).await;
     remove_parents_beside_unrelated_writes_in_another_region(&scene).await;
     delete_a_global_parent_of_a_busy_table(&scene).await;
+
+    run(&scene.one, CASCADE_TABLES).await;
+    cascade_to_thousands_of_rows_beside_their_neighbours(&scene).await;
+    cascade_under_an_exclusion_constraint_beside_new_neighbours(&scene).await;
+    delete_the_default_parent_of_an_open_cascade(&scene).await;
 }
 
 /// The reader makes one range refuse the parallel commit, whose intent in the other range must not pass for a rival's.
@@ -165,4 +180,39 @@ async fn delete_a_global_parent_of_a_busy_table(scene: &Scene) {
         is_done.set(true);
     };
     tokio::join!(writing, deleting);
+}
+
+/// The keys of the changed rows are too many to be tracked one by one, and the spans around them include their neighbours.
+async fn cascade_to_thousands_of_rows_beside_their_neighbours(scene: &Scene) {
+    for change in ["update rooms set id = 10 where id = 1", "delete from rooms where id = 10"] {
+        run(&scene.two, &format!("{BEGIN}; {change}")).await;
+        run(&scene.one, &format!("{BEGIN}; update seats set n = n + 1 where room = 0; commit")).await;
+        push_writers_of(scene, "rooms").await;
+        run(&scene.two, "commit").await;
+    }
+    assert_eq!(rows(&scene.one, "select room, n, count(*) from seats group by 1, 2").await, "0|2|100");
+}
+
+/// The first session cascades in its own region, and the second one in another.
+async fn cascade_under_an_exclusion_constraint_beside_new_neighbours(scene: &Scene) {
+    let undone = "do $$ begin delete from rooms where id = 4; raise 'undo'; exception when raise_exception then null; end $$";
+    for (room, deleter, neighbour) in [(2, &scene.one, &scene.two), (3, &scene.two, &scene.one)] {
+        let stays = format!("(1, '[10,20)', {room}), (2, '[30,40)', 4), (3, '[15,25)', 5)");
+        run(&scene.one, &format!("delete from stays; insert into stays values {stays}")).await;
+        run(deleter, &format!("{BEGIN}; delete from rooms where id = {room}; {undone}")).await;
+        run(neighbour, &format!("{BEGIN}; insert into stays values (4, '[5,10)', 0); commit")).await;
+        push_writers_of(scene, "rooms").await;
+        run(deleter, "commit").await;
+        assert_eq!(rows(&scene.one, "select array_agg(room order by id) from stays").await, "{0,4,5,0}");
+
+        refused(deleter, &format!("{BEGIN}; delete from rooms where id = 5"), "23P01", "stays").await;
+        run(deleter, "rollback").await;
+    }
+}
+
+async fn delete_the_default_parent_of_an_open_cascade(scene: &Scene) {
+    run(&scene.two, &format!("{BEGIN}; delete from rooms where id = 8")).await;
+    refused(&scene.one, "select from rooms where id = 9 for update nowait", "55P03", "").await;
+    run(&scene.two, "commit").await;
+    refused(&scene.one, "delete from rooms where id = 9", "23503", "lamps").await;
 }

@@ -9,7 +9,7 @@ use crate::{
     sequence::Sequences,
     state::{Phase, State},
 };
-use futures::future::{BoxFuture, try_join};
+use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use kv::{
     BatchReply, Bytes, Header, KvError, Reply, Timestamp, Txn, TxnId,
@@ -94,10 +94,8 @@ impl TaskHost {
             Some(TaskOrder::Run(run)) => self.run(caller, run).await?,
             Some(TaskOrder::Refresh(tasks)) => {
                 let refreshes = stream::iter(tasks.reads).map(|reads| self.refresh(caller, reads));
-                let changed: Vec<bool> =
-                    refreshes.buffer_unordered(REFRESHES_PARALLEL_MAX).try_collect().await?;
-                let count = changed.into_iter().map(u64::from).sum();
-                (Reply::Done(DoneReply { count, resume: None }), txn.write_ts)
+                refreshes.buffer_unordered(REFRESHES_PARALLEL_MAX).try_collect::<()>().await?;
+                done
             }
             Some(TaskOrder::Cancel(task_id)) => {
                 if let Some(task) = self.running.lock().remove(&(id, task_id)) {
@@ -143,15 +141,14 @@ impl TaskHost {
 
         let state = &mut *leaf.state.lock();
         let reply = finish(state, key.1, answer);
-        let searches_bytes = state.tasks.searches.finish(state.read_ts);
         let sets = [&state.reads, &state.statement_reads, &state.presences, &state.statement_presences];
-        let bytes = LEAF_BYTES + searches_bytes + sets.iter().map(|set| set.bytes()).sum::<usize>();
+        let bytes = LEAF_BYTES + sets.iter().map(|set| set.bytes()).sum::<usize>();
         self.finished.lock().keep(key, leaf.clone(), bytes);
         Ok((Reply::Task(reply), state.write_ts))
     }
 
-    /// Proves the reads of a task, and returns whether its separate searches need a recheck.
-    async fn refresh(&self, caller: &Caller<'_>, reads: TaskReads) -> Result<bool, KvError> {
+    /// Proves the reads of a task.
+    async fn refresh(&self, caller: &Caller<'_>, reads: TaskReads) -> Result<(), KvError> {
         let kept = self.finished.lock().leaves.get(&(caller.id, reads.id)).cloned();
         let leaf = kept.unwrap_or_else(|| {
             let leaf = self.leaf(caller, reads.read_ts, RunTask::default());
@@ -160,14 +157,11 @@ impl TaskHost {
         });
 
         let at = caller.txn.read_ts;
-        let searches = leaf.state.lock().tasks.searches.refreshes();
-        let proofs = try_join(leaf.refresh_to(at, reads_changed(at)), leaf.are_unchanged(&searches, at));
-        let ((), are_unchanged) = proofs.await.map_err(|error| match error {
+        leaf.refresh_to(at, reads_changed(at)).await.map_err(|error| match error {
             TxnError::Unavailable { source } | TxnError::StatementTimeout { source } => source,
             // Other errors may name a key.
             _ => reads_changed(at),
-        })?;
-        Ok(!are_unchanged || leaf.state.lock().tasks.needs_recheck)
+        })
     }
 
     fn leaf(&self, caller: &Caller<'_>, read_ts: Timestamp, run: RunTask) -> Arc<Coordinator> {
@@ -197,8 +191,9 @@ fn finish(state: &mut State, id: u64, answer: Bytes) -> TaskReply {
     let phase = std::mem::replace(&mut state.phase, Phase::Active);
     let (unsent, unchecked) = (std::mem::take(&mut state.buffer), std::mem::take(&mut state.absences));
     state.deadline = None;
+    state.finish_rechecked();
 
-    let of_own_tasks = state.tasks.reads.iter().flat_map(|(_, reads)| reads.indexes.iter().cloned());
+    let of_own_tasks = state.tasks.indexes_read();
     let indexes = whole_indexes(state.refreshes().into_iter().map(|r| r.span).chain(of_own_tasks));
     TaskReply {
         answer,

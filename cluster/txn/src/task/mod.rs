@@ -10,15 +10,18 @@
 //! Only the coordinator heartbeats, commits and resolves. When an answer is lost, the statement is rolled back, and with it all
 //! reserved sequence numbers: whatever that task writes, however late, counts as never written.
 //!
+//! Below SERIALIZABLE a failed refresh need not fail the commit (`proofs`).
+//!
 //! A task whose rows may go to the coordinator, and which writes nothing, takes a simpler way (`reading`).
 
 mod wide;
-mod searches;
+mod parked;
+mod proofs;
+mod rechecked;
 mod root;
 mod reading;
 mod cells;
 mod host;
-mod parked;
 
 pub use cells::{TaskCell, TaskCells};
 pub use host::{TaskHost, TaskRunner};
@@ -26,5 +29,4 @@ pub use parked::Ticket;
 pub use reading::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};
 pub use root::RemoteTask;
 pub(crate) use root::Tasks;
-pub(crate) use searches::Searches;
 pub(crate) use wide::whole_indexes;

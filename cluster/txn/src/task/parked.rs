@@ -43,6 +43,11 @@ impl Coordinator {
     }
 
     pub async fn parked(self: &Arc<Self>, ticket: Ticket) -> Result<Bytes, TxnError> {
+        // A recheck can outlive the rollback of a part of its statement, and has nothing to check then.
+        if self.state.lock().sequences.ignored().iter().any(|range| range.contains(ticket.sequence)) {
+            return Ok(Bytes::new());
+        }
+
         self.flush().await?;
         let keys = [key::parked(ticket.domicile, self.id, ticket.sequence)];
         let read = self.get_at_ranges(
@@ -52,9 +57,11 @@ impl Coordinator {
             View::at(ticket.sequence),
             Values::All,
         );
+        let mut replies = read.await?;
+        self.state.lock().tasks.note_write(&keys[0]); // an own intent needs no proof
 
         // Only somebody who has aborted the transaction removes its intents.
-        read.await?.pop().and_then(|reply| reply.value).ok_or_else(|| {
+        replies.pop().and_then(|reply| reply.value).ok_or_else(|| {
             let (txn_id, reason) =
                 (Bytes::copy_from_slice(&self.id.0), "what it has parked is gone".to_owned());
             KvError::TxnAborted(kv::error::TxnAborted { txn_id, reason }).into()

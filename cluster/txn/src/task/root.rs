@@ -1,6 +1,6 @@
 //! The coordinator's side of remote tasks.
 
-use super::searches::Searches;
+use super::rechecked::RecheckedLeaf;
 use crate::{
     TxnError,
     coordinator::Coordinator,
@@ -34,26 +34,46 @@ pub struct RemoteTask {
     pub writes: Option<Span>,
 }
 
+/// The consequence of a change in what a task has read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum OnChange {
+    Fail,
+    Recheck,
+}
+
+#[derive(Debug)]
+struct SentTask {
+    domicile: DomicileId,
+    on_change: OnChange,
+    reads: TaskReads,
+}
+
 /// What a coordinator or a leaf knows about remote tasks.
 #[derive(Debug, Default)]
 pub(crate) struct Tasks {
     /// Of the tasks that it has sent, in order.
-    pub(super) reads: Vec<(DomicileId, TaskReads)>,
+    reads: Vec<SentTask>,
     /// How many of them belong to earlier statements.
     earlier: usize,
     /// In a leaf: the order by which it runs.
     pub(super) leaf_of: Option<RunTask>,
     /// In the leaf of a reading task: the region to which its findings go.
     pub destination: Option<String>,
-    /// In a leaf: its own searches.
-    pub searches: Searches,
-    /// A refresh has found changes where a task has searched, and no recheck has run since.
+    /// In a leaf: set while it runs a rechecked task.
+    pub rechecked: Option<Box<RecheckedLeaf>>,
+    /// A refresh has found changes where a rechecked task has read, and no recheck has run since.
     pub needs_recheck: bool,
 }
 
 impl Tasks {
     pub fn is_leaf(&self) -> bool {
         self.leaf_of.is_some()
+    }
+
+    pub fn note_write(&mut self, key: &[u8]) {
+        if let Some(leaf) = &mut self.rechecked {
+            leaf.proofs.note_write(key);
+        }
     }
 
     pub fn have_read(&self) -> bool {
@@ -69,7 +89,7 @@ impl Tasks {
     }
 
     pub fn indexes_read(&self) -> impl Iterator<Item = Span> + '_ {
-        self.reads.iter().flat_map(|(_, reads)| reads.indexes.iter().cloned())
+        self.reads.iter().flat_map(|task| task.reads.indexes.iter().cloned())
     }
 
     /// How many tasks have their reads tracked.
@@ -110,7 +130,7 @@ impl State {
     }
 
     /// Takes over the locks and reads of a task.
-    fn absorb_task(&mut self, domicile: DomicileId, reply: &TaskReply) {
+    fn absorb_task(&mut self, domicile: DomicileId, reply: &TaskReply, on_change: OnChange) {
         for span in &reply.locked {
             let is_written =
                 key::domicile_of(&span.start).is_ok_and(|d| reply.written_domicile_ids.contains(&d.0));
@@ -120,8 +140,15 @@ impl State {
             }
         }
 
+        if let Some(leaf) = &mut self.tasks.rechecked {
+            leaf.has_unrechecked_task |= on_change == OnChange::Fail;
+        }
+        // A leaf has no rechecks. Its refresh fails, and its coordinator decides.
+        let on_change = if self.has_rechecks() { on_change } else { OnChange::Fail };
         if self.tasks.reads.len() < TASKS_TRACKED_MAX {
-            self.tasks.reads.push((domicile, reply.reads.clone()));
+            self.tasks.reads.push(SentTask { domicile, on_change, reads: reply.reads.clone() });
+        } else if on_change == OnChange::Recheck {
+            self.note_searches(&reply.reads.indexes, reply.reads.read_ts);
         } else {
             reply.reads.indexes.iter().for_each(|span| self.statement_reads.insert(span.clone()));
         }
@@ -142,7 +169,11 @@ impl State {
 }
 
 impl Coordinator {
-    pub async fn run_task(self: &Arc<Self>, task: RemoteTask) -> Result<Bytes, TxnError> {
+    pub async fn run_task(
+        self: &Arc<Self>,
+        task: RemoteTask,
+        is_rechecked: fn(&[u8]) -> bool,
+    ) -> Result<Bytes, TxnError> {
         if self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
@@ -155,7 +186,7 @@ impl Coordinator {
                 None => None,
             };
             let _reading = self.read_gate.read().await;
-            self.send_task(task).await?
+            self.send_task(task, is_rechecked).await?
         };
 
         // The commit moves all other reads up to those of the task, but only if there are writes.
@@ -166,7 +197,11 @@ impl Coordinator {
         Ok(reply.answer)
     }
 
-    async fn send_task(self: &Arc<Self>, task: RemoteTask) -> Result<TaskReply, TxnError> {
+    async fn send_task(
+        self: &Arc<Self>,
+        task: RemoteTask,
+        is_rechecked: fn(&[u8]) -> bool,
+    ) -> Result<TaskReply, TxnError> {
         let domicile = task.domicile;
         let (header, run) = self.prepare_task(task)?;
         let sequence_max = run.sequence_max;
@@ -190,10 +225,11 @@ impl Coordinator {
         };
         unanswered.id = None;
 
+        let on_change = if is_rechecked(&reply.answer) { OnChange::Recheck } else { OnChange::Fail };
         {
             let mut state = self.state.lock();
             state.sequences.give_back(reply.sequence, sequence_max);
-            state.absorb_task(domicile, &reply);
+            state.absorb_task(domicile, &reply, on_change);
         }
         self.confirm_alive(home).await?;
         Ok(reply)
@@ -234,13 +270,13 @@ impl Coordinator {
     /// If this succeeds and the coordinator's own refresh then fails, the tasks' reads stay at the later timestamp.
     ///
     /// # Errors
-    /// `Restart` if something has changed.
+    /// `Restart` if something has changed that no recheck covers.
     pub async fn refresh_tasks(&self, at: Timestamp) -> Result<(), TxnError> {
-        let mut behind: BTreeMap<DomicileId, RefreshTasks> = BTreeMap::new();
+        let mut behind: BTreeMap<(DomicileId, OnChange), RefreshTasks> = BTreeMap::new();
         let mut header = {
             let state = self.state.lock();
-            for (domicile, reads) in state.tasks.reads.iter().filter(|(_, reads)| reads.read_ts < at) {
-                behind.entry(*domicile).or_default().reads.push(reads.clone());
+            for task in state.tasks.reads.iter().filter(|task| task.reads.read_ts < at) {
+                behind.entry((task.domicile, task.on_change)).or_default().reads.push(task.reads.clone());
             }
             if behind.is_empty() {
                 return Ok(());
@@ -251,21 +287,19 @@ impl Coordinator {
             txn.read_ts = at;
         }
 
-        let requests =
-            behind.into_iter().map(|(domicile, tasks)| request(domicile, TaskOrder::Refresh(tasks)));
-        let replies = try_join_all(requests.map(|request| self.send(header.clone(), vec![request]))).await?;
-
-        let state = &mut *self.state.lock();
-        let mut replies = replies.iter().flat_map(|batch| &batch.replies);
-        if replies.any(|union| matches!(&union.reply, Some(Reply::Done(done)) if done.count > 0)) {
-            // A finished leaf passes the report on to its own coordinator.
-            if !(state.has_rechecks() || matches!(state.tasks.searches, Searches::Finished(..))) {
-                return Err(reads_changed(at).into());
+        let header = &header;
+        let refreshes = behind.into_iter().map(|((domicile, on_change), tasks)| async move {
+            match self.send(header.clone(), vec![request(domicile, TaskOrder::Refresh(tasks))]).await {
+                Err(KvError::TxnRetry(_)) if on_change == OnChange::Recheck => Ok(true),
+                reply => reply.map(|_| false),
             }
-            state.tasks.needs_recheck = true;
-        }
-        for (_, reads) in &mut state.tasks.reads {
-            reads.read_ts.forward(at);
+        });
+        let have_changed = try_join_all(refreshes).await?;
+
+        let tasks = &mut self.state.lock().tasks;
+        tasks.needs_recheck |= have_changed.contains(&true);
+        for task in &mut tasks.reads {
+            task.reads.read_ts.forward(at);
         }
         Ok(())
     }

@@ -11,7 +11,6 @@ use crate::{
     coordinator::Coordinator,
     read::{READS_MAX, read_span},
     state::State,
-    task::Searches,
     view::View,
 };
 use kv::{
@@ -38,13 +37,20 @@ impl State {
         self.weak.as_ref().is_some_and(|weak| weak.proofs.has_rechecks())
     }
 
+    /// Notes spans in which a write above `at` makes the commit run its rechecks.
+    pub(crate) fn note_searches(&mut self, spans: &[Span], at: Timestamp) {
+        let weak = self.weak.as_mut().expect("only a weak transaction has rechecks");
+        for span in spans {
+            weak.proofs.add_span(Kind::Search, span.clone(), Origin { at, statement: self.statement });
+        }
+    }
+
     /// Notes what a check has read at the read timestamp.
     pub(crate) fn track_check(&mut self, requests: &[Request], reply: &BatchReply, basis: Basis) {
-        if let Searches::Running(spans) = &mut self.tasks.searches {
-            requests
-                .iter()
-                .zip(&reply.replies)
-                .for_each(|(request, reply)| spans.insert(read_span(request, reply)));
+        if self.tasks.rechecked.is_some() {
+            for (request, reply) in requests.iter().zip(&reply.replies) {
+                self.statement_reads.insert(read_span(request, reply));
+            }
         }
         self.note_locks(requests, reply, self.read_ts);
         let Some(weak) = &mut self.weak else { return };

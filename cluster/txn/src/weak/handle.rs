@@ -1,10 +1,9 @@
 //! What a `Transaction` offers for the weaker levels. Under SERIALIZABLE none of it has any effect.
 
 use super::{AsideSnapshot, Basis, Isolation, KeptSnapshot, Recheck, SnapshotView, WeakState};
-use crate::{Transaction, TxnError, state::READ_SPANS_BYTES_MAX, task::Searches};
+use crate::{Transaction, TxnError};
 use futures::future::BoxFuture;
 use kv::{Key, Timestamp};
-use kv_client::spans::SpanSet;
 use std::sync::Arc;
 
 impl Transaction {
@@ -164,19 +163,19 @@ impl Transaction {
     /// the rechecks decide: a transaction that adds one must add one for each such search.
     pub fn for_search(&self) -> Transaction {
         let is_separate =
-            self.view.basis == Basis::Check || self.inner.state.lock().tasks.searches.are_running();
+            self.view.basis == Basis::Check || self.inner.state.lock().tasks.rechecked.is_some();
         if is_separate { self.clone().on(Basis::Search) } else { self.clone() }
     }
 
     /// Whether rechecks decide about the searches of this handle.
     pub fn has_rechecks(&self) -> bool {
         let state = self.inner.state.lock();
-        self.view.basis == Basis::Check && state.has_rechecks() || state.tasks.searches.are_running()
+        self.view.basis == Basis::Check && state.has_rechecks() || state.tasks.rechecked.is_some()
     }
 
-    /// Tells the leaf of a remote task, before it reads, that its sender `has_rechecks`.
-    pub fn separate_searches(&self) {
-        self.inner.state.lock().tasks.searches = Searches::Running(SpanSet::new(READ_SPANS_BYTES_MAX));
+    /// Whether the rechecks have exceeded their memory, so that any write to a searched span fails the commit.
+    pub fn has_dropped_rechecks(&self) -> bool {
+        self.inner.state.lock().weak.as_ref().is_some_and(|weak| weak.proofs.has_dropped_rechecks())
     }
 
     /// See `for_search`. `bytes`: the memory that it holds.
@@ -192,9 +191,13 @@ impl Transaction {
     /// # Errors
     /// `Restart` if a schema change of the transaction has read something that has changed since.
     pub fn look_at_present(&self) -> BoxFuture<'_, Result<(), TxnError>> {
-        Box::pin(
-            async move { if self.is_weak() { Box::pin(self.inner.look_at_present()).await } else { Ok(()) } },
-        )
+        Box::pin(async move {
+            if self.is_weak() {
+                Box::pin(self.inner.look_at_present()).await
+            } else {
+                Box::pin(self.inner.move_leaf_to_present()).await
+            }
+        })
     }
 
     /// Locks the entries that unique keys have or lack in all regions. Of each key the entry in the lowest domicile comes first, so

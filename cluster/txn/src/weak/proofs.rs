@@ -206,9 +206,13 @@ impl Proofs {
         !self.rechecks.is_empty()
     }
 
+    pub fn has_dropped_rechecks(&self) -> bool {
+        self.rechecks_bytes > RECHECKS_BYTES_MAX
+    }
+
     /// `None`: they do not cover all searches.
     pub fn rechecks(&self) -> Option<Vec<Arc<dyn Recheck>>> {
-        let are_complete = self.has_rechecks() && self.rechecks_bytes <= RECHECKS_BYTES_MAX;
+        let are_complete = self.has_rechecks() && !self.has_dropped_rechecks();
         are_complete.then(|| self.rechecks.iter().map(|(_, recheck)| recheck.clone()).collect())
     }
 

@@ -14,8 +14,8 @@ use runtime::SeededEntropy;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use txn::{
-    Db, DbOptions, RemoteTask, ScanOptions, TaskHost, TaskRunner, Transaction, TxnError, TxnErrorKind,
-    TxnOptions,
+    Db, DbOptions, Isolation, Recheck, RemoteTask, ScanOptions, TaskHost, TaskRunner, Ticket, Transaction,
+    TxnError, TxnErrorKind, TxnOptions,
 };
 
 /// Hides its keys outside of r1.
@@ -112,10 +112,14 @@ struct Regions {
 impl Regions {
     /// Parent 1 has so many children.
     async fn start(children: u32) -> Regions {
-        let cells = Cells::start_configured(&[HIDDEN.0, OPEN], 0, |config| {
+        Regions::with_runner(children, || Arc::new(DeletePrefix)).await
+    }
+
+    async fn with_runner(children: u32, runner: fn() -> Arc<dyn TaskRunner>) -> Regions {
+        let cells = Cells::start_configured(&[HIDDEN.0, OPEN], 0, move |config| {
             let (sender, entropy) = (Arc::new(config.sender.clone()), Arc::new(SeededEntropy::new(1)));
             let db = Db::new(sender, config.clock.clone(), entropy, DbOptions::default());
-            config.task_host = Some(TaskHost::new(db, Arc::new(DeletePrefix)));
+            config.task_host = Some(TaskHost::new(db, runner()));
         })
         .await;
         let home = cells.db_in("r1", cells.transport());
@@ -230,7 +234,7 @@ async fn a_refresh_covers_what_a_task_has_read_or_its_index_if_that_is_forgotten
 #[tokio::test(start_paused = true)]
 async fn read_committed_does_not_prove_a_task_that_was_rolled_back() {
     let regions = Regions::start(1).await;
-    let txn = regions.begin().with_isolation(txn::Isolation::ReadCommitted);
+    let txn = regions.begin().with_isolation(Isolation::ReadCommitted);
     let before = txn.savepoint();
     txn.begin_statement();
     assert_eq!(delete_children(&txn, 1).await.unwrap(), "1");
@@ -284,4 +288,88 @@ async fn an_old_transaction_is_not_taken_for_dead_at_its_first_task() {
     let refused = other.get_for_update(child(1, 0), kv::request::WaitPolicy::Error).await;
     assert!(matches!(refused, Err(TxnError::LockNotAvailable { .. })), "{refused:?}");
     old.commit().await.unwrap();
+}
+
+/// Runs rechecked tasks. Any work but `act` and `search` is the sequence number of a ticket to verify.
+struct Proving;
+
+impl TaskRunner for Proving {
+    fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes> {
+        Box::pin(async move {
+            txn.collect_proofs(HIDDEN);
+            match &work[..] {
+                b"act" => {
+                    txn.get(child(1, 0)).await.unwrap();
+                    txn.get(child(1, 1)).await.unwrap();
+                    txn.delete(child(1, 0)).await.unwrap();
+                    txn.look_at_present().await.unwrap();
+                    txn.note_searched_entries(&[child(3, 0)]);
+                    txn.park_proofs().await.unwrap();
+                    txn.flush().await.unwrap();
+                    Bytes::copy_from_slice(&txn.proof_tickets().unwrap()[0].sequence.to_be_bytes())
+                }
+                b"search" => {
+                    txn.for_search().get(child(2, 0)).await.unwrap();
+                    Bytes::new()
+                }
+                number => {
+                    let ticket =
+                        Ticket { domicile: HIDDEN, sequence: u32::from_be_bytes(number.try_into().unwrap()) };
+                    let entries = txn.verify_proofs(ticket).await.unwrap();
+                    (entries == Some(vec![child(3, 0)])).to_string().into()
+                }
+            }
+        })
+    }
+}
+
+async fn run_rechecked(txn: &Transaction, work: Bytes) -> Bytes {
+    let writes = (work == "act").then(|| key::table_span(HIDDEN, 100));
+    txn.run_rechecked_task(RemoteTask { domicile: HIDDEN, work, writes }, |_| true).await.unwrap()
+}
+
+#[derive(Default)]
+struct VerifyTicket {
+    ticket: Mutex<Bytes>,
+    has_run: AtomicBool,
+}
+
+impl Recheck for VerifyTicket {
+    fn holds(&self, txn: Transaction) -> BoxFuture<'_, bool> {
+        self.has_run.store(true, SeqCst);
+        let ticket = self.ticket.lock().clone();
+        Box::pin(async move { run_rechecked(&txn, ticket).await == "true" })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_change_of_its_exact_reads_fails_a_rechecked_task() {
+    // After 4,096 tasks the coordinator tracks only the indexes that further ones read.
+    for (written, forgets, searches, is_rechecked, holds) in [
+        (child(1, 9), false, 1, false, true),
+        (child(2, 0), false, 1, true, true),
+        (child(1, 9), true, 1, true, true),
+        (child(1, 9), false, 4_096, true, true),
+        (child(1, 1), false, 1, true, false),
+        (child(1, 1), true, 1, true, false),
+    ] {
+        let regions = Regions::with_runner(2, || Arc::new(Proving)).await;
+        regions.border.forgets.store(forgets, SeqCst);
+        let txn = regions.begin().with_isolation(Isolation::ReadCommitted);
+        let recheck = Arc::new(VerifyTicket::default());
+        txn.add_recheck(recheck.clone(), 0);
+        let ticket = run_rechecked(&txn, "act".into()).await;
+        *recheck.ticket.lock() = ticket;
+        for _ in 0..searches {
+            run_rechecked(&txn, "search".into()).await;
+        }
+
+        regions.home.put(written, bytes(1)).await.unwrap();
+        regions.home.get(row(OPEN, 1)).await.unwrap();
+        txn.put(row(OPEN, 1), bytes(1)).await.unwrap();
+        let failure = txn.commit().await.err().map(|error| error.kind());
+        assert_eq!(failure, (!holds).then_some(TxnErrorKind::Restart), "{forgets} {searches}");
+        assert_eq!(recheck.has_run.load(SeqCst), is_rechecked, "{forgets} {searches}");
+        assert!(!regions.border.saw_secret.load(SeqCst));
+    }
 }

@@ -5,11 +5,12 @@
 
 use super::rule::{Entry, Others, Own, Rule};
 use super::search::{Rivals, Search};
-use crate::compiled::table::IndexEntry;
+use crate::compiled::table::{IndexEntry, TableCodec};
 use crate::error::SqlResult;
 use datum::EvalContext;
 use futures::future::BoxFuture;
 use kv::Key;
+use kv::key::INDEX_PREFIX_LEN;
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use planner::TableRef;
@@ -66,6 +67,7 @@ impl<'a> Checker<'a> {
     }
 
     fn add_recheck(&self, keys: &[Key], proof: Proof) {
+        self.txn.note_searched_entries(keys);
         if proof == Proof::Recheck && self.txn.is_weak() {
             let searched =
                 Searched { table: self.table.clone(), index_id: self.rule.index.id, keys: keys.to_vec() };
@@ -80,8 +82,8 @@ impl<'a> Checker<'a> {
     /// 23P01; as reads and writes of the transaction.
     pub async fn check_now(&self, keys: &[Key]) -> SqlResult<()> {
         let others = if self.rule.index.may_defer { Others::MayWait } else { Others::Checked };
-        let proof = if self.txn.is_weak() && self.txn.has_rechecks() { Proof::Recheck } else { Proof::Spans };
-        let found = self.first_conflict(keys, others, proof, Rivals::AlsoUncommitted).await?;
+        let proof = if self.txn.has_rechecks() { Proof::Recheck } else { Proof::Spans };
+        let found = self.first_conflict(keys, others, proof, Rivals::AlsoSimultaneous).await?;
         self.add_recheck(keys, proof);
         found.map_or(Ok(()), |(own, rival)| Err(self.violation(&own, &rival, &EvalContext::default())))
     }
@@ -161,8 +163,8 @@ impl<'a> Checker<'a> {
                 let found = match first_rival(search, entries).await {
                     // A neighbour has committed during the search. A deferred check has no statement that could restart.
                     Err(TxnError::Restart { retry_at, .. })
-                        if search.rivals == Rivals::AlsoSimultaneous
-                            && self.txn.is_weak()
+                        if (search.rivals == Rivals::AlsoSimultaneous && self.txn.is_weak()
+                            || self.txn.has_rechecks())
                             && self.txn.check().is_ok() =>
                     {
                         self.txn.set_commit_from(retry_at);
@@ -237,6 +239,32 @@ impl Searched {
         }
         Ok(false)
     }
+}
+
+/// Repeats the searches for entries that a remote task has written to a table, or to the shapes into which it is being rewritten.
+///
+/// # Errors
+/// As reads of the transaction.
+pub async fn have_rival(codec: &TableCodec, txn: &Transaction, mut entries: Vec<Key>) -> SqlResult<bool> {
+    entries.sort_unstable();
+
+    let mut lists = Vec::new();
+    for keys in entries.chunk_by(|a, b| a.get(..INDEX_PREFIX_LEN) == b.get(..INDEX_PREFIX_LEN)) {
+        let has_keys =
+            |index: &&IndexEntry| index.codec.parts().iter().any(|part| keys[0].starts_with(&part.prefix));
+        let mut shapes = std::iter::once(codec).chain(codec.mirrors.iter().map(|mirror| mirror.codec()));
+        let found =
+            shapes.find_map(|shape| Some((shape.table.clone(), shape.indexes.iter().find(has_keys)?.id)));
+        let Some((table, index_id)) = found else { return Ok(true) };
+        lists.push(Searched { table, index_id, keys: keys.to_vec() });
+    }
+
+    for searched in lists {
+        if searched.have_rival(&txn.for_search()).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl Recheck for Searched {

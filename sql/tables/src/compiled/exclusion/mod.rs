@@ -17,6 +17,6 @@ mod search;
 mod check;
 mod sweep;
 
-pub(super) use check::Checker;
 pub use check::Commit;
+pub(super) use check::{Checker, have_rival};
 pub use sweep::{count_conflicts, refuse_conflicts};

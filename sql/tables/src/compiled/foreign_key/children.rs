@@ -166,6 +166,9 @@ pub async fn act_in(
         }
         rekeyed.lock(txn).await?;
         changes.sift(scope).await?;
+        if txn.has_many_proofs() {
+            txn.park_proofs().await?;
+        }
     }
     moved.write(txn).await
 }

@@ -29,6 +29,13 @@ impl KeyList {
         KeyList { width, bytes: Vec::new() }
     }
 
+    /// A list that holds only tickets.
+    pub fn of_tickets(tickets: &[Ticket]) -> KeyList {
+        let mut list = KeyList::new(1);
+        tickets.iter().for_each(|ticket| list.push_ticket(*ticket));
+        list
+    }
+
     pub fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }

@@ -10,6 +10,7 @@ use super::task::{Answer, Failure, Order, Work, malformed};
 use super::updates::Effects;
 use super::verify::{Written, refuse_children, verify, verify_part};
 use super::{children, detach, parents, regions};
+use crate::compiled::exclusion;
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::policy::{PolicyModules, Reader};
@@ -43,24 +44,23 @@ impl TaskRunner for ForeignKeyTasks {
                 }),
                 Err(error) => Err(Failure::of(malformed(error))),
             };
-            answer
-                .unwrap_or_else(|failure| Answer { failure: Some(failure), ..Default::default() })
-                .encode_to_vec()
-                .into()
+            let mut answer =
+                answer.unwrap_or_else(|failure| Answer { failure: Some(failure), ..Default::default() });
+            answer.proofs = txn.proof_tickets().map(|tickets| KeyList::of_tickets(&tickets).into_packed());
+            answer.encode_to_vec().into()
         })
     }
 }
 
 impl ForeignKeyTasks {
     async fn serve(&self, txn: &Transaction, order: &Order) -> SqlResult<Answer> {
-        if order.is_rechecked {
-            txn.separate_searches();
-        }
-
         let catalog = CatalogSnapshot::new(0, order.descriptors.clone());
         self.modules.provide(&catalog, Reader::Transaction(txn)).await?;
         if self.modules.count() > MODULES_MAX {
             self.modules.retain(&catalog);
+        }
+        if order.is_rechecked {
+            txn.collect_proofs(DomicileId(order.domicile_id));
         }
 
         let eval = order.session.clone().into_context(catalog.enums());
@@ -121,8 +121,21 @@ impl Serving<'_> {
             }
             Work::VerifyAll => verify_part(scope, link, domicile).await?,
             Work::VerifyDetach => detach::verify_in(scope, link, domicile).await?,
+            Work::VerifyProofs => numbers.extend(Box::pin(self.first_failed_proof()).await?),
         }
-        Ok(Answer { failure: None, numbers: numbers.into_iter().map(|n| n as u32).collect(), changes })
+        Ok(Answer { numbers: numbers.into_iter().map(|n| n as u32).collect(), changes, ..Default::default() })
+    }
+
+    /// The number of the first ticket whose proofs no longer hold.
+    async fn first_failed_proof(&self) -> SqlResult<Option<usize>> {
+        let (txn, (_, tickets)) = (&self.scope.txn, KeyList::unpack_all(1, &self.order.keys)?);
+        for (number, ticket) in tickets.into_iter().enumerate() {
+            let Some(entries) = txn.verify_proofs(ticket).await? else { return Ok(Some(number)) };
+            if exclusion::have_rival(&self.link.child.codec, txn, entries).await? {
+                return Ok(Some(number));
+            }
+        }
+        Ok(None)
     }
 
     async fn keys(&self, width: usize) -> SqlResult<Keys> {
@@ -154,8 +167,13 @@ impl Serving<'_> {
             packed.push(answered.into_packed());
         }
 
+        scope.txn.park_proofs().await?;
         scope.txn.flush().await?;
         scope.txn.end_statement().await?;
+
+        // The end of the statement adds proofs only for keys that are unique across regions.
+        scope.txn.park_proofs().await?;
+        scope.txn.flush().await?;
         Ok(packed)
     }
 }

@@ -8,16 +8,19 @@ mod failure;
 pub use failure::Failure;
 
 use super::keys::{KeyList, KeyValues};
-use super::link::{Link, Scope, Side};
-use crate::error::{SqlError, SqlResult};
+use super::link::{Link, Links, Scope, Side};
+use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{self, Purpose};
 use crate::snapshot::{CatalogSnapshot, Object};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
+use datum::EvalContext;
+use futures::future::BoxFuture;
 use kv::DomicileId;
 use prost::Message;
 use session::TaskSession;
 use std::collections::BTreeSet;
-use txn::{Isolation, RemoteTask};
+use std::sync::Arc;
+use txn::{Isolation, Recheck, RemoteTask, Ticket, Transaction};
 
 /// How often a check is sent again because rows have changed while it ran.
 const REPEATS_MAX: usize = 100;
@@ -41,6 +44,8 @@ pub enum Work {
     VerifyAll = 6,
     /// Fails if any child in the domicile has its parent in the order's partition.
     VerifyDetach = 7,
+    /// Answers with the number of a ticket whose proofs, which an action has parked, no longer hold. Cells before 0.10 refuse this.
+    VerifyProofs = 8,
 }
 
 #[derive(Clone, Message)]
@@ -69,7 +74,7 @@ pub struct Order {
     /// The partition of the parent that stands in its place; 0: none.
     #[prost(uint32, tag = "120")]
     pub partition_id: u32,
-    /// The commit can repeat the task's searches for children. Cells before 0.10 ignore this, and fail the commit on any change there.
+    /// The commit can recheck the task. Cells before 0.10 ignore this, and fail the commit on any change in the task's reads.
     #[prost(bool, tag = "121")]
     pub is_rechecked: bool,
 }
@@ -83,6 +88,9 @@ pub struct Answer {
     /// Packed lists, in the order of `Changes::lists`.
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub changes: Vec<Vec<u8>>,
+    /// A packed list of the tickets of the task's proofs, which may be empty. Without it the task is not rechecked.
+    #[prost(bytes = "vec", optional, tag = "120")]
+    pub proofs: Option<Vec<u8>>,
 }
 
 /// A task for one constraint and one domicile.
@@ -125,6 +133,46 @@ impl Task<'_> {
     /// # Errors
     /// Why the task has failed; as writes of the transaction.
     pub async fn send(&self, scope: &Scope, keys: KeyList) -> SqlResult<Answer> {
+        let keys = keys.into_packed();
+        // The statement has added the recheck for keys that parents have given up, but none for the new keys of children.
+        let of_children = (self.work == Work::Verify && self.side == Side::Child).then(|| keys.clone());
+        let answer = self.run(scope, keys).await?;
+
+        if let Some(proofs) = &answer.proofs {
+            let (_, tickets) = KeyList::unpack_all(1, proofs)?;
+            scope.txn.add_proof_tickets(&tickets);
+            self.add_recheck(scope, Work::VerifyProofs, tickets);
+            if let Some(keys) = of_children {
+                self.add_recheck(scope, Work::Verify, KeyList::unpack_all(self.link.width(), &keys)?.1);
+            }
+        }
+
+        if self.acts() && scope.txn.has_dropped_rechecks() {
+            let text = "the transaction has changed too many keys to cascade into another region";
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
+                .with_hint("Split the transaction, or run it at the SERIALIZABLE level."));
+        }
+        Ok(answer)
+    }
+
+    fn add_recheck(&self, scope: &Scope, work: Work, tickets: Vec<Ticket>) {
+        if tickets.is_empty() {
+            return;
+        }
+        let bytes = size_of_val(&tickets[..]);
+        let recheck = ParkedRecheck {
+            work,
+            tickets,
+            child_id: self.link.child.codec.table.id,
+            constraint_oid: self.link.key.oid,
+            links: scope.links.clone(),
+            eval: scope.eval.clone(),
+            role_id: scope.role_id,
+        };
+        scope.txn.add_recheck(Arc::new(recheck), bytes);
+    }
+
+    async fn run(&self, scope: &Scope, keys: Vec<u8>) -> SqlResult<Answer> {
         let Task { link, domicile, work, side } = *self;
         let child = &link.child.codec.table;
         let order = Order {
@@ -132,13 +180,14 @@ impl Task<'_> {
             domicile_id: domicile.0,
             child_id: child.id,
             constraint_oid: link.key.oid,
-            keys: keys.into_packed(),
+            keys,
             are_of_child: side == Side::Child,
             is_confined: is_confined(scope, link),
             descriptors: descriptors(&scope.links.catalog, &self.table_ids(&scope.links.catalog)),
             session: TaskSession::of(&scope.eval, &child.descriptor),
             partition_id: if link.parent_id() == link.key.parent_id { 0 } else { link.parent_id() },
-            is_rechecked: scope.txn.has_rechecks(),
+            is_rechecked: scope.txn.has_rechecks()
+                && !matches!(work, Work::FindParents | Work::VerifyAll | Work::VerifyDetach),
         };
 
         let writes = self.acts().then(|| kv::key::table_span(domicile, child.id));
@@ -149,7 +198,8 @@ impl Task<'_> {
             order.is_rechecked && !self.acts() && scope.txn.isolation() == Isolation::ReadCommitted;
         let mut repeats_left = if may_repeat { REPEATS_MAX } else { 0 };
         loop {
-            let mut answer = Answer::decode(scope.txn.run_task(task.clone()).await?).map_err(malformed)?;
+            let answer = scope.txn.run_rechecked_task(task.clone(), is_rechecked).await?;
+            let mut answer = Answer::decode(answer).map_err(malformed)?;
             let Some(failure) = answer.failure.take() else { return Ok(answer) };
             match failure.restart_at {
                 Some(at) if repeats_left > 0 && scope.txn.check().is_ok() => scope.txn.set_commit_from(at),
@@ -186,6 +236,41 @@ impl Task<'_> {
     }
 }
 
+fn is_rechecked(answer: &[u8]) -> bool {
+    Answer::decode(answer).is_ok_and(|answer| answer.proofs.is_some())
+}
+
+/// Verifies at the commit what an action has parked: its proofs, or the new keys of its children.
+struct ParkedRecheck {
+    work: Work,
+    tickets: Vec<Ticket>,
+    child_id: u32,
+    constraint_oid: u32,
+    links: Arc<Links>,
+    eval: EvalContext,
+    role_id: u32,
+}
+
+impl Recheck for ParkedRecheck {
+    fn holds(&self, txn: Transaction) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let Ok(Some(link)) = self.links.get(self.child_id, self.constraint_oid) else { return false };
+            let scope =
+                Scope { links: self.links.clone(), txn, eval: self.eval.clone(), role_id: self.role_id };
+
+            for ticket in &self.tickets {
+                let task =
+                    Task { link: &link, domicile: ticket.domicile, work: self.work, side: Side::Child };
+                let answer = task.run(&scope, KeyList::of_tickets(&[*ticket]).into_packed()).await;
+                if !answer.is_ok_and(|answer| answer.numbers.is_empty()) {
+                    return false;
+                }
+            }
+            true
+        })
+    }
+}
+
 /// Sends the work to each domicile in which keys of the list are parked, and gives the answers.
 ///
 /// # Errors
@@ -195,12 +280,11 @@ pub async fn send_parked(
     link: &Link,
     work: Work,
     side: Side,
-    tickets: &[txn::Ticket],
+    tickets: &[Ticket],
 ) -> SqlResult<Vec<Answer>> {
     let mut answers = Vec::with_capacity(tickets.len());
     for ticket in tickets {
-        let mut list = KeyList::new(link.width());
-        list.push_ticket(*ticket);
+        let list = KeyList::of_tickets(&[*ticket]);
         answers.push(Task { link, domicile: ticket.domicile, work, side }.send(scope, list).await?);
     }
     Ok(answers)
