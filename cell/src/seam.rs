@@ -210,6 +210,8 @@ pub trait StateStore: StateReader {
     fn backlog(&self) -> Option<String> {
         None
     }
+    /// Waits briefly while writes pile up in memory. A bulk writer that `backlog` does not hold back calls it before each batch.
+    fn wait_for_flushes(&self) {}
 }
 
 /// A log entry: opaque bytes at an index. `cell::raft` puts openraft's log id inside.

@@ -245,6 +245,10 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
     fn backlog(&self) -> Option<String> {
         self.inner.store.backlog()
     }
+
+    fn wait_for_flushes(&self) {
+        self.inner.store.wait_for_flushes();
+    }
 }
 
 impl<S: StateStore> Drop for BufferedStore<S> {

@@ -214,6 +214,10 @@ impl<S: StateStore> StateStore for CachedStore<S> {
     fn backlog(&self) -> Option<String> {
         self.store.backlog()
     }
+
+    fn wait_for_flushes(&self) {
+        self.store.wait_for_flushes();
+    }
 }
 
 #[cfg(test)]

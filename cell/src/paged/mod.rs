@@ -190,6 +190,10 @@ impl StateStore for PagedStore {
     fn backlog(&self) -> Option<String> {
         self.inner.backlog()
     }
+
+    fn wait_for_flushes(&self) {
+        self.inner.wait_for_flushes();
+    }
 }
 
 #[cfg(test)]

@@ -58,6 +58,7 @@ fn corrupt(what: &str, e: impl std::fmt::Display) -> StoreError {
 pub fn stage(store: &dyn StateStore, range: RangeId, part: u32, body: &[u8]) -> Result<(), StoreError> {
     let mut batch = WriteBatch::default();
     batch.put(Keyspace::Store, &staged(range, part), body);
+    store.wait_for_flushes();
     store.write(&[&batch])
 }
 /// Throws away what came of a snapshot that was not finished.
@@ -119,6 +120,7 @@ fn finish_install(
         let body = store.get(Keyspace::Store, &staged(range, part))?;
         let body = body.ok_or_else(|| corrupt("staged snapshot", format!("part {part} is missing")))?;
         let batch = WriteBatch::decode(&body).map_err(|e| corrupt("staged snapshot", e))?;
+        store.wait_for_flushes();
         store.write(&[&batch])?;
     }
     let mut last = WriteBatch::default();
@@ -238,6 +240,7 @@ fn delete(store: &dyn StateStore, keyspace: Keyspace, start: Bytes, end: &[u8]) 
         if batch.is_empty() {
             return Ok(());
         }
+        store.wait_for_flushes();
         store.write(&[&batch])?;
     }
 }

@@ -176,7 +176,7 @@ mod tests {
         let store = FjallStore::open(dir.path(), &StoreOptions::default()).unwrap();
         let (versions, rng) = (store.keyspace(Versions), &mut SmallRng::seed_from_u64(1));
         // While it lives, tables keep several writes of a key.
-        let oldest = store.snapshot();
+        let oldest = store.database().snapshot();
         ingest(&store, 0..KEYS, 1);
 
         let mut compared = 0;

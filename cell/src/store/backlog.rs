@@ -4,9 +4,15 @@ use super::{FjallStore, name, store_error};
 use crate::seam::StoreError;
 use fjall::AbstractTree;
 use kv::command::Keyspace;
+use std::time::Duration;
 
 /// fjall halts writers at 4 memtables that wait for their flush.
 const SEALED_MEMTABLES_MAX: usize = 3;
+/// Bulk writers wait earlier, so that they take little memory and cause no refusal of statements.
+const BULK_SEALED_MEMTABLES_MAX: usize = 2;
+/// The pauses before one batch are bounded, so that other writers cannot starve the installation of a snapshot.
+const BULK_PAUSES_MAX: usize = 20;
+const BULK_PAUSE: Duration = Duration::from_millis(5);
 /// fjall slows writers at 20 runs in level 0, and halts them at 30.
 const LEVEL_0_RUNS_MAX: usize = 16;
 /// Journals pass their bound in ordinary work by the open one and by one that is about to go.
@@ -31,6 +37,17 @@ impl FjallStore {
                 None
             }
         })
+    }
+
+    /// See `StateStore::wait_for_flushes`.
+    pub(super) fn pace_bulk_writer(&self) {
+        for _ in 0..BULK_PAUSES_MAX {
+            if self.keyspaces.iter().all(|stored| stored.sealed_memtable_count() < BULK_SEALED_MEMTABLES_MAX)
+            {
+                return;
+            }
+            std::thread::sleep(BULK_PAUSE);
+        }
     }
 
     /// Flushes every keyspace if the journals have outgrown their bound.

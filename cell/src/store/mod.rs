@@ -63,6 +63,7 @@ pub struct FjallStore {
     last_table: parking_lot::Mutex<Option<std::time::Instant>>,
     /// No batch with a lower sequence number is still being inserted.
     whole_below: AtomicU64,
+    snapshots: snapshot::AttachedSnapshots,
     directory: Directory,
     torn_bytes: u64,
     journal_bytes_max: u64,
@@ -150,6 +151,7 @@ impl FjallStore {
             drafts: Default::default(),
             last_table: Default::default(),
             whole_below: AtomicU64::new(0),
+            snapshots: Default::default(),
             directory,
             torn_bytes,
             journal_bytes_max: options.journal_bytes_max,
@@ -195,9 +197,17 @@ impl FjallStore {
         self.torn_bytes
     }
 
+    /// The size of all memtables that fjall keeps, flushed ones included.
+    pub fn memtable_bytes(&self) -> u64 {
+        self.keyspaces.iter().map(|stored| stored.tree.get_version_history_lock().memtable_size_sum()).sum()
+    }
+
     fn commit(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         self.check()?;
         let _wait = watch::begin(Kind::StoreWrite, "state store");
+        self.snapshots
+            .before_write(batches.iter().map(|batch| batch.as_bytes().len()).sum(), &self.keyspaces);
+
         let len = batches.iter().map(|batch| batch.len()).sum();
         let mut batch = OwnedWriteBatch::with_capacity(self.database().clone(), len)
             .durability(Some(PersistMode::Buffer));
@@ -294,6 +304,9 @@ impl StateStore for FjallStore {
     }
     fn backlog(&self) -> Option<String> {
         self.find_backlog()
+    }
+    fn wait_for_flushes(&self) {
+        self.pace_bulk_writer();
     }
     fn ingest(&self, block: &kv::block::Block) -> Result<(), StoreError> {
         self.write_block(block)

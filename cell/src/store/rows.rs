@@ -49,7 +49,7 @@ pub(super) fn range(
     if reverse { pairs(keyspace, rows.rev()) } else { pairs(keyspace, rows) }
 }
 
-fn pairs(
+pub(super) fn pairs(
     keyspace: Keyspace,
     rows: impl Iterator<Item = lsm_tree::Result<lsm_tree::KvPair>> + Send + 'static,
 ) -> Pairs<'static> {
