@@ -228,13 +228,13 @@ pub(crate) fn entry_with(command: Bytes) -> Bytes {
     encode_command(log_id(1, 1, 1), command)
 }
 
-fn seal(body: &[u8]) -> Bytes {
+pub(super) fn seal(body: &[u8]) -> Bytes {
     let mut out = BytesMut::with_capacity(4 + body.len());
     out.put_u32_le(crc32fast::hash(body));
     out.put_slice(body);
     out.freeze()
 }
-fn unseal<'a>(what: &'static str, bytes: &'a [u8]) -> Result<&'a [u8], CodecError> {
+pub(super) fn unseal<'a>(what: &'static str, bytes: &'a [u8]) -> Result<&'a [u8], CodecError> {
     let (crc, body) = bytes.split_at_checked(4).ok_or(CodecError::Short(what))?;
     let want = u32::from_le_bytes(crc.try_into().expect("4 bytes by the split"));
     let got = crc32fast::hash(body);
@@ -273,7 +273,7 @@ pub mod kind {
     pub const PRESENT: u8 = 6;
     /// A part of a snapshot, answered when it is kept; the last one when the snapshot is installed.
     pub const SNAPSHOT: u8 = 7;
-    /// The range has no replica on this store below a replica id any more: u64 BE.
+    /// The range has no replica on this store below a replica id any more: u64 BE. Since release 0.10, its `History` follows.
     pub const REMOVED: u8 = 8;
     /// What the sender's leaseholders have closed without a command: `node::closing::Closed`.
     pub const CLOSED: u8 = 9;
@@ -293,6 +293,10 @@ pub mod kind {
     pub const READY: u8 = 20;
     /// A step in the comparison of replicas: `node::comparison::Call`. Since release 0.10.
     pub const COMPARE: u8 = 30;
+    /// Asks for the `History` of a range, by its id. Since release 0.10.
+    pub const HISTORY: u8 = 31;
+    /// For a repair: asks for the receiver's `SurvivingIds`. Since release 0.10.
+    pub const IDS: u8 = 32;
 }
 
 /// What a message of that kind is for. Of appends [`traffic_of_append`] knows more.

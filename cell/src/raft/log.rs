@@ -8,6 +8,7 @@
 use super::{
     Data, Entry, EntryPayload, LogId, Types, Vote, codec, log_id,
     memory::{LogMemory, Recent},
+    outline::{BACKLOG_BYTES_MIN, Outline},
     traced::TracedCommands,
 };
 use crate::{
@@ -36,6 +37,7 @@ use std::{
 pub const VOTE: &str = "vote";
 pub const PURGED: &str = "purged";
 pub const DURABLE: &str = "durable";
+pub const OUTLINE: &str = "outline";
 
 /// Marks the errors of failed assertions on terms and indexes.
 pub(crate) const VIOLATION: &str = "assertion failed";
@@ -90,6 +92,7 @@ impl Awaited {
 struct Shared {
     recent: Mutex<Recent>,
     awaited: Mutex<Awaited>,
+    outline: Mutex<Outline>,
     vote: Mutex<Option<Vote>>,
     purged: Mutex<Option<LogId>>,
     /// Applied index up to which the state is known to be on the disk.
@@ -134,6 +137,7 @@ impl GroupLog {
         let shared = Shared {
             recent: Mutex::new(Recent::new(memory.clone())),
             awaited: Mutex::default(),
+            outline: Mutex::default(),
             vote: Mutex::new(vote),
             purged: Mutex::new(purged),
             durable_index: AtomicU64::new(durable.map_or(0, |d| d.index)),
@@ -190,8 +194,55 @@ impl GroupLog {
         if purged.is_some_and(|p| p.index >= index) {
             return Ok(purged);
         }
-        Ok(self.read(index, index + 1, READ_BYTES_MAX)?.last().map(RaftEntry::log_id).or(purged))
+        Ok(self.read_without_commands(index, index + 1)?.last().map(RaftEntry::log_id).or(purged))
     }
+
+    /// Outlines the unapplied entries before the group starts. Returns the last index if they are a backlog.
+    pub(crate) async fn find_backlog(&self, applied: u64) -> io::Result<Option<u64>> {
+        let Some(last) = self.store.last_index(self.group).filter(|last| applied < *last) else {
+            return Ok(None);
+        };
+
+        let mut outline = self.stored_outline(applied + 1..last + 1).await?.unwrap_or_default();
+        let mut outlined = outline.last().map_or(applied, |id| id.index);
+        while outlined < last {
+            let entries = self.read_from(outlined + 1, last + 1, READ_BYTES_MAX).await?;
+            entries.iter().for_each(|entry| outline.push(entry));
+            outlined = entries.last().map_or(last, RaftEntry::index);
+        }
+
+        let is_backlog = outline.shows_backlog(applied) || {
+            let head = self.read_from(applied + 1, last + 1, BACKLOG_BYTES_MIN).await?;
+            head.last().is_some_and(|entry| entry.index() < last)
+        };
+        *self.shared.outline.lock() = outline;
+        Ok(is_backlog.then_some(last))
+    }
+
+    /// The stored outline, if it ends at one of the `unapplied` entries and still describes the log.
+    async fn stored_outline(&self, unapplied: Range<u64>) -> io::Result<Option<Outline>> {
+        let value = self.store.get(self.group, OUTLINE).map_err(io_error)?;
+        let Some(outline) = value.and_then(|value| Outline::from_stored(&value)) else { return Ok(None) };
+        let Some(last) = outline.last().filter(|id| unapplied.contains(&id.index)) else { return Ok(None) };
+
+        // Only a later leader replaces an entry, and its vote is stored before that.
+        if self
+            .vote()
+            .is_some_and(|vote| log_id(vote.leader_id.term, vote.leader_id.node_id, last.index) == last)
+        {
+            return Ok(Some(outline));
+        }
+        let found = self.read_from(last.index, last.index + 1, READ_BYTES_MAX).await?;
+        Ok((found.first().map(RaftEntry::log_id) == Some(last)).then_some(outline))
+    }
+
+    /// Adds entries to the outline, and returns the change that stores it if that is due.
+    fn extend_outline(&self, appended: &[Entry]) -> Option<LogChange> {
+        let mut outline = self.shared.outline.lock();
+        appended.iter().for_each(|entry| outline.push(entry));
+        outline.is_due().then(|| LogChange::Put { name: OUTLINE, value: outline.checkpoint() })
+    }
+
     /// Writes changes and waits until they are synced.
     ///
     /// # Errors
@@ -272,6 +323,7 @@ impl GroupLog {
         ])
         .await?;
         *self.shared.purged.lock() = Some(through);
+        self.shared.outline.lock().purge_through(through.index);
 
         // After a snapshot, the entries in memory would make the log seem to end before its purged part.
         let mut recent = self.shared.recent.lock();
@@ -342,11 +394,22 @@ impl GroupLog {
         Ok(entries)
     }
 
-    /// All entries of `[start, end)` that exist, with blanks in place of their commands.
-    fn read_without_commands(&self, mut start: u64, end: u64) -> io::Result<Vec<Entry>> {
+    /// All entries of `[start, end)` that exist, with blanks in place of their commands. The outline answers for those that it can.
+    fn read_without_commands(&self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        let blank = |index: u64| self.shared.outline.lock().blank(index);
+        let stored = self.indexes(&(..));
+        let (mut start, end) = (start.max(stored.start), end.min(stored.end));
+
         let mut out = Vec::new();
         while start < end {
-            let part = self.read(start, end, READ_BYTES_MAX)?;
+            if let Some(entry) = blank(start) {
+                out.push(entry);
+                start += 1;
+                continue;
+            }
+
+            let next_blank = (start + 1..end).find(|index| blank(*index).is_some());
+            let part = self.read(start, next_blank.unwrap_or(end), READ_BYTES_MAX)?;
             let Some(last) = part.last() else { break };
             start = last.index() + 1;
             out.extend(part.into_iter().map(|entry| match entry.payload {
@@ -447,6 +510,7 @@ impl RaftLogStorage<Types> for GroupLog {
         };
         let syncs = self.traced.begin_syncs(&entries);
         self.shared.awaited.lock().note(&entries);
+        let outline = self.extend_outline(&entries);
         let mut changed = Vec::with_capacity(entries.len());
         {
             let mut recent = self.shared.recent.lock();
@@ -462,6 +526,7 @@ impl RaftLogStorage<Types> for GroupLog {
         }
         self.weigh(&changed);
         changes.push(LogChange::Append(changed));
+        changes.extend(outline);
 
         if self.store.queued_bytes() >= QUEUED_BYTES_MAX {
             callback.io_completed(self.write(changes).await);
@@ -482,7 +547,9 @@ impl RaftLogStorage<Types> for GroupLog {
         }
 
         self.shared.recent.lock().truncate_after(last);
-        self.write(vec![LogChange::TruncateAfter { last }]).await
+        self.shared.outline.lock().truncate_after(last);
+        let value = self.shared.outline.lock().checkpoint();
+        self.write(vec![LogChange::TruncateAfter { last }, LogChange::Put { name: OUTLINE, value }]).await
     }
     async fn purge(&mut self, through: LogId) -> io::Result<()> {
         if through.index > self.durable_index() {

@@ -15,6 +15,7 @@ mod runtime;
 pub mod codec;
 mod traced;
 pub mod memory;
+mod outline;
 pub mod log;
 pub mod machine;
 mod rounds;

@@ -12,9 +12,6 @@ use std::{
     sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
 };
 
-/// A smaller backlog takes only one turn among the ranges of the cell.
-const BACKLOG_BYTES_MIN: usize = 1 << 20;
-
 #[derive(Default)]
 pub(super) struct Backlog {
     /// The last index of the backlog with which the replica has started, or 0.
@@ -29,13 +26,8 @@ impl Replica {
 
     /// Called before the group starts.
     pub(super) async fn measure_backlog(&self) -> io::Result<()> {
-        let (applied, last) = (self.applied().log_id().index, self.last_log_index());
-        if applied < last {
-            let head = self.log.read_from(applied + 1, last + 1, BACKLOG_BYTES_MIN).await?;
-            if head.last().is_some_and(|entry| entry.log_id.index < last) {
-                self.backlog.initial_through.store(last, Relaxed);
-            }
-        }
+        let through = self.log.find_backlog(self.applied().log_id().index).await?;
+        self.backlog.initial_through.store(through.unwrap_or(0), Relaxed);
         Ok(())
     }
 

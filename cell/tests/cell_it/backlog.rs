@@ -4,10 +4,19 @@ use crate::raft_cluster::{Cluster, FIRST, key, until};
 use cell::{
     execute::RangeReplica,
     injected::FaultKind,
-    seam::{LogChange, LogDone, LogEntry, LogStore, StoreError},
+    raft::{
+        self, codec,
+        log::{OUTLINE, VOTE, write_synced},
+    },
+    seam::{LogChange, LogDone, LogEntry, LogStore, StateStore, StoreError},
+    store::{FjallStore, StoreOptions},
     transport::Verdict,
 };
-use kv::{Bytes, RangeId, Request, StoreId};
+use kv::{
+    Bytes, RangeId, ReplicaChange, ReplicaKind, Request, StoreId,
+    command::{Keyspace, WriteBatch},
+    request::AdminChangeReplicas,
+};
 use proto::wire::InjectFaultRequest;
 use std::{
     sync::{
@@ -19,9 +28,10 @@ use std::{
 
 const ROW_BYTES: usize = 100_000;
 
-/// The bytes that were read from the logs and are still in memory.
+/// The bytes that were read from the logs, and those of them that are still in memory.
 #[derive(Default)]
 struct Meter {
+    read: AtomicUsize,
     held: AtomicUsize,
     peak: AtomicUsize,
 }
@@ -46,6 +56,7 @@ impl LogStore for MeteredLog {
     fn read(&self, group: RangeId, start: u64, end: u64, max: usize) -> Result<Vec<LogEntry>, StoreError> {
         let mut entries = self.0.read(group, start, end, max)?;
         for LogEntry { data, .. } in &mut entries {
+            self.1.read.fetch_add(data.len(), Relaxed);
             self.1.peak.fetch_max(self.1.held.fetch_add(data.len(), Relaxed) + data.len(), Relaxed);
             *data = Bytes::from_owner(Held(data.clone(), self.1.clone()));
         }
@@ -163,4 +174,93 @@ async fn a_range_serves_again_when_all_its_replicas_have_a_backlog() {
     pause_apply(&c, 1, 600_000);
     pause_apply(&c, 2, 600_000);
     assert_eq!(c.get(59).await.unwrap().len(), ROW_BYTES);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_starting_cell_finds_the_memberships_in_its_backlog_without_reading_it() {
+    let meter = Arc::new(Meter::default());
+    let c = started(meter.clone()).await;
+    c.start(4).await;
+    load(&c, 30).await;
+    let changes = vec![ReplicaChange::new(StoreId(4), ReplicaKind::NonVoter)];
+    c.send(Request::AdminChangeReplicas(AdminChangeReplicas { key: key(0), generation: 0, changes }))
+        .await
+        .unwrap();
+    until("the replica has arrived", 60, || c.cell(4).replica_count() == 1).await;
+    load(&c, 30).await;
+
+    let membership_index = async || {
+        let group = c.cell(1).replica(FIRST).unwrap().raft().unwrap();
+        let metrics = group.wait(None).metrics(|m| m.last_log_index.is_some(), "started").await.unwrap();
+        metrics.membership_config.log_id().unwrap().index
+    };
+    let changed_at = membership_index().await;
+    for store in 1..=4 {
+        c.crash(store).await;
+    }
+
+    // Returns the index of the membership that the cell finds, and the number of rows that it reads.
+    let log: Arc<dyn LogStore> = Arc::new(c.disks[&1].log.clone());
+    let start_after = async |changes: Vec<LogChange>| {
+        write_synced(&log, FIRST, changes).await.unwrap();
+        meter.read.store(0, Relaxed);
+        assert!(c.start(1).await.replica(FIRST).unwrap().has_backlog());
+        let found = (membership_index().await, meter.read.load(Relaxed) / ROW_BYTES);
+        c.crash(1).await;
+        found
+    };
+    let vote = |term| LogChange::Put { name: VOTE, value: codec::encode_vote(&raft::vote(term, 2)) };
+    for (changes, rows_max) in [(vec![], 1), (vec![vote(100)], 2)] {
+        let (index, rows) = start_after(changes).await;
+        assert_eq!(index, changed_at);
+        assert!(rows <= rows_max, "{rows} of 60 rows were read");
+    }
+
+    // Release 0.9 replaces the end of the log, and leaves the outline as it is.
+    let moved_to = changed_at + 5;
+    let stored = log.read(FIRST, changed_at, log.last_index(FIRST).unwrap() + 1, usize::MAX).unwrap();
+    let replaced = stored.iter().zip(moved_to..).map(|(stored, index)| {
+        let mut entry = codec::decode_entry(&stored.data).unwrap();
+        entry.log_id = raft::log_id(200, 2, index);
+        LogEntry { index, data: codec::encode_entry(&entry) }
+    });
+    assert_eq!(start_after(vec![vote(200), LogChange::Append(replaced.collect())]).await.0, moved_to);
+    assert_eq!(start_after(vec![LogChange::Put { name: OUTLINE, value: Bytes::new() }]).await.0, moved_to);
+}
+
+#[test]
+fn a_store_snapshot_keeps_its_rows_but_not_the_memtables_of_later_writes() {
+    const ROWS: u64 = 5;
+    let dir = tempfile::tempdir().unwrap();
+    let options = StoreOptions { memtable_bytes: 1 << 20, ..StoreOptions::small() };
+    let store = FjallStore::open(dir.path(), &options).unwrap();
+    let write = |round: u8| {
+        let mut batch = WriteBatch::default();
+        (0..ROWS).for_each(|n| batch.put(Keyspace::Versions, &key(n), &vec![round; ROW_BYTES]));
+        batch.put(Keyspace::Local, &[round + 1], b"latest");
+        batch.delete(Keyspace::Local, &[round]);
+        store.write(&[&batch]).unwrap();
+    };
+
+    let mut snapshots = Vec::new();
+    for round in 0..60 {
+        write(round);
+        snapshots.extend((round % 19 == 0).then(|| (round, store.snapshot())));
+    }
+
+    // fjall frees flushed memtables when it seals the next one.
+    let is_freed = (60..250).any(|round| {
+        write(round);
+        store.persist().unwrap();
+        store.memtable_bytes() < 20 << 20
+    });
+    assert!(is_freed, "{} bytes of memtables", store.memtable_bytes());
+
+    for (round, snapshot) in snapshots {
+        let rows = snapshot.range(Keyspace::Versions, &key(1), &key(3), true).map(Result::unwrap);
+        assert!(rows.map(|(key, value)| (key, value[0])).eq([(key(2), round), (key(1), round)]));
+        assert_eq!(snapshot.range(Keyspace::Local, &[], &[], false).count(), 1);
+        let has = |offset: u8| snapshot.get(Keyspace::Local, &[round + offset]).unwrap().is_some();
+        assert_eq!([0, 1, 2].map(has), [false, true, false]);
+    }
 }
