@@ -24,8 +24,10 @@ pub struct Access {
     pub seeks: f64,
     /// Entries that are read, before the filter.
     pub rows: f64,
-    /// Each entry leads to a look-up in the primary index.
+    /// Each entry of a secondary index leads to a look-up in the primary index.
     pub index_join: bool,
+    /// The share of the entries that come from the primary index. Only a union of indexes has both kinds.
+    pub primary_share: f64,
     pub is_whole: bool,
     /// As in `TableFacts`.
     pub far_ns: Option<f64>,
@@ -65,8 +67,10 @@ impl Access {
         facts: &TableFacts,
     ) -> Access {
         let spans = reads.flat_map(|(id, spans)| spans.iter().map(move |span| (id, span)));
-        let each = spans
-            .map(|(id, span)| Access::of_span(table, table.index(id).unwrap_or(&table.primary), span, facts));
+        let each = spans.map(|(id, span)| Access {
+            primary_share: f64::from(id == table.primary.id),
+            ..Access::of_span(table, table.index(id).unwrap_or(&table.primary), span, facts)
+        });
         each.reduce(Access::and).unwrap_or_default()
     }
 
@@ -75,6 +79,8 @@ impl Access {
         Access {
             seeks: self.seeks + other.seeks,
             rows: self.rows + other.rows,
+            primary_share: (self.primary_share * self.rows + other.primary_share * other.rows)
+                / (self.rows + other.rows),
             is_known: self.is_known && other.is_known,
             is_guessed: self.is_guessed || other.is_guessed,
             narrows: self.narrows && other.narrows,

@@ -71,7 +71,9 @@ fn returned_row_ns(access: &Access, width_bytes: f64) -> f64 {
 /// What an entry costs after it has been read.
 fn entry_ns(access: &Access) -> f64 {
     let index_join = SEEK_NS + SOUGHT_ROW_NS + round_trip_ns(access) / BATCH_KEYS;
-    f64::from(access.index_join) * index_join + f64::from(access.is_locking) * LOCKED_ROW_NS
+    // A union needs no look-up for a row of the primary index, but the router receives the row and remembers its key.
+    let fetch = access.primary_share * SOUGHT_ROW_NS + (1.0 - access.primary_share) * index_join;
+    f64::from(access.index_join) * fetch + f64::from(access.is_locking) * LOCKED_ROW_NS
 }
 
 /// What a row of a columnar copy costs, if these of its columns are read: their types, and their average sizes if known.
