@@ -285,6 +285,11 @@ impl ScanSource for Rows {
         Ok(result)
     }
 
+    fn keeps_partial_rows(&self) -> bool {
+        let host = self.client.as_ref().and_then(|client| tables::host::Host::of(&client.query.eval));
+        host.is_some_and(|host| host.caller.keeps_partial_rows)
+    }
+
     fn may_spill(&self) -> Result<(), BoxError> {
         // A fragment that may not spill has no directory.
         let Some(Client { query, spills }) = &self.client else { return Ok(()) };

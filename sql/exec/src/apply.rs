@@ -17,8 +17,12 @@ pub(crate) fn lower(rel: &Rel, a: &Apply, scope: &Scope) -> Result<Node, ExecErr
         let pieces = stream::try_unfold(outer, move |mut outer| {
             let (apply, s, types) = (apply.clone(), s.clone(), types.clone());
             async move {
-                let out = next_rows(&s, &apply, &types, &mut outer).await?;
-                Ok::<_, ExecError>((!out.is_empty()).then(|| (chunks(out), outer)))
+                let mut out = Vec::new();
+                let error = next_rows(&s, &apply, &types, &mut outer, &mut out).await.err();
+                let has_ended = out.is_empty() && error.is_none();
+                Ok::<_, ExecError>(
+                    (!has_ended).then(|| (chunks(out).chain(stream::iter(error.map(Err))), outer)),
+                )
             }
         });
         pieces.try_flatten().boxed()
@@ -32,7 +36,7 @@ struct Outer {
     done_rows: usize,
 }
 
-/// The output for the next outer rows. It is empty only at the end.
+/// Fills `out` with the output for the next outer rows, up to an error. It stays empty only at the end.
 ///
 /// It stops at the bytes of a batch, and at half as many outer rows as are done: a LIMIT above may need no more.
 async fn next_rows(
@@ -40,8 +44,9 @@ async fn next_rows(
     apply: &Apply,
     types: &[SqlType],
     outer: &mut Outer,
-) -> Result<Vec<Row>, ExecError> {
-    let (mut out, mut charge, mut out_bytes) = (Vec::new(), scope.charge("apply"), 0);
+    out: &mut Vec<Row>,
+) -> Result<(), ExecError> {
+    let (mut charge, mut out_bytes) = (scope.charge("apply"), 0);
     // Nobody must notice a call for a row that was not fetched.
     let is_singly = scope.run.plan.calls == planner::calls::Calls::Volatile;
     let end = if is_singly { 0 } else { outer.done_rows + outer.done_rows / 2 };
@@ -55,7 +60,7 @@ async fn next_rows(
         };
 
         let from = out.len();
-        one(scope, apply, types, row, &mut out).await?;
+        one(scope, apply, types, row, out).await?;
         outer.done_rows += 1;
         // Subplans may never wait: let a cancellation through.
         tokio::task::consume_budget().await;
@@ -64,7 +69,7 @@ async fn next_rows(
         charge.grow(bytes)?;
         out_bytes += bytes;
     }
-    Ok(out)
+    Ok(())
 }
 
 /// An array of the first column of rows.

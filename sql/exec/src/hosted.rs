@@ -6,18 +6,18 @@
 use crate::ExecError;
 use crate::draws::with_values_for;
 use crate::pace::{Batching, Pace};
-use crate::rows::{Node, Row, RowStream, later, only};
+use crate::rows::{Node, Row, RowStream, later, only, rows_then};
 use crate::scope::Scope;
 use crate::set_functions::{Opened, as_value, set_rows};
 use datum::Datum;
-use futures::future::try_join_all;
+use futures::stream::FuturesOrdered;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::plan::{ProjectItem, Rel, RelKind, SetCall};
 use planner::rules::{calls_volatile, is_volatile, stopping_at_null, used_by};
 use std::sync::Arc;
 
-/// Rows whose calls wait together. `try_join_all` polls so few in their order.
+/// Rows whose calls wait together.
 const ROWS_TOGETHER_MAX: usize = 30;
 
 /// `None`: the operator waits for nothing. `above` is the scope of its reader.
@@ -174,12 +174,21 @@ impl Work {
             Batching::Small => pieces(input, ROWS_TOGETHER_MAX),
             Batching::Bulk => pieces(with_values_for(input, &self.scalars, &scope), ROWS_TOGETHER_MAX),
         };
-        let done = input.and_then(move |rows| self.clone().compute(rows));
-        pace.apply(done.try_filter(|rows| std::future::ready(!rows.is_empty())).boxed(), &scope)
+        pace.apply(input.and_then(move |rows| self.clone().compute(rows)).try_flatten().boxed(), &scope)
     }
 
-    async fn compute_in_order(&self, rows: &[Row]) -> Result<Vec<Row>, ExecError> {
-        let mut computed: Vec<Row> = Vec::with_capacity(rows.len());
+    async fn compute_together(&self, rows: &[Row], computed: &mut Vec<Row>) -> Result<(), ExecError> {
+        let mut each = FuturesOrdered::new();
+        for row in rows {
+            each.push_back(eval_all(&self.scope, &self.scalars, row));
+        }
+        while let Some(values) = each.try_next().await? {
+            computed.push(values);
+        }
+        Ok(())
+    }
+
+    async fn compute_in_order(&self, rows: &[Row], computed: &mut Vec<Row>) -> Result<(), ExecError> {
         for row in rows {
             let mut values = Vec::with_capacity(self.scalars.len());
             for (at, scalar) in self.scalars.iter().enumerate() {
@@ -190,22 +199,19 @@ impl Work {
             }
             computed.push(values);
         }
-        Ok(computed)
+        Ok(())
     }
 
-    async fn compute(self: Arc<Work>, rows: Vec<Row>) -> Result<Vec<Row>, ExecError> {
+    async fn compute(self: Arc<Work>, rows: Vec<Row>) -> Result<RowStream, ExecError> {
         tokio::task::consume_budget().await;
-        let computed = if self.is_unordered {
-            let mut each = Vec::with_capacity(rows.len());
-            for row in &rows {
-                each.push(eval_all(&self.scope, &self.scalars, row));
-            }
-            try_join_all(each).await?
+        let mut computed = Vec::with_capacity(rows.len());
+        let ended = if self.is_unordered {
+            self.compute_together(&rows, &mut computed).await
         } else {
-            self.compute_in_order(&rows).await?
+            self.compute_in_order(&rows, &mut computed).await
         };
 
-        Ok(match self.outcome {
+        let output = match self.outcome {
             Outcome::Row => computed,
             Outcome::Verdict => {
                 let passes = |verdict: &Row| matches!(verdict[..], [Datum::Bool(true)]);
@@ -214,6 +220,7 @@ impl Work {
                     .filter_map(|(row, verdict)| passes(&verdict).then_some(row))
                     .collect()
             }
-        })
+        };
+        Ok(rows_then(output, ended))
     }
 }

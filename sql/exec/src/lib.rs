@@ -16,6 +16,7 @@ mod source;
 mod resources;
 mod spill;
 mod widths;
+mod deferred_error;
 mod rows;
 mod batches;
 mod scope;

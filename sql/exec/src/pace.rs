@@ -37,8 +37,11 @@ impl Pace {
         let allocates = scalars.iter().copied().any(calls_nextval);
         let is_observed = allocates && observes_each_row(plan);
 
-        let is_single =
-            is_observed || above.is_watched || above.is_repeated() || scalars.into_iter().any(acts);
+        let is_single = is_observed
+            || above.run.ctx.source.keeps_partial_rows()
+            || above.is_watched
+            || above.is_repeated()
+            || scalars.into_iter().any(acts);
         let batching = if is_single {
             Batching::Single
         } else if plan.calls == Calls::Volatile || !allocates || yields_singly(rel, above) {

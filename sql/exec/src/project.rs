@@ -4,8 +4,9 @@
 //! by row, and ends a batch whenever that is full.
 
 use crate::batches::BatchExec;
+use crate::deferred_error::DeferredError;
 use crate::rows::Node;
-use crate::scalar::{column_expr, physical};
+use crate::scalar::{column_expr, condition};
 use crate::scope::Scope;
 use crate::vector::Expr;
 use crate::{ExecError, column, widths};
@@ -27,22 +28,16 @@ const COMPUTED_BYTES_MAX: usize = 16 << 20;
 
 /// `row` has the types of the input's columns.
 pub(crate) fn filter(input: Node, row: &[SqlType], predicate: &Scalar, scope: &Scope) -> Node {
-    let is_repeatable = !is_volatile(predicate);
-    let (predicate, bytes) = (physical(predicate, row, scope), scope.batch_bytes());
+    let (predicate, row, scope) = (predicate.clone(), row.to_vec(), scope.clone());
     BatchExec::plan("Filter", input.schema(), [input], move |[batches], _| {
-        let predicate = predicate.clone();
-        let passing = move |batch: &RecordBatch| -> DfResult<RecordBatch> {
-            let verdicts = predicate.evaluate(batch)?.into_array(batch.num_rows())?;
-            Ok(filter_record_batch(batch, as_boolean_array(&verdicts)?)?)
-        };
-        let passed = batches.map_ok(move |batch| {
-            let whole = passing(&batch);
-            // The rows before an error still pass, since a handler of RETURN QUERY keeps them.
-            let retried_rows = if whole.is_err() && is_repeatable { batch.num_rows() } else { 0 };
-            let before = (0..retried_rows).map(|at| passing(&batch.slice(at, 1))).take_while(Result::is_ok);
-            stream::iter(before.chain([whole]).collect::<Vec<_>>())
+        let failure = DeferredError::default();
+        let predicate = condition(&predicate, &row, Some(&failure), &scope);
+        let passed = failure.stop(batches).map(move |batch| -> DfResult<RecordBatch> {
+            let batch = batch?;
+            let verdicts = predicate.evaluate(&batch)?.into_array(batch.num_rows())?;
+            Ok(filter_record_batch(&batch, as_boolean_array(&verdicts)?)?)
         });
-        Ok(widths::joined(passed.try_flatten().boxed(), 1, bytes))
+        Ok(failure.raise_after(widths::joined(passed.boxed(), 1, scope.batch_bytes())))
     })
 }
 

@@ -154,6 +154,13 @@ impl Filling {
     }
 }
 
+/// The rows that an operator has finished, and then the error that has stopped it, if any.
+///
+/// A client sees the rows before an error, and a handler of RETURN QUERY keeps them.
+pub(crate) fn rows_then(rows: Vec<Row>, outcome: Result<(), ExecError>) -> RowStream {
+    stream::iter((!rows.is_empty()).then_some(Ok(rows)).into_iter().chain(outcome.err().map(Err))).boxed()
+}
+
 /// A stream that a future makes.
 pub(crate) fn later(f: impl Future<Output = Result<RowStream, ExecError>> + Send + 'static) -> RowStream {
     stream::once(f).try_flatten().boxed()

@@ -1,8 +1,10 @@
 //! Bound scalars as DataFusion expressions: columns directly, all else through `vector`.
 
-use crate::column;
+use crate::deferred_error::DeferredError;
 use crate::scope::Scope;
 use crate::vector::Expr;
+use crate::{ExecError, column};
+use arrow::array::{ArrayRef, BooleanArray};
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use arrow::record_batch::{RecordBatch, RecordBatchOptions};
 use datafusion_common::{Result as DfResult, ScalarValue};
@@ -10,8 +12,8 @@ use datafusion_expr::ColumnarValue;
 use datafusion_physical_expr::PhysicalExpr;
 use datafusion_physical_expr::expressions::Column;
 use datum::SqlType;
-use planner::Scalar;
 use planner::rules::is_volatile;
+use planner::{Env, Scalar, eval_in};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -27,10 +29,22 @@ pub(crate) struct ScalarExpr {
     schema: SchemaRef,
     expr: Arc<Expr>,
     scope: Scope,
+    /// Present if it is a condition whose error waits for the rows before it. The types are those of `args`.
+    deferred: Option<(DeferredError, Vec<SqlType>)>,
 }
 
 /// Over a row of columns of `types`.
 pub(crate) fn physical(scalar: &Scalar, types: &[SqlType], scope: &Scope) -> Arc<dyn PhysicalExpr> {
+    condition(scalar, types, None, scope)
+}
+
+/// As `physical`. With `failure`, the scalar is a condition that stores its error there, and is false from the failing row on.
+pub(crate) fn condition(
+    scalar: &Scalar,
+    types: &[SqlType],
+    failure: Option<&DeferredError>,
+    scope: &Scope,
+) -> Arc<dyn PhysicalExpr> {
     if let Scalar::Column { index, .. } = scalar {
         return column_expr(*index);
     }
@@ -42,11 +56,40 @@ pub(crate) fn physical(scalar: &Scalar, types: &[SqlType], scope: &Scope) -> Arc
         args: used.iter().map(|i| column_expr(*i)).collect(),
         schema: column::schema(&types),
         scope: scope.clone(),
+        deferred: failure.map(|failure| (failure.clone(), types)),
     })
 }
 
 pub(crate) fn column_expr(index: usize) -> Arc<dyn PhysicalExpr> {
     Arc::new(Column::new(&format!("c{index}"), index))
+}
+
+impl ScalarExpr {
+    fn values(&self, inputs: &RecordBatch, env: &Env<'_>) -> Result<ArrayRef, ExecError> {
+        let Some((failure, types)) = &self.deferred else { return self.expr.evaluate(inputs, env) };
+        if inputs.num_rows() > 0
+            && !failure.is_set()
+            && let Some(verdicts) = self.expr.evaluate_within(inputs, env, &mut { usize::MAX })
+        {
+            return Ok(verdicts);
+        }
+
+        let (mut verdicts, mut row) = (Vec::with_capacity(inputs.num_rows()), Vec::new());
+        while verdicts.len() < inputs.num_rows() && !failure.is_set() {
+            datum::budget::poll()?;
+            row.clear();
+            for (values, ty) in inputs.columns().iter().zip(types) {
+                row.push(column::read(values, verdicts.len(), ty.id)?);
+            }
+            match eval_in(&self.scalar, &row, env) {
+                Ok(verdict) => verdicts.push(verdict.as_bool() == Some(true)),
+                Err(error) if error.is_of_budget() => return Err(error.into()),
+                Err(error) => failure.set(error.into()),
+            }
+        }
+        verdicts.resize(inputs.num_rows(), false);
+        Ok(Arc::new(BooleanArray::from(verdicts)))
+    }
 }
 
 impl PhysicalExpr for ScalarExpr {
@@ -70,7 +113,7 @@ impl PhysicalExpr for ScalarExpr {
         let inputs = inputs.collect::<DfResult<_>>()?;
         let inputs = RecordBatch::try_new_with_options(self.schema.clone(), inputs, &options)?;
 
-        let out = self.scope.with_env(|env| self.expr.evaluate(&inputs, env))?;
+        let out = self.scope.with_env(|env| self.values(&inputs, env))?;
         if is_constant {
             return Ok(ColumnarValue::Scalar(ScalarValue::try_from_array(&out, 0)?));
         }

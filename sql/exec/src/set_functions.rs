@@ -1,7 +1,7 @@
 //! Set-returning functions in FROM and in a select list. Their rows are made a batch at a time, as they are read.
 
 use crate::ExecError;
-use crate::rows::{Filling, Row, RowStream, each};
+use crate::rows::{Filling, Row, RowStream, each, rows_then};
 use crate::scope::Scope;
 use datum::{Datum, Record};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -121,7 +121,7 @@ pub(crate) fn project_set(scope: Scope, items: Arc<[ProjectItem]>, input: RowStr
             row: Vec::new(),
             open: Vec::new(),
         };
-        stream::iter(std::iter::from_fn(move || expansion.next_batch().transpose()))
+        stream::iter(std::iter::from_fn(move || expansion.next_batch())).flatten()
     });
     // `each` lets a cancellation through between batches.
     each(expanded.try_flatten().boxed(), Ok)
@@ -138,8 +138,13 @@ struct Expansion {
 }
 
 impl Expansion {
-    fn next_batch(&mut self) -> Result<Option<Vec<Row>>, ExecError> {
+    fn next_batch(&mut self) -> Option<RowStream> {
         let mut out = Filling::new(self.scope.batch_bytes());
+        let filled = self.fill(&mut out);
+        (filled.is_err() || !out.rows.is_empty()).then(|| rows_then(out.rows, filled))
+    }
+
+    fn fill(&mut self, out: &mut Filling) -> Result<(), ExecError> {
         while !out.is_full() {
             datum::budget::poll()?;
             if let Some(row) = self.next_row()? {
@@ -156,7 +161,7 @@ impl Expansion {
             }
             self.row = row;
         }
-        Ok(out.finish())
+        Ok(())
     }
 
     fn next_row(&mut self) -> Result<Option<Row>, ExecError> {

@@ -76,6 +76,11 @@ pub trait ScanSource: Send + Sync {
     fn may_spill(&self) -> Result<(), BoxError> {
         Ok(())
     }
+
+    /// Whether the reader keeps the rows before a failing routine. The session drops the query at that failure, with its current batch.
+    fn keeps_partial_rows(&self) -> bool {
+        false
+    }
 }
 
 /// The rows of one probe. `None`: they are too many to hold, and need a scan.

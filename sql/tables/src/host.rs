@@ -58,6 +58,8 @@ pub struct Caller {
     pub watch: OnceLock<Watch>,
     /// The reads of its routines so far.
     pub reads: SharedReads,
+    /// A handler may keep its rows after a routine has failed, so each row must arrive before the next call.
+    pub keeps_partial_rows: bool,
 }
 
 /// See the module.

@@ -1,9 +1,10 @@
 //! A join's condition as expressions over batches: keys of each side, and a filter over pairs.
 
 use crate::column;
+use crate::deferred_error::DeferredError;
 use crate::key::{common, key_expr};
 use crate::rows::types;
-use crate::scalar::{over_used, physical};
+use crate::scalar::{condition, over_used, physical};
 use crate::scope::Scope;
 use arrow::array::{Array, ArrayRef};
 use arrow::buffer::NullBuffer;
@@ -31,7 +32,7 @@ pub(super) struct Condition {
 }
 
 impl Condition {
-    pub fn of(join: &Join, scope: &Scope) -> Condition {
+    pub fn of(join: &Join, failure: Option<&DeferredError>, scope: &Scope) -> Condition {
         let (left, right) = (types(&join.left), types(&join.right));
         let (mut left_keys, mut right_keys, mut rest) = (Vec::new(), Vec::new(), Vec::new());
         for key in &join.on {
@@ -53,7 +54,7 @@ impl Condition {
                 None => ColumnIndex { index: *i, side: JoinSide::Left },
             });
             JoinFilter::new(
-                physical(&filter, &used_types, scope),
+                condition(&filter, &used_types, failure, scope),
                 sides.collect(),
                 column::schema(&used_types),
             )

@@ -4,7 +4,7 @@
 //! A left row gets a scan of its own if the scan locks rows, or if its key has too many rows to hold.
 
 use crate::meter::Meter;
-use crate::rows::{BATCH_ROWS, Node, Row, RowStream, only};
+use crate::rows::{BATCH_ROWS, Node, Row, RowStream, only, rows_then};
 use crate::scope::Scope;
 use crate::source::{Lookup, LookupBounds, Matches};
 use crate::{ExecError, ScanEnv};
@@ -263,7 +263,7 @@ impl Joiner {
                 } else if block.is_empty() {
                     return Ok::<_, ExecError>(None);
                 } else {
-                    stream::iter([joiner.join_found(&mut block)]).boxed()
+                    joiner.join_found(&mut block)
                 };
                 Ok(Some((rows, block)))
             }
@@ -272,10 +272,10 @@ impl Joiner {
     }
 
     /// Joins rows from the front of `block` until a batch is full or a row needs a scan.
-    fn join_found(&self, block: &mut VecDeque<(Row, Matches)>) -> Result<Vec<Row>, ExecError> {
+    fn join_found(&self, block: &mut VecDeque<(Row, Matches)>) -> RowStream {
         let residual = self.batched.as_ref().and_then(|batched| batched.residual.as_ref());
-        self.scope.with_env(|env| {
-            let mut out = Vec::new();
+        let mut out = Vec::new();
+        let joined = self.scope.with_env(|env| -> Result<(), ExecError> {
             while out.len() < BATCH_ROWS
                 && block.front().is_some_and(|(_, found)| found.is_some())
                 && let Some((left, Some(found))) = block.pop_front()
@@ -284,8 +284,9 @@ impl Joiner {
                 self.pair(&mut pending, &found, residual, env, &mut out)?;
                 out.extend(self.alone(&pending));
             }
-            Ok(out)
-        })
+            Ok(())
+        });
+        rows_then(out, joined)
     }
 
     /// The join's rows for one left row, by a scan of its own. It is ready when the first of them are.

@@ -23,6 +23,8 @@ mod not_in;
 mod suspending;
 
 use crate::ExecError;
+use crate::batches::BatchExec;
+use crate::deferred_error::DeferredError;
 use crate::rows::{Node, types};
 use crate::scope::Scope;
 use condition::Condition;
@@ -47,7 +49,22 @@ pub(crate) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
 }
 
 fn join_sides(rel: &Rel, join: &Join, inputs: [Node; 2], scope: &Scope) -> Node {
-    let condition = Condition::of(join, scope);
+    if join.residual.is_none() || !matches!(join.kind, JoinKind::Inner | JoinKind::Semi) {
+        return by_strategy(rel, join, inputs, Condition::of(join, None, scope), scope);
+    }
+
+    let failure = DeferredError::default();
+    let inputs = inputs.map(|input| {
+        let failure = failure.clone();
+        BatchExec::plan("UntilError", input.schema(), [input], move |[batches], _| Ok(failure.stop(batches)))
+    });
+    let joined = by_strategy(rel, join, inputs, Condition::of(join, Some(&failure), scope), scope);
+    BatchExec::plan("RaiseError", joined.schema(), [joined], move |[batches], _| {
+        Ok(failure.raise_after(batches))
+    })
+}
+
+fn by_strategy(rel: &Rel, join: &Join, inputs: [Node; 2], condition: Condition, scope: &Scope) -> Node {
     let schema = crate::column::schema(&types(rel));
     if join.strategy == JoinStrategy::Interval
         && let Some(bounds) = interval::Bounds::of(join, scope)

@@ -42,6 +42,7 @@ impl Session {
         };
         let bound = Bound { prepared: prepared.clone(), params: params.into(), formats: Vec::new() };
         self.frames.innermost().lends_commit = false;
+        self.frames.innermost().keeps_partial_rows = false;
         let started = self.run_nested(&bound, None, &mut Rows::default()).await?;
         let columns = kept.columns(started.fields().ok_or_else(|| no_rows(&bound))?);
 

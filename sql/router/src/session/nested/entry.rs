@@ -122,6 +122,7 @@ impl Session {
             checkpoints,
             loops,
             lends_commit: false,
+            keeps_partial_rows: false,
             outer,
         });
         self.txn.txn.iter().for_each(|txn| txn.set_nesting(self.frames.depth()));

@@ -39,6 +39,8 @@ pub(super) struct Frame {
     pub loops: Vec<Loop>,
     /// The CALL or DO that it runs may end the transaction.
     pub lends_commit: bool,
+    /// It reads all rows of a statement in a block with handlers, as RETURN QUERY does.
+    pub keeps_partial_rows: bool,
     pub outer: Outer,
 }
 

@@ -84,6 +84,7 @@ impl Session {
             reading: Default::default(),
             watch: Default::default(),
             reads: Default::default(),
+            keeps_partial_rows: self.frames.stack.last().is_some_and(|frame| frame.keeps_partial_rows),
         };
         ctx.host = Some(Host::new(Arc::new(caller)));
         ctx.session = Some(self.shared.pinned(self.shared.catalog()));

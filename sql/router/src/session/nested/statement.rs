@@ -111,6 +111,7 @@ impl Session {
         let kept = Kept::of(&run.sql)?;
         let frame = self.frames.innermost();
         frame.lends_commit = run.may_commit && frame.manner.may_commit;
+        frame.keeps_partial_rows = run.rows == Wanted::All && !frame.checkpoints.is_empty();
 
         let bound =
             Bound { prepared: kept.statement.clone(), params: run.params.into(), formats: Vec::new() };
