@@ -216,6 +216,10 @@ pub trait CatalogView {
     fn routine_copies(&self) -> Option<&RoutineCopies> {
         None
     }
+    /// Whether it binds the bodies of routines that a table has copied.
+    fn binds_copies(&self) -> bool {
+        false
+    }
     /// Set where the body of a routine is bound for a call.
     fn enclosing(&self) -> Option<&Enclosing> {
         None

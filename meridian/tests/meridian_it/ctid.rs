@@ -19,6 +19,8 @@ async fn ctid_names_one_row_and_finds_it_by_its_key() {
         "(n int, id uuid default gen_random_uuid(), primary key (id, n))",
         "(n int) locality regional by row",
         "(n int) partition by list (n); create table rest partition of t default",
+        "(n int) partition by list (n); create table one partition of t for values in (1); create table rest partition of t default; \
+         alter table rest set locality regional by row",
     ] {
         run(&client, &format!("create table t {definition}")).await;
         a_client_edits_the_row_that_it_has_read(&client, definition).await;
@@ -77,6 +79,22 @@ async fn a_regional_partition_agrees_with_its_parent(client: &Client) {
     run(client, "alter table rest set locality regional by row").await;
     let ctid = rows(client, "insert into t values (1) returning ctid").await;
     assert_eq!(rows(client, "select ctid from rest").await, ctid);
+
+    // Release 0.8 could give rows of two regions one row id, so the same id in another region must give another ctid.
+    let moved = rows(client, "update rest set meridian_region = 'us-east' returning ctid").await;
+    assert_ne!(moved, ctid);
+    assert_eq!(
+        rows(client, &format!("update t set n = 2 where ctid = '{moved}' returning ctid")).await,
+        moved
+    );
+
+    run(
+        client,
+        "create table plain partition of t for values in (3); create view ids as select ctid as id from t",
+    )
+    .await;
+    let ctid = rows(client, "update t set n = 3 returning ctid").await;
+    assert_eq!(rows(client, "select ctid from plain union select id from ids").await, ctid);
 }
 
 async fn a_column_of_that_name_keeps_its_meaning(client: &Client) {

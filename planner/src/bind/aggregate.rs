@@ -212,7 +212,12 @@ impl Binder<'_> {
             .map(|((a, ty), e)| self.coerce(a, ty.plain(), CastContext::Implicit, e.at))
             .collect::<Result<Vec<_>>>()?;
         reg_names::for_function(name, &mut args);
-        Ok((all[i], args, s.result.plain()))
+        let function = if self.compares_any_array() {
+            all[i]
+        } else {
+            crate::eval::incomparable::guarded_aggregate(all[i], &args)
+        };
+        Ok((function, args, s.result.plain()))
     }
     pub(super) fn grouping(&mut self, args: &[Expr], at: usize) -> Result<Scalar> {
         let bound = args.iter().map(|a| self.plain_expr(a, "GROUPING")).collect::<Result<Vec<_>>>()?;

@@ -1,10 +1,11 @@
 //! The system column `ctid`. Rows have no place in a heap, so it is computed from the key that tells them apart
 //! (`datum::functions::ctid`), and `rules::look_up_ctids` finds the way back.
 
+use super::same::same;
 use super::scope::{ScopeColumn, ScopeTable};
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::partitions::{TABLEOID_ID, below};
+use crate::partitions::{REGION_TAG_ID, TABLEOID_ID, below};
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use catalog::TableDescriptor;
@@ -17,7 +18,43 @@ pub const CTID: &str = "ctid";
 pub fn key_of_ctid(expr: &Scalar) -> Option<&[Scalar]> {
     match expr {
         Scalar::Call { function, args, .. } if std::ptr::eq(*function, &OF_KEY) => Some(args.as_slice()),
+        // The form of `with_region_tag`. The key is the part that both branches share.
+        Scalar::Case { whens, otherwise, .. } => {
+            let ([(_, untagged)], Some([shared @ .., _])) = (&whens[..], key_of_ctid(otherwise)) else {
+                return None;
+            };
+            let is_shared = |key: &&[Scalar]| {
+                key.len() == shared.len() && key.iter().zip(shared).all(|(a, b)| same(a, b))
+            };
+            key_of_ctid(untagged).filter(is_shared)
+        }
         _ => None,
+    }
+}
+
+fn of_key(args: Vec<Scalar>) -> Scalar {
+    Scalar::Call { function: &OF_KEY, args, spread: false, ty: TypeId::TID.plain() }
+}
+
+/// The region column of a partition whose row ids may repeat between regions: release 0.8 made row ids of a dropped regional key.
+pub fn tagged_region_column(table: &TableDescriptor) -> Option<u32> {
+    let is_tagged =
+        table.has_hidden_primary() && table.is_in_partition_tree() && !table.primary.partitions.is_empty();
+    is_tagged.then_some(table.primary.region_column_id)
+}
+
+/// Encodes a region as a `tid`, so that the regions of all partitions have one type in their parent.
+pub fn region_tag(region: Scalar) -> Scalar {
+    of_key(vec![region])
+}
+
+/// The `ctid` of a key and a region tag. The tag is NULL in partitions that are not regional.
+fn with_region_tag(key: Vec<Scalar>, tag: Scalar) -> Scalar {
+    let tagged = Box::new(of_key(key.iter().chain([&tag]).cloned().collect()));
+    Scalar::Case {
+        whens: vec![(Scalar::is_absent(tag, false), of_key(key))],
+        otherwise: tagged,
+        ty: TypeId::TID.plain(),
     }
 }
 
@@ -94,8 +131,15 @@ impl Binder<'_> {
             own_oid = Some(Scalar::constant(Datum::Oid(stored.id), TypeId::OID));
         }
 
+        let tag_id = if descriptor.is_partitioned() {
+            let is_tagged = |partition: &TableRef| tagged_region_column(&partition.descriptor).is_some();
+            below(&stored, self.view).iter().any(is_tagged).then_some(REGION_TAG_ID)
+        } else {
+            tagged_region_column(descriptor)
+        };
+
         let mut args = Vec::with_capacity(ids.len() + 1);
-        for id in ids {
+        for id in ids.into_iter().chain(tag_id) {
             let column = table.columns.iter().find(|c| c.column.source == Some((table.oid, id)));
             let changing =
                 || PlanError::not_supported("\"ctid\" of a table whose key is being changed").at(at);
@@ -108,8 +152,13 @@ impl Binder<'_> {
             }
             args.push(column.scalar());
         }
+        let tag = tag_id.and_then(|_| args.pop());
         args.extend(own_oid);
-        Ok(Some(Scalar::Call { function: &OF_KEY, args, spread: false, ty: TypeId::TID.plain() }))
+        Ok(Some(match tag {
+            Some(tag) if descriptor.is_partitioned() => with_region_tag(args, tag),
+            Some(region) => with_region_tag(args, region_tag(region)),
+            None => of_key(args),
+        }))
     }
 
     /// The visible columns of a table that a stored query reads by its `ctid`. The table may have got that key after the query.
@@ -120,7 +169,11 @@ impl Binder<'_> {
         {
             return Vec::new();
         }
-        key_column_ids(table).into_iter().filter(|id| table.column(*id).is_some_and(|c| !c.hidden)).collect()
+        key_column_ids(table)
+            .into_iter()
+            .chain(tagged_region_column(table))
+            .filter(|id| table.column(*id).is_some_and(|c| !c.hidden))
+            .collect()
     }
 
     /// The table behind a name in scope, if its rows there are stored ones.

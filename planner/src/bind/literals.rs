@@ -108,6 +108,14 @@ impl Binder<'_> {
         }
     }
 
+    /// Lists in the plan those literals of inlined bodies that a folded expression still contains.
+    pub(crate) fn check_inlined_literals(&mut self, folded: &Scalar) {
+        let is_present = |literal: &mut OpenLiteral| {
+            folded.any(&mut |part| matches!(part.as_const(), Some(Datum::Text(text)) if Arc::ptr_eq(text, &literal.text)))
+        };
+        self.open_literals.extend(self.inlined_literals.extract_if(.., is_present));
+    }
+
     /// Makes an expression that runs without a plan read its doubtful dates first, so that an invalid one fails in any branch.
     /// A date that is valid under the default settings is not read, which keeps ordinary expressions as quick as they are.
     pub(super) fn check_literals_before(&self, expression: &mut Scalar) {
@@ -116,11 +124,8 @@ impl Binder<'_> {
             return fields.iter_mut().take(1).for_each(|first| self.check_literals_before(first));
         }
 
-        for OpenLiteral { text, ty, .. } in self.open_literals.iter().rev() {
-            let ctx = EvalContext { enums: self.view.enums(), ..EvalContext::default() };
-            if let Err(DatumError::InvalidDatetimeFormat(_) | DatumError::DatetimeFieldOverflow(_)) =
-                input(*ty, text, &ctx)
-            {
+        for literal @ OpenLiteral { text, ty, .. } in self.open_literals.iter().rev() {
+            if is_doubtful_date(literal, self.view) {
                 let arg = Box::new(Scalar::constant(Datum::Text(text.clone()), TypeId::UNKNOWN));
                 let value = Box::new(Scalar::CastViaText { arg, ty: *ty });
                 *expression = Scalar::Let { value, body: Box::new(expression.clone()) };
@@ -179,6 +184,15 @@ pub(super) fn typed_literals(
     // Whoever stores or uses the text says what is wrong with it.
     binder.bind_at(sql, site).ok();
     binder.literal_notes.unwrap_or_default().types
+}
+
+/// Whether a literal holds a date or time that is invalid under the default settings.
+pub(super) fn is_doubtful_date(literal: &OpenLiteral, view: &dyn CatalogView) -> bool {
+    let ctx = EvalContext { enums: view.enums(), ..EvalContext::default() };
+    matches!(
+        input(literal.ty, &literal.text, &ctx),
+        Err(DatumError::InvalidDatetimeFormat(_) | DatumError::DatetimeFieldOverflow(_))
+    )
 }
 
 /// Whether it is a literal that is read when the statement runs.

@@ -12,7 +12,7 @@ mod composites;
 pub mod conversion;
 mod copy;
 mod copy_filter;
-pub(crate) mod ctid;
+pub mod ctid;
 mod cursor;
 mod deparse;
 mod direct_arguments;
@@ -126,6 +126,8 @@ pub struct Binder<'a> {
     /// Kept while a text is bound only to learn the types of its literals.
     literal_notes: Option<literals::Notes>,
     pub(crate) open_literals: Vec<crate::plan::OpenLiteral>,
+    /// The open literals of inlined function bodies. They join `open_literals` unless constant folding removes the call.
+    inlined_literals: Vec<crate::plan::OpenLiteral>,
     /// Kept while a template is bound.
     pub(crate) strings: Option<strings::Strings>,
 }
@@ -175,6 +177,7 @@ impl<'a> Binder<'a> {
             is_stored: false,
             literal_notes: None,
             open_literals: Vec::new(),
+            inlined_literals: Vec::new(),
             strings: None,
         }
     }

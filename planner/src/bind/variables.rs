@@ -116,7 +116,8 @@ pub fn select_list(
     }
 
     bounded(|| {
-        let (binder, PlanKind::Query(rel)) = unfinished(statement, view, types, BindAs::Statement)? else {
+        let (mut binder, PlanKind::Query(rel)) = unfinished(statement, view, types, BindAs::Statement)?
+        else {
             return Ok(None);
         };
         let Rel { kind: RelKind::Project { input, mut exprs }, columns, .. } = *rel else { return Ok(None) };
@@ -126,6 +127,7 @@ pub fn select_list(
 
         binder.access.iter().try_for_each(|access| view.check_access(access))?;
         exprs.iter_mut().for_each(fold);
+        exprs.iter().for_each(|expr| binder.check_inlined_literals(expr));
         if let Some(first) = exprs.first_mut() {
             binder.check_literals_before(first);
         }

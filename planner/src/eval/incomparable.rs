@@ -5,8 +5,8 @@
 //! have other names, and cells never get them.
 
 use crate::scalar::{Scalar, SubqueryKind};
-use datum::function::{EvalFn, Operator, Volatility};
-use datum::{Datum, DatumError, Function, Release, TypeId};
+use datum::function::{Accumulator, Aggregate, EvalFn, Operator, Volatility};
+use datum::{Datum, DatumError, EvalContext, Function, Release, TypeId};
 
 static EQUAL: Operator =
     operator("array_eq", |_, args| require_other_shape(args).map(|()| Datum::Bool(false)));
@@ -21,6 +21,58 @@ static FUNCTIONS: [Function; 5] = [
     function("array_replace", |_, args| replace(args)),
     Function { strict: true, ..function("width_bucket", |_, args| Err(refusal(args))) },
 ];
+
+/// Replaces `min` and `max`, which need no comparison for a single value.
+static EXTREME: Aggregate = Aggregate {
+    oid: 0,
+    name: "array_extreme",
+    args: &[TypeId::ANYARRAY],
+    result: TypeId::ANYARRAY,
+    state: &[TypeId::ANYARRAY],
+    skips_null: true,
+    direct_args: None,
+    create: |_| Box::new(OnlyValue(Datum::Null)),
+    since: Release::Earlier,
+};
+
+struct OnlyValue(Datum);
+
+impl Accumulator for OnlyValue {
+    fn add(&mut self, _: &EvalContext, args: &[Datum]) -> Result<(), DatumError> {
+        match args.first().filter(|value| !value.is_null()) {
+            Some(_) if !self.0.is_null() => return Err(refusal(args)),
+            Some(value) => self.0 = value.clone(),
+            None => {}
+        }
+        Ok(())
+    }
+    fn state(&self) -> Vec<Datum> {
+        vec![self.0.clone()]
+    }
+    fn merge(&mut self, ctx: &EvalContext, state: &[Datum]) -> Result<(), DatumError> {
+        self.add(ctx, state)
+    }
+    fn result(&self, _: &EvalContext) -> Result<Datum, DatumError> {
+        Ok(self.0.clone())
+    }
+    fn size(&self) -> usize {
+        datum::value::row_bytes(std::slice::from_ref(&self.0))
+    }
+}
+
+/// The aggregate to run for these arguments.
+pub(crate) fn guarded_aggregate(function: &'static Aggregate, args: &[Scalar]) -> &'static Aggregate {
+    if matches!(function.name, "min" | "max") && args.iter().any(is_incomparable) {
+        &EXTREME
+    } else {
+        function
+    }
+}
+
+/// Whether an aggregate is a replacement, which cells do not know.
+pub(crate) fn is_guard(function: &Aggregate) -> bool {
+    std::ptr::eq(function, &EXTREME)
+}
 
 const fn operator(name: &'static str, eval: EvalFn) -> Operator {
     let (left, right, result) = (Some(TypeId::ANYARRAY), TypeId::ANYARRAY, TypeId::BOOL);

@@ -15,4 +15,6 @@ pub mod sql;
 pub use bounds::Bounds;
 pub use prune::{Append, AppendOrder, Pruning};
 pub(crate) use prune::{Condition, Operand};
-pub use tree::{Child, Leaf, Level, OWN_COLUMNS_ID, TABLEOID_ID, Tree, below, compared_keys, widened};
+pub use tree::{
+    Child, Leaf, Level, OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree, below, compared_keys, widened,
+};

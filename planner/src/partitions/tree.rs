@@ -12,12 +12,14 @@ use catalog::{ColumnDescriptor, IndexDescriptor};
 use datum::TypeId;
 use std::sync::Arc;
 
-/// The ids of the two columns that `widened` adds.
+/// The ids of the columns that `widened` adds.
+pub const REGION_TAG_ID: u32 = 32_765;
 pub const TABLEOID_ID: u32 = 32_766;
 pub const OWN_COLUMNS_ID: u32 = 32_767;
 
 /// A partitioned table as statements see it. Each row says in `tableoid` which leaf holds it. A row that is written also carries
 /// a record of the columns that only its leaf has (`TableDescriptor::columns_beyond`), which no statement can name.
+/// Without a primary key, the `ctid` of a row also needs the tag of its region (`bind::ctid::region_tag`).
 pub fn widened(table: &TableRef) -> TableRef {
     let column = |id, name: &str, ty: TypeId, state: ElementState| ColumnDescriptor {
         id,
@@ -29,6 +31,9 @@ pub fn widened(table: &TableRef) -> TableRef {
         ..Default::default()
     };
     let mut descriptor = (*table.descriptor).clone();
+    if descriptor.has_hidden_primary() {
+        descriptor.columns.push(column(REGION_TAG_ID, "ctid region tag", TypeId::TID, ElementState::Public));
+    }
     descriptor.columns.push(column(TABLEOID_ID, "tableoid", TypeId::OID, ElementState::Public));
     descriptor.columns.push(column(OWN_COLUMNS_ID, "own columns", TypeId::RECORD, ElementState::WriteOnly));
     TableRef { descriptor: Arc::new(descriptor), ..*table }

@@ -3,8 +3,9 @@
 
 use super::Rules;
 use super::key_conditions::KeyConditions;
+use crate::bind::ctid::{region_tag, tagged_region_column};
 use crate::error::{PlanError, Result};
-use crate::partitions::{Append, AppendOrder, OWN_COLUMNS_ID, Pruning, TABLEOID_ID, Tree};
+use crate::partitions::{Append, AppendOrder, OWN_COLUMNS_ID, Pruning, REGION_TAG_ID, TABLEOID_ID, Tree};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
@@ -78,6 +79,10 @@ impl Rules<'_, '_> {
         for (&column_id, &id) in parent.fetch.iter().zip(&parent.fetch_ids) {
             let value = match column_id {
                 TABLEOID_ID => Scalar::constant(Datum::Oid(leaf.id), TypeId::OID),
+                REGION_TAG_ID => match tagged_region_column(own).and_then(|region| own.column(region)) {
+                    Some(region) => region_tag(fetch(region, self.binder.fresh())),
+                    None => Scalar::null(TypeId::TID.plain()),
+                },
                 OWN_COLUMNS_ID => Scalar::Row(
                     own.columns_beyond(above).map(|column| fetch(column, self.binder.fresh())).collect(),
                 ),

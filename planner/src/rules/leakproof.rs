@@ -89,6 +89,7 @@ pub fn is_leakproof(scalar: &Scalar) -> bool {
             [&ctid::OF_KEY, &ctid::KEY_COLUMN].into_iter().any(|safe| std::ptr::eq(safe, *function))
                 || crate::bind::collate::keyed_value(scalar).is_some()
         }
+        Scalar::Case { .. } => crate::bind::ctid::key_of_ctid(scalar).is_some(),
         Scalar::Pure { routine, .. } => routine.is_leakproof,
         other => is_comparison(other),
     };

@@ -439,6 +439,7 @@ impl Rules<'_, '_> {
     fn fold(&mut self, s: &mut Scalar) {
         fold(s);
         self.failure = self.failure.take().or_else(|| fold::failure(s));
+        self.binder.check_inlined_literals(s);
     }
 }
 

@@ -135,7 +135,7 @@ fn put_call(out: &mut Writer, call: &AggregateCall) -> Option<()> {
     out.scalars(&call.args)?;
     out.scalars(call.filter.as_slice())?;
     out.ty(call.ty);
-    call.can_be_partial().then_some(())
+    (call.can_be_partial() && !crate::eval::incomparable::is_guard(function)).then_some(())
 }
 
 fn take_call(input: &mut Reader<'_>) -> Option<AggregateCall> {

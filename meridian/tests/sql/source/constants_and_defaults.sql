@@ -21,6 +21,27 @@ BEGIN; SET LOCAL DateStyle = 'ISO, DMY'; DO $$ DECLARE r record; BEGIN r := ROW(
 CREATE FUNCTION doubtful(n int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN IF n > 0 THEN RETURN n = 1 OR date 'never' IS NULL; END IF; RETURN false; END $$
 SELECT doubtful(0)
 SELECT doubtful(1)
+-- So does one in a SQL function: with the statement if the body is inlined, and otherwise with the call.
+SET check_function_bodies = off; CREATE FUNCTION or_never(d date) RETURNS date STABLE LANGUAGE sql AS $$ SELECT coalesce(d, '13/01/2025') $$; RESET check_function_bodies
+SET check_function_bodies = off; CREATE FUNCTION nested(d date) RETURNS date STABLE LANGUAGE sql AS $$ SELECT or_never(d) + 1 $$; RESET check_function_bodies
+SET check_function_bodies = off; CREATE FUNCTION framed(d date) RETURNS date SECURITY DEFINER LANGUAGE sql AS $$ SELECT coalesce(d, 'never') $$; RESET check_function_bodies
+SET check_function_bodies = off; CREATE FUNCTION counted(n int) RETURNS bigint STABLE LANGUAGE sql AS $$ SELECT count(*) FROM days WHERE id = -n AND day = 'never' $$; RESET check_function_bodies
+SET check_function_bodies = off; CREATE FUNCTION listed(n int) RETURNS SETOF int STABLE LANGUAGE sql AS $$ SELECT id FROM days WHERE id = n AND day = 'never' $$; RESET check_function_bodies
+SELECT or_never(day) FROM days
+SELECT nested(day) FROM days WHERE id = 0
+SELECT CASE WHEN false THEN or_never(day) END FROM days
+DO $$ DECLARE d date := '2025-01-01'; BEGIN d := nested(d); END $$
+BEGIN; SET LOCAL DateStyle = 'ISO, DMY'; DO $$ BEGIN ASSERT (SELECT nested(NULL) FROM days) = '2025-01-14'; END $$; COMMIT
+SELECT framed(day) FROM days WHERE id = 0
+SELECT framed(day) FROM days
+SELECT counted(id) FROM days WHERE id = 0
+SELECT counted(id) FROM days
+SELECT * FROM listed(0)
+CREATE FUNCTION first_of(a date, b date) RETURNS date IMMUTABLE LANGUAGE sql AS $$ SELECT a $$
+SELECT first_of(day, '2025-01-01') FROM days WHERE id = 1
+SELECT first_of(day, '2025-01-02') FROM days WHERE id = 1
+SELECT first_of(day, '2025-01-03') FROM days WHERE id = 1
+SELECT first_of(day, 'never') FROM days WHERE id = 1
 -- A default that is too long fails only the writes that use it.
 CREATE DOMAIN code AS varchar(2) DEFAULT 'abc'
 CREATE TABLE long (id int, a varchar(3) DEFAULT 'abcdef', n numeric(2) DEFAULT '123', b bit(2) DEFAULT '101', l varchar(1)[] DEFAULT '{ab}', c code)
@@ -55,6 +76,20 @@ CREATE FUNCTION partly_of(query text) RETURNS TABLE (a int, b int) LANGUAGE plpg
 SELECT * FROM partly_of('SELECT id, 6 / (3 - id) FROM days')
 SELECT * FROM partly_of('SELECT i, n::int FROM (SELECT i, row_number() OVER () n FROM generate_series(1, 4) i) w WHERE 6 / (3 - n) > 0')
 SELECT * FROM partly_of('SELECT i, 6 / (3 - row_number() OVER ())::int FROM generate_series(1, 4) i UNION ALL SELECT 0, 0')
+CREATE TABLE nine (i int PRIMARY KEY, v int); INSERT INTO nine SELECT g, g FROM generate_series(1, 9) g
+CREATE FUNCTION computes(i int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN i + 0 / (6 - i); END $$
+CREATE FUNCTION looks_up(k int) RETURNS int STABLE LANGUAGE sql AS $$ SELECT v + 0 / (6 - v) FROM nine WHERE i = k $$
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT i, looks_up(i) FROM nine')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT i, v FROM nine WHERE looks_up(i) > 0')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT g, g FROM generate_series(1, 9) g WHERE computes(g) > random() - 1')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT x.i, y.i FROM nine x JOIN nine y ON x.v = y.v AND 99 / (12 - x.i - y.i) > 0')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT x.i, y.i FROM nine x JOIN nine y ON x.i = y.i AND 99 / (12 - x.v - y.v) > 0')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT x.i, y.i FROM nine x JOIN nine y ON CASE WHEN x.i = y.i THEN 99 / (12 - x.v - y.v) > 0 END')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT g, v FROM generate_series(1, 9) g JOIN nine ON i = g AND 99 / (12 - v - g) > 0')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT i, v FROM nine x WHERE EXISTS (SELECT FROM nine y WHERE x.v = y.v AND 99 / (12 - x.i - y.i) > 0)')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT i, (SELECT 9 / (6 - y.i) FROM nine y WHERE y.v = x.v) FROM nine x')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT i, generate_series(0, 0 / (6 - i)) FROM nine')
+SELECT array_agg(a ORDER BY a) FROM partly_of('SELECT i, s FROM nine, generate_series(0, 0 / (6 - i)) s')
 -- Arrays compare only if their elements do.
 SELECT ARRAY['1'::json] = ARRAY['1'::json]
 SELECT ARRAY[point(1, 2)] < ARRAY[point(1, 3)]
@@ -68,6 +103,9 @@ SELECT id, tags = '{}', tags NOT IN ('{}', '{1,2}'), nullif(tags, '{}'), tags IS
 SELECT tags < tags, tags @> '{1}', array_remove(tags, '1'), array_replace('{}', tags[1], '2') FROM tagged WHERE id = 2
 SELECT greatest(tags, '{1}') FROM tagged
 SELECT id, max(tags) FROM tagged GROUP BY id
+SELECT max(tags), min(tags) FROM tagged
+SELECT max(ARRAY[to_json(id)]) FROM tagged
+SELECT min(ARRAY[point(id, 0)]) OVER () FROM tagged
 SELECT count(*) FROM tagged WHERE NOT tags = '{}'
 SELECT count(*) FROM tagged WHERE NOT tags = '{1}'
 SELECT count(*) FROM tagged a JOIN tagged b USING (tags)

@@ -139,7 +139,7 @@ impl<'a> Binder<'a> {
             self.need_as(role, access.object, access.privileges);
         }
         binder.versions.into_iter().for_each(|(id, version)| self.uses(id, version));
-        Ok((values.map(|value| Bound::Expression(value).into_body(None)), purity.reads))
+        Ok((values.map(|value| Bound::Expression(value).into_body(None, Vec::new())), purity.reads))
     }
 
     /// A call in the quickest form that its routine allows. `at`: its position in the text.
@@ -179,7 +179,15 @@ impl<'a> Binder<'a> {
 
         let simple = lowered.simple.as_ref().and_then(|body| inlined(callee.descriptor(), body, &args));
         let value = match (simple, &lowered.pure) {
-            (Some(value), _) => value.relabeled(ty),
+            (Some(value), _) => {
+                // PostgreSQL does not read the body of a strict function whose argument is a constant NULL.
+                let is_skipped = callee.descriptor().is_strict
+                    && args.iter().any(|arg| arg.as_const().is_some_and(Datum::is_null));
+                if !self.is_stored && !is_skipped {
+                    self.inlined_literals.extend_from_slice(&lowered.literals);
+                }
+                value.relabeled(ty)
+            }
             (None, Ok(routine)) => Scalar::Pure { routine: self.as_stored(routine), args, ty },
             (None, Err(_)) => {
                 add_once(&mut self.lowering.reasons, (id, reason.unwrap_or_default()));

@@ -5,8 +5,10 @@ use super::machine::MachineBody;
 use super::names::Copying;
 use super::purity::Purity;
 use super::sql::Bound;
+use crate::bind::literals::is_doubtful_date;
 use crate::callee::Callee;
 use crate::error::Result;
+use crate::plan::OpenLiteral;
 use crate::pure::{Body, Pure, Reads, WasmFunction};
 use crate::routine::Impure;
 use crate::scalar::Scalar;
@@ -26,6 +28,8 @@ const BODIES_MAX: usize = 1_000;
 pub struct Lowered {
     /// The body over its parameters, if it may take the place of a call.
     pub simple: Option<Scalar>,
+    /// The open literals of a body in SQL.
+    pub literals: Vec<OpenLiteral>,
     pub pure: Result<Arc<Pure>, Impure>,
     /// The routines, operators and casts that it uses, at any depth.
     pub used: Vec<RoutineRef>,
@@ -42,7 +46,13 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
     if routine.language() == Language::Wasm {
         let purity = Purity { reads: Reads::Arguments, calls_wasm: true };
         let pure = pure(callee, load_wasm(callee)?, purity, &Copying::new(view, &[], Enclosing::default()));
-        return Ok(Lowered { simple: None, pure: Ok(pure), used: Vec::new(), missing: None });
+        return Ok(Lowered {
+            simple: None,
+            literals: Vec::new(),
+            pure: Ok(pure),
+            used: Vec::new(),
+            missing: None,
+        });
     }
 
     let definer = routine.is_security_definer.then(|| view.role_name(routine.owner)).flatten();
@@ -50,20 +60,36 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
         .and_then(|own| Ok((own, search_path(routine, definer.as_deref(), view)?)));
     let (enclosing, path) = match prepared {
         Ok(prepared) => prepared,
-        Err(why) => return Ok(Lowered { simple: None, pure: Err(why), used: Vec::new(), missing: None }),
+        Err(why) => {
+            return Ok(Lowered {
+                simple: None,
+                literals: Vec::new(),
+                pure: Err(why),
+                used: Vec::new(),
+                missing: None,
+            });
+        }
     };
     let mut inner = Copying::new(view, &path, enclosing);
     (inner.definer_id, inner.set_path) = (definer.map(|_| routine.owner), set_path(routine));
 
-    let mut simple = None;
+    let (mut simple, mut literals) = (None, Vec::new());
     let body = match routine.language() {
         _ if routine.returns_set => Err("It returns a set.".into()),
-        Language::Sql => Bound::of(callee, &inner).and_then(|mut bound| {
+        Language::Sql => Bound::of(callee, &inner).and_then(|(mut bound, open)| {
             if let Bound::Expression(value) = &bound {
                 simple = inline::is_simple(routine, value).then(|| value.clone());
             }
             let purity = bound.purity()?;
-            Ok((bound.into_body(Some(format!("SQL function \"{}\" statement 1", routine.name))), purity))
+
+            // An index or a generated column must go on computing what it has stored.
+            if !view.binds_copies() {
+                literals = open.into_iter().map(|literal| OpenLiteral { at: None, ..literal }).collect();
+            }
+            let checked =
+                literals.iter().filter(|literal| is_doubtful_date(literal, view)).cloned().collect();
+            let context = format!("SQL function \"{}\" statement 1", routine.name);
+            Ok((bound.into_body(Some(context), checked), purity))
         }),
         _ => MachineBody::of(callee, signature(callee, view), &inner)
             .map(|(body, purity)| (Box::new(body) as Box<dyn Body>, purity)),
@@ -90,7 +116,7 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
         }
         Ok(pure(callee, body, purity, &inner))
     });
-    Ok(Lowered { simple, pure, used: inner.enclosing.used.take(), missing })
+    Ok(Lowered { simple, literals, pure, used: inner.enclosing.used.take(), missing })
 }
 
 /// # Errors

@@ -71,6 +71,9 @@ fn named(oid: u32, schema: &str, name: &str) -> NamedType {
 }
 
 impl CatalogView for Copying<'_> {
+    fn binds_copies(&self) -> bool {
+        self.inner.binds_copies()
+    }
     fn current_database(&self) -> &str {
         self.inner.current_database()
     }
@@ -224,6 +227,9 @@ fn find(list: &[NamedType], schema: &str, name: &str) -> Option<u32> {
 }
 
 impl CatalogView for Copied {
+    fn binds_copies(&self) -> bool {
+        true
+    }
     fn current_database(&self) -> &str {
         ""
     }

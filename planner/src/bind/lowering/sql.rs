@@ -9,7 +9,7 @@ use crate::callee::Callee;
 use crate::error::{PlanError, Result};
 use crate::eval::{Env, eval_in};
 use crate::parse::ast::{Statement, StatementKind};
-use crate::plan::{Column, Plan, PlanKind, Rel, RelKind};
+use crate::plan::{Column, OpenLiteral, Plan, PlanKind, Rel, RelKind};
 use crate::pure::Body;
 use crate::routine::Impure;
 use crate::rules::fold;
@@ -138,7 +138,8 @@ pub enum Bound {
 }
 
 impl Bound {
-    pub fn of(callee: &Callee, view: &dyn CatalogView) -> Result<Bound, Impure> {
+    /// Binds a body, and lists its open literals.
+    pub fn of(callee: &Callee, view: &dyn CatalogView) -> Result<(Bound, Vec<OpenLiteral>), Impure> {
         let query = Query::of(callee, view).ok_or("Its body is not a single query.")?;
         let unbound = |error: PlanError| {
             Impure::unbound(&error, format!("Its body reads a table, or has an error: {error}."))
@@ -161,12 +162,19 @@ impl Bound {
                 }
             });
             substitute(&mut result, &query.parameters);
-            return Ok(Bound::Expression(result));
+            if !binder.inlined_literals.is_empty() {
+                let mut folded = result.clone();
+                fold(&mut folded);
+                binder.check_inlined_literals(&folded);
+            }
+            return Ok((Bound::Expression(result), binder.open_literals));
         }
 
         let column = Column { id: binder.fresh(), name: "result".into(), ty: result.ty(), source: None };
         let kind = PlanKind::Query(Box::new(rel.project(Vec::new(), vec![(column, result)])));
-        Ok(Bound::Plan(Box::new(finished(binder, kind, None).map_err(unbound)?), query.parameters))
+        let mut plan = Box::new(finished(binder, kind, None).map_err(unbound)?);
+        let literals = std::mem::take(&mut plan.open_literals);
+        Ok((Bound::Plan(plan, query.parameters), literals))
     }
 
     /// Says whether it can run within the evaluator.
@@ -184,12 +192,12 @@ impl Bound {
         Ok(purity)
     }
 
-    /// `context`: the line for its errors.
-    pub fn into_body(mut self, context: Option<String>) -> Box<dyn Body> {
+    /// `context`: the line for its errors. Each call reads the `checked` literals first, so that an invalid one fails in any branch.
+    pub fn into_body(mut self, context: Option<String>, checked: Vec<OpenLiteral>) -> Box<dyn Body> {
         if let Bound::Expression(value) = &mut self {
             fold(value);
         }
-        Box::new(SqlBody { bound: self, context })
+        Box::new(SqlBody { bound: self, context, checked })
     }
 }
 
@@ -203,10 +211,15 @@ fn select_list(rel: &Rel) -> Option<&[Scalar]> {
 struct SqlBody {
     bound: Bound,
     context: Option<String>,
+    checked: Vec<OpenLiteral>,
 }
 
 impl Body for SqlBody {
     fn call(&self, args: &[Datum], ctx: &EvalContext) -> Result<Datum, DatumError> {
+        for literal in &self.checked {
+            datum::text_format::input(literal.ty, &literal.text, ctx)?;
+        }
+
         let value =
             |scalar| eval_in(scalar, &[], &Env { params: args, slots: &[], outer: &[], answers: None, ctx });
         let result = match &self.bound {

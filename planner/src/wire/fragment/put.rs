@@ -177,7 +177,7 @@ impl TreeWriter {
 
         self.list(&aggregate.calls, |writer, call| {
             match &call.function {
-                AggregateFunction::Registered(function) => writer.variant(0).registered(function),
+                AggregateFunction::Registered(function) => writer.variant(0).registered(function)?,
                 AggregateFunction::Own(_) => return None,
                 AggregateFunction::Grouping(groups) => writer.variant(1).positions(groups),
             }
@@ -190,14 +190,15 @@ impl TreeWriter {
         })
     }
 
-    fn registered(&mut self, function: &Aggregate) {
+    fn registered(&mut self, function: &Aggregate) -> Option<()> {
         self.out.signature(function.name, function.args);
         self.out.number(function.oid.into());
+        (!crate::eval::incomparable::is_guard(function)).then_some(())
     }
 
     fn window_call(&mut self, call: &WindowCall) -> Option<()> {
         match call.function {
-            WindowFunction::Aggregate(function) => self.variant(0).registered(function),
+            WindowFunction::Aggregate(function) => self.variant(0).registered(function)?,
             WindowFunction::Own(_) => return None,
             WindowFunction::Window(function) => self.variant(1).out.signature(function.name, function.args),
         }

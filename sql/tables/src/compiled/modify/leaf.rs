@@ -10,8 +10,10 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::LocalityKind;
 use catalog::partitioning::is_bound_check;
 use catalog::trigger::{Moment, Operation};
-use datum::{Datum, TypeId};
-use planner::partitions::{OWN_COLUMNS_ID, TABLEOID_ID, Tree};
+use datum::functions::ctid::OF_KEY;
+use datum::{Datum, EvalContext, TypeId};
+use planner::bind::ctid::tagged_region_column;
+use planner::partitions::{OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree};
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, PlanKind, RelKind, Update};
 use planner::{Scalar, TableRef};
 
@@ -33,6 +35,8 @@ pub(super) struct OwnColumns {
     positions: Vec<usize>,
     /// The position of the row id in the named table's row, and in the partition's descriptor.
     row_id: Option<(usize, usize)>,
+    /// The position of the region tag in the named table's row, and that of the region in the partition's descriptor.
+    region_tag: Option<(usize, Option<usize>)>,
 }
 
 pub(super) struct Leaf {
@@ -70,6 +74,12 @@ impl OwnColumns {
         row[self.carried.own] = Datum::Record(values.into());
         if let Some((named, own)) = self.row_id {
             row[named] = full[own].clone();
+        }
+        if let Some((named, own)) = self.region_tag {
+            let tag = |at: usize| {
+                (OF_KEY.eval)(&EvalContext::default(), &full[at..=at]).expect("every key has a ctid")
+            };
+            row[named] = own.filter(|at| !full[*at].is_null()).map_or(Datum::Null, tag);
         }
     }
 }
@@ -202,9 +212,16 @@ impl Leaf {
         let positions =
             beyond.iter().map(|column| write.codec.position(column.id)).collect::<SqlResult<_>>()?;
         let row_id = columns.iter().position(|id| Some(*id) == above.row_id()).zip(write.codec.row_id);
+        let tagged = tagged_region_column(&own).map(|id| write.codec.position(id)).transpose()?;
+        let region_tag = columns.iter().position(|id| *id == REGION_TAG_ID).map(|at| (at, tagged));
         write.named_id = named.id;
-        write.own_columns =
-            Some(Box::new(OwnColumns { carried, table_id: write.codec.table.id, positions, row_id }));
+        write.own_columns = Some(Box::new(OwnColumns {
+            carried,
+            table_id: write.codec.table.id,
+            positions,
+            row_id,
+            region_tag,
+        }));
         Ok(Leaf { write, defaults, region, generated, checks })
     }
 }
