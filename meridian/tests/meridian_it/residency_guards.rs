@@ -359,6 +359,14 @@ async fn columns_stay_and_placement_changes_are_checked(demo: &Demo) {
     }
     refused(&us.0, lift, "23505", "cards_id_key").await;
     let repair = "delete from cards where meridian_region = 'us-east'";
+
+    // The commit finds a duplicate that was written after the statement's comparison.
+    for own_write in [String::new(), insert("c", "DE")] {
+        run(&eu.0, &format!("begin; {repair}; {lift}; {own_write}")).await;
+        run(&us.0, &insert("a", "US")).await;
+        refused(&eu.0, "commit", "23505", "accounts_pkey").await;
+        run(&us.0, "delete from accounts where country = 'US'").await;
+    }
     assert_eq!(eu.warnings(&format!("begin; {repair}; {lift}; commit")).await, "");
     refused(&us.0, &insert("b", "US"), "23505", "accounts_pkey").await;
 }

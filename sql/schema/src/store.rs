@@ -217,7 +217,7 @@ impl CatalogStore for KvCatalogStore {
                 Ok(()) => self.follow_groups(&cuts).await.err(),
                 Err(warning) => Some(warning),
             };
-            Ok(crate::inspect::check_widened_keys(&self.db, &changes).await.or(of_splits))
+            Ok(crate::inspect::check_widened_keys(&self.db, schema, &changes).await.or(of_splits))
         })
     }
 

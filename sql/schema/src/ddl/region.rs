@@ -444,8 +444,13 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
         }
         if !edit.is_dry_run() {
             let outside = edit.outside_reader();
-            Box::pin(refuse_widened_duplicates(edit.db, (edit.txn, &outside), table_id, &old, &table))
-                .await?;
+            let compared =
+                Box::pin(refuse_widened_duplicates(edit.db, (edit.txn, &outside), table_id, &old, &table))
+                    .await?;
+            let client = (edit.session.catalog.user.to_string(), edit.session.catalog.snapshot.version);
+            for index_id in compared {
+                edit.schema.compared_keys.insert((table_id, index_id), client.clone());
+            }
         }
         edit.put_table(table_id, table).await?;
     }

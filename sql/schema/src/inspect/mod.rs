@@ -25,4 +25,4 @@ pub use check::check_tables;
 pub use finding::Finding;
 pub use measure::{Measure, Measures};
 pub use task::{Inspector, check_here, serve};
-pub use widened_keys::{check_widened_keys, refuse_widened_duplicates};
+pub use widened_keys::{check_widened_keys, recheck_widened_keys, refuse_widened_duplicates};

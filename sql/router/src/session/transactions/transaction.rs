@@ -348,10 +348,11 @@ impl Session {
             return Ok(None);
         };
         let waiter = self.waiter().at_most(self.txn.change_lock_timeout);
-        Publisher::new(lease.clone())
-            .prepare(&txn, &changes, self.txn.schema.deferred_locks(), self.txn.schema.manner(), &waiter)
-            .await
-            .map(Some)
+        let (publisher, edits) = (Publisher::new(lease.clone()), &mut self.txn.schema);
+        let prepared =
+            publisher.prepare(&txn, &changes, edits.deferred_locks(), edits.manner(), &waiter).await?;
+        schema::recheck_widened_keys(publisher.db(), &txn, edits, &changes, &prepared).await?;
+        Ok(Some(prepared))
     }
 
     /// Writes the counters of the sequences that the transaction has restarted.
