@@ -9,7 +9,10 @@
 //!
 //! The first two run within the left replica's apply. They must not wait for `births`, whose holder may be waiting for that apply.
 
-use super::Inner;
+use super::{
+    Inner,
+    retire::{FORGOTTEN_AFTER, is_isolated},
+};
 use crate::{
     raft::log::write_synced,
     replica::{
@@ -144,12 +147,18 @@ impl Inner {
             return Ok(());
         }
 
-        // If the group has lost the split that made this range, no leader will ever contradict the replica.
-        if let Some(slot) = self.slot(range).filter(|_| self.shared.quarantine.holds(holder.id())) {
-            slot.replica
-                .quarantine(format!("its keys belong to range {}, which is quarantined here", holder.id()));
+        // If a group has lost the split that made this range, no leader will ever contradict the replica. Only the left half can tell.
+        let left = self.left_neighbour(&own);
+        let related = [Some(holder.id()), left];
+        if let Some(other) = related.into_iter().flatten().find(|other| self.shared.quarantine.holds(*other))
+        {
+            let reason = format!("it may come from a lost split of range {other}, which is quarantined here");
+            let _claim = self.claims.take(range).await;
+            return self.quarantine_claimed(range, reason).await;
         }
-        if holder.generation <= outlived {
+        let left = left.and_then(|left| self.slot(left));
+        let is_left_in_doubt = left.is_some_and(|left| is_isolated(&left.replica, FORGOTTEN_AFTER / 2));
+        if is_left_in_doubt || holder.generation <= outlived {
             return Ok(());
         }
 
@@ -158,6 +167,18 @@ impl Inner {
         {
             return Ok(());
         }
-        self.retire(range, ReplicaId(state::NEVER_AGAIN)).await
+        if self.check_against_members(range, holder).await? {
+            self.retire(range, ReplicaId(state::NEVER_AGAIN)).await?;
+        }
+        Ok(())
+    }
+
+    /// The range on this store that ends where `right` begins, whether its replica runs or not.
+    fn left_neighbour(&self, right: &RangeDescriptor) -> Option<RangeId> {
+        let start = &right.span.start;
+        let running = self.slots().into_iter().find(|slot| slot.replica.descriptor().span.end == *start);
+        running.map(|slot| slot.replica.range_id()).or_else(|| {
+            self.shared.unstarted.lock().iter().find(|(_, span)| span.end == *start).map(|(range, _)| *range)
+        })
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! A replica is made from nothing else: one with an empty log would vote for what it has never seen.
 
-use super::{Inner, Slot};
+use super::{Inner, Slot, lost_commits::have_diverged};
 use crate::{
     concurrency::Concurrency,
     raft::{
@@ -12,6 +12,7 @@ use crate::{
         log::{VOTE, write_synced},
     },
     replica::{
+        history::History,
         install,
         state::{self, LocalState},
     },
@@ -115,6 +116,12 @@ impl Inner {
             return Err(refused(reason));
         }
         if let Some(old) = self.slot(range).filter(|s| s.replica.replica_id() < replica) {
+            // The sender may be the one that comes from a lost history. A replica that really was removed finds that out by asking.
+            let own = old.replica.descriptor();
+            if head.descriptor.generation <= own.generation || have_diverged(&own, &head.descriptor) {
+                return Err(refused(format_args!("the snapshot does not succeed range {range} on {store}")));
+            }
+            self.quarantine_if_contradicted(range, &History::of(&head)).await.map_err(refused)?;
             self.retire(range, ReplicaId(old.replica.replica_id().0 + 1)).await.map_err(refused)?;
         }
         self.check_place(&head.descriptor, replica)?;

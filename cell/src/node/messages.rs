@@ -30,6 +30,8 @@ impl RaftHandler for Cell {
             kind::READY => return Box::pin(inner.says_if_ready(request.payload)),
             kind::COMPARE => return super::comparison::answer(inner, request.payload),
             kind::SPANS => return Box::pin(std::future::ready(inner.tell_spans(request.payload))),
+            kind::HISTORY => return Box::pin(std::future::ready(inner.tell_history(request.payload))),
+            kind::IDS => return Box::pin(inner.tell_ids()),
             _ => {}
         }
         // What is known is delivered before this returns, which keeps the order of the connection.

@@ -18,8 +18,8 @@
 //! scans of columns      -> column_reads                  columnar: builds the copies
 //! staged commits        -> tallies, behind the executor
 //! faults on request     -> injection                     rebuild, scrub, quarantine: damaged replicas
-//! meridian cell repair  -> repair                        forward:  for who cannot reach the leaseholder
-//! meridian cell compare -> comparison
+//! meridian cell repair  -> repair, surviving_ids         forward:  for who cannot reach the leaseholder
+//! meridian cell compare -> comparison                    lost_commits: the check before a replica is retired
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //! orders to reshape     -> orders: loads, merges         absorbed: replicas that a merge has ended
 //! a residency report    -> audit                         quiet:    fewer looks while nothing happens
@@ -48,6 +48,7 @@ mod quiet;
 mod split_sizes;
 mod large_ranges;
 mod loads;
+mod lost_commits;
 mod merges;
 mod orders;
 pub mod maintain;
@@ -66,6 +67,7 @@ mod roll_call;
 pub mod scrub;
 mod slot;
 mod stop;
+mod surviving_ids;
 mod travel;
 
 pub use crate::blocking::Blocking;
@@ -79,6 +81,7 @@ pub use quarantine::QuarantinedRow;
 pub use slot::RangeStatus;
 pub(crate) use slot::Slot;
 pub use split_sizes::SplitSizes;
+pub use surviving_ids::SurvivingIds;
 
 use crate::{
     concurrency::Concurrency,
@@ -160,7 +163,6 @@ pub(crate) struct Inner {
     last_restart_cause: Mutex<Option<String>>,
     may_sleep: AtomicBool,
     may_reshape: AtomicBool,
-    may_compare: AtomicBool,
     /// See `Cell::follow_epoch`.
     is_epoch_pending: AtomicBool,
     tasks: Mutex<Vec<JoinHandle<()>>>,
@@ -231,7 +233,6 @@ impl Cell {
                 last_restart_cause: Mutex::default(),
                 may_sleep: AtomicBool::new(false),
                 may_reshape: AtomicBool::new(false),
-                may_compare: AtomicBool::new(false),
                 is_epoch_pending: AtomicBool::new(false),
                 tasks: Mutex::default(),
                 config,
@@ -257,7 +258,7 @@ impl Cell {
             }
             inner.report_unloaded();
 
-            // Loading reads every unapplied log, and a range that had elected this cell would wait for that.
+            // A range that had elected this cell earlier would have waited until all others were loaded.
             for slot in inner.slots() {
                 slot.replica.elect_if_last_holder().await;
             }

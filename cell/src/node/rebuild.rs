@@ -209,9 +209,13 @@ impl Inner {
         if now.id() != known.id() && !is_discarded {
             return self.retire_if_merged(known.id(), &now).await.map_err(failed);
         }
-        let is_member = now.id() == known.id() && now.replicas.iter().any(|r| r.replica() == stopped.replica);
+        let is_member = now.id() == known.id()
+            && now.replica_on(self.config.store_id).is_some_and(|r| r.replica() == stopped.replica);
         if is_member || now.generation < known.generation && !is_discarded {
             return Ok(());
+        }
+        if !is_discarded && !self.check_against_members(known.id(), &now).await.map_err(failed)? {
+            return Err(KvError::unavailable("no member has reported the history of the range"));
         }
         self.retire(known.id(), below).await.map_err(failed)
     }

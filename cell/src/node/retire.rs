@@ -1,12 +1,12 @@
 //! Replicas that are no longer members: their rows and logs go, a tombstone stays.
 //!
 //! The leader tells a store whose replica has left. One that did not hear it asks the range itself when no leader has spoken
-//! to its replica for a while.
+//! to its replica for a while. Either way, the replica is first checked for commits that its range has lost (`lost_commits`).
 
 use super::{Cell, CellError, Inner};
 use crate::{
     raft::log::write_synced,
-    replica::{install, state},
+    replica::{Replica, history::History, install, state},
     seam::{LogChange, StoreError},
     transport::TransportError,
 };
@@ -15,12 +15,18 @@ use futures::future::BoxFuture;
 use kv::{
     BatchRequest, DomicileId, RangeDescriptor, RangeId, ReplicaId, Reply, Request, Span, request::RangeInfo,
 };
+use prost::Message;
 use std::{sync::Arc, time::Duration};
 
 /// A replica that no leader speaks to for so long asks whether it is still one.
 pub(super) const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
 /// How long the range may take to answer.
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
+
+/// Whether a replica that is awake has had neither a leader nor followers for `time`.
+pub(super) fn is_isolated(replica: &Replica, time: Duration) -> bool {
+    !replica.is_followed() && !replica.is_asleep() && replica.silent_for() >= time
+}
 
 impl Cell {
     /// Destroys this store's replicas of a domicile that was removed. Their ranges can never come back here.
@@ -44,14 +50,20 @@ impl Inner {
     pub(super) async fn told_to_retire(
         self: Arc<Self>,
         range: RangeId,
-        below: Bytes,
+        notice: Bytes,
     ) -> Result<Bytes, TransportError> {
-        let below = below.as_ref().try_into().map(u64::from_be_bytes);
-        let below =
-            below.map_err(|_| TransportError::Refused("a replica id of another length".to_owned()))?;
+        let malformed = || TransportError::Refused("a malformed notice of removal".to_owned());
+        let (below, history) = notice.split_first_chunk::<8>().ok_or_else(malformed)?;
+        let below = ReplicaId(u64::from_be_bytes(*below));
+        let history = History::decode(history).map_err(|_| malformed())?;
+
         // It goes on when the sender no longer waits.
         tokio::spawn(async move {
-            if let Err(e) = self.retire(range, ReplicaId(below)).await {
+            let removal = async {
+                self.quarantine_if_contradicted(range, &history).await?;
+                self.retire(range, below).await
+            };
+            if let Err(e) = removal.await {
                 tracing::error!(%range, "a removed replica does not go: {e}");
             }
         });
@@ -116,10 +128,13 @@ impl Inner {
     /// Asks for each replica without a leader, or without followers, whether its range has gone on without it. For the maintenance of the cell.
     pub(super) async fn retire_forgotten(&self) {
         let (Some(sender), Ok(_one)) = (self.sender(), self.asking.try_lock()) else { return };
-        for slot in self.awake_slots() {
+
+        // The verdict on a replica may depend on that on its left neighbour (`retire_if_merged`).
+        let mut slots = self.awake_slots();
+        slots.sort_by_cached_key(|slot| slot.replica.descriptor().span.start.clone());
+        for slot in slots {
             let replica = &slot.replica;
-            let is_forgotten =
-                !replica.is_followed() && !replica.is_asleep() && replica.silent_for() >= FORGOTTEN_AFTER;
+            let is_forgotten = is_isolated(replica, FORGOTTEN_AFTER);
             // What a merge has left of a range may still be a majority.
             let is_due = is_forgotten || replica.frozen_for().is_some_and(|time| time >= FORGOTTEN_AFTER);
             if !is_due || self.shared.quarantine.holds(replica.range_id()) {
@@ -139,15 +154,29 @@ impl Inner {
             if let Err(error) = self.retire_if_merged(range.id(), &now).await {
                 tracing::error!(range = %range.id(), %error, "the replica of a merged range does not go");
             }
-            let is_member = now.replicas.iter().any(|r| r.replica() == mine);
-            if now.range_id == range.range_id
-                && now.generation > range.generation
-                && !is_member
-                && let Err(e) = self.retire(range.id(), ReplicaId(mine.0 + 1)).await
-            {
+            if let Err(e) = self.retire_if_replaced(&range, mine, &now).await {
                 tracing::error!(range = %range.id(), "a removed replica does not go: {e}");
             }
         }
+    }
+
+    async fn retire_if_replaced(
+        &self,
+        known: &RangeDescriptor,
+        own: ReplicaId,
+        now: &RangeDescriptor,
+    ) -> Result<(), StoreError> {
+        if now.id() != known.id()
+            || now.replica_on(self.config.store_id).is_some_and(|member| member.replica() == own)
+        {
+            return Ok(());
+        }
+
+        // The check comes first, because lost commits may have raised the replica's generation above that of its range.
+        if self.check_against_members(known.id(), now).await? && now.generation > known.generation {
+            self.retire(known.id(), ReplicaId(own.0 + 1)).await?;
+        }
+        Ok(())
     }
 
     /// Removes the replica of a range that does not answer, if its domicile was given up.

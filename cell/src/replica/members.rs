@@ -8,20 +8,26 @@
 //! A non-voter is a learner of the group for good. One that becomes a voter, or was one, is not copied.
 //! Replica ids are never used again, so an old replica that comes back is known as one.
 
-use super::{Replica, quorum::has_ordered_voters};
+use super::{Replica, history::History, quorum::has_ordered_voters};
 use crate::{
     execute::Proposal,
     raft::{
         ChangeMembers, Group, Instant as _, Member, Metrics, Raft, WatchReceiver, codec::kind,
         network::SnapshotSource,
     },
+    seam::StoreError,
 };
 use kv::{
     Bytes, KvError, Lease, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId, Timestamp,
     command::Change,
     request::{AdminChangeReplicas, AdminWish},
 };
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use prost::Message;
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 use tokio::time::{Instant, timeout};
 
 /// How long one step of the group may take before it is looked at again.
@@ -176,12 +182,21 @@ impl Replica {
         self.describe(&lease, range, RangeDescriptor::complete_change).await?;
         for gone in range.replicas.iter().filter(|r| r.goes()) {
             // One that does not hear it finds out by itself (node::retire).
-            let below = Bytes::copy_from_slice(&(gone.replica_id + 1).to_be_bytes());
-            let told = self.network().call(gone.store(), gone.replica(), kind::REMOVED, below);
+            let notice = self.removal_notice(gone.replica_id).map_err(|e| refused(&e))?;
+            let told = self.network().call(gone.store(), gone.replica(), kind::REMOVED, notice);
             drop(timeout(ANSWER_WAIT, told).await);
         }
         tracing::info!(range = %self.range_id, voters = ?wanted, ?members, "the change of replicas is complete");
         Ok(())
+    }
+
+    /// The payload of `kind::REMOVED`.
+    fn removal_notice(&self, replica_id: u64) -> Result<Bytes, StoreError> {
+        let mut notice = (replica_id + 1).to_be_bytes().to_vec();
+        if self.shared.may_compare.load(Ordering::Relaxed) {
+            notice.extend(History::load(&*self.shared.state.snapshot(), self.range_id)?.encode_to_vec());
+        }
+        Ok(notice.into())
     }
 
     /// Checks that `range` is still what is wanted, and that this leader has committed an entry of its own. Before that, a former

@@ -16,6 +16,7 @@ pub mod control;
 pub(crate) mod digest;
 mod fault;
 mod handover;
+pub(crate) mod history;
 pub mod install;
 pub mod invariants;
 mod large_runs;
@@ -103,6 +104,8 @@ pub struct Shared {
     pub leaving: AtomicBool,
     /// See `Cell::allow_lock_handover`.
     pub(crate) may_hand_over_locks: AtomicBool,
+    /// Whether all cells can compare the data and the histories of replicas.
+    pub(crate) may_compare: AtomicBool,
     /// Set when the cell stops.
     pub stopping: watch::Sender<bool>,
     /// Snapshots are sent one at a time.
@@ -265,6 +268,7 @@ impl Shared {
             backlog: RwLock::default(),
             leaving: AtomicBool::new(false),
             may_hand_over_locks: AtomicBool::new(false),
+            may_compare: AtomicBool::new(false),
             stopping: watch::Sender::new(false),
             sending: tokio::sync::Mutex::default(),
             snapshot_bytes_per_second: snapshot::BYTES_PER_SECOND,

@@ -11,6 +11,7 @@
 
 use super::{
     Replica,
+    history::conflict,
     state::{TAG_QUARANTINE, row},
 };
 use crate::{
@@ -91,6 +92,16 @@ impl Quarantine {
         Ok(true)
     }
 
+    /// Durably quarantines a replica that does not run, unless it was discarded. The caller keeps it from being removed meanwhile.
+    pub(crate) async fn hold_stopped(&self, range: RangeId, reason: String) -> Result<(), StoreError> {
+        let _writing = self.writing.lock().await;
+        if self.marker(range)?.is_some() {
+            return Ok(());
+        }
+        self.reasons.lock().insert(range, reason.clone());
+        self.write(range, Marker { reason, is_discarded: false }).await
+    }
+
     async fn make_durable(&self, range: RangeId) -> Result<(), StoreError> {
         let _writing = self.writing.lock().await;
         let Some(reason) = self.reasons().remove(&range) else { return Ok(()) };
@@ -103,13 +114,6 @@ impl Quarantine {
         batch.put(Keyspace::Local, &row(range, TAG_QUARANTINE), &marker.encode_to_vec());
         self.blocking.run(move || state.write(&[&batch]).and_then(|()| state.persist())).await
     }
-}
-
-/// Whether no log can contain both entries: along a log, leaders never go back.
-fn conflict(one: LogId, other: LogId) -> bool {
-    let is_misplaced =
-        |a: LogId, b: LogId| a.index <= b.index && a.committed_leader_id() > b.committed_leader_id();
-    is_misplaced(one, other) || is_misplaced(other, one)
 }
 
 impl Replica {

@@ -134,6 +134,13 @@ pub struct TermStarts {
 }
 
 impl TermStarts {
+    pub(super) fn load(reader: &dyn StateReader, range: RangeId) -> Result<TermStarts, StoreError> {
+        let bytes = reader.get(Keyspace::Local, &row(range, TAG_TERM_STARTS))?;
+        TermStarts::decode(bytes.unwrap_or_default()).map_err(|e| {
+            StoreError::Corrupt(format!("term starts of range {range} in the local keyspace: {e}"))
+        })
+    }
+
     pub(super) fn push(&mut self, first: &LogId) {
         if self.entries.len() >= TERM_STARTS_MAX {
             self.entries.remove(0);
@@ -306,8 +313,7 @@ impl LocalState {
             applied: decode(want(TAG_APPLIED, "applied state")?).map_err(|e| bad("applied state", &e))?,
             membership: codec::decode_membership(&membership).map_err(|e| bad("membership", &e))?,
             seed: decode(want(TAG_SEED, "seed")?).map_err(|e| bad("seed", &e))?,
-            term_starts: decode(get(TAG_TERM_STARTS)?.unwrap_or_default())
-                .map_err(|e| bad("term starts", &e))?,
+            term_starts: TermStarts::load(reader, range)?,
         }))
     }
     /// Whether the range has rows here, though no replica may run on them: it is being born, or does not load.
@@ -365,10 +371,12 @@ pub fn put_membership(batch: &mut WriteBatch, range: RangeId, membership: &Store
 }
 /// A removed replica's rows go, but for its tombstone.
 pub(super) fn remove_rows(batch: &mut WriteBatch, range: RangeId, next_replica_id: u64) {
-    for tag in
-        [TAG_DESCRIPTOR, TAG_LEASE, TAG_APPLIED, TAG_MEMBERSHIP, TAG_SEED, TAG_QUARANTINE, TAG_TERM_STARTS]
-    {
+    for tag in [TAG_DESCRIPTOR, TAG_LEASE, TAG_APPLIED, TAG_MEMBERSHIP, TAG_SEED, TAG_QUARANTINE] {
         batch.delete(Keyspace::Local, &row(range, tag));
+    }
+    // A replica that was away during a merge is checked against the term starts of the absorbed range.
+    if next_replica_id != NEVER_AGAIN {
+        batch.delete(Keyspace::Local, &row(range, TAG_TERM_STARTS));
     }
     let tombstone = Tombstone { next_replica_id };
     batch.put(Keyspace::Local, &row(range, TAG_TOMBSTONE), &tombstone.encode_to_vec());

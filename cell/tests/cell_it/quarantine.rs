@@ -4,12 +4,15 @@ use crate::{
     raft_cluster::{Cluster, FIRST, first_range, key, until},
     raft_executor::{Client, cluster},
     rebuild::{order, rows, until_reported},
+    wishes::range_of,
 };
 use cell::seam::{LogChange, LogStore, StateReader, StateStore};
 use kv::{
-    Bytes, DomicileId, ReplicaKind, Request,
+    Bytes, DomicileId, ReplicaChange, ReplicaKind, Request, StoreId, Timestamp,
     command::{Keyspace, WriteBatch},
     damage::Condition,
+    request::{AdminChangeReplicas, AdminTransferLease, Increment},
+    reshape::{Absorb, Order, Reshape},
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
@@ -162,4 +165,106 @@ async fn a_discarded_replica_never_runs_again_and_keeps_its_rows_while_it_is_a_m
     until_reported(&c, 1, Condition::Stopped).await;
     sleep(ALL_TIMERS).await;
     assert_eq!((c.cell(1).replica_count(), rows(&c, 1)), (0, ROWS));
+}
+
+/// Removes the replicas of cell 1, which is down, from all ranges.
+async fn remove_absent_cell(c: &Cluster, client: &Client) {
+    for range in c.cell(2).ranges() {
+        let changes = vec![ReplicaChange::new(StoreId(1), ReplicaKind::Leaving)];
+        let order = AdminChangeReplicas { key: range.descriptor.span.start.clone(), generation: 0, changes };
+        client.send(Request::AdminChangeReplicas(order)).await.unwrap();
+    }
+    let is_removed = || c.cell(2).ranges().iter().all(|range| range.descriptor.replicas.len() == 2);
+    until("cell 1 is removed", 60, is_removed).await;
+    sleep(Duration::from_secs(2)).await;
+}
+
+/// How a replica that was replaced in its absence learns of that.
+#[derive(Clone, Copy, Debug)]
+enum Discovery {
+    Asking,
+    AskingWhileStopped,
+    SnapshotForSuccessor,
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_was_replaced_in_its_absence_keeps_lost_commits() {
+    for discovery in [Discovery::Asking, Discovery::AskingWhileStopped, Discovery::SnapshotForSuccessor] {
+        let (c, _) = acknowledged_by_two().await;
+        let client = go_on_without_commits(&c, 1).await;
+        remove_absent_cell(&c, &client).await;
+
+        let cell = c.start(1).await;
+        match discovery {
+            Discovery::Asking => {}
+            Discovery::AskingWhileStopped => {
+                cell.replica(FIRST).unwrap().set_fault("a write failed".to_owned())
+            }
+            Discovery::SnapshotForSuccessor => order(&client, 1, ReplicaKind::Voter).await,
+        }
+        until_reported(&c, 1, Condition::Quarantined).await;
+        c.crash(1).await;
+        c.start(1).await;
+        assert_eq!(exported_rows(&c).await, ROWS, "{discovery:?}");
+
+        c.cell(1).discard_quarantined(FIRST).await.unwrap();
+        until("the replica is deleted", 60, || rows(&c, 1) <= 1).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_ranges_of_a_lost_split_outlast_the_replacement_of_their_parent() {
+    // The counter of range ids has fallen back too, so later splits use the lost ids again unless it skips them.
+    for ids_skipped in [0, 10_000] {
+        let (c, client) = acknowledged_by_two().await;
+        client.send(Request::cut(key(10), None)).await.unwrap();
+        let client = go_on_without_commits(&c, 1).await;
+        let skip = Increment { key: kv::key::range_id_counter(), by: ids_skipped, sequence: 0 };
+        client.send(Request::Increment(skip)).await.unwrap();
+        remove_absent_cell(&c, &client).await;
+        client.send(Request::cut(key(5), None)).await.unwrap();
+
+        c.start(1).await;
+        until("all three ranges are quarantined", 120, || c.cell(1).quarantined().len() == 3).await;
+        assert_eq!(exported_rows(&c).await, ROWS);
+        assert_eq!(client.get(100).await.as_deref(), Some("later"));
+        assert!([2, 3].iter().all(|store| c.cell(*store).quarantined().is_empty()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_the_replicas_that_missed_a_merge_only_that_with_lost_commits_stays() {
+    let c = Cluster::with_executors(|config| config.merge_after = Duration::ZERO).await;
+    let client = Client(c.distributor(77));
+    client.get(0).await;
+    client.send(Request::cut(key(10), Some(Timestamp::ZERO))).await.unwrap();
+    sleep(Duration::from_secs(2)).await;
+    let right = range_of(&client, key(10)).await.id();
+
+    // Cell 1 has applied entries of the right range that the others lack. Its index is field 3 of the applied state.
+    c.cell(1).persist().await.unwrap();
+    c.crash(1).await;
+    let (state, mut batch) = (&c.disks[&1].state, WriteBatch::default());
+    let row = [&right.0.to_be_bytes()[..], &[3]].concat();
+    let applied = state.get(Keyspace::Local, &row).unwrap().unwrap();
+    batch.put(Keyspace::Local, &row, &[&applied[..], &[3 << 3, 127]].concat());
+    state.write(&[&batch]).unwrap();
+
+    for store in [2, 3] {
+        c.crash(store).await;
+        c.start(store).await.allow_reshaping();
+    }
+    remove_absent_cell(&c, &client).await;
+    for n in [0, 10] {
+        let transfer = AdminTransferLease { key: key(n), target_store: 2 };
+        client.send(Request::AdminTransferLease(transfer)).await.unwrap();
+    }
+    sleep(Duration::from_secs(1)).await;
+    let merge = Absorb { generation: range_of(&client, key(0)).await.generation, right_id: right.0 };
+    client.send(Request::Reshape(Reshape::new(key(0), Order::Absorb(merge)))).await.unwrap();
+
+    let cell = c.start(1).await;
+    let is_decided =
+        || cell.replica_count() + cell.broken_ranges().len() == 1 && cell.quarantined().contains_key(&right);
+    until("only the right replica is left", 120, is_decided).await;
 }
