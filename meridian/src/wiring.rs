@@ -4,7 +4,7 @@ use crate::{sql, upgrade};
 use async_trait::async_trait;
 use cell::columnar::ColumnarLimits;
 use cell::injected::InjectedFaults;
-use cell::node::{CellConfig, QuarantinedRow, SplitSizes};
+use cell::node::{CellConfig, QuarantinedRow, SplitSizes, SurvivingIds};
 use control::seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles};
 use control::{ControlError, ControlResult, view::View};
 use kv::{Bytes, DomicileId};
@@ -66,9 +66,16 @@ impl Catalog for SqlCatalog {
         true
     }
 
-    async fn advance_counters(&self, db: &Db, epoch: &wire::Epoch) -> ControlResult<Vec<DomicileId>> {
+    async fn advance_counters(
+        &self,
+        db: &Db,
+        epoch: &wire::Epoch,
+        surviving: &SurvivingIds,
+    ) -> ControlResult<Vec<DomicileId>> {
         let at_risk = epoch.domicile_ids.iter().copied().map(DomicileId).collect();
-        let advanced = schema::epoch::advance(db, epoch.number, &at_risk).await;
+        let stored =
+            schema::epoch::StoredIds { object: surviving.object, index_by_table: &surviving.index_by_table };
+        let advanced = schema::epoch::advance(db, epoch.number, &at_risk, stored).await;
         advanced.map_err(|error| ControlError::Catalog(error.into()))
     }
 }

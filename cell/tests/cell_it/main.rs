@@ -34,5 +34,6 @@ mod raft_stops;
 mod rebuild;
 mod sleep;
 mod slow_disks;
+mod surviving_ids;
 mod wishes;
 mod witnesses;

@@ -3,7 +3,7 @@
 use crate::error::ControlResult;
 use crate::view::View;
 use async_trait::async_trait;
-use cell::node::{Cell, CellConfig, QuarantinedRow};
+use cell::node::{Cell, CellConfig, QuarantinedRow, SurvivingIds};
 use kv::DomicileId;
 use proto::{admin::AdminError, wire};
 use std::collections::BTreeSet;
@@ -57,7 +57,12 @@ pub trait Catalog: Send + Sync {
     }
 
     /// Advances the counters in the epoch's domiciles, once for each epoch. Returns the domiciles that are unavailable.
-    async fn advance_counters(&self, _db: &Db, _epoch: &wire::Epoch) -> ControlResult<Vec<DomicileId>> {
+    async fn advance_counters(
+        &self,
+        _db: &Db,
+        _epoch: &wire::Epoch,
+        _surviving: &SurvivingIds,
+    ) -> ControlResult<Vec<DomicileId>> {
         Ok(Vec::new())
     }
 }

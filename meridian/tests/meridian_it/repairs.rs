@@ -77,6 +77,8 @@ impl Lab {
         command.args(["--listen-sql", &self.sql_address(number), "--memory", "268435456"]);
         if number != ROUTER {
             command.args([
+                "--merge-after",
+                "1",
                 "--zone",
                 &name,
                 "--store",
@@ -239,6 +241,7 @@ const BEFORE_THE_LOSS: &str = "
     create table people (id int primary key, name text); insert into people values (1, 'one'), (2, 'two');
     create type mood as enum ('calm'); create table moods (id int primary key, m mood);
     create type pair as (a int); create table pairs (p pair);
+    create type period as range (subtype = date); create domain score as int;
     create table queue (item text); create table undecided (id int)";
 
 /// The catalog loses these statements, and their rows survive.
@@ -342,7 +345,8 @@ async fn check_paused_job(app: &Client, id: i64) {
 }
 
 async fn check_new_objects(app: &Client, lost_oid: &str) {
-    let is_new_oid = format!("select 'notes'::regclass::oid > {lost_oid}");
+    // The skip begins at the highest surviving id, and not at the counter that has fallen back.
+    let is_new_oid = format!("select 'notes'::regclass::oid::int8 > {lost_oid} + 262144");
     for (statement, expected) in [
         ("set role guest; create table notes (id int primary key, note text)", ""),
         ("select note from notes; reset role", ""),
@@ -413,12 +417,15 @@ async fn a_command_that_stops_every_replica_is_skipped_or_its_range_recreated() 
     let mut lab = Lab::create().await;
     let app = lab.connect(ROUTER).await;
     ask(&app, "create table t (id int primary key)").await;
-    ask(&app, "alter table t split at values (10), (20)").await;
+    ask(&app, "alter table t split at values (10), (12), (20)").await;
+    ask(&app, "alter table t set columnar replica 3").await;
     ask(
         &app,
         "insert into t values (5); commit; insert into t values (15); commit; insert into t values (25)",
     )
     .await;
+    merge_ranges(&app, "at values (12)", 3).await;
+    check_both_stores(&app, "5 15 25").await;
     await_health(&lab, &app).await;
     let between_splits = "select range_id from meridian_catalog.ranges
         where start_key like '%(5 bytes)' and end_key like '%(5 bytes)'";
@@ -433,6 +440,7 @@ async fn a_command_that_stops_every_replica_is_skipped_or_its_range_recreated() 
     lab.administer("repair --yes --accept-loss --skip-failed-commands").unwrap();
     let app = lab.connect(ROUTER).await;
     assert_eq!(ask(&app, "insert into t values (16); select id from t order by id").await, "5 15 16 25");
+    check_both_stores(&app, "5 15 16 25").await;
     await_health(&lab, &app).await;
 
     // The last replica may never learn that the command is committed. The range then continues from it, and stops again.
@@ -442,5 +450,56 @@ async fn a_command_that_stops_every_replica_is_skipped_or_its_range_recreated() 
     lab.administer(&recreate).or_else(|_| lab.administer(&recreate)).unwrap();
     let app = lab.connect(ROUTER).await;
     assert_eq!(ask(&app, "insert into t values (17); select id from t order by id").await, "5 17 25");
+    check_both_stores(&app, "5 17 25").await;
     await_health(&lab, &app).await;
+
+    // The recreated range merges with a neighbour that has had no repair.
+    merge_ranges(&app, "at values (10)", 2).await;
+    check_both_stores(&app, "5 17 25").await;
+    await_health(&lab, &app).await;
+    lose_majority_of_merged_range(&mut lab, &app).await;
+}
+
+async fn lose_majority_of_merged_range(lab: &mut Lab, app: &Client) {
+    let lost =
+        ask(app, "select store_id from meridian_catalog.cells where zone <> '3'").await.replace(' ', ",");
+    lab.kill(&[3]);
+    ask(app, "insert into t values (6); delete from t where id = 17").await;
+    lab.kill(&[1, 2]);
+    lab.start(3);
+    until("there is a plan", async || lab.administer(&format!("repair --lost {lost}")).ok()).await;
+    lab.administer(&format!("repair --lost {lost} --yes --accept-loss")).unwrap();
+
+    let app = lab.connect(ROUTER).await;
+    ask(&app, "insert into t values (7)").await;
+    check_both_stores(&app, "5 7 17 25").await;
+
+    for cell in [1, 2] {
+        std::fs::remove_dir_all(lab.path(&cell.to_string())).unwrap();
+        lab.start(cell);
+    }
+    merge_ranges(&app, "all", 1).await;
+    await_health(lab, &app).await;
+    check_both_stores(&app, "5 7 17 25").await;
+}
+
+async fn merge_ranges(app: &Client, split_points: &str, ranges_left: usize) {
+    ask(app, &format!("alter table t unsplit {split_points}")).await;
+    let has_merged = format!(
+        "select count(*) = {ranges_left} from meridian_catalog.table_ranges where index_id = 't_pkey'::regclass"
+    );
+    until(&has_merged, async || (ask(app, &has_merged).await == "t").then_some(())).await;
+}
+
+/// Checks the ids in the table `t` again and again, until its columnar replicas serve all of them.
+async fn check_both_stores(app: &Client, expected: &str) {
+    const QUERY: &str = "select id from t order by id + 0";
+    let served = format!("{} rows of the columnar copy", expected.split(' ').count());
+    until(&format!("columnar replicas serve {expected}"), async || {
+        let plan = ask(app, &format!("set meridian.read_from = 'columns'; explain analyze {QUERY}")).await;
+        assert_eq!(ask(app, QUERY).await, expected, "{plan}");
+        plan.find(&served)
+    })
+    .await;
+    assert_eq!(ask(app, &format!("set meridian.read_from = 'rows'; {QUERY}")).await, expected);
 }

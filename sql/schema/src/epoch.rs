@@ -1,7 +1,8 @@
 //! Advances the counters of the catalog and of sequences after a repair that may have lost commits.
 //!
 //! A lost commit may have allocated an id under which rows survive in another range. If the id were allocated again, a new table or
-//! column would show these rows. Nobody knows how far a counter had come, so each one skips a fixed number of ids.
+//! column would show these rows. Ids that are part of keys therefore continue above the highest that any survivor stores. Finding those
+//! within values would take a scan of all rows while the cluster is closed, so their counters only skip a fixed number.
 //!
 //! No router runs meanwhile (`control::repair`), so descriptors are written without leases or fences. Each transaction also writes the
 //! epoch's number to a marker row, and a repeated repair thus skips nothing twice.
@@ -10,6 +11,7 @@ use crate::jobs::after_loss::pause_jobs_in_doubt;
 use crate::lease::PreparedDetails;
 use crate::rows;
 use catalog::{Descriptor, DescriptorKind, SequenceDescriptor, reserved};
+use datum::{TypeId, TypeKind, catalog_types::OBJECT_IDS_END, range_types::RANGE_IDS_END};
 use futures::{StreamExt, future::BoxFuture};
 use kv::{DomicileId, Key};
 use prost::Message;
@@ -22,8 +24,8 @@ use txn::{Db, Transaction, Verdict};
 /// For object ids, the index ids of each table, and the versions of the catalog and of each descriptor. Range types need
 /// object ids below 2^23, which leaves room for 31 repairs.
 const IDS_SKIPPED: u32 = 1 << 18;
-/// `pg_attribute` has a row for each skipped column, and its numbers have 15 bits.
-const COLUMNS_SKIPPED: u32 = 500;
+/// PostgreSQL lets a table add so many columns in its whole life. The 15 bits of `attnum` leave room for 20 repairs.
+const COLUMNS_SKIPPED: u32 = 1_600;
 /// A composite value stores a NULL for each skipped attribute before its last one.
 const ATTRIBUTES_SKIPPED: u32 = 100;
 const SEQUENCE_VALUES_SKIPPED_MAX: i128 = 1_000_000_000;
@@ -33,6 +35,13 @@ const DOMICILES_AT_ONCE: usize = 16;
 const DOMICILE_TIMEOUT: Duration = Duration::from_secs(30);
 
 type Sequences = Vec<(u32, SequenceDescriptor)>;
+
+/// The highest ids in the keys of all surviving replicas.
+#[derive(Clone, Copy)]
+pub struct StoredIds<'a> {
+    pub object: u64,
+    pub index_by_table: &'a BTreeMap<u32, u32>,
+}
 
 /// The cluster's epoch. It is constant for the life of a router.
 ///
@@ -51,13 +60,15 @@ pub fn advance<'a>(
     db: &'a Db,
     epoch: u64,
     at_risk: &'a BTreeSet<DomicileId>,
+    stored: StoredIds<'a>,
 ) -> BoxFuture<'a, SqlResult<Vec<DomicileId>>> {
     Box::pin(async move {
         if current(db).await? < epoch {
             end_prepared_schema_changes(db).await?;
             pause_jobs_in_doubt(db).await?;
         }
-        let work = |txn: Transaction| async move { came_of(advance_catalog(&txn, epoch, at_risk).await) };
+        let work =
+            |txn: Transaction| async move { came_of(advance_catalog(&txn, epoch, at_risk, stored).await) };
         let descriptors = db.run(Default::default(), work).await??;
 
         let mut by_domicile = BTreeMap::<DomicileId, Sequences>::new();
@@ -105,31 +116,46 @@ async fn advance_catalog(
     txn: &Transaction,
     epoch: u64,
     at_risk: &BTreeSet<DomicileId>,
+    stored: StoredIds<'_>,
 ) -> SqlResult<Vec<Descriptor>> {
     let descriptors = rows::read_all(txn).await?;
     if !mark(txn, reserved::epoch_key(), epoch).await? || !at_risk.contains(&DomicileId::SYSTEM) {
         return Ok(descriptors);
     }
 
-    for counter in [reserved::id_counter_key(), reserved::catalog_version_key()] {
-        let value = rows::counter_value(txn.get(counter.clone()).await?.as_deref())?;
+    // The descriptors may be in another range than their counter, and have lost less.
+    let object = descriptors
+        .iter()
+        .map(|descriptor| u64::from(counted_part(descriptor.id)))
+        .fold(stored.object, u64::max);
+    for (counter, highest) in [(reserved::id_counter_key(), object), (reserved::catalog_version_key(), 0)] {
+        let value = rows::counter_value(txn.get(counter.clone()).await?.as_deref())?.max(highest);
         txn.put(counter, (value + u64::from(IDS_SKIPPED)).to_be_bytes().to_vec()).await?;
     }
 
     // Names, mentions and placement constraints stay as they are, so the rows that `rows::write` derives from them do too.
     for descriptor in &descriptors {
-        let advanced = with_ids_skipped(descriptor.clone(), epoch);
+        let advanced = with_ids_skipped(descriptor.clone(), epoch, stored);
         txn.put(reserved::descriptor_key(descriptor.id), advanced.encode_to_vec()).await?;
     }
     Ok(descriptors)
 }
 
-fn with_ids_skipped(mut descriptor: Descriptor, epoch: u64) -> Descriptor {
+/// The id of a type also encodes its kind, and that of a range type its subtype.
+fn counted_part(id: u32) -> u32 {
+    match TypeId(id).kind() {
+        Some(TypeKind::Range | TypeKind::Multirange) => id % RANGE_IDS_END,
+        _ => id % OBJECT_IDS_END,
+    }
+}
+
+fn with_ids_skipped(mut descriptor: Descriptor, epoch: u64, stored: StoredIds<'_>) -> Descriptor {
+    let highest_index = stored.index_by_table.get(&descriptor.id).copied().unwrap_or(0);
     descriptor.version += u64::from(IDS_SKIPPED);
     match &mut descriptor.kind {
         Some(DescriptorKind::Table(table)) if !table.is_plain_view() => {
             table.column_id_min = table.next_column_id.max(table.column_id_min) + COLUMNS_SKIPPED;
-            table.next_index_id += IDS_SKIPPED;
+            table.next_index_id = table.next_index_id.max(highest_index) + IDS_SKIPPED;
             table.index_id_min = table.next_index_id;
         }
         Some(DescriptorKind::Enum(ty)) => match &mut ty.definition {

@@ -5,13 +5,13 @@ use crate::domiciles::first_range;
 use crate::error::{ControlError, ControlResult};
 use crate::identity::Stores;
 use crate::registry::{self, Order};
-use cell::node::Cell;
+use cell::node::{Cell, SurvivingIds};
 use kv::{DomicileId, RangeDescriptor, RangeId, StoreId, key, wishes::COLUMNAR_CLASS};
 use prost::Message;
 use proto::admin::AdminError;
 use proto::wire::{Epoch, RepairReply, RepairRequest, RepairStep};
 
-/// More ids of ranges, and of stores or domiciles, than lost commits can have given out.
+/// The margins above the highest surviving id, for ids that only logs and monitoring still mention.
 const RANGE_IDS_SKIPPED: i64 = 1_000_000;
 const OTHER_IDS_SKIPPED: i64 = 10_000;
 /// A recreated range starts at this generation times the epoch, above the addressing rows and columnar segments of every lost range.
@@ -64,7 +64,21 @@ impl Node {
             }
             RepairStep::Revive => cell.revive(request.revivals, &request.survivors).await?,
             RepairStep::Publish => cell.publish_anew().await,
-            RepairStep::Record => self.record_repair(&epoch, &request.lost_stores).await?,
+            RepairStep::Record => {
+                if may_have_lost_ids(&epoch) {
+                    let mut ids = cell.surviving_ids(&request.survivors).await?;
+                    ids.store = request
+                        .survivors
+                        .iter()
+                        .chain(&request.lost_stores)
+                        .copied()
+                        .fold(ids.store, u64::max);
+                    self.skip_ids(&ids).await?;
+                }
+                for store in request.lost_stores {
+                    registry::set_order(&self.db, StoreId(store), Some(Order::Gone)).await?;
+                }
+            }
             RepairStep::Recreate => {
                 for id in request.domicile_ids {
                     match self.may_store(DomicileId(id)).await? {
@@ -74,7 +88,11 @@ impl Node {
                 }
             }
             RepairStep::Advance => {
-                let unavailable = self.catalog.advance_counters(&self.db, &epoch).await?;
+                let ids = match may_have_lost_ids(&epoch) {
+                    true => cell.surviving_ids(&request.survivors).await?,
+                    false => SurvivingIds::default(),
+                };
+                let unavailable = self.catalog.advance_counters(&self.db, &epoch, &ids).await?;
                 reply.uncovered_domicile_ids = unavailable.into_iter().map(|domicile| domicile.0).collect();
             }
             RepairStep::Open => self.enter_epoch(Epoch { is_pending: false, ..epoch }).await?,
@@ -111,15 +129,23 @@ impl Node {
         Ok(())
     }
 
-    async fn record_repair(&self, epoch: &Epoch, lost_stores: &[u64]) -> ControlResult<()> {
-        if epoch.is_pending && epoch.domicile_ids.contains(&DomicileId::SYSTEM.0) {
-            self.db.increment(key::range_id_counter(), RANGE_IDS_SKIPPED).await?;
-            self.db.increment(key::domicile_id_counter(), OTHER_IDS_SKIPPED).await?;
-            self.db.increment(registry::store_id_counter(), OTHER_IDS_SKIPPED).await?;
-        }
-        for store in lost_stores {
-            registry::set_order(&self.db, StoreId(*store), Some(Order::Gone)).await?;
+    /// An id is never below the value of the counter that it came from, so each counter ends above all surviving ids.
+    async fn skip_ids(&self, surviving: &SurvivingIds) -> ControlResult<()> {
+        for (counter, highest, margin) in [
+            (key::range_id_counter(), surviving.range, RANGE_IDS_SKIPPED),
+            (key::domicile_id_counter(), u64::from(surviving.domicile), OTHER_IDS_SKIPPED),
+            (registry::store_id_counter(), surviving.store, OTHER_IDS_SKIPPED),
+        ] {
+            let highest = i64::try_from(highest).map_err(|_| ControlError::Corrupt("a surviving id"))?;
+            let before = self.db.increment(counter.clone(), margin).await? - margin;
+            if before < highest {
+                self.db.increment(counter, highest - before).await?;
+            }
         }
         Ok(())
     }
+}
+
+fn may_have_lost_ids(epoch: &Epoch) -> bool {
+    epoch.is_pending && epoch.domicile_ids.contains(&DomicileId::SYSTEM.0)
 }
