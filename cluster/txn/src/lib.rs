@@ -81,6 +81,7 @@ mod stored;
 mod task;
 mod transaction;
 mod undone_reads;
+mod uncommitted;
 mod unique;
 mod unlock;
 mod view;

@@ -46,6 +46,8 @@ async fn no_two_rows_conflict_whoever_writes_them() {
     read_committed_blocks_wait_for_simultaneous_rivals(&writers).await;
     no_kind_of_rival_fails_a_read_committed_block(&writers).await;
     a_check_of_two_rows_waits_for_an_open_rival(&writers).await;
+    a_rival_behind_many_uncommitted_rows_is_waited_for(&writers).await;
+    simultaneous_cascades_wait_for_each_other(&writers).await;
     neighbours_do_not_fail_a_pushed_commit(&writers).await;
     the_error_names_both_rows(&writers).await;
     a_constraint_that_is_added_beside_writers_holds(&writers).await;
@@ -156,6 +158,55 @@ async fn a_check_of_two_rows_waits_for_an_open_rival(writers: &[Client]) {
         };
         let (answered, ()) = tokio::join!(answer(waiter, "commit"), ending);
         assert_eq!(answered, outcome, "{end} of rival {rival_id}");
+    }
+}
+
+async fn a_rival_behind_many_uncommitted_rows_is_waited_for(writers: &[Client]) {
+    let (rival, waiter) = (&writers[0], &writers[2]);
+    // The larger count exceeds the number of requests that one search may send.
+    for (count, end, outcome) in [(20, "rollback", ""), (1_100, "commit", "23P01")] {
+        let insert = |at: i32| format!("insert into slots values (-{at}, int4range({at}, {at} + 1))");
+        run(rival, "delete from slots").await;
+        run(rival, "begin isolation level read committed").await;
+        run(
+            rival,
+            &format!(
+                "insert into slots select n, int4range(2 * n, 2 * n + 2) from generate_series(1, {count}) n"
+            ),
+        )
+        .await;
+
+        // A row without a conflict waits for nobody.
+        run(waiter, &format!("begin isolation level read committed; {}", insert(2 * count + 2))).await;
+        let ending = async {
+            until(&writers[1], "select count(*) from pg_locks where not granted", "1").await;
+            run(rival, end).await;
+        };
+        let overlap = insert(2 * count + 1);
+        assert_eq!(tokio::join!(answer(waiter, &overlap), ending).0, outcome);
+        run(waiter, "commit").await;
+    }
+}
+
+async fn simultaneous_cascades_wait_for_each_other(writers: &[Client]) {
+    let tables = "create table terms (id int primary key, during int4range unique);
+        create table leases (id int primary key, during int4range unique references terms (during) on update cascade,
+            exclude using gist (during with &&));
+        insert into terms values (0, '[0,1)'), (2, '[2,3)'); insert into leases table terms";
+    run(&writers[0], tables).await;
+
+    for start in (1..=ROUNDS).map(|round| round * 10) {
+        let write = async |id: usize| {
+            let update =
+                format!("update terms set during = int4range({start} + {id}, {start} + 9) where id = {id}");
+            run(&writers[id], "begin isolation level read committed").await;
+            let updated = answer(&writers[id], &update).await;
+            assert!(["", "23P01", "40P01"].contains(&&*updated), "{updated}");
+            run(&writers[id], "commit").await;
+        };
+        tokio::join!(write(0), write(2));
+        let winners = format!("select count(*) from leases where lower(during) >= {start}");
+        assert_eq!(answer(&writers[0], &winners).await, "1");
     }
 }
 

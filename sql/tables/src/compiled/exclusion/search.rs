@@ -9,11 +9,16 @@ use futures::future::{TryFutureExt, join_all};
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use kv::{Key, Span, key::next};
+use std::collections::BTreeSet;
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
 const PAGE_KEYS: u64 = 1_000;
-/// Harmless intents that one look into gaps passes. A rival behind more is noticed only by the commit.
+/// Harmless intents that one look into gaps passes one by one. After that it passes a page of the same writer's intents at a time.
 const INTENTS_PASSED_MAX: usize = 16;
+/// Pages that it passes. A rival behind more is noticed only by the commit.
+const PAGES_PASSED_MAX: usize = 1_024;
+/// Gaps of one request: those of a page, and of the intents that are passed one by one.
+const GAPS_MAX: usize = PAGE_KEYS as usize + 1 + INTENTS_PASSED_MAX;
 
 /// Which rivals a search is for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -120,20 +125,34 @@ impl Search<'_> {
         Ok(Scanned::Gaps(Vec::new()))
     }
 
-    async fn look_into_gaps(&self, entry: &Entry, mut spans: Vec<Span>) -> Result<Option<Key>, TxnError> {
-        for _ in 0..INTENTS_PASSED_MAX {
+    async fn look_into_gaps(&self, entry: &Entry, spans: Vec<Span>) -> Result<Option<Key>, TxnError> {
+        let (mut batches, mut passed) = (vec![spans], 0);
+        while let Some(spans) = batches.pop().filter(|_| passed < INTENTS_PASSED_MAX + PAGES_PASSED_MAX) {
             let (lock, wait) = (LockStrength::Share, WaitPolicy::Error);
             let options = ScanOptions { lock, wait, values: Values::None, ..Default::default() };
             match self.txn.scan_many(&spans, options).await {
                 Ok(pages) => {
                     let mut keys = pages.into_iter().flat_map(|page| page.rows).map(|row| row.key);
-                    return Ok(keys.find(|key| self.is_rival(entry, key)));
+                    if let Some(rival) = keys.find(|key| self.is_rival(entry, key)) {
+                        return Ok(Some(rival));
+                    }
                 }
                 Err(TxnError::LockNotAvailable { key, .. }) if self.is_rival(entry, &key) => {
                     return Ok(Some(key));
                 }
-                Err(TxnError::LockNotAvailable { key, .. }) => {
-                    spans = spans.into_iter().flat_map(|span| gaps(span, [&key].into_iter())).collect();
+                Err(TxnError::LockNotAvailable { key, holder }) => {
+                    let mut harmless = BTreeSet::from([key]);
+                    if passed >= INTENTS_PASSED_MAX {
+                        // Possible rivals stay in the gaps, because only the locking scan knows whether they are intents.
+                        let listed = self.txn.keys_seen_by(holder, &spans, PAGE_KEYS).await?;
+                        harmless.extend(listed.into_iter().filter(|key| !self.is_rival(entry, key)));
+                    }
+                    passed += 1;
+
+                    let split =
+                        |span: &Span| gaps(span.clone(), harmless.range::<Key, _>(&span.start..&span.end));
+                    let rest: Vec<Span> = spans.iter().flat_map(split).collect();
+                    batches.extend(rest.chunks(GAPS_MAX).rev().map(<[Span]>::to_vec));
                 }
                 Err(error) => return Err(error),
             }
