@@ -30,11 +30,11 @@ use tokio::time::{Duration, Instant};
 /// A transaction that is older makes sure of its records before it decides.
 const UNRECORDED_AGE_MAX_MS: u64 = HEARTBEAT_EXPIRY_MS / 2;
 
-/// Decisions that readers may overtake before a weakly isolated commit moves ahead of them, and how far it moves at most.
+/// Decisions that readers may overtake before a weakly isolated commit or a schema change moves ahead of them, and how far it moves at most.
 const OVERTAKEN_DECISIONS_MAX: usize = 3;
 const LEAD_MAX: Duration = Duration::from_secs(1);
 
-/// A refresh that takes longer is likely to be overtaken each time, so the commit locks its scans if it may.
+/// A commit whose refreshes take longer is likely to be overtaken each time, so it locks its scans if it may.
 const SLOW_REFRESH: Duration = Duration::from_secs(1);
 
 /// How a transaction committed.
@@ -201,16 +201,24 @@ impl Coordinator {
     ) -> Result<CommitInfo, TxnError> {
         self.ensure_records().await?;
         let began = Instant::now();
+        let (is_weak, may_hold_scans) = {
+            let state = self.state.lock();
+            (state.weak.is_some(), state.stored.may_hold_scans)
+        };
         for round in 0..REFRESHES_MAX {
-            if self.state.lock().weak.is_some() {
-                if round >= OVERTAKEN_DECISIONS_MAX {
-                    self.move_ahead_of_readers(began.elapsed());
-                }
+            if (is_weak || may_hold_scans) && round >= OVERTAKEN_DECISIONS_MAX {
+                self.move_ahead_of_readers(began.elapsed());
+            }
+            if is_weak {
                 Box::pin(self.prove_before_decision()).await?;
             } else {
                 self.refresh_to_write_ts().await?;
-                if round == 0 && delegated.is_empty() && began.elapsed() > SLOW_REFRESH {
+                if may_hold_scans && began.elapsed() > SLOW_REFRESH {
                     Box::pin(self.hold_scans()).await?;
+                    // These locks cover whole indexes, so a commit takes them only once it has been overtaken.
+                    if round > 0 {
+                        Box::pin(self.hold_task_reads()).await?;
+                    }
                 }
             }
             if self.is_outdated() {

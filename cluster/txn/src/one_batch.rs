@@ -25,7 +25,8 @@ use kv::{
     transaction::MISSING_PROVES_NS,
 };
 use kv_client::resolve::Ended;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, pin::pin, sync::Arc};
+use tokio::time::{Duration, timeout};
 
 /// Where others read all the time, somebody has read later than a transaction whose last read lies so far back: its writes will
 /// be pushed above its reads. From a distant region that would be so again after each refresh.
@@ -34,6 +35,9 @@ const OVERTAKEN_NS: u64 = 20_000_000;
 const OVERTAKEN_MAX: usize = 3;
 /// Spans that go with a commit.
 const REFRESHED_MAX: usize = 64;
+/// How long a batch waits before its transaction gets a record. Two phases may follow, and after `MISSING_PROVES_NS` no range
+/// would create the record for them.
+const UNRECORDED_WAIT_MAX: Duration = Duration::from_nanos(MISSING_PROVES_NS / 5);
 
 /// What each attempt sends. Invariant: all keys lie in `domicile`.
 struct Batch {
@@ -199,7 +203,7 @@ impl Coordinator {
 
     /// # Errors
     /// Nothing was sent.
-    async fn send_batch(&self, batch: &Batch) -> Result<Attempt, TxnError> {
+    async fn send_batch(self: &Arc<Self>, batch: &Batch) -> Result<Attempt, TxnError> {
         let gate = match batch.is_overtaken {
             true => Gate::Alone(self.read_gate.write().await),
             false => self.enter().await,
@@ -207,8 +211,14 @@ impl Coordinator {
         let (header, reads, end) = self.begin_attempt(batch, &gate)?;
 
         let reads_sent = reads.len();
-        let answer = self.send(header, batch.requests(reads, end)).await;
-        Ok(Attempt { reads_sent, answer })
+        let mut sending = pin!(self.send(header, batch.requests(reads, end)));
+        if !self.state.lock().heartbeats {
+            match timeout(UNRECORDED_WAIT_MAX, &mut sending).await {
+                Ok(answer) => return Ok(Attempt { reads_sent, answer }),
+                Err(_) => self.start_heartbeat(),
+            }
+        }
+        Ok(Attempt { reads_sent, answer: sending.await })
     }
 
     /// Makes the header, the reads that go along, and the end. From here on only the range knows the outcome.

@@ -152,7 +152,37 @@ async fn read_only_deferrable_outlasts_writes_and_schema_changes() {
     };
     with_full_uncertainty(&demo, spellings).await;
 
+    cascades_to_temporary_tables_wait_for_deferrable(&demo, &reader, &writer).await;
     deferrable_beside_temporary_tables(&reader, &writer).await;
+}
+
+async fn cascades_to_temporary_tables_wait_for_deferrable(demo: &Demo, reader: &Client, writer: &Client) {
+    let shared = "create type mood as enum ('calm'); create domain amount as int; create sequence numbers;
+        create function one() returns int language sql return 1";
+    run(writer, shared).await;
+    run(
+        reader,
+        "create temp table typed (m mood, a amount, o int default one(), n int default nextval('numbers'))",
+    )
+    .await;
+    let watcher = crate::backends::session(demo, 0, "app").await.0;
+    let waits =
+        format!("select cardinality(pg_blocking_pids({}))", rows(writer, "select pg_backend_pid()").await);
+
+    for cascade in [
+        "drop type mood cascade",
+        "drop function one cascade",
+        "drop sequence numbers cascade",
+        "drop domain amount cascade",
+    ] {
+        run(reader, &format!("begin read only deferrable; {FIRST}")).await;
+        run(writer, UPDATE).await;
+        tokio::join!(run(writer, cascade), async {
+            crate::backends::until(&watcher, &waits, "1").await;
+            run(reader, &format!("insert into typed (a, n) values (1, 1); commit -- {cascade}")).await;
+        });
+    }
+    assert_eq!(rows(reader, "select count(*), count(o) from typed").await, "4|2");
 }
 
 async fn deferrable_beside_temporary_tables(reader: &Client, writer: &Client) {

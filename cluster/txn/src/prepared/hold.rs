@@ -199,27 +199,42 @@ impl Coordinator {
     }
 
     /// Locks the scanned spans of a committing transaction, and refreshes them for the last time. Otherwise readers could push the
-    /// commit during every refresh. No local record may be delegated yet, because it has to list these locks.
+    /// commit during every refresh.
     pub(crate) async fn hold_scans(self: &Arc<Self>) -> Result<(), TxnError> {
-        let mut scans = {
-            let state = self.state.lock();
-            if state.stored.may_hold_scans { state.read_spans() } else { Vec::new() }
-        };
+        let mut scans = self.state.lock().read_spans();
         scans.retain(|span| !span.is_point() && !is_of_system(span));
-        if scans.is_empty() {
+        self.hold_and_refresh(&scans).await?;
+        Transaction::new(self.clone()).forget_reads(scans);
+        Ok(())
+    }
+
+    /// As `hold_scans`, for the reads of remote tasks. The coordinator knows only their indexes, so it locks those.
+    pub(crate) async fn hold_task_reads(self: &Arc<Self>) -> Result<(), TxnError> {
+        let indexes = whole_indexes(self.state.lock().tasks.indexes_read());
+        if !indexes.iter().any(is_of_system) {
+            self.hold_and_refresh(&indexes).await?;
+            self.state.lock().tasks.keep_first(0);
+        }
+        Ok(())
+    }
+
+    /// Waits for the transactions that have locks in `spans`, since they need not change anything that was read.
+    ///
+    /// A local record that is delegated already does not list these locks. If the coordinator dies, the writers that meet them
+    /// remove them, as they do for a pending record.
+    async fn hold_and_refresh(self: &Arc<Self>, spans: &[Span]) -> Result<(), TxnError> {
+        assert!(self.state.lock().stored.may_hold_scans, "the locks must not move the deciding record");
+        if spans.is_empty() {
             return Ok(());
         }
 
-        for batch in scans.chunks(REFRESH_SPANS_MAX) {
+        for batch in spans.chunks(REFRESH_SPANS_MAX) {
             let reads: Vec<Read> = batch.iter().map(|span| (span.clone(), false)).collect();
-            self.hold_lot(&reads).await?;
+            self.hold_lot(&reads, WaitPolicy::Block).await?;
         }
         self.state.lock().footprint.decide_stored_locks();
         self.ensure_records().await?;
-
-        self.refresh_to_write_ts().await?;
-        Transaction::new(self.clone()).forget_reads(scans);
-        Ok(())
+        self.refresh_to_write_ts().await
     }
 
     /// Stores the locks that only leaseholders remember, for nobody will take them again.
@@ -264,21 +279,21 @@ impl Coordinator {
             return Err(PrepareError::ReadsSystem);
         }
 
+        // A weaker level searches again after the writer has ended. Under SERIALIZABLE the writer's commit would fail the proof.
+        let wait = if self.state.lock().weak.is_some() { WaitPolicy::Block } else { WaitPolicy::Error };
         for lot in reads.chunks(REFRESH_SPANS_MAX) {
-            self.hold_lot(lot).await?;
+            self.hold_lot(lot, wait).await?;
         }
         held.extend(reads.iter().cloned());
         Ok(reads.len())
     }
 
-    async fn hold_lot(self: &Arc<Self>, lot: &[Read]) -> Result<(), TxnError> {
+    async fn hold_lot(self: &Arc<Self>, lot: &[Read], wait: WaitPolicy) -> Result<(), TxnError> {
         let (header, from) = {
             let state = &mut *self.state.lock();
             state.usable()?;
             lot.iter().for_each(|(span, _)| state.note_storing(span.clone()));
 
-            // A weaker level searches again after the writer has ended. Under SERIALIZABLE the writer's commit would fail the proof.
-            let wait = if state.weak.is_some() { WaitPolicy::Block } else { WaitPolicy::Error };
             let mut header = self.header(state, state.sequences.last(), wait)?;
             header.lock_generation = state.stored.generation();
             (header, state.read_ts)

@@ -32,6 +32,9 @@ use std::sync::Arc;
 const ADOPTED_BYTES_MAX: usize = READ_SPANS_BYTES_MAX / 2;
 /// How often the proofs follow a commit timestamp that moves meanwhile.
 const ROUNDS_MAX: usize = 20;
+/// Tells the client how locks get lost. The coordinator cannot tell which way it was, since transactions share a range's limits.
+const LOST_LOCK_ADVICE: &str = "row locks can be lost in a failover, and beyond about 500,000 in one range (100,000 if found by key) \
+    or some millions in one transaction; lock fewer rows at a time, or run LOCK TABLE ... IN EXCLUSIVE MODE first";
 
 impl State {
     fn proofs(&mut self) -> &mut Proofs {
@@ -96,7 +99,9 @@ impl Coordinator {
             if weak.proofs.has_lost_lock() {
                 return Err(failure(
                     state.read_ts,
-                    "another transaction has taken a lock that this one had lost",
+                    &format!(
+                        "another transaction has taken a lock that this one had lost: {LOST_LOCK_ADVICE}"
+                    ),
                 ));
             }
             if weak.proofs.is_empty() && !state.tasks.have_read() {
@@ -190,7 +195,10 @@ impl Coordinator {
             && self.are_packed_keys_unchanged(at).await?
             && self.are_unchanged(&spans, at).await?)
         {
-            return Err(failure(at, "a row has changed whose lock the transaction has lost"));
+            return Err(failure(
+                at,
+                &format!("a row has changed whose lock the transaction has lost: {LOST_LOCK_ADVICE}"),
+            ));
         }
         let has_remote_changes = std::mem::take(&mut self.state.lock().tasks.needs_recheck);
         let needs_recheck = has_remote_changes || !self.are_unchanged(&searched, at).await?;

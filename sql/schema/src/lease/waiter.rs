@@ -31,6 +31,8 @@ pub struct StatementWaits {
     session: AtomicWaker,
     /// Each wait holds a clone while it gives notices.
     reporting: Arc<()>,
+    /// Each wait behind a fence holds a clone.
+    fenced: Arc<()>,
 }
 
 #[derive(Default)]
@@ -50,6 +52,11 @@ impl StatementWaits {
     /// Whether a wait is under way that gives notices.
     pub fn is_reporting(&self) -> bool {
         Arc::strong_count(&self.reporting) > 1
+    }
+
+    /// Whether the statement waits behind the fence of a schema change.
+    pub fn is_fenced(&self) -> bool {
+        Arc::strong_count(&self.fenced) > 1
     }
 
     pub fn poll_notice(&self, cx: &Context<'_>) -> Poll<SqlError> {
@@ -113,6 +120,15 @@ impl Waiter {
         timeout(limit, work).await.unwrap_or_else(|_| {
             Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"))
         })
+    }
+
+    /// Waits until a fence is `lifted`. The schema change can see this wait, and so detect a deadlock.
+    ///
+    /// # Errors
+    /// 55P03.
+    pub async fn behind_fence(&self, lifted: impl Future<Output = ()>) -> SqlResult<()> {
+        let _fenced = self.waits.fenced.clone();
+        self.within_lock_timeout(futures::FutureExt::map(lifted, Ok)).await
     }
 
     /// Returns 55P03 once other transactions have held up the client's job for its `lock_timeout`. The job's work does not count.

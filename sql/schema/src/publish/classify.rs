@@ -49,6 +49,7 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
     };
 
     let (mut uses, mut needs_answers, mut creates_objects) = (BTreeSet::new(), false, false);
+    let (mut temporary_tables, mut changes_type) = (Vec::new(), false);
     for change in changes {
         let before = change.before.as_ref().and_then(|d| d.kind.as_ref());
         let after = change.after.as_ref().and_then(|d| d.kind.as_ref());
@@ -63,6 +64,9 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
             _ => (false, 0),
         };
         if is_unseen {
+            if matches!(object, Kind::Table(table) if !table.dropped) && stops_writers(change) {
+                temporary_tables.push(Use::write(change.id));
+            }
             continue;
         }
         let Some(before) = before else {
@@ -70,6 +74,7 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
             continue;
         };
 
+        changes_type |= matches!(before, Kind::Enum(_));
         match conflict(before, after) {
             Conflict::None => needs_answers = true,
             Conflict::Writers => uses.extend([Use::write(change.id)]),
@@ -83,6 +88,11 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
             uses.extend(changed.map(|key| Use::write(key.parent_id)));
         }
         needs_answers |= !is_fence_enough(before, after);
+    }
+
+    // A change of a shared object can cascade to the temporary tables of other sessions.
+    if changes_type || !uses.is_empty() {
+        uses.extend(temporary_tables);
     }
     Impact { uses: uses.into_iter().collect(), needs_answers, creates_objects }
 }

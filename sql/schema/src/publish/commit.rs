@@ -37,6 +37,15 @@ pub struct Committed {
 }
 
 impl Prepared {
+    /// Runs `work` while nobody else uses the changed objects. `None`: the change has no fence.
+    pub(crate) async fn while_fenced<T>(
+        &self,
+        txn: &Transaction,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        Some(self.fence.as_ref()?.keep_during(txn, work).await)
+    }
+
     /// # Errors
     /// As `Transaction::commit_unless`.
     pub async fn commit(
@@ -48,7 +57,7 @@ impl Prepared {
         fence.iter_mut().for_each(|fence| fence.may_have_committed = true);
         let committing = Box::pin(txn.commit_unless(interrupt));
         let result = match &fence {
-            Some(fence) => fence.keep_during(txn, committing).await,
+            Some(fence) => fence.keep_during_commit(txn, committing).await,
             None => committing.await,
         };
         let may_have_committed = matches!(result, Ok(_) | Err(TxnError::Ambiguous { .. }));

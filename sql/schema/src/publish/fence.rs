@@ -1,7 +1,7 @@
 //! Keeps new users from objects at all routers while a switch commits.
 
 use crate::lease::{self, Lease, Question, Use, ask, roster::Member};
-use catalog::reserved::TABLE_CATALOG_VERSION;
+use catalog::{Feature, reserved::TABLE_CATALOG_VERSION};
 use kv::Timestamp;
 use std::sync::Arc;
 use tokio::time::{Duration, sleep, timeout};
@@ -15,6 +15,8 @@ const COMMIT_NS: u64 = 2_500_000_000;
 const RENEW_BEFORE_NS: u64 = 4_000_000_000;
 /// How often long work under a fence checks whether it waits for a lock, whose holder may itself be waiting behind the fence.
 const LOCK_CHECK_EVERY: Duration = Duration::from_secs(30);
+/// How often a commit under a fence searches for such a deadlock.
+const DEADLOCK_CHECK_EVERY: Duration = Duration::from_secs(3);
 
 /// Dropping it lifts it.
 pub struct Fence {
@@ -86,15 +88,50 @@ impl Fence {
 
     /// Runs `work` to its end, and keeps the fence standing unless it may have deadlocked `txn`.
     pub async fn keep_during<T>(&self, txn: &Transaction, work: impl Future<Output = T>) -> T {
+        self.keep_until(self.until_blocked(txn), work).await
+    }
+
+    /// As `keep_during`, for the commit of `txn`, which cannot be repeated under another fence. The fence therefore outlasts lock
+    /// waits, and a deadlock fails the session behind it.
+    pub async fn keep_during_commit<T>(&self, txn: &Transaction, commit: impl Future<Output = T>) -> T {
+        // Routers before 0.10 do not report the sessions behind a fence.
+        let feature = Feature::Of0_10("deadlock detection behind a fence");
+        if self.lease.cache.current().is_some_and(|catalog| catalog.cluster_version.allows(feature)) {
+            self.keep_until(self.break_deadlocks(txn), commit).await
+        } else {
+            self.keep_during(txn, commit).await
+        }
+    }
+
+    async fn keep_until<T>(&self, end: impl Future<Output = ()>, work: impl Future<Output = T>) -> T {
         let mut work = std::pin::pin!(work);
         tokio::select! {
             biased;
             done = &mut work => return done,
             () = self.keep() => {}
-            () = self.until_blocked(txn) => {}
+            () = end => {}
         }
         self.deadline.make_final();
         work.await
+    }
+
+    /// Fails the statements that wait behind a fence while `txn` waits for their sessions. Returns only in a process that is no router.
+    async fn break_deadlocks(&self, txn: &Transaction) {
+        let Some(routers) = self.lease.routers.get() else { return sleep(LOCK_CHECK_EVERY).await };
+        let mut suspects = Vec::new();
+        loop {
+            sleep(DEADLOCK_CHECK_EVERY).await;
+            let survey = routers.survey().await;
+            let blockers = survey.fenced_blockers(&txn.id().0);
+
+            // A statement that is seen only once may have met the brief fence of another schema change.
+            for blocker in &blockers {
+                if suspects.contains(&(blocker.pid, blocker.query_start)) {
+                    routers.abort(blocker).await;
+                }
+            }
+            suspects = blockers.iter().map(|blocker| (blocker.pid, blocker.query_start)).collect();
+        }
     }
 
     /// Returns once a check cannot rule out that `txn` waits for a lock. The catalog's counter does not count, because its holder is

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::world::{ONE_REGION, World, in_peace};
+use catalog::descriptor::ElementState;
 use kv::{DomicileId, key};
 use std::convert::Infallible;
 use std::time::Duration;
@@ -52,6 +53,42 @@ fn a_migration_that_has_lost_its_fence_finds_the_row_that_slipped_in() {
             quick.lines("INSERT INTO t VALUES (3, 3)").await;
         };
         assert_eq!(tokio::join!(slow.refusal("COMMIT"), slip_in).0, "40001");
+    });
+}
+
+#[test]
+fn truncate_at_read_committed_commits_beside_a_job_that_fills_its_table() {
+    in_peace(ONE_REGION, async |world| {
+        let (_, quick) = slow_and_quick(world).await;
+        world.tuning.lock().span_delay = Some(PAGE_TIME);
+        world.router(2).1.end();
+        world.start_router(2, 3);
+        let slow = world.connect(2, "changer").await;
+        let rows: Vec<String> = (3..9).map(|id| format!("({id}, {id})")).collect();
+        let insert = format!("INSERT INTO t VALUES {}", rows.join(", "));
+        quick.lines(&insert).await;
+
+        let change = "CREATE INDEX CONCURRENTLY ON t (v)";
+        let truncating = async {
+            let is_filled = async || {
+                let table = world.tables().await.remove(0).1;
+                table.written_indexes().any(|index| index.element_state() == ElementState::WriteOnly)
+            };
+            let filling = async {
+                while !is_filled().await {
+                    sleep(PAGE_TIME / 10).await;
+                }
+            };
+            timeout(SCAN_TIME, filling).await.expect(change);
+
+            // The job reads and writes pages while the block is open.
+            quick.lines("BEGIN ISOLATION LEVEL READ COMMITTED; TRUNCATE t").await;
+            sleep(PATIENCE).await;
+            quick.lines("COMMIT").await;
+        };
+        tokio::join!(slow.lines(change), truncating);
+        assert_eq!(quick.lines("SELECT id FROM t LIMIT 9").await, [""; 0], "{change}");
+        assert_eq!(quick.problems("t").await.unwrap(), [""; 0], "{change}");
     });
 }
 

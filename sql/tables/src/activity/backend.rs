@@ -50,6 +50,9 @@ pub struct Backend {
     /// The sessions for whose transactions its schema change waits.
     #[prost(int32, repeated, tag = 110)]
     pub awaited_pids: Vec<i32>,
+    /// Its statement waits behind the fence of a schema change. Routers before 0.10 do not report this.
+    #[prost(bool, tag = 111)]
+    pub is_fenced: bool,
     /// Its advisory locks and those of LOCK TABLE.
     #[prost(message, repeated, tag = 360)]
     pub locks: Vec<ShownLock>,

@@ -100,6 +100,28 @@ impl Survey {
         self.holders(of_jobs.flat_map(|(_, waits)| waits).filter(|wait| tables.contains(&wait.table_id)))
     }
 
+    /// The sessions behind a fence for which a transaction waits, directly or through other transactions.
+    pub fn fenced_blockers(&self, txn_id: &[u8]) -> Vec<&Backend> {
+        let (mut txns, mut next_txns) = (BTreeSet::new(), vec![Bytes::copy_from_slice(txn_id)]);
+        let (mut pids, mut next_pids) = (BTreeSet::new(), Vec::<i32>::new());
+        while let Some(txn) = next_txns.pop() {
+            if txn.is_empty() || !txns.insert(txn.clone()) {
+                continue;
+            }
+            next_txns.extend(self.waits_of_txn(&txn).iter().flat_map(|wait| &wait.holders).cloned());
+            next_pids.extend(self.pid_by_txn.get(&txn));
+
+            // A session can hold an advisory lock without a transaction.
+            while let Some(pid) = next_pids.pop() {
+                if pids.insert(pid) {
+                    next_pids.extend(self.blocking_pids(pid));
+                    next_txns.extend(self.with_pid(pid).iter().map(|backend| backend.txn_id.clone()));
+                }
+            }
+        }
+        pids.into_iter().flat_map(|pid| self.with_pid(pid)).filter(|backend| backend.is_fenced).collect()
+    }
+
     /// The sessions for which the schema change of `pid` waits, and which in turn wait for it.
     ///
     /// Of several schema changes in one cycle only the oldest names a victim, so that one of them goes on.

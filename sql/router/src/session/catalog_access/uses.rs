@@ -139,8 +139,7 @@ impl Session {
                 }
                 Entered::Fenced => {
                     let (waiter, own) = (self.waiter(), &self.txn.uses);
-                    Box::pin(waiter.within_lock_timeout(futures::FutureExt::map(own.unfenced(uses), Ok)))
-                        .await?;
+                    Box::pin(waiter.behind_fence(own.unfenced(uses))).await?;
                 }
             }
         }

@@ -142,6 +142,7 @@ impl SessionShared {
             ..Default::default()
         };
         backend.awaited_pids.extend(self.others.lock().waits.iter().flat_map(|waits| waits.blocking_pids()));
+        backend.is_fenced = self.others.lock().waits.as_ref().is_some_and(|waits| waits.is_fenced());
         self.locks.lock().show(&mut backend);
         if let Some(txn) = activity.txn.look() {
             backend.txn_id = txn.id.0.to_vec().into();

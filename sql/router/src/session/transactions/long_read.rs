@@ -17,7 +17,7 @@ use schema::Use;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::snapshot::{CatalogSnapshot, Entry, Lack};
+use tables::snapshot::{CatalogSnapshot, Entry, Lack, Object};
 use txn::Isolation;
 use virtual_catalog::plain_dump;
 
@@ -98,7 +98,18 @@ impl Session {
         if self.txn.kept_catalog.is_some() {
             return Ok(());
         }
-        self.enter(&[Use::read_all(self.database_id)], snapshot).await?;
+        let mut uses = vec![Use::read_all(self.database_id)];
+        if self.in_block() && !self.writes_nothing() {
+            // The block may write its temporary tables by this catalog, so cascades of other sessions must wait.
+            let schema =
+                self.temporary_schema.as_ref().and_then(|name| snapshot.schema(self.database_id, name));
+            for entry in schema.into_iter().flat_map(|(id, _)| snapshot.in_schema(id)) {
+                if matches!(entry.object, Object::Table(_)) {
+                    uses.extend([Use::read(entry.id), Use::write(entry.id)]);
+                }
+            }
+        }
+        self.enter(&uses, snapshot).await?;
         let marked = self
             .services
             .catalog
