@@ -173,11 +173,6 @@ impl Transaction {
         self.view.basis == Basis::Check && state.has_rechecks() || state.tasks.rechecked.is_some()
     }
 
-    /// Whether the rechecks have exceeded their memory, so that any write to a searched span fails the commit.
-    pub fn has_dropped_rechecks(&self) -> bool {
-        self.inner.state.lock().weak.as_ref().is_some_and(|weak| weak.proofs.has_dropped_rechecks())
-    }
-
     /// See `for_search`. `bytes`: the memory that it holds.
     pub fn add_recheck(&self, recheck: Arc<dyn Recheck>, bytes: usize) {
         let state = &mut *self.inner.state.lock();

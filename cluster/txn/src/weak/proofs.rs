@@ -206,7 +206,7 @@ impl Proofs {
         !self.rechecks.is_empty()
     }
 
-    pub fn has_dropped_rechecks(&self) -> bool {
+    fn has_dropped_rechecks(&self) -> bool {
         self.rechecks_bytes > RECHECKS_BYTES_MAX
     }
 

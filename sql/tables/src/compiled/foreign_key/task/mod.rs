@@ -9,7 +9,7 @@ pub use failure::Failure;
 
 use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Links, Scope, Side};
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::error::{SqlError, SqlResult};
 use crate::policy::{self, Purpose};
 use crate::snapshot::{CatalogSnapshot, Object};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
@@ -145,12 +145,6 @@ impl Task<'_> {
             if let Some(keys) = of_children {
                 self.add_recheck(scope, Work::Verify, KeyList::unpack_all(self.link.width(), &keys)?.1);
             }
-        }
-
-        if self.acts() && scope.txn.has_dropped_rechecks() {
-            let text = "the transaction has changed too many keys to cascade into another region";
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
-                .with_hint("Split the transaction, or run it at the SERIALIZABLE level."));
         }
         Ok(answer)
     }
