@@ -383,6 +383,13 @@ async fn check_new_objects(app: &Client, lost_oid: &str) {
 async fn a_database_without_any_replica_is_recreated_empty() {
     let mut lab = Lab::create().await;
     let layout = lab.add_cell().await;
+
+    // The fourth cell may be the only survivor. A new router learns of it at once, even though its `--join` does not name it.
+    let fourth = lab.processes.remove(&4).unwrap();
+    lab.kill(&[ROUTER]);
+    lab.start(ROUTER);
+    lab.processes.insert(4, fourth);
+
     let app = lab.connect(ROUTER).await;
     ask(&app, "create table t (id serial primary key); insert into t default values").await;
     until("every replica has that", async || lab.administer("compare").ok()).await;
