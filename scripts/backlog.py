@@ -5,18 +5,23 @@ import os
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from threading import Event, Thread
 
+import psycopg
 from cgroups import new_group
 
-from cluster import BINARY, Cluster, Failure, connect, until, work_folder
+from cluster import BINARY, Cluster, Failure, connect, is_transient, until, work_folder
 
 MEMORY_BYTES = 256 << 20
 VICTIM = 3
 STATEMENT_MB = 5
 SAMPLE_S = 0.05
+CATCH_UP_TIMEOUT_S = 600
+COMPARE_EVERY_S = 5
 
 
 @contextmanager
@@ -56,6 +61,33 @@ def step(cluster: Cluster, name: str) -> Iterator[None]:
     print(f"ok   {name}")
 
 
+def catch_up(cluster: Cluster) -> None:
+    """Restarts the victim, and compares the replicas while it catches up, since that holds snapshots of the stores."""
+
+    def answers() -> bool:
+        with suppress(psycopg.OperationalError), connect(cluster.url(VICTIM)) as client:
+            return client.execute("select v from pile where id = 1").fetchone() is not None
+        return False
+
+    def is_ready() -> bool:
+        # The command fails while the victim lacks replicas.
+        with suppress(Failure):
+            cluster.administer("compare")
+        if any("replicas differ" in log.read_text() for log in cluster.logs()):
+            raise Failure("replicas differ")
+        cluster.check_running()
+        return cluster.http_get(VICTIM, "/readyz").startswith("ready")
+
+    began = time.monotonic()
+    with ThreadPoolExecutor() as pool:
+        # The result of `start` is ignored, because it waits only a minute for the cell to catch up.
+        pool.submit(cluster.start)
+        until("the restarted cell answers a query", answers)
+        print(f"     the restarted cell answers a query after {time.monotonic() - began:.1f} s")
+        until("the restarted cell is ready", is_ready, CATCH_UP_TIMEOUT_S, poll_s=COMPARE_EVERY_S)
+    cluster.compare_replicas()
+
+
 def run(cluster: Cluster, megabytes: int, ranges: int) -> None:
     client = connect(cluster.url(1))
     client.execute("create table piles (id bigint primary key, v text); create table pile (id bigint primary key, v text)")
@@ -69,10 +101,23 @@ def run(cluster: Cluster, megabytes: int, ranges: int) -> None:
     for number in range(ranges):
         client.execute(f"alter table piles split at values ({number * range_rows})")
 
+    def has_inserted(first_id: int) -> bool:
+        """A range fails statements while the paused cell leads it. A duplicate key shows an earlier commit."""
+        try:
+            with suppress(psycopg.errors.UniqueViolation):
+                client.execute(f"insert into piles select id + {first_id}, v from pile")
+        except psycopg.Error as error:
+            if client.broken or not is_transient(error):
+                raise
+            print(f"     an insert is repeated after {error.sqlstate}")
+            return False
+        return True
+
     def load() -> None:
         nonlocal loaded
         for _ in range(statements):
-            client.execute(f"insert into piles select id + {loaded % ranges * range_rows + loaded * rows}, v from pile")
+            first_id = loaded % ranges * range_rows + loaded * rows
+            until("an insert commits", partial(has_inserted, first_id))
             loaded += 1
 
     with step(cluster, f"{megabytes} MB in {ranges} ranges wait for a paused apply"):
@@ -81,15 +126,13 @@ def run(cluster: Cluster, megabytes: int, ranges: int) -> None:
 
     cluster.kill(VICTIM)
     with step(cluster, "the cell applies them after a restart"):
-        cluster.start()
-        cluster.compare_replicas()
+        catch_up(cluster)
 
     cluster.kill(VICTIM)
     load()
     cluster.check_running(but=VICTIM)
     with step(cluster, f"the cell receives {megabytes} MB that it has missed"):
-        cluster.start()
-        cluster.compare_replicas()
+        catch_up(cluster)
 
     if cluster.value("select count(*) from piles") != loaded * rows:
         raise Failure("rows are missing")
