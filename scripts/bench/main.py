@@ -5,11 +5,12 @@ import time
 from pathlib import Path
 
 import bulk
+import equal_terms
 import oltp
 import short
 from servers import Servers
 
-CASES = ["select1", "read", "text", "update", "tpcb", "cut", "spread", "sysbench", "tpcc", "bulk", "digest", "idle"]
+CASES = ["select1", "read", "text", "update", "tpcb", "cut", "spread", "sysbench", "tpcc", "everyday", "bulk", "digest", "idle"]
 IDLE_RANGES = 1000
 IDLE_AFTER_S = 90
 IDLE_FOR_S = 60
@@ -20,6 +21,7 @@ def parse_options():
     parser.add_argument("--work", type=Path, required=True)
     parser.add_argument("--postgres", nargs=2, required=True)
     parser.add_argument("--cases", type=lambda text: text.split(","), default=CASES)
+    parser.add_argument("--workloads", type=lambda text: text.split(","), default=list(equal_terms.WORKLOADS))
     parser.add_argument("--clients", type=lambda text: list(map(int, text.split(","))), default=[1, 8, 32])
     for name, default in ("--seconds", 9), ("--scale", 10), ("--settle", 30), ("--rounds", 3), ("--warehouses", 2), ("--shrink", 1):
         parser.add_argument(name, type=int, default=default)
@@ -27,6 +29,8 @@ def parse_options():
     options = parser.parse_args()
     if unknown := set(options.cases) - set(CASES):
         parser.error(f"unknown case {min(unknown)}; there are {', '.join(CASES)}")
+    if unknown := set(options.workloads) - set(equal_terms.WORKLOADS):
+        parser.error(f"unknown workload {min(unknown)}; there are {', '.join(equal_terms.WORKLOADS)}")
     return options
 
 
@@ -77,7 +81,7 @@ def idle(servers):
 def main():
     options = parse_options()
     servers = Servers(options)
-    if set(options.cases) - {"select1", "sysbench", "tpcc", "bulk", "idle"}:
+    if set(options.cases) - {"select1", "sysbench", "tpcc", "everyday", "bulk", "idle"}:
         load_and_settle(options, servers)
 
     for case in options.cases:
@@ -86,6 +90,8 @@ def main():
                 oltp.sysbench(options, [servers.quorum, servers.meridian])
             case "tpcc":
                 oltp.tpcc(options, [servers.quorum, servers.meridian])
+            case "everyday":
+                equal_terms.compare(options, servers)
             case "bulk":
                 bulk.compare(options, servers)
             case "digest":

@@ -26,7 +26,7 @@ SYSBENCH_TESTS = [
     "oltp_insert",
 ]
 SYSBENCH_ROWS_PER_SCALE = 10_000
-HEADING = "case                              clients  server        per_s  cpu_us/txn  retries  rate_ratio"
+HEADING = "case                              clients  server          per_s  cpu_us/txn  retries  rate_ratio"
 
 
 class Server(Protocol):
@@ -84,7 +84,7 @@ def compare(options: Namespace, servers: Sequence[Server], case: str, drive: Cal
         cpu_us = cpu_s[at] * 1e6 / max(sum(turn.transactions for turn in turns[at]), 1)
         retries = sum(turn.retries for turn in turns[at])
         ratio = f" {rates[at] / rates[0]:11.2f}" if at and rates[0] else ""
-        print(f"{case:33} {clients(options):7}  {server.name:9} {rates[at]:9.0f} {cpu_us:11.0f} {retries:8}{ratio}")
+        print(f"{case:33} {clients(options):7}  {server.name:11} {rates[at]:9.0f} {cpu_us:11.0f} {retries:8}{ratio}")
 
 
 def sysbench_command(options: Namespace, url: str, *arguments: str) -> list[str]:
@@ -99,6 +99,10 @@ def sysbench_command(options: Namespace, url: str, *arguments: str) -> list[str]
     }
     table = [f"--table-size={options.scale * SYSBENCH_ROWS_PER_SCALE}", f"--rand-seed={randrange(1, 2**31)}"]
     return ["sysbench", "--db-driver=pgsql", *(f"--pgsql-{name}={value}" for name, value in server.items()), *table, *arguments]
+
+
+def load_sysbench(options: Namespace, server: Server) -> None:
+    outputs(server, [sysbench_command(options, server.urls[0], SYSBENCH_TESTS[0], "prepare")])
 
 
 def sysbench_turn(options: Namespace, test: str, server: Server) -> Turn:
@@ -116,7 +120,7 @@ def sysbench_turn(options: Namespace, test: str, server: Server) -> Turn:
 def sysbench(options: Namespace, servers: Sequence[Server]) -> None:
     """As it comes: one table, prepared statements, and each server's default level of isolation."""
     for server in servers:
-        outputs(server, [sysbench_command(options, server.urls[0], SYSBENCH_TESTS[0], "prepare")])
+        load_sysbench(options, server)
         outputs(server, [["psql", "-X", "-q", "-c", "analyze sbtest1", server.urls[0]]])
         server.await_rest()
 

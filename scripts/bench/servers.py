@@ -9,6 +9,7 @@ import time
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from statistics import mode
 from urllib.parse import urlsplit
 
 import psycopg
@@ -79,6 +80,28 @@ def postgres_server(name, url, work, *folders):
     return Server(name, [url] * 3, [(work / "postgres" / folder / "postmaster.pid").read_text().split()[0] for folder in folders])
 
 
+@contextmanager
+def separate_router(cluster, name, *arguments):
+    """Gives the cells behind a router that is a process of its own."""
+    home = cluster.home
+    command = [BINARY, "router", *arguments, "--join", cluster.join]
+    command += ["--listen-sql", f"{LOOPBACK}:{cluster.sql_port(ROUTER)}", "--listen-http", f"{LOOPBACK}:{cluster.http_port(ROUTER)}"]
+    command += ["--certs", home / "certs/router", "--spill-dir", home / "router-spill", "--policy-cache", home / "router-policies"]
+
+    def is_ready():
+        if process.poll() is not None:
+            raise SystemExit(f"the router does not come up: see {log.name}")
+        with suppress(OSError):
+            return cluster.http_get(ROUTER, "/readyz") == "ready"
+
+    with open(home / "router.log", "a") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
+        try:
+            until("the router is ready", is_ready)
+            yield Server(name, [cluster.url(ROUTER)] * 3, [*meridian_server(cluster).pids, str(process.pid)])
+        finally:
+            process.kill()
+
+
 class Peers:
     """A cluster and one PostgreSQL in a directory, which may be that of an earlier run. `layout` has arguments of `Cluster`."""
 
@@ -108,26 +131,9 @@ class Peers:
         url = start_postgres(postgres_kind, self.work / "postgres", base_port=self.cluster.base_port)
         self.postgres = postgres_server("postgres", url, self.work, postgres_kind)
 
-    @contextmanager
     def far_router(self, wan_ms):
         """The cells behind a router of another region."""
-        cluster, home = self.cluster, self.cluster.home
-        command = [BINARY, "router", "--region", "far", "--wan-ms", str(wan_ms), "--join", cluster.join]
-        command += ["--listen-sql", f"{LOOPBACK}:{cluster.sql_port(ROUTER)}", "--listen-http", f"{LOOPBACK}:{cluster.http_port(ROUTER)}"]
-        command += ["--certs", home / "certs/router", "--spill-dir", home / "router-spill", "--policy-cache", home / "router-policies"]
-
-        def is_ready():
-            if process.poll() is not None:
-                raise SystemExit(f"the far router does not come up: see {log.name}")
-            with suppress(OSError):
-                return cluster.http_get(ROUTER, "/readyz") == "ready"
-
-        with open(home / "router.log", "a") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
-            try:
-                until("the far router is ready", is_ready)
-                yield Server("far", [cluster.url(ROUTER)] * 3, [*self.meridian.pids, str(process.pid)])
-            finally:
-                process.kill()
+        return separate_router(self.cluster, "far", "--region", "far", "--wan-ms", str(wan_ms))
 
     def stop(self):
         self.cluster.kill_all()
@@ -151,6 +157,31 @@ class Servers:
         """Meridian through each of its cells alone."""
         for (store,), url in zip(self.ask("select store_id from meridian_catalog.cells order by address"), self.meridian.urls):
             yield replace(self.meridian, name=f"only s{store}", urls=[url] * 3)
+
+    def own_router(self):
+        return separate_router(self.cluster, "router", "--region", self.cluster.regions[0])
+
+    @contextmanager
+    def at_leaseholder(self, database):
+        """Pins the database's ranges to the cell that holds most of their leases, and gives Meridian through that cell."""
+        inside = self.meridian.in_database(database)
+
+        def holders():
+            return dict(inside.ask("select range_id, leaseholder from meridian_catalog.table_ranges where database = current_database()"))
+
+        ranges = holders()
+        holder = mode(filter(None, ranges.values()))
+        store = holder.removeprefix("s")
+        for number in ranges:
+            self.cluster.administer("pin", store, "--range", str(number))
+
+        [(address,)] = self.ask(f"select address from meridian_catalog.cells where store_id = {store}")
+        yield replace(inside, name="leaseholder", urls=[self.cluster.url(self.cluster.cell_at(address), database)] * 3)
+
+        if list((now := holders()).values()) != [holder]:
+            print(f"the database is not one range in {holder}; its leases are {now}")
+        for number in ranges:
+            self.cluster.administer("unpin", "--range", str(number))
 
     def leases(self):
         return "; ".join(f"{tables} in {holder}" for _, holder, tables in self.ask(TPCB_RANGES))
