@@ -1,7 +1,7 @@
 //! Writes that have not been sent yet.
 //!
-//! They stay here over the end of their statement, up to a bound: reads of single keys are answered from here, a scan over one
-//! of them sends them first. Sent together with the commit they need one phase if one range holds them all.
+//! They stay here over the end of their statement, up to a bound. Reads of single keys are answered from here, and scans merge
+//! them into their pages (`merge`). Sent together with the commit they need one phase if one range holds them all.
 
 use crate::{flush::Flushing, packed::Packed};
 use kv::{
@@ -9,6 +9,7 @@ use kv::{
     request::{ConditionalPut, Delete, Increment, Put},
     transaction::SequenceRange,
 };
+use std::cell::{Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -17,6 +18,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 pub(crate) const BUFFER_BYTES_MAX: usize = 2 << 20;
 /// Writes that are buffered at most: one batch, and so one command per range.
 pub(crate) const BUFFER_WRITES_MAX: usize = 4_000;
+/// Up to this many writes, a look-up of one key searches the list and builds no index.
+const UNINDEXED_WRITES_MAX: usize = 32;
 
 /// What a write does with what is there.
 #[derive(Clone, Debug)]
@@ -89,16 +92,48 @@ impl BufferedWrite {
     }
 }
 
+/// The effect of the buffered writes on one key of a scan.
+pub(crate) struct OwnWrite {
+    pub key: Key,
+    /// `None`: the key is deleted.
+    pub value: Option<Bytes>,
+    /// The value may replace a stored one.
+    pub is_update: bool,
+    /// A write of this key has a condition that its statement has yet to check.
+    pub is_unchecked: bool,
+    /// The scan does not ask the range for this key.
+    pub is_bypassed: bool,
+}
+
+impl OwnWrite {
+    fn of(write: &BufferedWrite) -> OwnWrite {
+        let kind = &write.kind;
+        OwnWrite {
+            key: write.key.clone(),
+            value: kind.value().cloned(),
+            is_update: matches!(kind, WriteKind::Put(_) | WriteKind::Conditional { expected: Some(_), .. }),
+            is_unchecked: matches!(kind, WriteKind::Conditional { check: Check::AtStatementEnd, .. }),
+            is_bypassed: false,
+        }
+    }
+}
+
 /// In the order of the calls. Either `writes` or `packed` is empty.
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
     writes: Vec<BufferedWrite>,
+    /// The keys and positions of a prefix of `writes`. Reads extend it, so a transaction that only writes does not pay for it.
+    index: RefCell<BTreeSet<(Key, usize)>>,
+    /// The sequence number of the write that last caused the buffer to be packed.
+    packed_at: u32,
     /// How many savepoints and cursors lie at each sequence number.
     savepoints: BTreeMap<u32, usize>,
     bytes: usize,
     pub packed: Packed,
     /// See `Transaction::expect_stream`.
     pub is_stream: bool,
+    /// Set by `Transaction::hold_writes`. Only the conditions up to this sequence number are due.
+    pub held_up_to: Option<u32>,
     pub flushing: Option<Flushing>,
     /// Lets the packed writes outgrow one flush.
     growth: Option<OwnedSemaphorePermit>,
@@ -124,6 +159,8 @@ impl WriteBuffer {
         }
 
         self.drop_overwritten(statement_start);
+        self.packed_at = self.writes.last().map_or(self.packed_at, |write| write.sequence);
+        self.index.get_mut().clear();
         std::mem::take(&mut self.writes).iter().for_each(|write| self.packed.push(write));
         self.bytes = 0;
     }
@@ -155,30 +192,72 @@ impl WriteBuffer {
     pub fn writes(&self) -> &[BufferedWrite] {
         &self.writes
     }
+
+    fn complete_index(&self) -> Ref<'_, BTreeSet<(Key, usize)>> {
+        let indexed = self.index.borrow().len();
+        assert!(indexed <= self.writes.len(), "the index forgets the writes that leave the buffer");
+        self.index
+            .borrow_mut()
+            .extend((indexed..self.writes.len()).map(|at| (self.writes[at].key.clone(), at)));
+        self.index.borrow()
+    }
+
+    /// The unpacked writes up to `sequence` in `span`, by key and then from the oldest to the newest.
+    fn indexed_in<'a>(
+        &'a self,
+        index: &'a BTreeSet<(Key, usize)>,
+        span: &'a Span,
+        sequence: u32,
+    ) -> impl Iterator<Item = &'a BufferedWrite> {
+        let within = index.range((span.start.clone(), 0)..).take_while(move |(key, _)| span.contains(key));
+        within.map(move |(_, at)| &self.writes[*at]).filter(move |write| write.sequence <= sequence)
+    }
+
     /// Whether a write up to `sequence` may lie in `span`.
     pub fn touches(&self, span: &Span, sequence: u32) -> bool {
-        self.writes.iter().any(|w| w.sequence <= sequence && span.contains(&w.key))
-            || (self.is_packed() && self.packed.may_touch(span, sequence))
+        if self.is_packed() {
+            return self.packed.may_touch(span, sequence);
+        }
+        self.writes.first().is_some_and(|oldest| oldest.sequence <= sequence)
+            && self.indexed_in(&self.complete_index(), span, sequence).next().is_some()
     }
+
+    /// The effect of the writes up to `sequence` on `span`, in key order. `None`: they include those of a large statement, which
+    /// are too many to copy for each page.
+    pub fn writes_in(&self, span: &Span, sequence: u32) -> Option<Vec<OwnWrite>> {
+        if self.is_packed() && sequence >= self.packed_at && self.packed.may_touch(span, sequence) {
+            return None;
+        }
+
+        let (index, packed) = (self.complete_index(), self.packed.writes_in(span, sequence));
+        let mut newest: Vec<OwnWrite> = Vec::new();
+        for mut write in self.indexed_in(&index, span, sequence).chain(&packed).map(OwnWrite::of) {
+            if let Some(older) = newest.pop_if(|older| older.key == write.key) {
+                write.is_unchecked |= older.is_unchecked;
+            }
+            newest.push(write);
+        }
+        Some(newest)
+    }
+
     /// The value that the writes up to `sequence` leave at `key`; `None`: there is none here, the range knows.
     pub fn value_at(&self, key: &Key, sequence: u32) -> Option<Option<Bytes>> {
         if self.is_packed() {
             return self.packed.value_at(key, sequence);
         }
-        let newest = self.writes.iter().rev().find(|w| w.sequence <= sequence && w.key == *key)?;
+        let newest = if self.writes.len() <= UNINDEXED_WRITES_MAX {
+            self.writes.iter().rfind(|w| w.sequence <= sequence && w.key == *key)?
+        } else {
+            let visible = self.writes.partition_point(|write| write.sequence <= sequence);
+            let at = self.complete_index().range((key.clone(), 0)..(key.clone(), visible)).next_back()?.1;
+            &self.writes[at]
+        };
         Some(newest.kind.value().cloned())
     }
 
     /// Whether the writes leave a value at each of `keys`; `None`: there is no write here, the range knows.
     pub fn presence_of<'k>(&self, keys: impl Iterator<Item = &'k Key>) -> BTreeMap<&'k Key, Option<bool>> {
-        let packed = |key| self.packed.value_at(key, u32::MAX).map(|value| value.is_some());
-        let mut found: BTreeMap<_, _> = keys.map(|key| (key, packed(key))).collect();
-        for write in &self.writes {
-            if let Some(is_present) = found.get_mut::<Key>(&write.key) {
-                *is_present = Some(write.kind.value().is_some());
-            }
-        }
-        found
+        keys.map(|key| (key, self.value_at(key, u32::MAX).map(|value| value.is_some()))).collect()
     }
 
     /// Notes that a rollback may return to `sequence`, or a cursor read there.
@@ -226,11 +305,13 @@ impl WriteBuffer {
     pub fn conditions(&self) -> impl Iterator<Item = &BufferedWrite> {
         self.writes
             .iter()
+            .take_while(|w| self.held_up_to.is_none_or(|last| w.sequence <= last))
             .filter(|w| matches!(w.kind, WriteKind::Conditional { check: Check::AtStatementEnd, .. }))
     }
     /// All conditions are known to hold, and their keys are locked. `certain`: the writes whose condition is about an own write.
     pub fn conditions_hold(&mut self, certain: &[u32]) {
-        for write in &mut self.writes {
+        let last = self.held_up_to.unwrap_or(u32::MAX);
+        for write in self.writes.iter_mut().take_while(|write| write.sequence <= last) {
             if let WriteKind::Conditional { value, check: check @ Check::AtStatementEnd, .. } =
                 &mut write.kind
             {
@@ -258,6 +339,9 @@ impl WriteBuffer {
     fn keep(&mut self, wanted: impl Fn(&BufferedWrite) -> bool) {
         if !self.is_packed() {
             self.growth = None;
+        }
+        if let Some(first_dropped) = self.writes.iter().position(|write| !wanted(write)) {
+            self.index.get_mut().retain(|(_, at)| *at < first_dropped);
         }
         self.writes.retain(wanted);
         self.bytes = self.writes.iter().map(BufferedWrite::bytes).sum();

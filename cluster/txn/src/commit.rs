@@ -11,6 +11,7 @@
 use crate::{
     TxnError,
     coordinator::{Coordinator, REFRESHES_MAX},
+    counts::{CommitProtocol, FlushCause},
     settle::Decision,
     state::{Phase, State},
 };
@@ -93,23 +94,45 @@ impl Coordinator {
         })
     }
 
+    /// Prepares the commit, and then uses the cheapest protocol that its writes allow.
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
         assert!(!self.state.lock().tasks.is_leaf(), "only the coordinator commits");
+
+        // 1. Finish the last statement's checks. They read and lock, which adds to the proofs of step 3.
         self.check_absences().await?;
+        assert!(self.state.lock().absences.is_empty(), "no statement writes during the commit");
+
+        // 2. Move a transaction with dated rows to the present first, so that step 3 proves its reads up to there.
         self.begin_dating();
+
+        // 3. Below SERIALIZABLE, turn the proofs into reads that every protocol validates. If they are too many, this flushes.
         if self.state.lock().weak.is_some() {
             Box::pin(self.prepare_weak_commit()).await?;
         }
+
+        // 4. Add the commit's own writes. The date comes after step 3, which may push the write timestamp. The counter comes last,
+        //    so that the transaction waits for no row while it holds the counter.
         let dated_until = self.write_dated().await?;
         self.buffer_number().await?;
-        let has_deferred = self.state.lock().stored.storing.is_some();
-        let promised_until = if has_deferred { Box::pin(self.store_before_commit()).await? } else { None };
-        let limit =
-            self.confirm_stored_locks().await?.into_iter().chain(dated_until).chain(promised_until).min();
+        let last_write = self.state.lock().sequences.last();
 
+        // 5. Secure the locks. Only now is it known whether intents exist, and which locked rows are written. Storing can wait, so
+        //    the records' liveness is confirmed after it. A commit in one batch asks no record, and must stay below all three limits.
+        let has_deferred_locks = self.state.lock().stored.storing.is_some();
+        let promised_until =
+            if has_deferred_locks { Box::pin(self.store_before_commit()).await? } else { None };
+        let alive_until = self.confirm_stored_locks().await?;
+        let limit = [dated_until, promised_until, alive_until].into_iter().flatten().min();
+
+        // 6. Try the protocols that need no separate decision.
         let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();
             state.usable()?;
+            assert_eq!(state.sequences.last(), last_write, "the locks were secured for the final writes");
+            assert!(
+                promised_until.is_none() || state.stored.is_committing,
+                "no reminder stores a lock during the commit"
+            );
             let buffered = !state.buffer.is_empty();
             let intents = state.footprint.has_intents();
             (!buffered && !intents, buffered && !intents, state.read_below)
@@ -127,10 +150,13 @@ impl Coordinator {
             }
         }
 
-        Box::pin(self.store_all_deferred()).await?;
+        // 7. Two phases may outlast the limits, so all locks are stored and their records join the decision. That determines the
+        //    deciding domicile, which the delegations need. Required keys that did not travel with a batch are checked last.
+        Box::pin(self.store_all_deferred_locks()).await?;
         self.state.lock().footprint.decide_stored_locks();
         let delegated = Box::pin(self.flush_and_delegate()).await?;
         self.check_required().await?;
+        assert!(self.state.lock().buffer.is_empty(), "all writes are intents before the decision");
         self.commit_in_two_phases(&delegated).await
     }
 
@@ -140,15 +166,16 @@ impl Coordinator {
         let local =
             if self.allows_fast_writes() { self.state.lock().note_last_intents() } else { Vec::new() };
         if local.is_empty() {
-            return self.flush().await.map(|()| Vec::new());
+            return self.flush(FlushCause::Commit).await.map(|()| Vec::new());
         }
 
         self.start_heartbeat();
         self.ensure_records().await?;
         let delegations = local.iter().map(|domicile| self.end(*domicile, TxnStatus::Delegated, &[]));
         let (delegating, proving) =
-            (futures::future::join_all(delegations), Box::pin(self.prove_deferred_early()));
-        let (flushed, records, ()) = futures::future::join3(self.flush(), delegating, proving).await;
+            (futures::future::join_all(delegations), Box::pin(self.prove_deferred_reads_early()));
+        let (flushed, records, ()) =
+            futures::future::join3(self.flush(FlushCause::Commit), delegating, proving).await;
         flushed?;
 
         // A delegation that has failed is sent again before the decision, which then deals with its error.
@@ -164,7 +191,7 @@ impl Coordinator {
 
     /// Proves the deferred reads up to the read timestamp, which spares the decision a round trip unless the writes are pushed. What
     /// fails here is tried again before the decision, which then deals with the error.
-    async fn prove_deferred_early(&self) {
+    async fn prove_deferred_reads_early(&self) {
         let (reads, at) = {
             let state = self.state.lock();
             (state.deferred_refreshes().collect::<Vec<_>>(), state.read_ts)
@@ -316,7 +343,7 @@ impl Coordinator {
     /// Notes that the transaction has committed, and has all that it has left cleaned up.
     pub async fn finish_commit(&self, record: &TxnReply, deciding: DomicileId) -> CommitInfo {
         let (ended, count) = self.ended(record, deciding);
-        let info = self.decided(record, count);
+        let info = self.decided(record, count, CommitProtocol::of_record(record));
         self.clean_up(ended).await;
         info
     }
@@ -369,7 +396,8 @@ impl Coordinator {
             state.mark_aborted(error);
         }
     }
-    pub fn decided(&self, record: &TxnReply, domiciles: usize) -> CommitInfo {
+    pub fn decided(&self, record: &TxnReply, domiciles: usize, protocol: CommitProtocol) -> CommitInfo {
+        self.services.counts.count_commit(protocol);
         let mut state = self.state.lock();
         assert!(state.committed.is_none(), "a transaction commits once");
         state.phase = Phase::Ended;

@@ -1,4 +1,4 @@
-//! One transaction's coordinator: its state and what it needs to send. The interceptors are in the files that follow.
+//! One transaction's coordinator: its state and what it needs to send. The other modules add its methods.
 
 use crate::{
     TxnError, TxnOptions,
@@ -30,6 +30,7 @@ pub(crate) struct Services {
     /// Runs the heartbeats. A lock may be taken on another runtime, whose threads compute for long.
     pub runtime: tokio::runtime::Handle,
     pub gateway_region: String,
+    pub counts: Arc<crate::counts::TxnCounts>,
     /// Its clones count the transactions that keep locks alive.
     pub lock_holders: Arc<()>,
     pub block_limits: OnceLock<crate::BlockLimits>,

@@ -7,7 +7,7 @@
 //! writes the rows blindly, behind all others. If it is then pushed too far, it deletes them and writes them under a new date.
 
 use crate::state::{Dated, DatedRow};
-use crate::{Transaction, TxnError, buffer::WriteKind, coordinator::Coordinator};
+use crate::{Transaction, TxnError, buffer::WriteKind, coordinator::Coordinator, counts::FlushCause};
 use kv::{Bytes, DomicileId, Key, KvError, Timestamp, encoding, error::TxnRetry, key};
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -93,6 +93,6 @@ impl Coordinator {
         }
         self.begin_dating();
         self.write_dated().await?;
-        self.flush().await
+        self.flush(FlushCause::Commit).await
     }
 }

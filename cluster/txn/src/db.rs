@@ -61,6 +61,7 @@ impl Db {
                 entropy,
                 resolver,
                 gateway_region,
+                counts: Arc::default(),
                 block_limits: Default::default(),
                 large_buffers: Arc::new(tokio::sync::Semaphore::new(crate::flush::LARGE_BUFFERS_MAX)),
                 lock_holders: Arc::default(),
@@ -88,6 +89,10 @@ impl Db {
     /// The region of this process; empty: not known.
     pub fn gateway_region(&self) -> &str {
         &self.services.gateway_region
+    }
+
+    pub fn counts(&self) -> &Arc<crate::TxnCounts> {
+        &self.services.counts
     }
 
     pub fn clock(&self) -> &Arc<Clock> {

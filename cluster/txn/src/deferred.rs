@@ -9,8 +9,8 @@
 use crate::state::State;
 use kv::{Key, Span, Timestamp, mvcc::LockStrength, request::Refresh};
 
-/// Deferred reads of one transaction.
-pub(crate) const DEFERRED_MAX: usize = 32;
+/// Deferred reads of one transaction before its commit.
+const DEFERRED_MAX: usize = 32;
 
 impl State {
     /// Defers all reads, if each is of a key that is locked and has a buffered write.

@@ -12,6 +12,7 @@ use crate::{
     TxnError,
     buffer::BufferedWrite,
     coordinator::{Coordinator, REFRESHES_MAX},
+    counts::FlushCause,
     state::{Phase, State},
 };
 use futures::future::BoxFuture;
@@ -117,7 +118,7 @@ impl Coordinator {
 
     /// Sends what is buffered, in parallel by range. A dropped or failed flush leaves the transaction usable for
     /// `rollback` and `rollback_to` only, because a part of the writes may be there.
-    pub fn flush(self: &Arc<Self>) -> BoxFuture<'_, Result<(), TxnError>> {
+    pub fn flush(self: &Arc<Self>, cause: FlushCause) -> BoxFuture<'_, Result<(), TxnError>> {
         Box::pin(async move {
             self.await_flushing().await?;
             let _alone = self.flush_gate.lock().await;
@@ -129,6 +130,7 @@ impl Coordinator {
                 }
                 state.begin_flush()?
             };
+            self.services.counts.count_flush(cause);
             self.or_incomplete(Box::pin(self.send_up_to(last))).await
         })
     }
@@ -147,6 +149,7 @@ impl Coordinator {
             state.buffer.flushing = Some(flushing);
             state.begin_flush()?
         };
+        self.services.counts.count_flush(FlushCause::Size);
 
         let coordinator = self.clone();
         let flush = runtime::trace::carry(async move {

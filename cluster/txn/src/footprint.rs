@@ -32,6 +32,8 @@ pub(crate) struct Footprint {
     unreplicated: BTreeMap<Key, LockStrength>,
     /// Where it may have stored locks. Only a resolution deletes them.
     pub with_stored_locks: BTreeSet<DomicileId>,
+    /// Batches that may have stored a lock. A batch counts from before it is sent, until a reply says that its locks were all deferred.
+    pub storing_batches: usize,
     /// The locks once more, by savepoint; from the first savepoint on.
     pub layers: Option<LockLayers>,
 }
@@ -99,7 +101,10 @@ impl Footprint {
         }
     }
 
-    /// Where locks may be left after the commit of `written`.
+    /// Where locks may be left after the commit of `written`. A write releases a lock in memory, but not a stored one.
+    ///
+    /// If a reply was lost and only the repeated request was deferred, a stored lock is missed. It is then removed like a lock whose
+    /// coordinator has died after its commit.
     pub fn locks_besides<'a>(
         &self,
         written: impl Iterator<Item = &'a Key>,
@@ -107,7 +112,7 @@ impl Footprint {
         if self.is_empty() {
             return BTreeMap::new(); // of most transactions: the keys need not be sorted
         }
-        let written: BTreeSet<&Key> = written.filter(|_| self.with_stored_locks.is_empty()).collect();
+        let written: BTreeSet<&Key> = written.filter(|_| self.storing_batches == 0).collect();
         let rest = |d: &DomicileFootprint| {
             d.locks.iter().filter(|s| !(s.is_point() && written.contains(&s.start))).collect::<Vec<_>>()
         };

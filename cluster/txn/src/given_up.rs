@@ -16,6 +16,10 @@ impl GivenUp {
         }
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub fn are_many(&self) -> bool {
         self.0.len() > GIVEN_UP_MAX
     }

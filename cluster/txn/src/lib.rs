@@ -1,12 +1,20 @@
-//! The coordinator of a transaction: buffering, refreshes, heartbeats, the commit. One file per interceptor, in the order in which
-//! a request passes them downwards.
+//! The coordinator of a transaction: buffering, refreshes, heartbeats, the commit.
+//!
+//! All handles of a [`Transaction`] share one `Coordinator`, whose `State` is behind one mutex. The modules are not layers: each adds
+//! the methods of one concern to these two types. Begin with `read` and `write`, and then read `try_commit` in `commit`, which
+//! puts the concerns in order.
 //!
 //! ```text
 //! Db / Transaction     what SQL sessions and background jobs call
 //!   read, write        requests of a statement; buffer: its writes, sent together with the commit
+//!   merge              scans that see the buffered writes
+//!   flush, packed      sends the buffer early, as intents; its form for large statements
+//!   lock, unique       explicit row locks; the locks of unique keys
+//!   nested             statements within a statement
 //!   reads_count        how many keys of each index were read, for whoever asks
 //!   sole_read          a transaction that reads one key and nothing else
 //!   presence           reads that ask only whether a key has a value: the parents of foreign keys
+//!   shared_checks      one batch for the new keys and the parents of one or more statements
 //!   sequence           savepoints: sequence numbers that were undone
 //!   view               what a cursor sees
 //!   unlock             frees the locks that were taken since a savepoint
@@ -24,6 +32,7 @@
 //!   commit             chooses how to commit; two phases, and several domiciles
 //!   deadline           limits of the commit timestamp that rise as leases are renewed
 //!   dated              rows whose keys tell when their transaction has committed
+//!   number             commits that increment a counter
 //!   one_batch          a commit together with all its writes
 //!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
@@ -32,6 +41,7 @@
 //!   prepared           a transaction that leaves its coordinator before its commit
 //! changes              reads what has been committed between two timestamps
 //! changes_reader       the same for many spans, in the order of their keys
+//! counts               totals of commits and flushes, for the metrics
 //! history              holds the collection of old versions back
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
@@ -44,6 +54,7 @@ mod changes_reader;
 mod commit;
 mod coordinator;
 mod copy_reads;
+mod counts;
 mod dated;
 mod db;
 mod deadline;
@@ -57,6 +68,7 @@ mod footprint;
 mod given_up;
 mod heartbeat;
 pub mod history;
+mod merge;
 mod nested;
 mod nesting;
 mod number;
@@ -73,6 +85,7 @@ mod refresh;
 mod release;
 mod sequence;
 mod settle;
+mod shared_checks;
 mod sole_read;
 mod staged;
 mod state;
@@ -92,6 +105,7 @@ pub use changes::{ChangesAt, ChangesOptions};
 pub use changes_reader::{Awaited, ChangesReader, ChangesSource, Hindered, Hindrance, ReaderOptions};
 pub use commit::CommitInfo;
 pub use copy_reads::CopyReads;
+pub use counts::TxnCounts;
 pub use dated::DATED_WITHIN_NS;
 pub use db::{Db, DbOptions};
 pub use deadline::Deadline;

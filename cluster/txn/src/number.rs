@@ -3,7 +3,10 @@
 //! The transaction does not read the counter, so other numbered commits never make it restart. The increment rides in the batch
 //! of a one-phase commit and then holds no lock. Otherwise it is the last intent, so nobody waits for a row while holding it.
 
-use crate::{TxnError, buffer::WriteKind, coordinator::Coordinator, read::Values, state::State, view::View};
+use crate::{
+    TxnError, buffer::WriteKind, coordinator::Coordinator, counts::FlushCause, read::Values, state::State,
+    view::View,
+};
 use kv::{BatchReply, Key, Reply, key, mvcc::LockStrength, request::WaitPolicy};
 use std::sync::Arc;
 
@@ -33,7 +36,7 @@ impl Coordinator {
         };
 
         if !is_one_batch {
-            self.flush().await?;
+            self.flush(FlushCause::Commit).await?;
         }
         self.check_required().await?;
         self.write(counter, WriteKind::Increment, 0).await

@@ -13,6 +13,7 @@ use crate::{
     CommitInfo, TxnError,
     buffer::BufferedWrite,
     coordinator::{Coordinator, Gate, REFRESHES_MAX},
+    counts::CommitProtocol,
     settle::Decision,
     state::{Phase, Requirement, State},
 };
@@ -341,7 +342,7 @@ impl Coordinator {
             if is_released { locks_outside(batch.other_locks, &batch.writes) } else { batch.other_locks };
 
         let left = self.left_of_one_batch(record, batch.domicile, locks);
-        let info = self.decided(record, 1);
+        let info = self.decided(record, 1, CommitProtocol::of_record(record));
         if let Some(left) = left {
             self.clean_up(left).await;
         }

@@ -36,6 +36,20 @@ impl Lane {
         BlockWrite::take(&mut &self.bytes[offset as usize..]).expect("a slot points at a write")
     }
 
+    fn unpack(&self, slot: Slot) -> BufferedWrite {
+        let BlockWrite { key, sequence, action } = self.write(slot.offset);
+        let kind = match action {
+            Action::Put(value) => WriteKind::Put(Bytes::copy_from_slice(value)),
+            Action::Delete => WriteKind::Delete,
+            Action::Conditional { value, expected } => WriteKind::Conditional {
+                value: Bytes::copy_from_slice(value),
+                expected: expected.map(Bytes::copy_from_slice),
+                check: slot.check.expect("a conditional write has a check"),
+            },
+        };
+        BufferedWrite { key: Key::copy_from_slice(key), kind, sequence, tag: slot.tag }
+    }
+
     /// How many writes lie at or below `sequence`, and their bytes.
     fn up_to(&self, sequence: u32) -> (usize, usize) {
         let count = self.slots.partition_point(|slot| self.write(slot.offset).sequence <= sequence);
@@ -143,14 +157,31 @@ impl Packed {
         Some(lane.write(lane.slots[at].offset).value().map(Bytes::copy_from_slice))
     }
 
-    /// Whether a write up to `sequence` goes to an index that `span` may meet.
-    pub fn may_touch(&self, span: &Span, sequence: u32) -> bool {
-        let is_before_end = |lane: u128| {
+    /// The lanes of the indexes that `span` may meet.
+    fn lanes_in<'a>(&'a self, span: &'a Span) -> impl Iterator<Item = &'a Lane> {
+        let is_before_end = move |lane: u128| {
             let prefix = &lane.to_be_bytes()[16 - INDEX_PREFIX_LEN..];
             lane == lane_of(&span.start) || prefix < &span.end[..]
         };
-        let mut met = self.lanes.range(lane_of(&span.start)..).take_while(|(lane, _)| is_before_end(**lane));
-        met.any(|(_, lane)| lane.write(0).sequence <= sequence)
+        let met = self.lanes.range(lane_of(&span.start)..).take_while(move |(lane, _)| is_before_end(**lane));
+        met.map(|(_, lane)| lane)
+    }
+
+    /// Whether a write up to `sequence` goes to an index that `span` may meet.
+    pub fn may_touch(&self, span: &Span, sequence: u32) -> bool {
+        self.lanes_in(span).any(|lane| lane.write(0).sequence <= sequence)
+    }
+
+    /// Copies the writes up to `sequence` in `span`, by key and then from the oldest to the newest.
+    pub fn writes_in(&self, span: &Span, sequence: u32) -> Vec<BufferedWrite> {
+        let mut writes = Vec::new();
+        for lane in self.lanes_in(span) {
+            let (count, _) = lane.up_to(sequence);
+            let tree = lane.tree(count);
+            let within = tree.range((span.start.clone(), 0)..).take_while(|(key, _)| span.contains(key));
+            writes.extend(within.filter(|(_, at)| *at < count).map(|(_, at)| lane.unpack(lane.slots[*at])));
+        }
+        writes
     }
 
     /// Whether a condition of a write after `sequence` must be known at the end of its statement.

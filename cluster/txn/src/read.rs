@@ -3,6 +3,7 @@
 use crate::{
     TxnError,
     coordinator::{Coordinator, Gate, REFRESHES_MAX},
+    counts::FlushCause,
     state::State,
     view::View,
     weak::{Basis, Reads},
@@ -15,7 +16,6 @@ use kv::{
     reply::{GetReply, ReplyUnion, Row},
     request::{ColumnIds, Get, Scan, WaitPolicy},
 };
-use kv_client::spans::SpanSet;
 use std::sync::Arc;
 
 /// Keys or spans that one batch of reads names at most.
@@ -38,7 +38,7 @@ pub struct ScanOptions {
     pub wait: WaitPolicy,
     /// With `Skip` and a lock: rows that were written after the read timestamp may be left out too.
     pub skips_newer: bool,
-    /// Rows at most; 0: no limit.
+    /// Rows at most; 0: no limit. A locking scan may return fewer although more follow.
     pub keys_max: u64,
     /// Bytes at most, about; the first row always comes. 0: no limit.
     pub bytes_max: u64,
@@ -108,6 +108,8 @@ pub(crate) struct BatchLimits {
     pub untracked: usize,
     /// See `Header::locks_only_absent`.
     pub locks_only_absent: bool,
+    /// Replaces the transaction's limit on the wait for a lock.
+    pub lock_timeout_ms: Option<u64>,
 }
 
 impl Coordinator {
@@ -222,13 +224,9 @@ impl Coordinator {
         self: &Arc<Self>,
         span: Span,
         options: ScanOptions,
-        mut view: View,
+        view: View,
     ) -> Result<ScanPage, TxnError> {
-        let sequence = view.fix(&self.state.lock());
-        if self.state.lock().buffer.touches(&span, sequence) {
-            self.flush().await?;
-        }
-        let mut pages = self.scan_at_ranges(vec![span], options, view).await?;
+        let mut pages = self.scan_with_buffer(vec![span], options, view).await?;
         pages.pop().ok_or_else(|| KvError::bug("a scan was not answered").into())
     }
 
@@ -238,7 +236,7 @@ impl Coordinator {
             let sequence = view.sequence(&state);
             spans.iter().any(|span| state.buffer.touches(span, sequence))
         };
-        if is_written { self.flush().await } else { Ok(()) }
+        if is_written { self.flush(FlushCause::Scan).await } else { Ok(()) }
     }
 
     pub async fn parts(self: &Arc<Self>, span: Span, view: View) -> Result<Vec<Span>, TxnError> {
@@ -247,7 +245,7 @@ impl Coordinator {
             state.usable()?;
             if view.is_of_current_statement(&state) { state.timeout_ms()? } else { 0 }
         };
-        self.flush_for(std::slice::from_ref(&span), view).await?;
+        self.prepare_scans(std::slice::from_ref(&span), view).await?;
 
         let parts = if span.is_point() {
             vec![span]
@@ -262,36 +260,24 @@ impl Coordinator {
         self: &Arc<Self>,
         spans: &[Span],
         options: ScanOptions,
-        mut view: View,
+        view: View,
     ) -> Result<Vec<ScanPage>, TxnError> {
         if spans.is_empty() {
             return Ok(Vec::new());
         }
         let (asked, unreached) = spans.split_at(spans.len().min(READS_MAX));
 
-        let mut covered = SpanSet::new(usize::MAX);
-        asked.iter().for_each(|span| covered.insert(span.clone()));
-        let is_written = {
-            let state = self.state.lock();
-            let sequence = view.fix(&state);
-            let mut seen = state.buffer.writes().iter().filter(|w| w.sequence <= sequence);
-            seen.any(|w| covered.covers(&Span::point(w.key.clone())))
-                || asked.iter().any(|span| state.buffer.packed.may_touch(span, sequence))
-        };
-        if is_written {
-            self.flush().await?;
-        }
-
         // Only a span with an end can be resumed.
         let asked = asked.iter().map(|span| Span::new(span.start.clone(), span.end_key())).collect();
-        let mut pages = self.scan_at_ranges(asked, options, view).await?;
+        let mut pages = self.scan_with_buffer(asked, options, view).await?;
         pages.extend(
             unreached.iter().map(|span| ScanPage { resume: Some(span.clone()), ..ScanPage::default() }),
         );
         Ok(pages)
     }
 
-    async fn scan_at_ranges(
+    /// Scans spans at their ranges, past the buffer.
+    pub async fn scan_at_ranges(
         self: &Arc<Self>,
         spans: Vec<Span>,
         options: ScanOptions,
@@ -418,6 +404,7 @@ impl Coordinator {
         header.lock_generation = state.store_locks_of(requests, view.basis);
         header.may_defer_locks = header.lock_generation != 0 && state.may_defer_locks(requests);
         header.locks_only_absent = limits.locks_only_absent;
+        header.lock_timeout_ms = limits.lock_timeout_ms.unwrap_or(header.lock_timeout_ms);
         header.skips_newer = limits.skips_newer;
         header.keys_max = limits.keys_max;
         header.bytes_max = limits.bytes_max;

@@ -11,6 +11,7 @@ use crate::{
     CommitInfo, TxnError,
     buffer::BufferedWrite,
     coordinator::Coordinator,
+    counts::CommitProtocol,
     settle::Decision,
     state::{Phase, State},
 };
@@ -170,7 +171,7 @@ impl Coordinator {
         {
             self.services.resolver.submit_or_leave(left);
         }
-        Some(self.decided(&record, 1))
+        Some(self.decided(&record, 1, CommitProtocol::Parallel))
     }
 }
 

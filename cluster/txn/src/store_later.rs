@@ -93,7 +93,7 @@ impl Coordinator {
     ///
     /// # Errors
     /// As `store_before_commit`.
-    pub async fn store_all_deferred(&self) -> Result<(), TxnError> {
+    pub async fn store_all_deferred_locks(&self) -> Result<(), TxnError> {
         let Some(gate) = self.state.lock().stored.storing.clone() else { return Ok(()) };
         let _alone = gate.lock().await;
         self.store_deferred(|_, _, _| true).await
@@ -106,7 +106,7 @@ impl Coordinator {
     ) -> Result<(), TxnError> {
         let mut sends = Vec::new();
         {
-            let state = self.state.lock();
+            let mut state = self.state.lock();
             let mut by_lease: BTreeMap<u64, Vec<(Key, LockStrength)>> = BTreeMap::new();
             for (key, lock) in &state.stored.deferred {
                 if !state.stored.has_lost_one && is_due(&state, key, lock) {
@@ -116,6 +116,7 @@ impl Coordinator {
                         .push((key.clone(), lock.strength));
                 }
             }
+            state.footprint.storing_batches += by_lease.len();
             for (lease_sequence, locks) in by_lease {
                 sends.push(self.store_under(self.storing_batch(&state, lease_sequence, &locks), locks));
             }

@@ -11,8 +11,8 @@
 
 use crate::{TxnError, coordinator::Coordinator, state::State, weak::Basis};
 use kv::{
-    BatchReply, DomicileId, Key, Reply, Request, Timestamp, key, mvcc::LockStrength, stored_lock::Deferral,
-    transaction::HEARTBEAT_EXPIRY_MS,
+    BatchReply, DomicileId, Key, Reply, Request, Timestamp, key, mvcc::LockStrength, reply::ReplyUnion,
+    stored_lock::Deferral, transaction::HEARTBEAT_EXPIRY_MS,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ use std::{
 /// A statement that has so many locks keeps further ones in memory, where the commit proves them.
 const STATEMENT_LOCKS_MAX: usize = 10_000;
 /// Locks of one transaction that wait to be stored. Further ones are stored at once.
-const DEFERRED_LOCKS_MAX: usize = 256;
+pub(crate) const DEFERRED_LOCKS_MAX: usize = 256;
 
 /// A lock that waits to be stored: see `store_later`.
 #[derive(Clone, Copy)]
@@ -75,6 +75,7 @@ impl State {
                 self.stored.of_statement += rows.keys.len();
             }
         }
+        self.footprint.storing_batches += 1;
         self.stored.generation()
     }
 
@@ -88,6 +89,13 @@ impl State {
 
     /// Notes the locks that ranges have granted without storing them.
     pub fn note_deferrals(&mut self, requests: &[Request], reply: &BatchReply) {
+        let is_deferred =
+            |union: &ReplyUnion| matches!(&union.reply, Some(Reply::Get(got)) if got.deferral.is_some());
+        if !reply.replies.is_empty() && reply.replies.iter().all(is_deferred) {
+            // The transaction may have ended meanwhile, which resets its footprint.
+            self.footprint.storing_batches = self.footprint.storing_batches.saturating_sub(1);
+        }
+
         for (request, union) in requests.iter().zip(&reply.replies) {
             let Some(Reply::Get(got)) = &union.reply else { continue };
             let Some(deferral) = got.deferral.filter(|_| request.is_write() && !got.skipped) else {

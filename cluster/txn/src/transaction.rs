@@ -5,6 +5,7 @@ use crate::{
     TxnError, TxnErrorKind,
     buffer::{Check, WriteKind},
     coordinator::Coordinator,
+    counts::FlushCause,
     read::Values,
     reads_count::{KeysRead, ReadsCount, ScannedFor},
     view::{KeptValues, Owner, View},
@@ -292,7 +293,12 @@ impl Transaction {
         Box::pin(async move { self.inner.scan_many(spans, options, self.view).await })
     }
 
-    /// Flushes if a scan of one of the spans would. Such scans may then be dropped without harm to the transaction.
+    /// Flushes if a scan of the spans without locks might. Such scans may then be dropped without harm to the transaction.
+    pub async fn prepare_scans(&self, spans: &[Span]) -> Result<(), TxnError> {
+        self.inner.prepare_scans(spans, self.view).await
+    }
+
+    /// Flushes if this handle sees a buffered write in one of the spans. No scan or remote task flushes for them afterwards.
     pub async fn flush_for(&self, spans: &[Span]) -> Result<(), TxnError> {
         self.inner.flush_for(spans, self.view).await
     }
@@ -300,7 +306,7 @@ impl Transaction {
     /// Cuts a span of one domicile at the borders of its ranges, for scans that run at the same time. The parts ascend, cover the span
     /// exactly and are bounded in number; the borders may be stale. A domicile that hides its keys from here comes in one part.
     ///
-    /// Own writes in the span are flushed, so a scan of a part may be dropped. It must not be left unpolled: see `driven`.
+    /// It includes `prepare_scans`, so a scan of a part may be dropped. It must not be left unpolled: see `driven`.
     pub fn parts(&self, span: Span) -> BoxFuture<'_, Result<Vec<Span>, TxnError>> {
         Box::pin(async move { self.inner.parts(span, self.view).await })
     }
@@ -379,7 +385,7 @@ impl Transaction {
     }
     /// Sends what is buffered, in parallel by range: only for writes that others must see as locks at once, or that are many.
     pub async fn flush(&self) -> Result<(), TxnError> {
-        self.inner.flush().await
+        self.inner.flush(FlushCause::Statement).await
     }
 
     /// Whether many writes should be sent before the commit, because they may take longer than its deadlines allow. Those that
@@ -391,7 +397,7 @@ impl Transaction {
     /// Flushes, and returns what `Db::begin_as` needs to see the writes so far, in any process.
     pub fn share_writes(&self) -> BoxFuture<'_, Result<kv::Txn, TxnError>> {
         Box::pin(async move {
-            self.inner.flush().await?;
+            self.inner.flush(FlushCause::Task).await?;
             let state = self.inner.state.lock();
             Ok(state.proto(self.id(), self.start_ts(), state.sequences.last()))
         })
@@ -488,7 +494,7 @@ impl Transaction {
     }
     /// Flushes; reads of the same statement then see all that was written until now (constraint checks at its end).
     pub async fn step(&self) -> Result<(), TxnError> {
-        self.inner.flush().await?;
+        self.inner.flush(FlushCause::Statement).await?;
         self.inner.state.lock().sequences.step();
         Ok(())
     }

@@ -1,12 +1,14 @@
-//! Writes: buffered until the transaction ends, or earlier when the buffer is full or a scan must see them.
+//! Writes: buffered until the transaction ends, or earlier when the buffer is full or others must see them.
 
 use crate::{
     TxnError,
     buffer::{BufferedWrite, Check, WriteKind},
     coordinator::{Coordinator, REFRESHES_MAX},
+    counts::FlushCause,
     flush::Due,
     read::Values,
     state::{Requirement, State},
+    stored::DEFERRED_LOCKS_MAX,
     weak::Basis,
 };
 use kv::{
@@ -18,8 +20,11 @@ use kv::{
 };
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Conditions that are looked at before their writes are sent; a statement with more sends the writes at once.
+/// Conditions of one statement that a locking read checks in any transaction.
 const CONDITIONS_MAX: usize = 16;
+/// Conditions of a whole transaction that locking reads check, if it can still commit in one phase. Further locks would have to be
+/// stored, or could be lost in a failover, so intents serve better.
+const ONE_PHASE_CONDITIONS_MAX: usize = DEFERRED_LOCKS_MAX;
 /// Keys that must be free are looked at together, and before the statement ends if there are so many.
 const ABSENCES_MAX: usize = 4_000;
 
@@ -88,14 +93,14 @@ impl Coordinator {
             weak.note_write(key, sequence);
         }
         state.tasks.note_write(key);
-        Ok(self.after_write(state))
+        Ok(if state.buffer.held_up_to.is_some() { Due::Nothing } else { self.after_write(state) })
     }
 
     pub async fn attend_to(self: &Arc<Self>, due: Due) -> Result<(), TxnError> {
         match due {
             Due::Nothing => {}
             Due::Yield => tokio::task::yield_now().await,
-            Due::Flush => Box::pin(self.flush()).await?,
+            Due::Flush => Box::pin(self.flush(FlushCause::Size)).await?,
             Due::BeginFlush => Box::pin(self.begin_flush()).await?,
         }
         Ok(())
@@ -164,21 +169,40 @@ impl Coordinator {
         self.check_absences().await?;
         let (must_flush, given_up) = {
             let state = &mut *self.state.lock();
-            let are_many =
-                state.given_up.are_many() || state.buffer.conditions().nth(CONDITIONS_MAX).is_some();
-            (are_many || self.must_flush_packed(state), state.take_given_up())
+            (self.must_flush_at_end(state), state.take_given_up())
         };
 
         if must_flush {
-            self.flush().await?;
+            self.flush(FlushCause::Size).await?;
         } else {
-            let (locked, checked) = futures::join!(self.lock_given_up(given_up), self.check_conditions());
+            let (locked, checked) = futures::join!(self.lock_given_up(given_up), self.check_conditions(None));
             checked.and(locked)?;
         }
         self.check_required().await
     }
 
-    async fn check_conditions(self: &Arc<Self>) -> Result<(), TxnError> {
+    /// Whether the end of a statement sends the writes, whose ranges then check the conditions.
+    pub fn must_flush_at_end(&self, state: &State) -> bool {
+        let buffer = &state.buffer;
+        if state.given_up.are_many() || self.must_flush_packed(state) {
+            return true;
+        }
+
+        let has_many = || buffer.conditions().nth(CONDITIONS_MAX).is_some() && !self.fits_one_phase(state);
+        buffer.held_up_to.is_none() && (buffer.is_full() || has_many())
+    }
+
+    /// Whether locks in memory can keep all conditions until a commit in one phase.
+    fn fits_one_phase(&self, state: &State) -> bool {
+        let writes = state.buffer.writes();
+        let conditions = writes.iter().filter(|write| matches!(write.kind, WriteKind::Conditional { .. }));
+        !(state.buffer.is_stream || state.footprint.has_intents() || state.tasks.is_leaf())
+            && conditions.count() <= ONE_PHASE_CONDITIONS_MAX
+            && self.are_in_one_range(writes.iter().map(|write| &write.key))
+    }
+
+    /// Checks the conditions that are due. With `parents` the batch is a shared one, and the result says whether all are present.
+    pub async fn check_conditions(self: &Arc<Self>, parents: Option<&[Key]>) -> Result<bool, TxnError> {
         // After a flush beside this, the reads below would find the very writes that they check.
         let _alone = self.flush_gate.lock().await;
         let (open, sequence) = {
@@ -186,8 +210,8 @@ impl Coordinator {
             state.usable()?;
             (state.buffer.conditions().cloned().collect::<Vec<_>>(), state.sequences.last())
         };
-        if open.is_empty() {
-            return Ok(());
+        if open.is_empty() && parents.is_none() {
+            return Ok(true);
         }
         // What earlier writes of this transaction have left is known here.
         let mut found: BTreeMap<u32, Option<Bytes>> = {
@@ -200,11 +224,18 @@ impl Coordinator {
         let view = self.state.lock().check_view(sequence);
 
         // The value that is in the way of a new row stays where it is.
+        let mut has_parents = true;
         for values in [Values::None, Values::All] {
             let is_new = |w: &BufferedWrite| matches!(w.kind, WriteKind::Conditional { expected: None, .. });
             let unknown = open.iter().filter(|w| is_new(w) == (values == Values::None));
             let unknown = unknown.filter(|w| !found.contains_key(&w.sequence));
             let (writes, keys): (Vec<u32>, Vec<Key>) = unknown.map(|w| (w.sequence, w.key.clone())).unzip();
+            if let Some(parents) = parents.filter(|_| values == Values::None) {
+                let (read, are_present) = Box::pin(self.lock_with_parents(&keys, parents, view)).await?;
+                found.extend(writes.into_iter().zip(read));
+                has_parents = are_present;
+                continue;
+            }
             let read =
                 self.get_at_ranges(&keys, LockStrength::NoKeyUpdate, WaitPolicy::Block, view, values).await?;
             found.extend(writes.into_iter().zip(read.into_iter().map(|reply| reply.value)));
@@ -217,7 +248,7 @@ impl Coordinator {
             }
         }
         self.state.lock().buffer.conditions_hold(&certain);
-        Ok(())
+        Ok(has_parents)
     }
 
     /// As `react`, and finds the tag of the write whose condition failed.

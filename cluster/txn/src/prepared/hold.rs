@@ -7,6 +7,7 @@ use super::directory::{PREPARED_MAX, PreparedTxn, Progress};
 use crate::{
     Db, Transaction, TxnError,
     coordinator::{Coordinator, REFRESHES_MAX},
+    counts::FlushCause,
     heartbeat::lock_request,
     refresh::REFRESH_SPANS_MAX,
     state::{Phase, State},
@@ -135,6 +136,7 @@ impl State {
     }
 
     fn note_storing(&mut self, span: Span) {
+        self.footprint.storing_batches += 1;
         self.footprint.with_stored_locks.extend(key::domicile_of(&span.start).ok());
         self.footprint.lock(span, false);
     }
@@ -158,7 +160,7 @@ impl Coordinator {
         self.store_remembered_locks().await?;
         // Its proofs may take more locks, and nobody would store those later.
         self.state.lock().stored.may_defer = false;
-        self.store_all_deferred().await?;
+        self.store_all_deferred_locks().await?;
 
         // A key with a buffered write will be kept by its intent.
         let mut held = {
@@ -183,7 +185,7 @@ impl Coordinator {
 
         // Reads first: of two transactions that read what the other writes, the second fails here instead of waiting in its flush.
         self.hold_further_reads(held, may_hold).await?;
-        self.flush().await?;
+        self.flush(FlushCause::Commit).await?;
         for _ in 0..REFRESHES_MAX {
             if self.state.lock().weak.is_some() {
                 self.prove_before_decision().await?;

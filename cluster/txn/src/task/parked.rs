@@ -7,6 +7,7 @@ use crate::{
     TxnError, Values,
     buffer::{BufferedWrite, WriteKind},
     coordinator::Coordinator,
+    counts::FlushCause,
     view::View,
 };
 use kv::{Bytes, DomicileId, KvError, key, mvcc::LockStrength, request::WaitPolicy};
@@ -48,7 +49,7 @@ impl Coordinator {
             return Ok(Bytes::new());
         }
 
-        self.flush().await?;
+        self.flush(FlushCause::Task).await?;
         let keys = [key::parked(ticket.domicile, self.id, ticket.sequence)];
         let read = self.get_at_ranges(
             &keys,

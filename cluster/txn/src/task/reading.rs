@@ -18,6 +18,7 @@ use super::wide::whole_indexes;
 use crate::{
     Db, Transaction, TxnError, TxnOptions,
     coordinator::Coordinator,
+    counts::FlushCause,
     observed_clocks::ObservedClocks,
     sequence::Sequences,
     state::{Phase, State},
@@ -95,7 +96,7 @@ impl Coordinator {
             task.spans.iter().any(|span| state.buffer.touches(span, sequence))
         };
         if is_written {
-            self.flush().await?;
+            self.flush(FlushCause::Task).await?;
         }
 
         if let Basis::Snapshot(snapshot) = view.basis {

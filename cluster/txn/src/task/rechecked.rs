@@ -5,6 +5,7 @@ use super::proofs::{LeafProofs, ProofBatch};
 use crate::{
     Transaction, TxnError,
     coordinator::Coordinator,
+    counts::FlushCause,
     state::{READ_SPANS_BYTES_MAX, State},
 };
 use kv::{DomicileId, Key, KvError, Timestamp};
@@ -47,7 +48,7 @@ impl Coordinator {
             }
         }
         // The buffered writes prove their rows only at the old read timestamp.
-        self.flush().await?;
+        self.flush(FlushCause::Task).await?;
 
         let _alone = self.read_gate.write().await;
         let state = &mut *self.state.lock();

@@ -4,6 +4,7 @@ use super::rechecked::RecheckedLeaf;
 use crate::{
     TxnError,
     coordinator::Coordinator,
+    counts::FlushCause,
     state::{Phase, State},
 };
 use futures::future::try_join_all;
@@ -177,7 +178,7 @@ impl Coordinator {
         if self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
-        self.flush().await?;
+        self.flush(FlushCause::Task).await?;
 
         let reply = {
             // Sequence numbers must reach a key in order, so a task that writes counts as a flush.

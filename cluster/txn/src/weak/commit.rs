@@ -13,11 +13,12 @@ use super::{
 use crate::{
     Transaction, TxnError,
     coordinator::Coordinator,
-    deferred::DEFERRED_MAX,
+    counts::FlushCause,
     lock::UNCHANGED_ROWS_MIN,
     read::READS_MAX,
     refresh::REFRESH_SPANS_MAX,
     state::{READ_SPANS_BYTES_MAX, State},
+    stored::DEFERRED_LOCKS_MAX,
 };
 use kv::{
     Key, KvError, Reply, Request, Span, Timestamp,
@@ -43,7 +44,7 @@ impl State {
 
     /// Makes deferred reads of all proofs, if each is of a row with a buffered write; says whether it did.
     fn defer_proofs(&mut self) -> bool {
-        let room = DEFERRED_MAX.saturating_sub(self.deferred.len());
+        let room = DEFERRED_LOCKS_MAX.saturating_sub(self.deferred.len());
         let proofs = self.proofs();
         let keys: Vec<Refresh> = proofs.of_keys().take(room + 1).collect();
         let has_spans = KINDS.iter().any(|kind| proofs.of_spans(*kind).next().is_some());
@@ -128,7 +129,7 @@ impl Coordinator {
 
     /// Lays the intents. Many rows that were read together are then proved by one pass, and for good: the intents keep them.
     async fn settle_written(self: &Arc<Self>) -> Result<(), TxnError> {
-        self.flush().await?;
+        self.flush(FlushCause::Commit).await?;
         let written = {
             let mut state = self.state.lock();
             let ignored = state.sequences.ignored().to_vec();

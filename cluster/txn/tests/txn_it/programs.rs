@@ -209,6 +209,7 @@ async fn a_program_sees_own_writes_as_its_view_does() {
     txn.delete(row(D, 100)).await.unwrap();
     let cursor = txn.cursor();
     txn.put(row(D, 500), bytes(500)).await.unwrap();
+    txn.flush().await.unwrap();
 
     assert_eq!(sum(&txn, table(), summing()).await.unwrap(), (all_but(&[100]).plus(1, 500), 1));
     assert_eq!(sum(&cursor, table(), summing()).await.unwrap(), (all_but(&[100]), 1));
@@ -363,6 +364,7 @@ async fn parts_cover_the_span_and_are_scanned_together_at_one_timestamp() {
 
     let reader = f.begin();
     reader.delete(row(D, 7)).await.unwrap();
+    reader.flush().await.unwrap();
     let parts = reader.parts(table()).await.unwrap();
     let between = |start, end| Span::new(row(D, start), row(D, end));
     assert_eq!(parts, [between(0, 50), between(50, 120), between(120, 1 << 20)]);

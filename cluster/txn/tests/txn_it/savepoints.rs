@@ -31,6 +31,7 @@ async fn a_rollback_frees_the_locks_since_its_savepoint_and_no_others() {
     txn.put(row(16, 2), bytes(2)).await.unwrap();
 
     let outer = txn.savepoint();
+    txn.flush().await.unwrap();
     let locking = ScanOptions { lock: LockStrength::Exclusive, ..Default::default() };
     txn.scan(Span::new(row(16, 0), row(16, 4)), locking).await.unwrap();
     let inner = txn.savepoint();

@@ -176,7 +176,7 @@ async fn a_refused_flush_takes_nothing_from_before_the_savepoint() {
 }
 
 #[tokio::test]
-async fn reads_at_once_see_what_one_of_them_is_sending() {
+async fn reads_see_what_a_concurrent_flush_is_sending() {
     let cluster = Cluster::new(&[16]);
     let (db, faults) = cluster.faulty(0, 0);
     let txn = db.begin(TxnOptions::default());
@@ -188,7 +188,8 @@ async fn reads_at_once_see_what_one_of_them_is_sending() {
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         *faults.filter.lock() = None;
     };
-    let (a, b, one, ()) = tokio::join!(scan(), scan(), txn.get(row(16, 1)), deliver);
+    let (a, flushed, b, one, ()) = tokio::join!(scan(), txn.flush(), scan(), txn.get(row(16, 1)), deliver);
+    flushed.unwrap();
     assert_eq!((a.unwrap().rows.len(), b.unwrap().rows.len()), (1, 1));
     assert_eq!(one.unwrap(), Some(bytes(1)));
     txn.commit().await.unwrap();

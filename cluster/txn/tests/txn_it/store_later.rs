@@ -13,7 +13,13 @@ use kv::{
     request::{AdminTransferLease, RangeInfo, WaitPolicy},
     transaction::LOCK_AGAIN_INTERVAL_MS,
 };
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 use txn::{Db, Isolation, Transaction, TxnErrorKind, Values};
 
 fn holder(db: &Db) -> Transaction {
@@ -79,6 +85,35 @@ async fn a_short_transaction_replicates_its_locks_together_or_not_at_all() {
     // The locks of the rows that are not written, the commit, the release, and perhaps an extension of the lease.
     let commands = range_info(&db).await.applied_index - before;
     assert!(commands <= 4, "{commands} commands for {ROWS} locks");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_lock_of_a_written_row_needs_a_clean_up_only_if_it_was_stored() {
+    let (cells, db) = with_parent().await;
+    for case in ["deferred", "stored by a reminder", "stored under a savepoint"] {
+        let faults = Faults::new(cells.transport(), 1, 0, 0);
+        let resolutions = Arc::new(AtomicUsize::new(0));
+        let counter = resolutions.clone();
+        *faults.filter.lock() = Some(Box::new(move |request| {
+            counter.fetch_add(usize::from(matches!(request, Request::ResolveIntent(_))), Ordering::Relaxed);
+            true
+        }));
+
+        let txn = holder(&cells.db_over(faults));
+        lock(&txn, parent()).await;
+        if case == "stored by a reminder" {
+            tokio::time::sleep(Duration::from_millis(3 * LOCK_AGAIN_INTERVAL_MS)).await;
+        } else if case == "stored under a savepoint" {
+            txn.savepoint();
+        }
+        lock(&txn, parent()).await;
+        txn.delete(parent()).await.unwrap();
+        txn.await_release_at_end();
+        assert!(txn.commit().await.unwrap().one_phase, "{case}");
+
+        assert_eq!(resolutions.load(Ordering::Relaxed) == 0, case == "deferred", "{case}");
+        assert!(!is_locked(&db).await, "{case}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

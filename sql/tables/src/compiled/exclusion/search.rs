@@ -95,6 +95,8 @@ impl Search<'_> {
         let mut unread = Some(span).filter(|span| span.start < span.end);
         while let Some(span) = unread.take() {
             let options = ScanOptions { reverse, keys_max, values: Values::None, ..Default::default() };
+            // Rivals must find the own entries as intents, and a merged scan could read past the nearest entry.
+            self.txn.flush_for(std::slice::from_ref(&span)).await?;
             let page = self.txn.scan(span.clone(), options).await?;
             let keys = || page.rows.iter().map(|row| &row.key);
             if let Some(rival) = keys().find(|key| self.is_rival(entry, key)) {

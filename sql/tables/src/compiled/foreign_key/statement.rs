@@ -18,13 +18,15 @@ use crate::compiled::exclusion::Commit;
 use crate::compiled::triggers::Firing;
 use crate::error::{SqlError, SqlResult};
 use crate::host::Host;
+use catalog::LocalityKind;
 use catalog::foreign_key::Action;
+use kv::Key;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use txn::Hold;
 
-/// Packed bytes of the keys of one constraint whose parents the commit itself looks for.
+/// Packed bytes of the keys of one constraint whose parents are looked for in the batch of the commit, or of the unique keys.
 const REQUIRED_BYTES_MAX: usize = 1 << 10;
 /// The tags of such conditions begin here; lower ones are numbers of unique indexes.
 pub const REQUIRED_TAG_FIRST: u64 = 1 << 32;
@@ -41,20 +43,87 @@ pub async fn end_statement(scope: &Scope, changes: Changes, deferred: &mut Defer
 ///
 /// # Errors
 /// As `end_statement`.
-pub async fn check_statement(
-    scope: &Scope,
-    Acted { suspects, written }: Acted,
-    deferred: &mut Deferred,
-) -> SqlResult<()> {
-    let (later, now): (Vec<_>, Vec<_>) =
-        suspects.into_iter().partition(|s| deferred.is_deferred(&s.link.key));
+pub async fn check_statement(scope: &Scope, acted: Acted, deferred: &mut Deferred) -> SqlResult<()> {
+    let checks = Checks::new(scope.clone(), acted, deferred);
+    checks.run().await?;
+    checks.defer_rest(deferred)
+}
 
-    // Unique keys and foreign keys take one round trip together. As in PostgreSQL, a duplicate key is told first.
-    let (unique, foreign) = tokio::join!(scope.txn.end_statement(), verify(scope, &now, written, Hold::Lock));
-    unique?;
-    foreign?;
+/// The checks with which a statement ends in a transaction that goes on.
+pub struct Checks {
+    scope: Scope,
+    immediate: Vec<Suspects>,
+    deferred: Vec<Suspects>,
+    written: Written,
+    parents: Option<Vec<Key>>,
+}
 
-    later.into_iter().try_for_each(|suspects| deferred.add(scope, suspects))
+impl Checks {
+    pub fn new(scope: Scope, Acted { suspects, written }: Acted, modes: &Deferred) -> Checks {
+        let (deferred, immediate): (Vec<_>, Vec<_>) =
+            suspects.into_iter().partition(|list| modes.is_deferred(&list.link.key));
+
+        // A GLOBAL parent is read nearby, without a lock. An error comes again from `verify`, after those of unique keys.
+        let parents = immediate.iter().try_fold(Vec::new(), |mut parents, list| {
+            if list.link.parent.codec.descriptor().locality.kind() == LocalityKind::Global {
+                return None;
+            }
+            parents.extend(parent_entries(&scope, list).ok()??.into_iter().map(|(_, entry)| entry));
+            Some(parents)
+        });
+        Checks { scope, immediate, deferred, written, parents }
+    }
+
+    /// The entries whose presence under a lock satisfies all immediate foreign keys. `None`: the checks need more than that.
+    pub fn parents(&self) -> Option<&[Key]> {
+        self.parents.as_deref()
+    }
+
+    /// Checks the unique keys and the immediate foreign keys.
+    ///
+    /// # Errors
+    /// As `end_statement`.
+    pub async fn run(&self) -> SqlResult<()> {
+        let Checks { scope, immediate, written, .. } = self;
+        if let Some(parents) = self.parents().filter(|parents| !parents.is_empty())
+            && scope.txn.try_end_statement_with(parents).await?
+        {
+            return Ok(());
+        }
+
+        // Two batches take one round trip together. As in PostgreSQL, a duplicate key is reported first.
+        let (unique, foreign) =
+            tokio::join!(scope.txn.end_statement(), verify(scope, immediate, *written, Hold::Lock));
+        unique?;
+        foreign
+    }
+
+    /// Leaves the keys of deferred constraints to the transaction.
+    ///
+    /// # Errors
+    /// 54000: too many keys wait.
+    pub fn defer_rest(self, deferred: &mut Deferred) -> SqlResult<()> {
+        self.deferred.into_iter().try_for_each(|suspects| deferred.add(&self.scope, suspects))
+    }
+}
+
+/// The keys of new children, each with its parent's entry. `None` unless the list is short and each parent has only one possible place.
+fn parent_entries(scope: &Scope, list: &Suspects) -> SqlResult<Option<Vec<(KeyValues, Key)>>> {
+    if list.side != Side::Child || list.keys.end() > REQUIRED_BYTES_MAX {
+        return Ok(None);
+    }
+    let mut batches = list.keys.batches();
+    let batch = Batch::new(&list.link, Side::Child, batches.unpack()?.unwrap_or_default());
+
+    let (count, mut found) = (batch.keys.len(), Vec::new());
+    for part in batch.by_partition(scope)? {
+        let entries = part.entries(scope)?;
+        if entries.iter().any(|places| places.len() != 1) {
+            return Ok(None);
+        }
+        found.extend(part.keys.into_iter().zip(entries.concat()));
+    }
+    Ok((found.len() == count && batches.tickets.is_empty()).then_some(found))
 }
 
 /// Ends a statement whose transaction commits next. A few parents are left to the commit, which saves a round trip.
@@ -252,22 +321,7 @@ pub struct Required(Vec<(Arc<Link>, KeyValues)>);
 impl Required {
     /// Leaves a list to the commit, if it is short and each of its parents can lie in one place only; says whether it did.
     async fn take_on(&mut self, scope: &Scope, list: &Suspects) -> SqlResult<bool> {
-        if list.side != Side::Child || list.keys.end() > REQUIRED_BYTES_MAX {
-            return Ok(false);
-        }
-        let batch = Batch::new(&list.link, Side::Child, list.keys.batches().unpack()?.unwrap_or_default());
-        let (count, mut required) = (batch.keys.len(), Vec::new());
-        for part in batch.by_partition(scope)? {
-            let entries = part.entries(scope)?;
-            if entries.iter().any(|places| places.len() != 1) {
-                return Ok(false);
-            }
-            required.extend(part.keys.into_iter().zip(entries.concat()));
-        }
-        if required.len() < count {
-            return Ok(false);
-        }
-
+        let Some(required) = parent_entries(scope, list)? else { return Ok(false) };
         for (key, entry) in required {
             scope.txn.require_present(entry, REQUIRED_TAG_FIRST + self.0.len() as u64).await?;
             self.0.push((list.link.clone(), key));
