@@ -44,6 +44,7 @@ program "pg_dump restores here and into PostgreSQL" scripts/dump/test.sh "$url"
 program "psycopg: types, savepoints, errors, COPY" /usr/bin/python3 scripts/programs/drivers.py "$url"
 program "cursors, sequences, COPY and the catalog answer as in PostgreSQL" scripts/programs/transcripts.sh clients "$url"
 program "the protocol, and sessions on two routers" /usr/bin/python3 scripts/programs/protocol.py "$url" "${urls[1]}"
+program "pipelines and batches answer as in PostgreSQL" /usr/bin/python3 scripts/programs/pipelines.py "$url" "${urls[1]}"
 program "time limits, deadlocks, cancel, privileges" /usr/bin/python3 scripts/programs/sessions.py "${urls[1]}"
 is "meridian_catalog shows nine cells" "9" "$(sql "$url" 'select count(*) from meridian_catalog.cells where state = $$live$$')"
 code=$(psql "$url" -X -q -v VERBOSITY=sqlstate -c "insert into kept values (3, 'a')" 2>&1 | grep -o '[0-9A-Z]\{5\}$' || true)

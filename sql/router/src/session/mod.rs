@@ -81,6 +81,7 @@ pub struct Session {
     budget: Arc<tables::budget::StatementBudget>,
     prepared: BTreeMap<String, Named>,
     portals: BTreeMap<String, Portal>,
+    postponed: protocol::postponed::Postponed,
     plans: PlanCache,
     /// The plan under which the running statement is counted.
     ran: Option<Arc<Planned>>,
@@ -216,6 +217,7 @@ impl Session {
             budget,
             prepared: BTreeMap::new(),
             portals: BTreeMap::new(),
+            postponed: Default::default(),
             plans: PlanCache::default(),
             ran: None,
             tenant: String::new(),

@@ -14,6 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 /// Bytes of buffer that a connection keeps between statements; what a big message needed beyond is given back.
 const BUFFER_BYTES_KEPT: usize = 256 << 10;
 const SYNC: &[u8] = b"S\0\0\0\x04";
+const FLUSH: &[u8] = b"H\0\0\0\x04";
 const DESCRIBE_UNNAMED_PORTAL: &[u8] = b"D\0\0\0\x06P\0";
 const EXECUTE_ALL_OF_UNNAMED_PORTAL: &[u8] = b"E\0\0\0\x09\0\0\0\0\0";
 
@@ -42,6 +43,8 @@ pub struct Wire {
     read: BytesMut,
     /// Whole messages that wait to be sent.
     pub out: BytesMut,
+    /// The output reports statements that may still fail, so `flush` sends nothing.
+    pub is_held: bool,
     /// The encoding that the client was last told of, unless it needs no conversion.
     pub encoding: Option<datum::encoding::Encoding>,
     /// Present in the output of a statement within a routine, which reaches no client.
@@ -71,6 +74,7 @@ impl Wire {
             stream: Stream::new(socket),
             read: buffer(),
             out: buffer(),
+            is_held: false,
             encoding: None,
             kept: None,
             sendings: 0,
@@ -182,6 +186,12 @@ impl Wire {
     pub fn next_is_sync(&self) -> bool {
         self.read.starts_with(SYNC)
     }
+
+    /// Whether the next message is a Sync or a Flush that is in the buffer already.
+    pub fn next_asks_for_output(&self) -> bool {
+        self.next_is_sync() || self.read.starts_with(FLUSH)
+    }
+
     fn take_frame(&mut self, bytes_max: usize) -> Result<Option<(u8, Bytes)>, WireError> {
         if self.read.len() < 5 {
             return Ok(None);
@@ -249,12 +259,12 @@ impl Wire {
         }
         Ok(())
     }
-    /// Sends all output. Cancel-safe.
+    /// Sends all output, unless it is held. Cancel-safe.
     ///
     /// # Errors
     /// The client has gone.
     pub async fn flush(&mut self) -> Result<(), WireError> {
-        if self.out.has_remaining() {
+        if self.out.has_remaining() && !self.is_held {
             self.sendings += 1;
             // What has been sent no longer shows in the capacity, although its memory is still held.
             let is_large = self.out.capacity() > BUFFER_BYTES_KEPT;

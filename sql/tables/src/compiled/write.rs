@@ -152,6 +152,12 @@ impl TableCodec {
         self.write_mirror(txn, None, Some(row)).await
     }
 
+    /// Whether the conditions on a new row's own entries are all that its indexes check.
+    pub fn checks_only_own_entries(&self) -> bool {
+        let checks_more = |index: &IndexEntry| index.is_deferrable || index.is_searched || index.over_regions;
+        self.mirrors.is_empty() && self.resharded.is_none() && !self.indexes.iter().any(checks_more)
+    }
+
     /// Checks a new entry of a searched exclusion constraint.
     pub(super) async fn search_now(&self, txn: &Transaction, index: &IndexEntry, key: Key) -> SqlResult<()> {
         Checker::new(&self.table, index, txn)?.check_now(&[key]).await

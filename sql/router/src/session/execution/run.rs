@@ -120,6 +120,7 @@ impl Session {
         }
         self.shared.settings.lock().exported = None;
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
+        self.postponed.end_statement(wire, self.txn.txn.as_ref().filter(|_| result.is_ok()));
         self.fix_snapshot();
 
         self.follow_asked_read_only();
@@ -152,6 +153,7 @@ impl Session {
             }
             Err(e) => {
                 let e = if mode.autocommit { e } else { self.doubt_if_deferred(e) };
+                let e = self.or_postponed_error(wire, e).await;
                 self.fail().await;
                 Err(e)
             }
@@ -211,6 +213,7 @@ impl Session {
             self.shared.forget_waits();
             self.shared.locks.lock().check_held()?;
             self.ran = None;
+            self.postponed.begin_attempt(wire);
             let attempted = match self.shortcut(&bound.prepared, Some(&bound.params)) {
                 Some((shortcut, choice)) => {
                     self.note_choice(&bound.prepared, &choice, &bound.params);

@@ -4,11 +4,14 @@ use super::run::{Bound, Finished, Mode};
 use super::source::Source;
 use crate::session::Session;
 use crate::session::plans::prepared::Verb;
+use crate::session::protocol::postponed::Unchecked;
 use crate::wire::Wire;
 use datum::{Datum, EvalContext};
 use futures::TryFutureExt;
 use std::sync::Arc;
 use tables::compiled::Compiled;
+use tables::compiled::exclusion::Commit;
+use tables::compiled::foreign_key::{self, Changes, Checks, Scope};
 use tables::compiled::modify::{Progress, Write, WriteContext};
 use tables::compiled::row_checks::CheckQueries;
 use tables::error::{Retry, SqlResult};
@@ -106,7 +109,9 @@ impl Session {
         let tag = write.tag(progress.count);
         let is_plain =
             scope.is_none() && progress.changes.unsettled.is_empty() && !progress.changes.has_queued();
-        if !(is_plain && self.leaves_conditions(write.codec.table.id)) {
+        if self.may_postpone_checks(compiled, &progress.changes) {
+            Box::pin(self.end_pipelined_insert(wire, bound, write, scope, progress.changes)).await?;
+        } else if !(is_plain && self.leaves_conditions(write.codec.table.id)) {
             self.end_write((&compiled.plan, &cx.eval), scope, progress.changes, mode).await?;
         }
         self.counters.count_write(&compiled.plan.kind, progress.count);
@@ -119,5 +124,45 @@ impl Session {
         let given = self.give_rows(wire, compiled, bound, mode, &cx.eval, source, Verb::Fixed(tag)).await;
         // What has committed is not run again.
         given.map_err(|e| if mode.autocommit { e.with_retry(Retry::Never) } else { e })
+    }
+
+    fn may_postpone_checks(&self, compiled: &Compiled, changes: &Changes) -> bool {
+        self.postponed.wants(compiled)
+            && changes.unsettled.is_empty()
+            && !self.frames.is_nested()
+            && !self.txn.schema.has_changes()
+    }
+
+    /// As `end_write`, but leaves the checks to a later call if other statements can share that.
+    async fn end_pipelined_insert(
+        &mut self,
+        wire: &mut Wire,
+        bound: &Bound,
+        write: &Write,
+        scope: Option<Scope>,
+        changes: Changes,
+    ) -> SqlResult<()> {
+        assert!(self.in_block(), "a statement before further messages runs in a block");
+        let mut foreign_keys = None;
+        if let Some(scope) = scope {
+            let acted = foreign_key::run_actions(&scope, changes, Commit::Later).await?;
+            foreign_keys = Some(Checks::new(scope, acted, &self.txn.deferred));
+        }
+        self.loading.wanted.lacks.check()?;
+
+        let txn = self.transaction();
+        let insert = Unchecked {
+            table_id: write.codec.table.id,
+            text: bound.prepared.statement.text.clone(),
+            output: wire.mark(),
+            foreign_keys,
+            sequences: self.shared.sequences.lock().mark(),
+        };
+        let checked = match self.postponed.offer(wire, &txn, insert).map(|refused| refused.foreign_keys) {
+            None => Ok(()),
+            Some(None) => txn.end_statement().await.map_err(Into::into),
+            Some(Some(checks)) => checks.run().await.and_then(|()| checks.defer_rest(&mut self.txn.deferred)),
+        };
+        checked.map_err(|error| self.name_conflict(error))
     }
 }

@@ -9,6 +9,7 @@
 //! A statement that is alone before its Sync, and is not in a block, commits by itself: the implicit transaction of one
 //! statement, which may need one phase only and may be tried again.
 
+use super::postponed::{Checker, Postponed};
 use crate::session::Session;
 use crate::session::config::identity;
 use crate::session::execution::attempt::Attempt;
@@ -24,7 +25,7 @@ use crate::wire::{Frontend, OUTPUT_BYTES_FLUSH, Wire, WireError};
 use planner::parse::ast::StatementKind;
 use std::pin::pin;
 use std::sync::Arc;
-use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tables::error::{Retry, SqlError, SqlResult, SqlState, cancelled};
 use tables::rights::row_details::shown;
 use tokio::time::Instant;
 
@@ -48,7 +49,11 @@ impl Session {
         let mut skipping = false;
         loop {
             self.settle_locks().await;
-            let message = match self.receive(&mut wire).await {
+            let received = match self.postponed.is_empty() {
+                true => self.receive(&mut wire).await,
+                false => Box::pin(self.receive_in_pipeline(&mut wire, &mut skipping)).await,
+            };
+            let message = match received {
                 Ok(m) => m,
                 Err(Some(error)) => {
                     let error =
@@ -76,6 +81,10 @@ impl Session {
             if self.budget.allocated_bytes() > tables::budget::SMALL_BYTES_MAX {
                 self.plans.trim();
             }
+            let result = match result {
+                Err(error) => Err(self.or_postponed_error(&mut wire, error).await),
+                handled => handled,
+            };
             match result {
                 Ok(Next::Go) => {}
                 Ok(Next::Close) => break,
@@ -174,6 +183,50 @@ impl Session {
                 _ = signals.any(&ends) => return Err(Some(terminated())),
             }
         }
+    }
+
+    /// As `receive`, while checks are postponed. Makes them first, unless the message may pass them.
+    async fn receive_in_pipeline(
+        &mut self,
+        wire: &mut Wire,
+        skipping: &mut bool,
+    ) -> Result<Frontend, Option<SqlError>> {
+        let next = self.postponed.next_message(wire).await;
+        let is_interrupted = self.handle.is_terminated() || self.handle.signals.has(Demand::Cancel);
+        let next = match next {
+            Some(Ok(message)) if Postponed::lets_pass(&message) && !is_interrupted => {
+                self.loading.is_confirmed = false;
+                return Ok(message);
+            }
+            next => next,
+        };
+
+        let checker = Checker::new(self, wire);
+        let checked =
+            if is_interrupted { Err(checker.first_error(cancelled()).await) } else { checker.check().await };
+        if let Err(error) = checked {
+            let error =
+                if self.handle.is_terminated() { terminated() } else { self.or_transaction_timeout(error) };
+            if error.is_fatal() {
+                return Err((error.0.context.as_deref() != Some(GONE)).then_some(error));
+            }
+            self.fail().await;
+            self.settle_locks().await;
+            self.report(wire, &error);
+            *skipping = true;
+        }
+        match next {
+            Some(message) => message.map_err(broken),
+            None => self.receive(wire).await,
+        }
+    }
+
+    /// Replaces an error by that of an earlier statement whose checks were postponed, if these fail.
+    pub(crate) async fn or_postponed_error(&mut self, wire: &mut Wire, error: SqlError) -> SqlError {
+        if self.postponed.is_empty() {
+            return error;
+        }
+        Box::pin(Checker::new(self, wire).first_error(error)).await
     }
 
     /// Says until when the session may wait for its client.

@@ -1,6 +1,7 @@
 //! The messages of the extended protocol: Parse, Bind, Describe, Execute.
 
 use super::connection::is_control;
+use super::postponed::Checker;
 use crate::session::Session;
 use crate::session::execution::run::{Bound, Mode, ends_block, failed_block, timed_out, until};
 use crate::session::plans::planning;
@@ -117,6 +118,10 @@ impl Session {
             }
         };
 
+        if self.postponed.must_precede(&compiled, 0) {
+            Box::pin(Checker::new(self, wire).check()).await?;
+        }
+
         let types = prepared.parameters(&compiled.plan);
         check_parameters(&bind, types)?;
         let inner = if shortcut.is_some() { None } else { Some(self.shown(&compiled).await?) };
@@ -168,6 +173,7 @@ impl Session {
     ) -> SqlResult<()> {
         self.portals.remove("");
         let mode = self.begin_execution(wire, &bound.prepared, 0);
+        self.postponed.begin_execution(wire, &compiled, 0);
         self.run(wire, &bound, mode).await?;
 
         if self.in_block() {
@@ -312,6 +318,14 @@ impl Session {
     }
 
     pub(crate) async fn execute(&mut self, wire: &mut Wire, name: &str, rows_max: usize) -> SqlResult<()> {
+        if self
+            .portals
+            .get(name)
+            .is_some_and(|portal| self.postponed.must_precede(&portal.compiled, rows_max))
+        {
+            Box::pin(Checker::new(self, wire).check()).await?;
+        }
+
         let found = self.portals.get(name);
         if self.txn.failed && !found.is_some_and(|portal| ends_block(&portal.prepared)) {
             return Err(failed_block());
@@ -339,6 +353,7 @@ impl Session {
         }
 
         let mode = self.begin_execution(wire, &portal.prepared, rows_max);
+        self.postponed.begin_execution(wire, &portal.compiled, rows_max);
         let bound = Bound {
             prepared: portal.prepared.clone(),
             params: portal.params.clone(),

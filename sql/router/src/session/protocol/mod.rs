@@ -2,5 +2,6 @@
 
 pub(super) mod connection;
 pub(super) mod extended;
+pub(super) mod postponed;
 pub(super) mod copy;
 pub(super) mod row_output;

@@ -168,6 +168,7 @@ impl Session {
     /// # Errors
     /// 40001, 40003, 23505 of a buffered write, 23503 of a deferred foreign key; a failed job of a schema change.
     pub(crate) async fn commit(&mut self) -> SqlResult<()> {
+        assert!(self.postponed.is_empty(), "postponed checks precede the commit");
         self.loading.before_commit()?;
         let shield = self.shield.clone();
         shield.raise_for_checks();
