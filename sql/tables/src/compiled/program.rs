@@ -141,7 +141,7 @@ fn of_regions(
             return SqlResult::Ok(stream::iter(streams).flatten().boxed());
         }
 
-        Ok(after_flush(reader.txn.clone(), spans, move || {
+        Ok(once_prepared(reader.txn.clone(), spans, move || {
             let started: Vec<Pieces> = streams.into_iter().map(ahead).collect();
             stream::iter(started).flatten().boxed()
         }))
@@ -175,7 +175,7 @@ impl Reader {
             let Some(reader) = reader else { return SqlResult::Ok(None) };
             if reader.rows_max > ROWS_ON_DEMAND_MAX && !matches!(demand, Demand::AtMost(_)) {
                 let (txn, spans) = (reader.txn.clone(), Vec::from(reader.spans.clone()));
-                return Ok(Some((after_flush(txn, spans, move || reader.of_ranges()), None)));
+                return Ok(Some((once_prepared(txn, spans, move || reader.of_ranges()), None)));
             }
             let answer = runtime::driven(Box::pin(reader.next())).await?;
             Ok(answer.map(|(piece, reader)| (stream::iter([Ok(piece)]).boxed(), Some(reader))))
@@ -227,11 +227,15 @@ impl Reader {
     }
 }
 
-/// Begins reads that run ahead of their reader, once the own writes in `spans` are flushed. A limit drops such reads at any time,
+/// Begins reads that run ahead of their reader, once no scan of `spans` can flush any more. A limit drops such reads at any time,
 /// and a flush that is dropped with one of them would leave the transaction unusable.
-fn after_flush(txn: Transaction, spans: Vec<Span>, open: impl FnOnce() -> Pieces + Send + 'static) -> Pieces {
+fn once_prepared(
+    txn: Transaction,
+    spans: Vec<Span>,
+    open: impl FnOnce() -> Pieces + Send + 'static,
+) -> Pieces {
     let opened = async move {
-        runtime::driven(Box::pin(async move { txn.flush_for(&spans).await })).await?;
+        runtime::driven(Box::pin(async move { txn.prepare_scans(&spans).await })).await?;
         SqlResult::Ok(open())
     };
     stream::once(opened).try_flatten().boxed()
