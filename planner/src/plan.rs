@@ -239,6 +239,20 @@ pub struct JoinKey {
     pub equal: &'static Operator,
 }
 
+impl JoinKey {
+    /// The equality as a condition over left row ++ right row.
+    pub fn as_condition(&self, left_len: usize) -> Scalar {
+        let mut right = self.right.clone();
+        right.transform(&mut |s| {
+            if let Scalar::Column { index, .. } = s {
+                *index += left_len;
+            }
+        });
+        let args = vec![self.left.clone(), right];
+        Scalar::Operator { operator: self.equal, args, ty: datum::TypeId::BOOL.plain() }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinStrategy {
     /// Builds a table of the left or right side.
@@ -517,6 +531,7 @@ pub enum AccessObject {
 pub enum Road {
     /// Key-value requests straight from the router.
     Compiled,
+    /// The router may first try the compiled executor's row operators, which give up if the rows are many.
     DataFusion,
     /// Neither: the router does it itself (DDL, session, transaction control).
     Router,

@@ -12,9 +12,10 @@ from random import Random, randrange
 
 import answers
 import psycopg
-from cluster import SCRIPTS, work_folder
+from cluster import SCRIPTS, Cluster, connect, work_folder
 from faults import Faults
 from servers import Peers
+from small_queries import BOUND, ROUTING_CELL, Executors
 from statements import Statements
 from tables import REGIONS, tables
 
@@ -35,6 +36,9 @@ ATTEMPTS_MAX = 8
 ATTEMPT_PAUSE_S = 0.5
 CONFLICTS = ("40001", "40P01")
 SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500, "selective": 80}
+EXECUTORS = {"seed": 1, "cases": 30, "rows": 120}
+# DataFusion alone, a fallback from the middle of most queries, and the default.
+BOUNDS = [0, 3, 2000]
 
 
 def parse_options():
@@ -50,11 +54,14 @@ def parse_options():
     option("--timeout", type=int, default=60, help="seconds after which a statement counts as a difference (%(default)s)")
     option("--differences", type=int, default=10, help="the run ends after so many (%(default)s)")
     option("--short", action="store_true", help="other defaults: " + ", ".join(f"--{name} {value}" for name, value in SHORT.items()))
+    option("--executors", action="store_true", help="compares the compiled executor with DataFusion instead, in one region and with few rows")
     option("--keep", type=Path, metavar="DIR", help="keeps data and logs there")
     option("--leave", action="store_true", help="leaves the servers running and prints their URLs; a run in DIR without it stops them")
 
     if parser.parse_args().short:
         parser.set_defaults(**SHORT)
+    if parser.parse_args().executors:
+        parser.set_defaults(**EXECUTORS)
     options = parser.parse_args()
     if options.leave and not options.keep:
         parser.error("--leave needs --keep")
@@ -70,6 +77,7 @@ class Case:
         self.settings += ["set work_mem = '64kB'"] * (random.random() < 0.1)
         reading = Random(f"{seed}/{number}/reading")
         self.settings += [f"set meridian.read_from = '{reading.choice(STORES)}'", f"set meridian.query_cores = {reading.choice([0, 0, 3])}"]
+        self.settings += [f"set {BOUND} = {reading.choice(BOUNDS)}"]
         # Each step has PostgreSQL's text, Meridian's, and the generator and text of its query, if it runs one.
         self.steps = []
         self.has_writes = random.random() < 0.15
@@ -107,6 +115,15 @@ def without_synonyms(answer):
         return value and (value.rstrip(b"0").rstrip(b".") if re.fullmatch(rb"-?\d+\.\d+", value) else value.rstrip(b" "))
 
     return replace(answer, rows=[tuple(map(plain, row)) for row in answer.rows])
+
+
+def difference(generator: Statements | None, query: str | None, theirs: answers.Answer, ours: answers.Answer) -> str | None:
+    found = answers.difference(query or "", theirs, ours)
+    if found and generator and generator.has_synonyms:
+        found = answers.difference(query, without_synonyms(theirs), without_synonyms(ours))
+    if not found and theirs.tag != ours.tag:
+        found = f"the tag is {ours.tag} and not {theirs.tag}"
+    return found
 
 
 class Run:
@@ -160,12 +177,7 @@ class Run:
                 return None
 
             ours = answers.ask(meridian, our_text)
-            found = answers.difference(query or "", theirs, ours)
-            if found and generator and generator.has_synonyms:
-                found = answers.difference(query, without_synonyms(theirs), without_synonyms(ours))
-            if not found and theirs.tag != ours.tag:
-                found = f"the tag is {ours.tag} and not {theirs.tag}"
-            if found:
+            if found := difference(generator, query, theirs, ours):
                 return found, at, ours.error
             if query:
                 counts.update({"equal answers": 1, "of them with rows": bool(theirs.rows), "after own writes": case.has_writes})
@@ -300,9 +312,59 @@ def reads_few_rows(options):
     return subprocess.run(command).returncode == 0
 
 
+def compare_bounds(client: psycopg.Connection, case: Case, counts: Counter) -> str | None:
+    """Runs each query of a case under all `BOUNDS`, and gives the first difference from DataFusion's answer."""
+    switches = [setting for setting in case.settings if setting.startswith("set enable_")]
+    client.execute("; ".join(["reset all; deallocate all", *switches]))
+    for _, text, generator, query in case.steps:
+        client.execute(f"set {BOUND} = {BOUNDS[0]}")
+        expected = answers.ask(client, text)
+        if expected.error:
+            counts[f"refused ({expected.error.sqlstate})"] += 1
+            return None
+
+        for bound in BOUNDS[1:] if query else []:
+            client.execute(f"set {BOUND} = {bound}")
+            if found := difference(generator, query, expected, answers.ask(client, text)):
+                return "\n  ".join([f"with {BOUND} = {bound}: {found}", *switches, query])
+        counts["queries"] += bool(query)
+    return None
+
+
+def compare_executors(options: argparse.Namespace) -> None:
+    local_tables = [replace(table, locality="", columnar_copies=0) for table in tables(options.rows)]
+    random, counts = Random(options.seed), Counter(differences=0)
+    with work_folder(options.keep) as work, Cluster(work / "cells") as cluster, connect(cluster.url(ROUTING_CELL)) as client:
+        for table in local_tables:
+            rows = [table.row(random, id) for id in range(table.rows)]
+            client.execute("; ".join([*table.statements(True), *[table.insert(rows, True)] * bool(rows)]))
+
+        executors = Executors(cluster, client)
+        before = executors.queries_of("datafusion")
+        for number in range(options.cases):
+            if number == int(options.cases * UNANALYZED):
+                client.execute("analyze")
+            if options.only and number not in options.only:
+                continue
+            if found := compare_bounds(client, Case(options.seed, number, local_tables), counts):
+                counts["differences"] += 1
+                print(f"\nDIFFERENCE at --executors --seed {options.seed} --rows {options.rows} --cases {options.cases} --only {number}\n  {found}")
+            client.execute("rollback")
+
+        compiled = len(BOUNDS) * counts["queries"] - (executors.queries_of("datafusion") - before)
+        print(*(f"{name}: {count}" for name, count in counts.items()), f"runs without DataFusion: {compiled}", sep=", ")
+        client.execute("reset all")
+        executors.check()
+    if counts["differences"]:
+        raise SystemExit(1)
+
+
 def main():
     options = parse_options()
     print(f"seed {options.seed}")
+    if options.executors:
+        return compare_executors(options)
+
     has_read_few_rows = reads_few_rows(options)
     with work_folder(options.keep) as work:
         peers = Peers(work, regions=CELL_REGIONS, cell_arguments=f"--split-bytes {SPLIT_BYTES}")

@@ -16,6 +16,7 @@ SHORT = {
     "regions": "scripts/test-regions.sh",
     "restore": 'scripts/test-backup.sh --short "$@"',
     "mix": 'scripts/test-mix.sh --short --seeds 1 --no-dump "$@"',
+    "executors": 'scripts/test-queries.sh --executors "$@"',
     "chaos": 'scripts/test-chaos.sh --short --seed 2 "$@"',
     "tutorial": f"{PAGE_TEST} docs/start/tutorial.md",
     "dist": "scripts/test-dist.sh",
@@ -90,6 +91,8 @@ LONG = {
     "placement": f"CELLS=${{CELLS:-1000}} RANGES_FOR_CELL=100 {CARGO_TEST} --test cell_it a_large_cluster_with -- --nocapture",
     "mix": '[ $# != 0 ] || scripts/test-mix.sh --short; scripts/test-mix.sh "$@"',
     "queries": '[ $# != 0 ] || scripts/test-queries.sh --short; scripts/test-queries.sh "$@"',
+    "executors": 'scripts/test-queries.sh --executors --seed $RANDOM --cases 2000 "$@"; '
+    f"for rows in 0 2000; do SLT_OPERATOR_ROWS=$rows {CARGO_TEST} --test meridian_it statements_answer_as_written_down; done",
     "work": 'scripts/test-work.sh "$@"',
     "backup": '[ $# != 0 ] || scripts/test-backup-repair.sh; scripts/test-backup.sh "$@"',
     "reshard": 'scripts/test-reshard.sh "$@"',

@@ -8,6 +8,8 @@ use workload::postgres::connect;
 
 const LOOK_UP: &str = "set enable_hashjoin = off; set enable_mergejoin = off";
 const AS_PLANNED: &str = "reset enable_hashjoin; reset enable_mergejoin";
+/// Small joins would otherwise run in the compiled executor.
+const IN_DATAFUSION: &str = "set meridian_test.operator_rows = 0";
 
 async fn connect_to(url: &str, database: &str) -> Client {
     connect(&url.replace("/app?", &format!("/{database}?"))).await.expect("a connection")
@@ -72,6 +74,7 @@ async fn look_ups_in_batches_find_what_single_ones_find() {
     let demo = Demo::start();
     let client = connect(&demo.url).await.expect("a connection");
     run(&client, PROBES).await;
+    run(&client, IN_DATAFUSION).await;
     run(
         &client,
         "create table items (id int primary key, k int, v int); create index on items (k);
@@ -211,6 +214,7 @@ async fn a_million_rows_join_a_million_in_64_megabytes() {
 async fn merges_and_searches_find_what_a_nested_loop_finds() {
     let demo = Demo::start();
     let client = connect(&demo.url).await.expect("a connection");
+    run(&client, IN_DATAFUSION).await;
     run(
         &client,
         "create table spans (id int primary key, n int8, d date, a timestamp, b timestamp, t char(4));

@@ -179,6 +179,28 @@ fn url_of(demo: &Demo, session: &Connection) -> String {
     demo.urls[at].replace("/app?", &format!("/{database}?"))
 }
 
+/// These files test DataFusion's operators, which their small tables would not reach by default.
+const DATAFUSION_FILES: [&str; 11] = [
+    "collated_types",
+    "first_rows",
+    "grouping",
+    "join_orders",
+    "joins",
+    "nested",
+    "pushed_conditions",
+    "sorting",
+    "subqueries",
+    "unasked_errors",
+    "wide_rows",
+];
+
+/// The end of a URL that bounds the rows of the compiled executor's operators. `SLT_OPERATOR_ROWS` sets the bound for all files.
+fn executor_option(file: &std::path::Path) -> String {
+    let tests_datafusion = DATAFUSION_FILES.iter().any(|name| file.ends_with(format!("{name}.slt")));
+    let rows = std::env::var("SLT_OPERATOR_ROWS").ok().or_else(|| tests_datafusion.then(|| "0".to_owned()));
+    rows.map(|rows| format!("&options=-cmeridian_test.operator_rows%3D{rows}")).unwrap_or_default()
+}
+
 fn is_generated(file: &std::path::Path) -> bool {
     file.with_file_name("source").join(file.file_name().expect("a name")).with_extension("sql").exists()
 }
@@ -238,7 +260,7 @@ async fn statements_answer_as_written_down() {
                 | Record::Let { connection, .. } => connection.clone_from(&session),
                 _ => {}
             }
-            url.replace(url_of(&demo, &session));
+            url.replace(url_of(&demo, &session) + &executor_option(&file));
             let is_sql = matches!(record, Record::Statement { .. } | Record::Query { .. });
             let resets = if is_sql && is_generated(&file) { resets_of(&session) } else { Vec::new() };
             for record in std::iter::once(record).chain(resets) {

@@ -28,5 +28,6 @@ pub use site::Site;
 pub use spread::{Finish, Spread};
 pub use stage::{Broadcasts, Input, Method, Stage, Way, operator};
 pub use summary::{Lineage, Portion, Summary, portions, summarised_scans};
+pub use survey::domiciles_of;
 pub(crate) use survey::{DEPTH_MAX, repeats_second_input};
 pub use worth::RESULT_BYTES_MAX;

@@ -184,7 +184,7 @@ pub(super) fn lies_with_its_rows(scan: &Scan) -> bool {
 }
 
 /// All domiciles in which a scan may read.
-pub(super) fn domiciles_of(scan: &Scan) -> Vec<DomicileId> {
+pub fn domiciles_of(scan: &Scan) -> Vec<DomicileId> {
     domicile_of(scan).map_or_else(|| scan.table.descriptor.domiciles(), |domicile| vec![domicile])
 }
 

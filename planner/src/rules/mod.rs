@@ -80,7 +80,7 @@ use std::collections::{HashMap, HashSet};
 /// Scans and projections that the compiled road takes have at most so many rows of VALUES.
 const COMPILED_VALUES_MAX: usize = 10_000;
 /// The estimated time of a scan with a filter that it takes at most: that of about 20,000 rows.
-const COMPILED_SCAN_NS_MAX: f64 = 4e6;
+pub const COMPILED_SCAN_NS_MAX: f64 = 4e6;
 
 /// Aggregates of one statement that are planned again with fewer groups. Each attempt may contain others.
 const REDUCTIONS_MAX: usize = 24;
@@ -276,6 +276,29 @@ fn tree_calls_volatile(rel: &mut Rel) -> bool {
     let mut found = false;
     for_each_scalar_mut(rel, &mut |s| found |= calls_volatile(s));
     found
+}
+
+/// Takes the conjuncts out of the filter of a lookup join's scan that differ from one left row to the next, as conditions over
+/// left row ++ right row. The columns that they need are appended to the scan's output.
+pub fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar> {
+    let names_left = |s: &Scalar| s.any(&mut |s| matches!(s, Scalar::Outer { level: 1, .. }));
+    let conjuncts = scan.filter.take().map_or(Vec::new(), Scalar::conjuncts);
+    let (mut on_pairs, own): (Vec<_>, Vec<_>) =
+        conjuncts.into_iter().partition(|c| names_left(c) || is_volatile(c));
+    scan.filter = Scalar::conjunction(own);
+
+    for condition in &mut on_pairs {
+        condition.transform(&mut |scalar| match scalar {
+            Scalar::Column { index, .. } => {
+                scan.output.push(*index);
+                *index = left_len + scan.output.len() - 1;
+            }
+            Scalar::Outer { level: 1, index, ty } => *scalar = Scalar::column(*index, *ty),
+            Scalar::Outer { level, .. } => *level -= 1,
+            _ => {}
+        });
+    }
+    on_pairs
 }
 
 /// Whether a tree depends on an outer row, or on the round of a recursion around it.

@@ -17,7 +17,7 @@ use datafusion_physical_expr::expressions::CastExpr;
 use datafusion_physical_plan::joins::utils::{ColumnIndex, JoinFilter};
 use datum::{SqlType, TypeId};
 use planner::Scalar;
-use planner::plan::{Join, JoinKey};
+use planner::plan::Join;
 use std::sync::Arc;
 
 pub(super) type Expr = Arc<dyn PhysicalExpr>;
@@ -37,7 +37,7 @@ impl Condition {
         let (mut left_keys, mut right_keys, mut rest) = (Vec::new(), Vec::new(), Vec::new());
         for key in &join.on {
             let Some(target) = common(key.left.ty().id, key.right.ty().id) else {
-                rest.push(key_test(key, left.len()));
+                rest.push(key.as_condition(left.len()));
                 continue;
             };
             left_keys.push(key_as(target, &key.left, &left, scope));
@@ -74,17 +74,6 @@ pub(super) fn key_as(target: TypeId, scalar: &Scalar, row: &[SqlType], scope: &S
 
 pub(super) fn evaluate(keys: &[Expr], batch: &RecordBatch) -> DfResult<Vec<ArrayRef>> {
     keys.iter().map(|key| key.evaluate(batch)?.into_array(batch.num_rows())).collect()
-}
-
-/// A key pair as a condition over left row ++ right row.
-pub(super) fn key_test(k: &JoinKey, left_len: usize) -> Scalar {
-    let mut right = k.right.clone();
-    right.transform(&mut |s| {
-        if let Scalar::Column { index, .. } = s {
-            *index += left_len;
-        }
-    });
-    Scalar::Operator { operator: k.equal, args: vec![k.left.clone(), right], ty: TypeId::BOOL.plain() }
 }
 
 /// The keys of one batch as bytes. Those of equal Arrow types compare as their values do.

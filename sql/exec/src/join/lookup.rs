@@ -10,8 +10,8 @@ use crate::source::{Lookup, LookupBounds, Matches};
 use crate::{ExecError, ScanEnv};
 use datum::{Datum, TypeId};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream, stream::FuturesUnordered};
-use planner::plan::{Join, JoinKind, Rel, RelKind, Scan};
-use planner::rules::{is_volatile, node_scalars_mut};
+use planner::plan::{Join, JoinKind, Rel, RelKind};
+use planner::rules::{node_scalars_mut, take_conditions_on_pairs};
 use planner::{Env, Scalar, eval_in};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -144,29 +144,6 @@ impl Batched {
         }
         Ok(found)
     }
-}
-
-/// Takes the conjuncts out of the scan's filter that differ from one left row to the next, as conditions over left row ++ right
-/// row. The columns that they need are appended to the scan's output.
-fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar> {
-    let names_left = |s: &Scalar| s.any(&mut |s| matches!(s, Scalar::Outer { level: 1, .. }));
-    let conjuncts = scan.filter.take().map_or(Vec::new(), Scalar::conjuncts);
-    let (mut on_pairs, own): (Vec<_>, Vec<_>) =
-        conjuncts.into_iter().partition(|c| names_left(c) || is_volatile(c));
-    scan.filter = Scalar::conjunction(own);
-
-    for condition in &mut on_pairs {
-        condition.transform(&mut |scalar| match scalar {
-            Scalar::Column { index, .. } => {
-                scan.output.push(*index);
-                *index = left_len + scan.output.len() - 1;
-            }
-            Scalar::Outer { level: 1, index, ty } => *scalar = Scalar::column(*index, *ty),
-            Scalar::Outer { level, .. } => *level -= 1,
-            _ => {}
-        });
-    }
-    on_pairs
 }
 
 /// Cuts the left rows into blocks.

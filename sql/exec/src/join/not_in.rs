@@ -1,6 +1,5 @@
 //! NOT IN as an anti join in which an unknown comparison keeps a row out.
 
-use super::condition::key_test;
 use crate::ExecError;
 use crate::key::common;
 use crate::rows::{Node, Row, later, only};
@@ -10,7 +9,7 @@ use planner::plan::{Join, Rel};
 
 /// A left row stays if for each right row the condition is false (not NULL).
 pub(super) fn lower(rel: &Rel, j: &Join, scope: &Scope) -> Result<Node, ExecError> {
-    let mut tests: Vec<Scalar> = j.on.iter().map(|k| key_test(k, j.left.columns.len())).collect();
+    let mut tests: Vec<Scalar> = j.on.iter().map(|k| k.as_condition(j.left.columns.len())).collect();
     tests.extend(j.residual.clone());
     let test = Scalar::conjunction(tests).unwrap_or_else(|| Scalar::bool(true));
     let (output, s) = (j.output.clone(), scope.clone());

@@ -1,5 +1,5 @@
 //! The compiled road: plans whose reads are of one table by one index, and all writes, run as key-value requests straight
-//! on the transaction, without DataFusion.
+//! on the transaction, without DataFusion. So do sorts, aggregates and joins of few rows (`operators`).
 //!
 //! `Compiled` is made once for each plan (codecs, positions, pipelines) and run many times with other parameters.
 
@@ -17,6 +17,7 @@ pub mod row_entries;
 pub mod row_ids;
 pub mod modify;
 pub mod pipeline;
+pub mod operators;
 mod postings;
 pub mod program;
 pub mod rewrite;
@@ -38,6 +39,7 @@ pub use field::Field;
 use crate::error::{SqlError, SqlResult};
 use datum::{Datum, EvalContext};
 use modify::Write;
+use operators::SmallQuery;
 use pipeline::{Cursor, Pipeline};
 use planner::Scalar;
 use planner::plan::{CopyFrom, Plan, PlanKind, Rel, RelKind, Road, Scan};
@@ -64,6 +66,8 @@ pub struct SlotReader {
 pub struct Compiled {
     pub plan: Arc<Plan>,
     pub kind: CompiledKind,
+    /// The row operators that may run a query instead of its `Reader::Runner`.
+    pub small: Option<Box<SmallQuery>>,
     /// Of each step of the plan.
     pub steps: Vec<CompiledKind>,
     /// Of each slot of the plan.
@@ -108,7 +112,8 @@ impl Compiled {
             .kinds()
             .map(|kind| CompiledKind::new(&plan, kind, &mut tables))
             .collect::<SqlResult<_>>()?;
-        Ok(Compiled { plan, kind, steps, slots, fields })
+        let small = SmallQuery::compile(&plan, &mut tables).map(Box::new);
+        Ok(Compiled { plan, kind, small, steps, slots, fields })
     }
 }
 

@@ -270,6 +270,31 @@ impl ScanOp {
     }
 }
 
+/// The index entries that a read may still fetch, whether or not they pass its filter.
+#[derive(Clone, Copy)]
+pub(super) struct Allowance {
+    pub entries: usize,
+    pub bytes: usize,
+}
+
+impl Allowance {
+    /// Returns `None` if the page exceeds it.
+    fn after(self, page: &[Entry]) -> Option<Allowance> {
+        let bytes = page.iter().map(|(key, value)| key.len() + value.len()).sum();
+        Some(Allowance {
+            entries: self.entries.checked_sub(page.len())?,
+            bytes: self.bytes.checked_sub(bytes)?,
+        })
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Fetching {
+    Unbounded,
+    Within(Allowance),
+    Exceeded,
+}
+
 /// A running read.
 pub struct Cursor {
     pipeline: Arc<Pipeline>,
@@ -286,6 +311,7 @@ pub struct Cursor {
     expected: u64,
     /// The caller is known to take all rows.
     is_exhaustive: bool,
+    fetching: Fetching,
     /// The error that follows the rows which were given out last.
     failure: Option<SqlError>,
     search: Option<Search>,
@@ -337,6 +363,7 @@ impl Cursor {
             scan_left: u64::MAX,
             expected: u64::MAX,
             is_exhaustive: false,
+            fetching: Fetching::Unbounded,
             failure: None,
             search: None,
             batch_bytes: 0,
@@ -355,6 +382,15 @@ impl Cursor {
     /// Tells that the caller takes all rows, so that they may be locked ahead.
     pub fn expect_all_rows(&mut self) {
         self.is_exhaustive = true;
+    }
+
+    /// Ends the read early if it fetches more. The caller must then ask `has_exceeded_allowance` at the end of the rows.
+    pub(super) fn allow(&mut self, allowance: Allowance) {
+        self.fetching = Fetching::Within(allowance);
+    }
+
+    pub(super) fn has_exceeded_allowance(&self) -> bool {
+        matches!(self.fetching, Fetching::Exceeded)
     }
 
     /// The values of the plan's slots.
@@ -478,7 +514,7 @@ impl Cursor {
         let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
             .searching(op.postings(env)?)
             .across_buckets(&index.codec)
-            .beginning_with(op.first_rows)
+            .beginning_with(self.first_page_rows(op))
             .read_by(&self.txn)
             .with_columns(&op.entry_columns)
             .guarded(op.travel.clone().map(|travel| travel.guard(home, &self.ctx)));
@@ -488,6 +524,15 @@ impl Cursor {
         let entries = if self.is_exhaustive && limit == u64::MAX { entries.exhaustive() } else { entries };
         self.state = State::Reading(Some(entries.limited(limit, home)));
         Ok(())
+    }
+
+    /// A read with an allowance stands in for a program, which takes one call. So it asks at once for all that it is sure to need.
+    fn first_page_rows(&self, op: &ScanOp) -> Option<u64> {
+        let needs_all = if self.scan_left == u64::MAX { self.is_exhaustive } else { op.filter.is_none() };
+        match self.fetching {
+            Fetching::Within(allowance) if needs_all && !op.index_join => Some(allowance.entries as u64 + 1),
+            _ => op.first_rows,
+        }
     }
 
     /// Goes on to the scan's next index, or ends it.
@@ -589,6 +634,13 @@ impl Cursor {
             let Some(page) = entries.next(&self.txn, options).await? else { return self.end_read(scan) };
             if page.entries.is_empty() {
                 return Ok(());
+            }
+            if let Fetching::Within(allowance) = self.fetching {
+                let Some(rest) = allowance.after(&page.entries) else {
+                    (self.state, self.fetching) = (State::Done, Fetching::Exceeded);
+                    return Ok(());
+                };
+                self.fetching = Fetching::Within(rest);
             }
             match op.index_join {
                 true => {

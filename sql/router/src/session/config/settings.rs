@@ -195,6 +195,15 @@ impl Settings {
             read_from: self.derived.read_from,
         }
     }
+    /// The rows that a query may read in the session's task before it goes to DataFusion. Tests lower it, to reach both executors.
+    pub fn operator_rows_max(&self) -> usize {
+        use tables::compiled::operators::ROWS_MAX;
+
+        let asks_for_datafusion = self.lookup("meridian.query_cores").is_some_and(|cores| cores != "0")
+            || self.lookup("meridian.exchanges").is_some_and(|way| way == "broadcast" || way == "shuffle");
+        let of_test = self.lookup("meridian_test.operator_rows").and_then(|rows| rows.parse().ok());
+        if asks_for_datafusion { 0 } else { of_test.unwrap_or(ROWS_MAX).min(ROWS_MAX) }
+    }
     pub fn row_security(&self) -> bool {
         self.lookup("row_security").is_none_or(|value| value != "off")
     }

@@ -56,7 +56,10 @@ impl Session {
             _ => self.catalog.as_ref().is_some_and(|(_, catalog)| {
                 let choice =
                     bound.prepared.at_hand(catalog, Some(&bound.params), &self.choosing(&bound.prepared));
-                choice.is_some_and(|choice| run::road(&choice.planned.compiled) == "datafusion")
+                choice.is_some_and(|choice| {
+                    let compiled = &choice.planned.compiled;
+                    run::road(compiled, self.small_run(compiled, &bound.prepared, catalog)) == "datafusion"
+                })
             }),
         };
 

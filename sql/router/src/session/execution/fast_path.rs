@@ -17,6 +17,7 @@ use tables::compiled::eval::Env;
 use tables::compiled::pipeline::{Cursor, Pipeline, SingleRow};
 use tables::error::SqlResult;
 use tables::host::Host;
+use tokio_util::sync::CancellationToken;
 use txn::Transaction;
 
 impl Session {
@@ -36,7 +37,9 @@ impl Session {
         let is_query = matches!(compiled.kind, CompiledKind::Query(_));
         self.shared.read_only.store(self.txn.read_only, Ordering::Relaxed);
         self.check_read_only(&compiled.plan)?;
-        self.track_reads(&compiled.plan, &bound.params)?;
+        if !matches!(shortcut.work, Work::Operators) {
+            self.track_reads(&compiled.plan, &bound.params)?;
+        }
 
         let may_wait = compiled.plan.calls != Calls::None;
         let (source, eval) = match &shortcut.work {
@@ -57,6 +60,7 @@ impl Session {
             }
             Work::Row(single) => self.open_pipeline(shortcut, single.pipeline(), bound).await?,
             Work::Rows(pipeline) => self.open_pipeline(shortcut, pipeline, bound).await?,
+            Work::Operators => Box::pin(self.open_operators(shortcut, bound)).await?,
         };
 
         match &compiled.kind {
@@ -66,6 +70,23 @@ impl Session {
             }
             _ => self.give_rows(wire, compiled, bound, mode, &eval, source, Verb::Select).await,
         }
+    }
+
+    async fn open_operators(
+        &mut self,
+        shortcut: &Shortcut,
+        bound: &Bound,
+    ) -> SqlResult<(Source, EvalContext)> {
+        let (eval, catalog) = (self.eval_context_by(shortcut, self.statement_micros), self.shared.catalog());
+        // Newer statistics make the shortcut lapse, so they count from the next execution on.
+        self.await_statistics(&shortcut.compiled.plan, &catalog).await;
+
+        // The context comes first, so that the query does not inherit its own scans. Dropping the source cancels the query.
+        let query = self.query_context(bound, &catalog, &eval, &CancellationToken::new());
+        self.track_reads(&shortcut.compiled.plan, &bound.params)?;
+
+        let txn = self.open_short(shortcut, &eval).await?;
+        Ok((self.open_small(&shortcut.compiled, &bound.prepared, &query, &txn).await?, eval))
     }
 
     async fn open_pipeline(

@@ -9,6 +9,7 @@ pub(super) mod control;
 mod admin_commands;
 pub(super) mod source;
 pub(super) mod subqueries;
+pub(super) mod small_query;
 pub(super) mod reading;
 pub(super) mod write;
 pub(super) mod multi_write;

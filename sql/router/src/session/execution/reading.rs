@@ -1,11 +1,13 @@
 //! Opens the rows that a statement reads.
 
 use super::run::Bound;
+use super::small_query::SmallRun;
 use super::source::Source;
 use super::subqueries;
 use crate::session::Session;
 use crate::session::admin::layouts::read_shown_layouts;
 use crate::session::config::identity;
+use crate::session::plans::prepared::Prepared;
 use datum::{Datum, EvalContext};
 use planner::plan::{Plan, PlanKind, Rel};
 use std::sync::Arc;
@@ -62,6 +64,9 @@ impl Session {
             // The runner starts at OPEN. A CLOSE must not cancel it during a flush, which would fail the transaction.
             Box::pin(txn.flush_for(&table_spans(&compiled.plan, catalog))).await?;
         }
+        if compiled.small.is_some() {
+            return Box::pin(self.open_small(compiled, &bound.prepared, &query, &txn)).await;
+        }
         if ctx.host.is_some() || self.frames.is_nested() {
             return Box::pin(self.open_beside_routines(compiled, (rel, reader), &query, &txn)).await;
         }
@@ -81,6 +86,39 @@ impl Session {
                 Ok(Source::Stream(parking_lot::Mutex::new(rows)))
             }
         }
+    }
+
+    /// Returns `None` unless the query begins in the compiled executor's row operators.
+    pub(crate) fn small_run<'p>(
+        &self,
+        compiled: &'p Compiled,
+        prepared: &Prepared,
+        catalog: &SessionCatalog,
+    ) -> Option<SmallRun<'p>> {
+        // A cursor reads only as far as it is fetched, and only DataFusion's operators count for EXPLAIN ANALYZE.
+        if compiled.small.is_none() || prepared.is_of_cursor() || self.profile.strong_count() > 0 {
+            return None;
+        }
+        let rows_max = self.shared.settings.lock().operator_rows_max();
+        SmallRun::choose(compiled, catalog, &self.services.options.region, rows_max)
+    }
+
+    /// Opens a query that has row operators: by these if they can run it, and else in DataFusion.
+    pub(crate) async fn open_small(
+        &mut self,
+        compiled: &Compiled,
+        prepared: &Prepared,
+        query: &QueryContext,
+        txn: &txn::Transaction,
+    ) -> SqlResult<Source> {
+        if let Some(run) = self.small_run(compiled, prepared, &query.catalog)
+            && let Some(rows) = run.rows(query, txn, &self.shared.notices, &self.services.metrics).await?
+        {
+            return Ok(Source::Rows(Some(rows)));
+        }
+
+        let rel = compiled.plan.kind.source().expect("only a query has row operators");
+        Box::pin(self.open_beside_routines(compiled, (rel, &Reader::Runner), query, txn)).await
     }
 
     async fn open_beside_routines(

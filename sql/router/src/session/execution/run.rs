@@ -1,6 +1,7 @@
 //! One statement: planned, allowed, and tried until it succeeds or must fail.
 
 use super::attempt::Attempt;
+use super::small_query::SmallRun;
 use super::source::Source;
 use super::write::WriteInput;
 use crate::session::Session;
@@ -413,8 +414,8 @@ impl Session {
         self.note_choice(&bound.prepared, &choice, &bound.params);
         let (bound, compiled) = (&*bound.for_choice(&choice), choice.planned.compiled.clone());
         let ctx = self.hosted(self.eval_context(), &compiled.plan);
-        let metrics = &self.services.metrics;
-        metrics.statements.with_label_values(&[kind(&compiled.plan), road(&compiled)]).inc();
+        let road = road(&compiled, self.small_run(&compiled, &bound.prepared, &catalog));
+        self.services.metrics.statements.with_label_values(&[kind(&compiled.plan), road]).inc();
         let compiled = catalog.allow(compiled)?;
         compiled.plan.check_constants(&ctx)?;
         if let StatementKind::ExplainResidency(explained) = &bound.prepared.statement.kind {
@@ -554,8 +555,10 @@ pub(crate) fn kind(plan: &Plan) -> &'static str {
     }
 }
 
-pub(crate) fn road(compiled: &Compiled) -> &'static str {
+/// The executor in which a statement begins.
+pub(crate) fn road(compiled: &Compiled, small: Option<SmallRun<'_>>) -> &'static str {
     match &compiled.kind {
+        _ if small.is_some() => "compiled",
         CompiledKind::Query(Reader::Pipeline(_))
         | CompiledKind::Write { source: Reader::Pipeline(_), .. }
         | CompiledKind::CopyTo(Reader::Pipeline(_))

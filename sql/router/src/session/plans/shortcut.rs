@@ -41,6 +41,8 @@ pub(crate) enum Work {
     /// A query or a write of one row at most.
     Row(SingleRow),
     Rows(Arc<Pipeline>),
+    /// A query that begins in the row operators of `Compiled::small`.
+    Operators,
 }
 
 impl Work {
@@ -56,7 +58,7 @@ impl Work {
                 CompiledKind::Query(Reader::Pipeline(rows))
                 | CompiledKind::Write { source: Reader::Pipeline(rows), .. },
             ) => Some(SingleRow::of(rows).map_or_else(|| Work::Rows(rows.clone()), Work::Row)),
-            _ => None,
+            _ => compiled.small.as_ref().map(|_| Work::Operators),
         }
     }
 }
@@ -85,6 +87,9 @@ impl Session {
         }
 
         let choice = prepared.at_hand(catalog, values, &self.choosing(prepared))?;
+        if choice.planned.compiled.small.is_some() {
+            self.small_run(&choice.planned.compiled, prepared, catalog)?;
+        }
         let shortcut =
             choice.planned.shortcut(|| self.make_shortcut(prepared, &choice.planned.compiled, catalog))?;
         self.loading.is_confirmed = fenced.is_empty();
@@ -119,7 +124,7 @@ impl Session {
             || prepared.is_of_cursor() && planner::needs::reads_current_role(plan)
             || plan.calls.has_routines()
             || plan.fires_triggers && planner::triggers::precede_statement(&plan.kind)
-            || !plan.slots.is_empty()
+            || !plan.slots.is_empty() && !matches!(work, Work::Operators)
             || !plan.steps.is_empty()
             || matches!(&compiled.kind, CompiledKind::Write { write, .. } if write.asks_queries())
             || shows_catalog(plan, catalog)
@@ -139,11 +144,10 @@ impl Session {
             work,
             since: uses::readable_since(&uses, snapshot),
             uses,
-            counter: self
-                .services
-                .metrics
-                .statements
-                .with_label_values(&[run::kind(plan), run::road(compiled)]),
+            counter: self.services.metrics.statements.with_label_values(&[
+                run::kind(plan),
+                run::road(compiled, self.small_run(compiled, prepared, catalog)),
+            ]),
             eval: self.eval_context(),
         };
         self.loading.wanted.lacks.is_empty().then(|| Arc::new(shortcut))

@@ -76,14 +76,18 @@ impl Cursor {
                     return Ok(());
                 };
                 let mut cursor = Cursor::new(op.inputs[at].clone(), params, slots, ctx, self.txn.clone());
-                cursor.expected = self.expected;
+                (cursor.expected, cursor.fetching) = (self.expected, self.fetching);
                 cursor.is_exhaustive =
                     self.is_exhaustive && self.limits.iter().all(|(_, left)| *left == u64::MAX);
                 appending.current = Some(cursor);
                 return Ok(());
             };
             let Some(batch) = cursor.next().await? else {
+                self.fetching = cursor.fetching;
                 appending.current = None;
+                if self.has_exceeded_allowance() {
+                    self.state = State::Done;
+                }
                 return Ok(());
             };
 

@@ -38,7 +38,7 @@ pub type Matches = Option<Arc<[Vec<Datum>]>>;
 
 /// A scan whose spans name further parameters, which each probe gives. Its filter and limit name none of them.
 pub struct Lookup {
-    op: ScanOp,
+    op: Arc<ScanOp>,
     params: Arc<[Datum]>,
     slots: Arc<[Datum]>,
     ctx: EvalContext,
@@ -75,6 +75,37 @@ struct Block<'a> {
     bytes_max: usize,
 }
 
+/// The part of a `Lookup` that all executions of a plan share.
+pub(crate) struct CompiledLookup(Arc<ScanOp>);
+
+impl CompiledLookup {
+    /// Returns `None` or an error where `Lookup::new` does.
+    pub fn new(scan: &Scan, tables: &mut Tables) -> SqlResult<Option<CompiledLookup>> {
+        let has_calls = scan.filter.iter().any(planner::calls::suspends);
+        let is_plain = scan.others.is_empty() && !scan.is_inverted() && !has_calls;
+        if scan.lock.is_some() || scan.ordered || !is_plain || !scan.filter.iter().all(is_compilable) {
+            return Ok(None);
+        }
+        Ok(ScanOp::compile(scan, tables)?.map(|op| CompiledLookup(Arc::new(op))))
+    }
+
+    pub fn bind(
+        &self,
+        params: Arc<[Datum]>,
+        slots: Arc<[Datum]>,
+        ctx: EvalContext,
+        txn: Transaction,
+    ) -> SqlResult<Lookup> {
+        let op = self.0.clone();
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
+        let limit =
+            row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let guard = op.travel.clone().map(|travel| travel.guard(txn.gateway_region(), &ctx));
+        Ok(Lookup { op, params, slots, ctx, txn, guard, limit })
+    }
+}
+
 impl Lookup {
     /// `None`: the scan locks rows, keeps an order, or reads several indexes or an inverted one, so that each probe needs a scan of its own.
     ///
@@ -87,19 +118,8 @@ impl Lookup {
         ctx: EvalContext,
         txn: Transaction,
     ) -> SqlResult<Option<Lookup>> {
-        let has_calls = scan.filter.iter().any(planner::calls::suspends);
-        let is_plain = scan.others.is_empty() && !scan.is_inverted() && !has_calls;
-        if scan.lock.is_some() || scan.ordered || !is_plain || !scan.filter.iter().all(is_compilable) {
-            return Ok(None);
-        }
-        let Some(op) = ScanOp::compile(scan, &mut Tables::default())? else { return Ok(None) };
-
-        let env = Env { ctx: &ctx, params: &params, slots: &slots };
-        let limit =
-            row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let guard = op.travel.clone().map(|travel| travel.guard(txn.gateway_region(), &ctx));
-        Ok(Some(Lookup { op, params, slots, ctx, txn, guard, limit }))
+        let compiled = CompiledLookup::new(scan, &mut Tables::default())?;
+        compiled.map(|compiled| compiled.bind(params, slots, ctx, txn)).transpose()
     }
 
     /// The rows of the first probes: of as many as fit into about `bytes_max`, and of one at least. A probe with
