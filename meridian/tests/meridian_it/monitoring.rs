@@ -49,12 +49,44 @@ async fn race_until_a_latch_is_awaited(demo: &Demo) {
     tokio::time::timeout(Duration::from_secs(60), race).await.expect("a latch is measured");
 }
 
+/// Sums a counter's series with this label value over all routers.
+fn total(demo: &Demo, name: &str, label: &str) -> u64 {
+    let (scraped, label) = (get(demo, "/metrics"), format!("\"{label}\""));
+    let series = scraped.lines().filter(|line| line.starts_with(name) && line.contains(&label));
+    series.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+}
+
+async fn assert_commits_and_flushes_are_counted(demo: &Demo) {
+    let client = connect(&demo.url).await.unwrap();
+    run(&client, "alter table t split at values (100)").await;
+    run(&client, "insert into t values (100, 0)").await;
+
+    let (commits, flushes) = ("meridian_txn_commits_total", "meridian_txn_flushes_total");
+    let flushed = "begin; explain analyze update t set v = 0 where id = 1; commit";
+    for (sql, name, label) in [
+        ("update t set v = 0 where id = 1", commits, "one_phase"),
+        ("update t set v = 0 where id in (1, 100)", commits, "parallel"),
+        (flushed, commits, "two_phase"),
+        (flushed, flushes, "statement"),
+    ] {
+        // A commit falls back to a slower protocol while a lease moves, so the statement may have to run again.
+        let before = total(demo, name, label);
+        let repeat = async {
+            while total(demo, name, label) == before {
+                run(&client, sql).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), repeat).await.expect(label);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_manual_lists_every_metric_and_no_other() {
     let demo = Demo::start();
     let client = connect(&demo.url).await.unwrap();
     run(&client, "create table t (id int primary key, v int); insert into t values (1, 0)").await;
     race_until_a_latch_is_awaited(&demo).await;
+    assert_commits_and_flushes_are_counted(&demo).await;
     let scraped = get(&demo, "/metrics");
     let manual = std::fs::read_to_string("../docs/reference/metrics.md").unwrap();
 

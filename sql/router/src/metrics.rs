@@ -2,12 +2,15 @@
 
 use kv::error::RetryCause;
 use parking_lot::Mutex;
+use prometheus::core::{Collector, Desc};
+use prometheus::proto::MetricFamily;
 use prometheus::{
     GaugeVec, Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, PullingGauge, Registry,
 };
 use schema::cache::CatalogCache;
 use std::sync::{Arc, Weak};
 use tables::error::{SqlError, SqlState};
+use txn::TxnCounts;
 
 /// Bounds of the latency buckets, seconds.
 const LATENCY_BUCKETS: [f64; 14] =
@@ -39,6 +42,41 @@ pub struct Metrics {
     pub further: Vec<GaugeVec>,
     /// Their descriptors are counted at each scrape.
     pub(crate) caches: Arc<Mutex<Vec<Weak<CatalogCache>>>>,
+    pub(crate) transactions: TxnMetrics,
+}
+
+/// Exports the totals that the transaction coordinator keeps.
+#[derive(Clone)]
+pub(crate) struct TxnMetrics {
+    /// The mutex admits one scrape at a time, since each one brings the counters up to date.
+    source: Arc<Mutex<Arc<TxnCounts>>>,
+    commits: IntCounterVec,
+    flushes: IntCounterVec,
+}
+
+impl TxnMetrics {
+    pub(crate) fn follow(&self, counts: Arc<TxnCounts>) {
+        *self.source.lock() = counts;
+    }
+}
+
+impl Collector for TxnMetrics {
+    fn desc(&self) -> Vec<&Desc> {
+        [self.commits.desc(), self.flushes.desc()].concat()
+    }
+
+    fn collect(&self) -> Vec<MetricFamily> {
+        let source = self.source.lock();
+        let mut families = Vec::new();
+        for (counters, totals) in [(&self.commits, source.commits()), (&self.flushes, source.flushes())] {
+            counters.reset();
+            for (label, total) in totals {
+                counters.with_label_values(&[label]).inc_by(total);
+            }
+            families.extend(counters.collect());
+        }
+        families
+    }
 }
 
 impl Default for Metrics {
@@ -88,6 +126,11 @@ impl Metrics {
             )),
             further: Vec::new(),
             caches: Arc::default(),
+            transactions: TxnMetrics {
+                source: Arc::default(),
+                commits: counters("meridian_txn_commits_total", "commits with writes", &["protocol"]),
+                flushes: counters("meridian_txn_flushes_total", "write buffers sent as intents", &["cause"]),
+            },
             retries: counter("meridian_sql_retries_total", "statements tried again by the server"),
             uncertainty_restarts: counter(
                 "meridian_sql_uncertainty_restarts_total",
@@ -130,6 +173,7 @@ impl Metrics {
         registry.register(Box::new(self.plan_cache_misses.clone()))?;
         registry.register(Box::new(self.copied_rows.clone()))?;
         registry.register(Box::new(self.watched_rows.clone()))?;
+        registry.register(Box::new(self.transactions.clone()))?;
         self.further.iter().try_for_each(|gauges| registry.register(Box::new(gauges.clone())))?;
 
         let caches = self.caches.clone();

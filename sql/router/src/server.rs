@@ -358,6 +358,7 @@ impl Router {
         let started_micros = SessionShared::micros(db.clock().now().wall_ns);
         let first_session = db.entropy().below(1 << PID_SESSION_BITS) as u32;
         metrics.caches.lock().extend(catalog.cache().map(Arc::downgrade));
+        metrics.transactions.follow(db.counts().clone());
         let monitor = Monitor::new(db.clone(), metrics.watched_rows.clone());
         Router {
             services: Arc::new(Services {
