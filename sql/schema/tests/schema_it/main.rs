@@ -40,6 +40,7 @@ mod exported;
 mod listening;
 mod listening_faults;
 mod round_trips;
+mod work_counts;
 mod reshards;
 mod reshard_faults;
 mod merges;

@@ -18,6 +18,7 @@ use sim::{calls, clock::Time, disk::Life, network::Network, trace::Trace, wires:
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::query::QueryRunner;
 use tokio::time::{Instant, sleep, timeout};
 use txn::{Db, ScanOptions};
 
@@ -47,6 +48,8 @@ pub struct Tuning {
     pub question_delay: Option<Duration>,
     /// Stands between a router and the cells.
     pub wrap_sender: Option<crate::seams::WrapSender>,
+    /// Runs the plans that are not compiled. Without it they fail.
+    pub query_runner: Option<fn() -> Arc<dyn QueryRunner>>,
 }
 
 pub struct World {
@@ -180,7 +183,7 @@ impl World {
             seeder: Arc::new(RemoteSeeder(port.clone())),
         });
 
-        let Tuning { options: tune, tamper, question_delay, .. } = *self.tuning.lock();
+        let Tuning { options: tune, tamper, question_delay, query_runner, .. } = *self.tuning.lock();
         let mut options = CatalogOptions::new(router_id, region.to_owned());
         if let Some(tune) = tune {
             tune(number, &mut options);
@@ -191,7 +194,7 @@ impl World {
         let router = Router::new(
             db.clone(),
             store.clone(),
-            Arc::new(Absent),
+            query_runner.unwrap_or(|| Arc::new(Absent))(),
             Arc::new(virtual_catalog::Virtuals::new(Arc::new(Absent))),
             Arc::new(Metrics::new()),
             options,
