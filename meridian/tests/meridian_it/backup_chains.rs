@@ -154,7 +154,8 @@ async fn the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_
     let (warned, mut notices) = listener(&demo).await;
     run(&warned, add).await;
     assert!(notices.try_recv().unwrap().contains("stops in all regions"));
-    run(&shop, "begin; delete from t where id > 150; select count(*) from t; commit").await;
+    // EXPLAIN ANALYZE turns the buffered writes into intents.
+    run(&shop, "begin; delete from t where id > 150; explain analyze select 1; commit").await;
     run(&shop, "create table r (id int, primary key (meridian_region, id)) locality regional by row").await;
     for client in [&shop, &session(&demo, 1, "shop").await.0] {
         run(client, "insert into r (id) select generate_series(1, 60)").await;

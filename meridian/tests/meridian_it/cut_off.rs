@@ -81,7 +81,8 @@ async fn an_interrupted_commit_has_not_happened(url: &str, holder: &Client, admi
 
 async fn a_rollback_to_a_savepoint_frees_its_rows(a: &Client, b: &Client) {
     run(a, "begin; update t set v = 1 where id = 1; savepoint s; update t set v = 2 where id < 4").await;
-    run(a, "select sum(v) from t; rollback to s").await;
+    // EXPLAIN ANALYZE turns the buffered writes into intents.
+    run(a, "explain analyze select 1; rollback to s").await;
     assert_eq!(answer(b, "select v from t where id in (2, 3) for update").await, "0 0");
     assert_eq!(answer(b, "select v from t where id = 1 for update nowait").await, "55P03");
     run(a, "rollback").await;

@@ -31,7 +31,8 @@ async fn writers_of_other_columns_neither_wait_nor_fail(here: &Client, there: &C
     // Either would wait for ever if it waited at all.
     run(here, "begin; insert into entry values (1, 1)").await;
     run(there, "update account set id = 1, balance = balance + 1 where id = 1").await;
-    run(there, "begin; update account set balance = balance + 1 where id = 1; select count(*) from account")
+    // EXPLAIN ANALYZE turns the buffered writes into intents.
+    run(there, "begin; update account set balance = balance + 1 where id = 1; explain analyze select 1")
         .await;
     run(here, "insert into entry values (1, 1)").await;
     // This read moves the children's commit above the first update, so their checks are refreshed.

@@ -144,11 +144,11 @@ async fn own_writes_count(client: &Client) {
     run(client, "rollback").await;
 }
 
-/// The near region has enough rows, and the scan of the far one must send a write first.
+/// The near region has enough rows, and the scan of the far one must first flush, because it has too many writes to merge.
 async fn a_limit_interrupts_no_flush(client: &Client) {
-    run(client, "begin; update spread set kind = 99 where id = 3").await;
+    run(client, "begin; update spread set kind = 99 where id % 3 = 0 and id <= 60").await;
     assert_eq!(rows(client, "select count(*) from (select from spread limit 200) first").await, "200");
-    assert_eq!(rows(client, "select count(*) from spread where kind = 99").await, "1");
+    assert_eq!(rows(client, "select count(*) from spread where kind = 99").await, "20");
     run(client, "rollback").await;
 }
 

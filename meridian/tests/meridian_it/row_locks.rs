@@ -12,20 +12,21 @@ const CONFLICTS: [[bool; 4]; 4] = [
     [false, true, true, true],
     [true, true, true, true],
 ];
-/// Statements about row `#`, and the strength with which they lock it. A scan after a write turns it into an intent.
-const WRITERS: [(&str, usize); 12] = [
+/// Statements about row `#`, and the strength with which they lock it. EXPLAIN ANALYZE turns the earlier writes into intents.
+const WRITERS: [(&str, usize); 13] = [
     ("update t set v = 1 where id = #", 2),
     ("update t set id = #, u = #, v = 1 where id = #", 2),
-    ("update t set v = 1 where id = #; select * from t where id >= # and id < # + 1", 2),
+    ("update t set v = 1 where id = #; explain analyze select 1", 2),
     // PostgreSQL locks this one FOR UPDATE: in ON CONFLICT it goes by the assigned columns, not by their values.
     ("insert into t values (#, #, 1) on conflict (u) do update set id = excluded.id, v = 1", 2),
     ("insert into t values (#, #, 1) on conflict (id) do update set u = -#", 3),
     ("update t set id = -# where id = #", 3),
     ("update t set u = -# where id = #", 3),
-    ("update t set u = -# where id = #; select * from t where id >= # and id < # + 1", 3),
+    ("update t set u = -# where id = #; explain analyze select 1", 3),
     ("update t set v = 1 where id = #; select * from t where id = # for update", 3),
+    ("update t set v = 1 where id = #; select * from t where id >= # and id < # + 1 for update", 3),
     ("delete from t where id = #", 3),
-    ("delete from t where id = #; select * from t where id >= # and id < # + 1", 3),
+    ("delete from t where id = #; explain analyze select 1", 3),
     ("select * from t where id = # for update for key share", 3),
 ];
 

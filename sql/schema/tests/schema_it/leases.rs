@@ -53,7 +53,12 @@ fn a_router_that_is_paused_until_all_about_it_is_collected_takes_nothing_for_unc
         let (reader, keeper) = (world.connect(1, "reader").await, world.connect(1, "keeper").await);
         changer.lines("INSERT INTO other VALUES (1)").await;
         reader.lines("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT id FROM t WHERE id = 1").await;
-        writer.lines("BEGIN; INSERT INTO t VALUES (2), (3); SELECT id FROM t ORDER BY id LIMIT 9").await;
+        // EXPLAIN ANALYZE turns the buffered writes into intents.
+        writer
+            .lines(
+                "BEGIN; INSERT INTO t VALUES (2), (3); EXPLAIN ANALYZE SELECT id FROM t ORDER BY id LIMIT 9",
+            )
+            .await;
         keeper.lines("CREATE TEMP TABLE mine (id int); INSERT INTO mine VALUES (1)").await;
 
         // Longer than records, the change log, dropped tables, temporary ones and old versions are kept.
