@@ -116,6 +116,15 @@ impl Binder<'_> {
         self.open_literals.extend(self.inlined_literals.extract_if(.., is_present));
     }
 
+    /// As `check_inlined_literals`, for an expression that is not folded.
+    pub(crate) fn check_unfolded(&mut self, expression: &Scalar) {
+        if !self.inlined_literals.is_empty() {
+            let mut folded = expression.clone();
+            crate::rules::fold(&mut folded);
+            self.check_inlined_literals(&folded);
+        }
+    }
+
     /// Makes an expression that runs without a plan read its doubtful dates first, so that an invalid one fails in any branch.
     /// A date that is valid under the default settings is not read, which keeps ordinary expressions as quick as they are.
     pub(super) fn check_literals_before(&self, expression: &mut Scalar) {

@@ -343,6 +343,7 @@ impl Rules<'_, '_> {
 
     /// Expressions outside any tree (RETURNING, ON CONFLICT). The binder has left them only subqueries that fit a slot.
     pub fn only_slots(&mut self, exprs: Vec<&mut Scalar>) -> Result<()> {
+        exprs.iter().for_each(|expr| self.binder.check_unfolded(expr));
         if !self.hoist(Rel::one_row(), exprs, Hoisting::for_slots())?.columns.is_empty() {
             return Err(PlanError::internal("a correlated subquery outside of a query"));
         }

@@ -27,6 +27,9 @@ SET check_function_bodies = off; CREATE FUNCTION nested(d date) RETURNS date STA
 SET check_function_bodies = off; CREATE FUNCTION framed(d date) RETURNS date SECURITY DEFINER LANGUAGE sql AS $$ SELECT coalesce(d, 'never') $$; RESET check_function_bodies
 SET check_function_bodies = off; CREATE FUNCTION counted(n int) RETURNS bigint STABLE LANGUAGE sql AS $$ SELECT count(*) FROM days WHERE id = -n AND day = 'never' $$; RESET check_function_bodies
 SET check_function_bodies = off; CREATE FUNCTION listed(n int) RETURNS SETOF int STABLE LANGUAGE sql AS $$ SELECT id FROM days WHERE id = n AND day = 'never' $$; RESET check_function_bodies
+SET check_function_bodies = off; CREATE FUNCTION is_missing(o oid) RETURNS bool STABLE LANGUAGE sql AS $$ SELECT o = 'missing'::regclass $$; RESET check_function_bodies
+SELECT id FROM days WHERE id = 0 AND is_missing(id)
+INSERT INTO days VALUES (2) ON CONFLICT (id) DO UPDATE SET day = or_never(days.day)
 SELECT or_never(day) FROM days
 SELECT nested(day) FROM days WHERE id = 0
 SELECT CASE WHEN false THEN or_never(day) END FROM days

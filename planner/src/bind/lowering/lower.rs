@@ -80,12 +80,12 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
             if let Bound::Expression(value) = &bound {
                 simple = inline::is_simple(routine, value).then(|| value.clone());
             }
-            let purity = bound.purity()?;
 
             // An index or a generated column must go on computing what it has stored.
             if !view.binds_copies() {
                 literals = open.into_iter().map(|literal| OpenLiteral { at: None, ..literal }).collect();
             }
+            let purity = bound.purity()?;
             let checked =
                 literals.iter().filter(|literal| is_doubtful_date(literal, view)).cloned().collect();
             let context = format!("SQL function \"{}\" statement 1", routine.name);

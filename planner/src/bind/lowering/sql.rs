@@ -162,11 +162,7 @@ impl Bound {
                 }
             });
             substitute(&mut result, &query.parameters);
-            if !binder.inlined_literals.is_empty() {
-                let mut folded = result.clone();
-                fold(&mut folded);
-                binder.check_inlined_literals(&folded);
-            }
+            binder.check_unfolded(&result);
             return Ok((Bound::Expression(result), binder.open_literals));
         }
 
