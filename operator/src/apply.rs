@@ -89,7 +89,7 @@ async fn replace_set(api: &Api<DynamicObject>, name: &str, wanted: &Value) -> ku
 }
 
 /// Whether everything that we want is so in the live object. What others have added, or Kubernetes' defaults, do not count.
-fn covers(live: &Value, wanted: &Value) -> bool {
+pub(crate) fn covers(live: &Value, wanted: &Value) -> bool {
     match (live, wanted) {
         (Value::Object(live), Value::Object(wanted)) => {
             wanted.iter().all(|(key, wanted)| match live.get(key) {

@@ -1,6 +1,6 @@
 //! CA, certificates and passwords. What is random is made once and kept in a Secret that outlives the Database.
 
-use crate::apply::apply;
+use crate::apply::{apply, covers};
 use crate::build::Certificates;
 use crate::certificates::{self, CA_VALID, Holder, Stored};
 use crate::error::{OperatorError, Problem};
@@ -111,10 +111,12 @@ async fn read_or_make(
 ) -> Result<Secret, OperatorError> {
     let api = api(client, names);
     if let Some(found) = api.get_opt(name).await? {
-        // Its labels are ours, its data are what they are.
-        let mut wanted = kept(names, name, &[]);
-        wanted["data"] = json!(found.data);
-        apply(client, &wanted).await?;
+        // Only the labels are restored. Applying unconditionally would write the Secret again after each change of its data.
+        if !covers(&json!(found.metadata.labels), &names.labels_kept()) {
+            let mut wanted = kept(names, name, &[]);
+            wanted["data"] = json!(found.data);
+            apply(client, &wanted).await?;
+        }
         return Ok(found);
     }
     let secret: Secret = serde_json::from_value(make()?).expect("it is written as a Secret above");
