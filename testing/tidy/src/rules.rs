@@ -104,7 +104,7 @@ pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
     ("router", 28),
     ("schema", 39),
     ("tables", 17),
-    ("txn", 25),
+    ("txn", 24),
     ("virtual-catalog", 20),
 ];
 
