@@ -1,9 +1,15 @@
-//! The dead spans of all indexes of a store and its recent writes, under one lock and within one bound.
+//! The dead spans of all indexes of a store and its recent writes, each within a bound.
+//!
+//! Scans and writes search the spans under a shared lock. Only a new span, and a write into a span, take it exclusively. A write
+//! holds the mutex of the recent writes only to append one pointer, and again to say that it has finished.
+//!
+//! A write enters the recent writes before it searches the spans, and a scan that adds a span locks the spans before it reads the
+//! recent writes. So either the scan sees the write and leaves its keys out, or the write sees the span and cuts it.
 
 use super::{
     index::{Index, Size},
     span_map::SpanMap,
-    writes::{self, Change, RecentWrites},
+    writes::{self, Change, Outline, RecentWrites},
 };
 use crate::{
     faults::Faults,
@@ -13,7 +19,7 @@ use kv::{
     Span, Timestamp,
     key::{self, INDEX_PREFIX_LEN},
 };
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
@@ -67,7 +73,6 @@ struct State {
     indexes: BTreeMap<IndexPrefix, Index>,
     /// Of `indexes`.
     bytes: usize,
-    writes: RecentWrites,
 }
 
 fn bytes_of(index: &Index) -> usize {
@@ -122,8 +127,10 @@ impl State {
 /// What one store knows of its dead spans.
 pub struct Registry {
     limits: DeadLimits,
-    state: Mutex<State>,
-    /// All writes with a lower number are finished. It changes under the lock of `state`.
+    state: RwLock<State>,
+    /// A thread that needs both locks takes `state` first.
+    writes: Mutex<RecentWrites>,
+    /// All writes with a lower number are finished. It changes under the lock of `writes`.
     mark: AtomicU64,
     counters: ScanCounters,
     faults: OnceLock<Arc<Faults>>,
@@ -137,8 +144,8 @@ pub(super) struct UnderWay<'a> {
 
 impl Drop for UnderWay<'_> {
     fn drop(&mut self) {
-        let mut state = self.registry.state.lock();
-        self.registry.mark.store(state.writes.finish(self.number).0, Ordering::Release);
+        let mut writes = self.registry.writes.lock();
+        self.registry.mark.store(writes.finish(self.number).0, Ordering::Release);
     }
 }
 
@@ -146,7 +153,8 @@ impl Registry {
     pub fn new(limits: DeadLimits) -> Arc<Registry> {
         Arc::new(Registry {
             limits,
-            state: Mutex::default(),
+            state: RwLock::default(),
+            writes: Mutex::default(),
             mark: AtomicU64::new(0),
             counters: ScanCounters::default(),
             faults: OnceLock::new(),
@@ -162,7 +170,7 @@ impl Registry {
         self.faults.get_or_init(|| faults);
     }
 
-    fn has_fault(&self, fault: fn(&Faults) -> bool) -> bool {
+    pub(super) fn has_fault(&self, fault: fn(&Faults) -> bool) -> bool {
         self.faults.get().is_some_and(|faults| fault(faults))
     }
 
@@ -185,18 +193,17 @@ impl Registry {
         &self,
         changes: impl Fn() -> I,
     ) -> Option<UnderWay<'_>> {
-        let outline = writes::outline(changes());
-        if outline.is_empty() {
-            return None;
-        }
+        let outline = Outline::of(changes())?;
+        let (number, _evicted) = self.writes.lock().begin(outline.clone(), self.limits.writes_bytes_max);
+        let under_way = UnderWay { registry: self, number };
 
-        let mut state = self.state.lock();
-        let meets_spans =
-            outline.iter().any(|span| state.index_of(&span.start).is_some_and(|index| index.overlaps(span)));
-        let number = state.writes.begin(outline, self.limits.writes_bytes_max);
+        let state = self.state.read();
+        let meets_spans = outline
+            .spans
+            .iter()
+            .any(|span| state.index_of(&span.start).is_some_and(|index| index.overlaps(span)));
         drop(state);
 
-        let under_way = UnderWay { registry: self, number };
         if meets_spans && !self.has_fault(Faults::keep_dead_spans) {
             self.cut(changes().filter(|change| change.adds).map(|change| change.key));
         }
@@ -209,7 +216,7 @@ impl Registry {
             // Taken before the lock, because a thread of background work may sleep between two keys.
             let some: Vec<&[u8]> = keys.by_ref().take(CUTS_AT_ONCE).collect();
 
-            let mut state = self.state.lock();
+            let mut state = self.state.write();
             for key in some {
                 if let Some(prefix) = key.first_chunk::<INDEX_PREFIX_LEN>()
                     && state.indexes.contains_key(prefix)
@@ -229,11 +236,11 @@ impl Registry {
         at: Timestamp,
         snapshot: Option<WriteMark>,
     ) -> Option<DeadSpan> {
-        let state = self.state.lock();
+        let state = self.state.read();
         let mut found = state.first_index(within, reverse)?.next(within, reverse, at)?;
         let Some(mark) = snapshot else { return Some(found) };
 
-        for written in state.writes.since(mark)? {
+        for written in self.writes.lock().since(mark)? {
             match (written.overlaps(&found.span), reverse) {
                 (false, _) => {}
                 (true, false) => found.span.end = written.start.clone(),
@@ -255,9 +262,10 @@ impl Registry {
         let mut parts = SpanMap::default();
         parts.set(span.clone(), Size::WorthASeek);
 
-        let mut state = self.state.lock();
+        let mut state = self.state.write();
         if !self.has_fault(Faults::learn_beside_writes) {
-            let Some(written) = state.writes.since(mark) else { return };
+            let writes = self.writes.lock();
+            let Some(written) = writes.since(mark) else { return };
             for written in written.filter(|written| written.overlaps(&span)) {
                 parts.cut(written, |_| Size::Unknown);
             }
@@ -273,7 +281,7 @@ impl Registry {
     /// Bytes of the spans and of the recent writes, counted anew.
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> [usize; 2] {
-        let state = self.state.lock();
-        [state.indexes.values().map(bytes_of).sum(), state.writes.bytes()]
+        let state = self.state.read();
+        [state.indexes.values().map(bytes_of).sum(), self.writes.lock().bytes()]
     }
 }

@@ -4,12 +4,16 @@
 
 use crate::seam::WriteMark;
 use kv::{Key, Span, key::INDEX_PREFIX_LEN, mvcc};
-use std::collections::{BTreeMap, VecDeque};
+use smallvec::SmallVec;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 /// A write of more versions is remembered by its first and last key in each index.
 const KEYS_APART_MAX: usize = 64;
 /// What a span takes in the queue with its spare room, and in the heads of its allocations.
-const ENTRY_BYTES: usize = 176;
+const ENTRY_BYTES: usize = 192;
 
 /// A version that is added or removed.
 #[derive(Clone, Copy)]
@@ -23,8 +27,24 @@ pub(super) fn versions_of(first: &[u8], last: &[u8]) -> Span {
     Span::new(Key::copy_from_slice(first), mvcc::after_versions(last))
 }
 
-/// Spans that hold all of the changes, each within one index.
-pub(super) fn outline<'a>(mut changes: impl Iterator<Item = Change<'a>>) -> Vec<Span> {
+/// Spans that hold all changes of one write, each within one index.
+#[derive(Clone)]
+pub(super) struct Outline {
+    pub spans: Arc<[Span]>,
+    bytes: usize,
+}
+
+impl Outline {
+    /// `None`: there are no changes.
+    pub fn of<'a>(changes: impl Iterator<Item = Change<'a>>) -> Option<Outline> {
+        let mut changes = changes.peekable();
+        changes.peek()?;
+        let spans = spans_of(changes);
+        Some(Outline { bytes: spans.iter().map(bytes_of).sum(), spans })
+    }
+}
+
+fn spans_of<'a>(mut changes: impl Iterator<Item = Change<'a>>) -> Arc<[Span]> {
     let few: Vec<&[u8]> = changes.by_ref().take(KEYS_APART_MAX + 1).map(|change| change.key).collect();
     if few.len() <= KEYS_APART_MAX {
         return few.into_iter().map(|key| versions_of(key, key)).collect();
@@ -73,8 +93,8 @@ pub(super) struct RecentWrites {
     /// Ascending.
     under_way: Vec<u64>,
     /// Ascending by the number of their write.
-    spans: VecDeque<(u64, Span)>,
-    /// `spans` is complete from this write on.
+    outlines: VecDeque<(u64, Outline)>,
+    /// `outlines` is complete from this write on.
     complete_from: u64,
     bytes: usize,
 }
@@ -84,21 +104,23 @@ fn bytes_of(span: &Span) -> usize {
 }
 
 impl RecentWrites {
-    /// Returns the number of the write.
-    pub fn begin(&mut self, spans: Vec<Span>, bytes_max: usize) -> u64 {
+    /// Returns the number of the write, and the evicted outlines, which the caller frees after it has released its lock.
+    pub fn begin(&mut self, outline: Outline, bytes_max: usize) -> (u64, SmallVec<[Outline; 4]>) {
         let number = self.next;
         self.next += 1;
         self.under_way.push(number);
-        self.bytes += spans.iter().map(bytes_of).sum::<usize>();
-        self.spans.extend(spans.into_iter().map(|span| (number, span)));
+        self.bytes += outline.bytes;
+        self.outlines.push_back((number, outline));
 
+        let mut evicted = SmallVec::new();
         while self.bytes > bytes_max
-            && let Some((oldest, span)) = self.spans.pop_front()
+            && let Some((oldest, outline)) = self.outlines.pop_front()
         {
-            self.bytes -= bytes_of(&span);
+            self.bytes -= outline.bytes;
             self.complete_from = oldest + 1;
+            evicted.push(outline);
         }
-        number
+        (number, evicted)
     }
 
     /// Returns the mark of this moment.
@@ -109,12 +131,13 @@ impl RecentWrites {
 
     /// What has been written since `mark`, or is being written. `None`: some of it is forgotten.
     pub fn since(&self, mark: WriteMark) -> Option<impl Iterator<Item = &Span>> {
-        let newest_first = self.spans.iter().rev().take_while(move |(number, _)| *number >= mark.0);
-        (mark.0 >= self.complete_from).then(|| newest_first.map(|(_, span)| span))
+        let newest_first = self.outlines.iter().rev().take_while(move |(number, _)| *number >= mark.0);
+        (mark.0 >= self.complete_from)
+            .then(|| newest_first.flat_map(|(_, outline)| outline.spans.iter().rev()))
     }
 
     #[cfg(test)]
     pub fn bytes(&self) -> usize {
-        self.spans.iter().map(|(_, span)| bytes_of(span)).sum()
+        self.outlines.iter().flat_map(|(_, outline)| outline.spans.iter()).map(bytes_of).sum()
     }
 }
