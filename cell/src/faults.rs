@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 #[derive(Debug, Default)]
 pub struct Faults {
     read_without_lease: AtomicBool,
+    read_past_lower_writes: AtomicBool,
     write_below_timestamp_cache: AtomicBool,
     write_blocks_blindly: AtomicBool,
     write_below_closed: AtomicBool,
@@ -21,9 +22,13 @@ pub struct Faults {
     tally_first_part: AtomicBool,
     forget_stored_locks: AtomicBool,
     hold_no_reads: AtomicBool,
+    release_without_read: AtomicBool,
     keep_outdated_reserves: AtomicBool,
+    repeat_updates: AtomicBool,
     trust_missing_records: AtomicBool,
     keep_dead_spans: AtomicBool,
+    forget_prefetched_reads: AtomicBool,
+    scan_cache_past_newer: AtomicBool,
     learn_beside_writes: AtomicBool,
     changes_past_intents: AtomicBool,
     trail_misses_blocks: AtomicBool,
@@ -53,6 +58,15 @@ impl Faults {
     /// Deletions do not look at when their key was found present.
     pub fn set_delete_below_presence(&self, on: bool) {
         self.delete_below_presence.store(on, Ordering::Relaxed);
+    }
+
+    /// A read passes the latch of a replicating write at or below its timestamp.
+    pub fn set_read_past_lower_writes(&self, on: bool) {
+        self.read_past_lower_writes.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn read_past_lower_writes(&self) -> bool {
+        self.read_past_lower_writes.load(Ordering::Relaxed)
     }
 
     /// A block of writes does not look at the versions of its keys.
@@ -98,6 +112,15 @@ impl Faults {
 
     pub(crate) fn hold_no_reads(&self) -> bool {
         self.hold_no_reads.load(Ordering::Relaxed)
+    }
+
+    /// A commit releases the lock of a parent without noting that the parent was read at the commit timestamp.
+    pub fn set_release_without_read(&self, on: bool) {
+        self.release_without_read.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn release_without_read(&self) -> bool {
+        self.release_without_read.load(Ordering::Relaxed)
     }
 
     /// A vote does not name the other parts of its commit.
@@ -172,6 +195,15 @@ impl Faults {
         self.propose_every_intent.load(Ordering::Relaxed)
     }
 
+    /// An update is evaluated again although an earlier copy of its call has committed.
+    pub fn set_repeat_updates(&self, on: bool) {
+        self.repeat_updates.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn repeat_updates(&self) -> bool {
+        self.repeat_updates.load(Ordering::Relaxed)
+    }
+
     /// A leaseholder hands out the values that it has stored ahead, although another has written the counter since.
     pub fn set_keep_outdated_reserves(&self, on: bool) {
         self.keep_outdated_reserves.store(on, Ordering::Relaxed);
@@ -181,6 +213,15 @@ impl Faults {
         self.keep_outdated_reserves.load(Ordering::Relaxed)
     }
 
+    /// The rows that a cell returns with their index entries do not enter the timestamp cache.
+    pub fn set_forget_prefetched_reads(&self, on: bool) {
+        self.forget_prefetched_reads.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn forget_prefetched_reads(&self) -> bool {
+        self.forget_prefetched_reads.load(Ordering::Relaxed)
+    }
+
     /// A write leaves its key in a span that scans skip as dead.
     pub fn set_keep_dead_spans(&self, on: bool) {
         self.keep_dead_spans.store(on, Ordering::Relaxed);
@@ -188,6 +229,15 @@ impl Faults {
 
     pub(crate) fn keep_dead_spans(&self) -> bool {
         self.keep_dead_spans.load(Ordering::Relaxed)
+    }
+
+    /// A scan uses the cache of newest versions although a row there is newer than the scan's timestamp.
+    pub fn set_scan_cache_past_newer(&self, on: bool) {
+        self.scan_cache_past_newer.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn scan_cache_past_newer(&self) -> bool {
+        self.scan_cache_past_newer.load(Ordering::Relaxed)
     }
 
     /// A span counts as dead as a scan has seen it, whatever was written there meanwhile.

@@ -10,6 +10,8 @@ use kv::{
     intent_page::PagedIntent,
     mvcc,
 };
+use smallvec::SmallVec;
+use std::iter::Peekable;
 
 /// Why a store failed. Any of these stops the replica or the cell by name; none is retried.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -49,6 +51,23 @@ pub type Pairs<'a> = Box<dyn Iterator<Item = Result<Pair, StoreError>> + Send + 
 /// Says whether it has taken the intent.
 pub type TakeIntent<'a> = &'a mut dyn FnMut(PagedIntent<'_>) -> bool;
 
+/// An iterator over ascending keys that can skip ahead.
+pub trait Seek: Iterator {
+    /// Skips all remaining keys below `to`. It never moves backward.
+    fn seek(&mut self, to: &[u8]) -> Result<(), StoreError>;
+}
+
+/// Ascending rows of the keyspace of versions.
+pub type Cursor<'a> = Box<dyn Seek<Item = Result<Pair, StoreError>> + Send + 'a>;
+
+/// The first part of a scan, answered from memory.
+pub struct CachedRows {
+    /// The newest version of every key in that part, as stored, in the order of the scan.
+    pub rows: Vec<Pair>,
+    /// The stored key at which the part ends. It may be beyond the scan's bound.
+    pub border: kv::Key,
+}
+
 /// Reads of one consistent state. Keys are those of the keyspace, without any prefix.
 pub trait StateReader: Send + Sync {
     fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
@@ -61,6 +80,22 @@ pub trait StateReader: Send + Sync {
     /// The newest version of `key` at or below `at`.
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         seek_version(self, key, at)
+    }
+
+    /// Like an ascending `range` over the versions, for a caller that skips many of them.
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        reopening_cursor(self, start, end)
+    }
+
+    /// The newest version of `key`, or that it has none, without a read of the LSM. `None`: the key is not cached.
+    fn cached_version(&self, _key: &[u8]) -> Option<Option<StoredVersion>> {
+        None
+    }
+
+    /// Begins a scan of the stored keys in `within`, which is not empty, without a read of the LSM. The result says nothing about
+    /// locks. `None`: the first keys are not all cached, or one of them has a version above `limit`.
+    fn cached_rows(&self, _within: &kv::Span, _reverse: bool, _limit: Timestamp) -> Option<CachedRows> {
+        None
     }
 
     /// Whether a span, which is no point, may hold a lock of another transaction than `own`. It costs one seek.
@@ -143,6 +178,52 @@ pub(crate) fn seek_version(
     // Versions of longer keys lie in the way (`prefixes`).
     let mut rows = reader.range(Keyspace::Versions, &start, &end, false);
     rows.find_map(|row| row.and_then(of_key).transpose()).transpose()
+}
+
+/// Building an iterator costs about as much as stepping over so many rows.
+pub(crate) const STEPS_BEFORE_REOPEN: usize = 16;
+
+/// `StateReader::cursor` for a reader whose iterators cannot seek: a short seek steps, and a long one builds a new iterator.
+pub(crate) fn reopening_cursor<'a>(
+    reader: &'a (impl StateReader + ?Sized),
+    start: &[u8],
+    end: &[u8],
+) -> Cursor<'a> {
+    let rows = reader.range(Keyspace::Versions, start, end, false).peekable();
+    Box::new(Reopening { reader, end: SmallVec::from_slice(end), rows })
+}
+
+struct Reopening<'a, R: ?Sized> {
+    reader: &'a R,
+    end: SmallVec<[u8; 64]>,
+    rows: Peekable<Pairs<'a>>,
+}
+
+impl<R: ?Sized> Iterator for Reopening<'_, R> {
+    type Item = Result<Pair, StoreError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.rows.next()
+    }
+}
+
+impl<R: StateReader + ?Sized> Seek for Reopening<'_, R> {
+    fn seek(&mut self, to: &[u8]) -> Result<(), StoreError> {
+        for _ in 0..STEPS_BEFORE_REOPEN {
+            if self.rows.next_if(|row| matches!(row, Ok((key, _)) if key[..] < *to)).is_none() {
+                return Ok(());
+            }
+        }
+
+        let is_over = !self.end.is_empty() && self.end[..] <= *to;
+        let rows: Pairs<'_> = if is_over {
+            Box::new(std::iter::empty())
+        } else {
+            self.reader.range(Keyspace::Versions, to, &self.end, false)
+        };
+        self.rows = rows.peekable();
+        Ok(())
+    }
 }
 
 /// While it lives, the `ingest` of an equal block is quick. It must not outlive its store.
@@ -249,6 +330,10 @@ pub trait LogStore: Send + Sync {
     /// Bytes that were submitted and wait for their turn to be written.
     fn queued_bytes(&self) -> usize {
         0
+    }
+    /// Whether submissions wait behind slow writes. Waiting for one quick sync is ordinary group commit.
+    fn is_queueing(&self) -> bool {
+        false
     }
     /// Entries with `start <= index < end` (fewer if they are not there), at most about `bytes_max` bytes but at least one.
     fn read(

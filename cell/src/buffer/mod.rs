@@ -9,20 +9,24 @@
 //!
 //! Invariant: the store never holds a write without all that had returned before it began. A crash loses the rest, as it loses
 //! whatever is not synced, and the Raft log brings it back. Only ingested blocks may be ahead.
+//!
+//! Writers work in parallel: they share the lock of the layers, and lock one stripe of the open layer for each key. A reader takes
+//! that lock exclusively, just long enough to clone two pointers, so it never sees half a write. A layer that a reader holds does not
+//! change: the next writer replaces it with a copy, which shares the nodes of its maps.
 
 mod layer;
 mod read;
 
 use crate::{
     panics,
-    seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError},
+    seam::{Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError},
 };
 use bytes::Bytes;
 use kv::{
     block::Block,
     command::{Keyspace, WriteBatch},
 };
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use read::{Layers, Snapshot};
 use runtime::{
     background::{Class, Paced},
@@ -49,7 +53,8 @@ pub struct BufferedStore<S: StateStore> {
 
 struct Inner<S> {
     store: S,
-    layers: Mutex<Layers>,
+    /// Shared by writers, and exclusive for readers.
+    layers: RwLock<Layers>,
     /// Held for a whole flush.
     flushing: Mutex<()>,
     flush_began: Mutex<Option<Instant>>,
@@ -68,7 +73,7 @@ impl<S: StateStore + 'static> BufferedStore<S> {
     pub fn new(store: S, bytes_max: usize) -> Self {
         let inner = Inner {
             store,
-            layers: Mutex::default(),
+            layers: RwLock::default(),
             flushing: Mutex::default(),
             flush_began: Mutex::default(),
             failure: OnceLock::new(),
@@ -97,7 +102,20 @@ impl<S: StateStore + 'static> BufferedStore<S> {
 
 impl<S: StateStore> Inner<S> {
     fn layers(&self) -> Layers {
-        self.layers.lock().clone()
+        self.layers.write().clone()
+    }
+
+    /// No reader holds the open layer, or can take it, while the result lives.
+    fn layers_for_writer(&self) -> RwLockReadGuard<'_, Layers> {
+        let layers = self.layers.read();
+        if Arc::strong_count(&layers.open) == 1 {
+            return layers;
+        }
+        drop(layers);
+
+        let mut layers = self.layers.write();
+        Arc::make_mut(&mut layers.open);
+        RwLockWriteGuard::downgrade(layers)
     }
 
     /// Brings all writes that have returned into the store, and then runs `finish` on it.
@@ -123,9 +141,10 @@ impl<S: StateStore> Inner<S> {
     }
 
     fn seal(&self) {
+        let next = Arc::new(self.layers().open.successor());
         self.change_layers(|layers| {
-            assert_eq!(layers.sealed.bytes, 0, "the store has the writes of the last sealed layer");
-            layers.sealed = std::mem::take(&mut layers.open);
+            assert_eq!(layers.sealed.bytes(), 0, "the store has the writes of the last sealed layer");
+            layers.sealed = std::mem::replace(&mut layers.open, next);
         });
     }
 
@@ -138,7 +157,7 @@ impl<S: StateStore> Inner<S> {
 
     fn write_sealed(&self) -> Result<(), StoreError> {
         let sealed = self.layers().sealed;
-        if sealed.bytes > 0 {
+        if sealed.bytes() > 0 {
             self.store.write(&[&sealed.to_batch(&self.store)])?;
             self.change_layers(|layers| layers.sealed = Arc::default());
         }
@@ -147,7 +166,7 @@ impl<S: StateStore> Inner<S> {
 
     fn change_layers(&self, change: impl FnOnce(&mut Layers)) {
         let _no_snapshot = self.sealing.write();
-        change(&mut self.layers.lock());
+        change(&mut self.layers.write());
     }
 }
 
@@ -164,6 +183,10 @@ impl<S: StateStore> StateReader for BufferedStore<S> {
 
     fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
         self.inner.layers().range(&self.inner.store, keyspace, (start, end), reverse)
+    }
+
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        self.inner.layers().cursor(&self.inner.store, start, end)
     }
 
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
@@ -189,25 +212,29 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
             return Some(Err(error));
         }
 
-        let flush_age = self.inner.flush_began.lock().map_or(Duration::ZERO, |began| began.elapsed());
+        let flush_began = *self.inner.flush_began.lock();
+        let flush_age = flush_began.map_or(Duration::ZERO, |began| began.elapsed());
         let (bytes, half) = (layer::bytes_of(batches), self.bytes_max / 2);
         if bytes > SMALL_WRITE_BYTES_MAX.min(half) || flush_age >= LEASES_WAIT_AFTER {
             return None;
         }
 
-        let mut layers = self.inner.layers.lock();
-        let before = layers.open.bytes;
-        if (before + bytes > self.bytes_max || flush_age >= ROWS_WAIT_AFTER) && !is_local(batches) {
-            return None;
+        if let Some(malformed) = batches.iter().flat_map(|batch| batch.iter()).find_map(Result::err) {
+            return Some(Err(malformed.into()));
         }
-        let added = Arc::make_mut(&mut layers.open).add(batches);
+
+        let allows =
+            |total: usize| (total <= self.bytes_max && flush_age < ROWS_WAIT_AFTER) || is_local(batches);
+        let layers = self.inner.layers_for_writer();
+        let before = layers.open.reserve(bytes, allows)?;
+        layers.open.add(batches);
         drop(layers);
 
         if let Some(flusher) = self.flusher.as_ref().filter(|_| (before..before + bytes).contains(&half)) {
             // A full channel means that a flush is due already.
             let _ = flusher.wake.try_send(());
         }
-        Some(added)
+        Some(Ok(()))
     }
 
     fn persist(&self) -> Result<(), StoreError> {

@@ -3,7 +3,7 @@
 use super::layer::Layer;
 use crate::{
     merge,
-    seam::{Pair, Pairs, StateReader, StoreError},
+    seam::{Cursor, Pair, Pairs, StateReader, StoreError},
 };
 use bytes::Bytes;
 use kv::command::Keyspace;
@@ -45,6 +45,16 @@ impl Layers {
         rows
     }
 
+    pub fn cursor<'a>(&self, store: &'a dyn StateReader, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        let mut rows = store.cursor(start, end);
+        for layer in [&self.sealed, &self.open] {
+            if layer.touches(Keyspace::Versions, start, end) {
+                rows = merge::overlay_cursor(rows, layer.range(Keyspace::Versions, (start, end), false));
+            }
+        }
+        rows
+    }
+
     pub fn first(
         &self,
         store: &dyn StateReader,
@@ -66,6 +76,10 @@ pub(super) struct Snapshot {
 impl StateReader for Snapshot {
     fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.layers.get(&*self.store, keyspace, key)
+    }
+
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        self.layers.cursor(&*self.store, start, end)
     }
 
     fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {

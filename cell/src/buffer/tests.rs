@@ -119,12 +119,31 @@ fn a_lock_that_comes_and_goes_between_two_flushes_costs_the_store_nothing() {
 }
 
 #[test]
+fn a_writer_does_not_wait_for_one_that_inserts_elsewhere() {
+    let buffered = BufferedStore::new(MemoryStore::default(), 1 << 20);
+    let write = |n: u8| buffered.try_write(&[&put(Keyspace::Versions, &[n], b"value")]).unwrap().unwrap();
+    (0..200).for_each(write);
+    buffered.persist().unwrap();
+
+    let (done, finished) = mpsc::channel();
+    std::thread::scope(|scope| {
+        let layers = buffered.inner.layers_for_writer();
+        let _inserting = layers.open.lock_stripe(Keyspace::Versions, &[0]);
+        scope.spawn(|| {
+            (20..200).for_each(write);
+            done.send(()).unwrap();
+        });
+        finished.recv_timeout(Duration::from_secs(60)).expect("the second writer is blocked");
+    });
+}
+
+#[test]
 fn a_full_buffer_holds_back_rows_but_no_lease() {
     let buffered = BufferedStore::new(MemoryStore::default(), 4 << 10);
     let is_taken = |keyspace, n: u8| buffered.try_write(&[&put(keyspace, &[n], b"value")]).is_some();
 
     assert!(!(0..100).all(|n| is_taken(Keyspace::Versions, n)));
-    assert!(buffered.inner.layers().open.bytes <= buffered.bytes_max);
+    assert!(buffered.inner.layers().open.bytes() <= buffered.bytes_max);
     assert!((0..100).all(|_| is_taken(Keyspace::Local, 0)));
 }
 

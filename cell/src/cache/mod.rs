@@ -1,4 +1,5 @@
-//! Answers the frequent reads of a state store from memory: the newest version of a key, and that a key has no lock or marker.
+//! Answers the frequent reads of a state store from memory: the newest versions of a key or a short span, and that a key has no lock
+//! or marker.
 //!
 //! ```text
 //! write    store -> newest versions -> live keys -> the caller hears of it
@@ -13,7 +14,9 @@ mod newest;
 mod live_keys;
 mod last_writes;
 
-use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion};
+use crate::seam::{
+    self, CachedRows, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion,
+};
 use bytes::Bytes;
 use kv::{
     Timestamp,
@@ -135,6 +138,25 @@ impl<S: StateStore> StateReader for CachedStore<S> {
             Some(_) => self.range(keyspace, start, end, false).next().transpose(),
             None => self.store.first(keyspace, start, end),
         }
+    }
+
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        // `range` reports the failure.
+        if self.check().is_ok() {
+            self.store.cursor(start, end)
+        } else {
+            seam::reopening_cursor(self, start, end)
+        }
+    }
+
+    fn cached_version(&self, key: &[u8]) -> Option<Option<StoredVersion>> {
+        self.check().ok()?;
+        self.newest.get(key)
+    }
+
+    fn cached_rows(&self, within: &kv::Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
+        self.check().ok()?;
+        self.newest.scan(within, reverse, limit)
     }
 
     fn is_unwritten_since(&self, span: &kv::Span, since: Timestamp, now: Timestamp) -> bool {

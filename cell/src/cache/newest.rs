@@ -1,13 +1,13 @@
 //! The cache of newest versions: pages in shards, evicted by the clock algorithm.
 //!
-//! Only reads add pages, so a cell that serves no reads of a range keeps nothing of it. A miss reads the store without a lock, and
+//! Only point reads add pages, so a cell that serves no reads of a range keeps nothing of it. A miss reads the store without a lock, and
 //! keeps what it found only if no write has reached its shard meanwhile. A write that comes later corrects the page.
 
 use super::page::{self, Page, PageKey};
 use super::read_indexes::ReadIndexes;
-use crate::seam::{StateReader, StoreError, StoredVersion};
+use crate::seam::{CachedRows, StateReader, StoreError, StoredVersion};
 use foldhash::{fast::RandomState, quality::FixedState};
-use kv::Timestamp;
+use kv::{Key, Span, Timestamp, key::INDEX_PREFIX_LEN};
 use parking_lot::Mutex;
 use std::{
     collections::{HashMap, VecDeque},
@@ -44,6 +44,14 @@ struct Shard {
 }
 
 impl Shard {
+    /// Asks a page, and counts an answer as a hit.
+    fn ask<T>(&mut self, key: &PageKey, question: impl FnOnce(&Page) -> Option<T>) -> Option<T> {
+        let entry = self.entries.get_mut(key)?;
+        let answer = question(&entry.page)?;
+        entry.was_hit = true;
+        Some(answer)
+    }
+
     /// Changes an entry, which it adds if need be, and evicts what no longer fits.
     fn change(&mut self, key: &PageKey, change: impl FnOnce(&mut Entry)) {
         let entry = self.entries.entry(key.clone()).and_modify(|entry| self.bytes -= weight(key, entry));
@@ -105,20 +113,38 @@ impl NewestVersions {
         &self.shards[FixedState::default().hash_one(key) as usize % self.shards.len()]
     }
 
+    /// See `StateReader::cached_version`.
+    pub fn get(&self, key: &[u8]) -> Option<Option<StoredVersion>> {
+        let (page_key, slot) = page::locate(key)?;
+        self.shard(&page_key).lock().ask(&page_key, |page| page.get(slot))
+    }
+
+    /// See `StateReader::cached_rows`. It answers with one page.
+    pub fn scan(&self, within: &Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
+        let index = within.start.get(..INDEX_PREFIX_LEN)?;
+        let key_len = self.read_indexes.key_len(index).filter(|len| *len > INDEX_PREFIX_LEN)?;
+        let page_key = page::first_of_scan(within, reverse, key_len).filter(|key| key.starts_with(index))?;
+
+        let mut rows =
+            self.shard(&page_key).lock().ask(&page_key, |page| page.scan(&page_key, within, limit))?;
+        if reverse {
+            rows.reverse();
+        }
+        let border = if reverse { page_key } else { page::following(&page_key)? };
+        Some(CachedRows { rows, border: Key::copy_from_slice(&border) })
+    }
+
     /// The newest version of `key`, from memory or from `store`.
     pub fn read(&self, store: &dyn StateReader, key: &[u8]) -> Result<Option<StoredVersion>, StoreError> {
         let Some((page_key, slot)) = page::locate(key) else { return store.version(key, Timestamp::MAX) };
         let mut shard = self.shard(&page_key).lock();
-        if let Some(entry) = shard.entries.get_mut(&page_key)
-            && let Some(newest) = entry.page.get(slot)
-        {
-            entry.was_hit = true;
+        if let Some(newest) = shard.ask(&page_key, |page| page.get(slot)) {
             return Ok(newest);
         }
         let (writes, wants_whole) = (shard.writes, shard.wants_whole(&page_key));
         drop(shard);
 
-        self.read_indexes.note(key);
+        self.read_indexes.note_read(key);
         let loaded = wants_whole.then(|| Page::load(store, &page_key)).transpose()?;
         let newest = match loaded.as_ref().and_then(|page| page.get(slot)) {
             Some(newest) => newest,
@@ -147,7 +173,7 @@ impl NewestVersions {
 
     /// Follows a write that the store has done; `None` removes the version `at`.
     pub fn note(&self, key: &[u8], at: Timestamp, version: Option<&[u8]>) {
-        if self.read_indexes.may_hold(key) {
+        if self.read_indexes.note_write(key) {
             self.note_in_page(key, at, version);
         }
     }
@@ -169,9 +195,9 @@ impl NewestVersions {
         let (mut index, mut may_hold, mut absent): (_, _, &[u8]) = (None, false, &[]);
         for (key, version) in block.iter() {
             runtime::background::step();
-            let of_key = Some(ReadIndexes::index_of(key));
+            let of_key = Some((ReadIndexes::index_of(key), key.len()));
             if index != of_key {
-                (index, may_hold) = (of_key, self.read_indexes.may_hold(key));
+                (index, may_hold) = (of_key, self.read_indexes.note_write(key));
             }
             if may_hold && !page::is_shared(key, absent) && !self.note_in_page(key, block.at, Some(version)) {
                 absent = key;

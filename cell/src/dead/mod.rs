@@ -18,9 +18,10 @@ mod writes;
 mod registry;
 
 use crate::buffer::SMALL_WRITE_BYTES_MAX;
+use crate::faults::Faults;
 use crate::seam::{
-    DeadSpan, DeadSpans, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion,
-    Strides, TakeIntent, WriteMark,
+    CachedRows, Cursor, DeadSpan, DeadSpans, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError,
+    StoredVersion, Strides, TakeIntent, WriteMark,
 };
 use kv::{
     Bytes, Span, Timestamp,
@@ -94,6 +95,20 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Watched<S> {
 
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         self.inner.version(key, at)
+    }
+
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        self.inner.cursor(start, end)
+    }
+
+    fn cached_version(&self, key: &[u8]) -> Option<Option<StoredVersion>> {
+        self.inner.cached_version(key)
+    }
+
+    fn cached_rows(&self, within: &Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
+        let limit =
+            if self.registry.has_fault(Faults::scan_cache_past_newer) { Timestamp::MAX } else { limit };
+        self.inner.cached_rows(within, reverse, limit)
     }
 
     fn may_have_locks(&self, span: &Span, own: kv::TxnId) -> Result<bool, StoreError> {

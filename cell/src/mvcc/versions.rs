@@ -6,16 +6,22 @@
 //! Two kinds of seek spare the steps. One passes the many versions of a single key. The other passes a span of dead keys that an earlier
 //! scan has reported (`dead`), and this scan reports those that it steps over. It enters and leaves such a span only between two keys,
 //! because a deletion must not be parted from the values that it covers.
+//!
+//! A scan begins in the cache of newest versions. It continues in the store from the first page that the cache cannot answer.
 
 use super::{MvccError, read};
 use crate::{
     prefixes,
-    seam::{DeadSpan, DeadSpans, Pairs, StateReader, WriteMark},
+    seam::{
+        CachedRows, Cursor, DeadSpan, DeadSpans, Pair, Pairs, STEPS_BEFORE_REOPEN, StateReader, WriteMark,
+    },
 };
 use kv::{Bytes, Key, Span, Timestamp, command::Keyspace, key, mvcc};
 
-/// Versions of one key that are stepped over before a seek passes the others.
-const STEPS_BEFORE_SEEK: usize = 16;
+/// Versions of one key that an ascending scan steps over before a seek passes the others.
+const STEPS_BEFORE_SEEK: usize = 3;
+/// Pages that one scan takes from the cache. A long scan would otherwise protect every page from eviction.
+const CACHED_PAGES_MAX: usize = 8;
 
 /// A row of the keyspace of versions.
 pub(super) struct Stored {
@@ -64,6 +70,16 @@ impl Stretch {
     }
 }
 
+/// The source of the next rows.
+enum Rows<'a> {
+    Ended,
+    /// One page of the cache, and the place where the scan continues after it.
+    Cached(std::vec::IntoIter<Pair>, Key),
+    Ascending(Cursor<'a>),
+    /// It cannot seek, and is built again instead.
+    Descending(Pairs<'a>),
+}
+
 pub(super) struct Versions<'a> {
     reader: &'a dyn StateReader,
     dead: Option<&'a dyn DeadSpans>,
@@ -73,7 +89,8 @@ pub(super) struct Versions<'a> {
     times: Times,
     /// What `rows` has been opened for. It stops short of the bounds where a dead span begins.
     part: Span,
-    rows: Pairs<'a>,
+    rows: Rows<'a>,
+    cached_pages_left: usize,
     /// Taken before `part` was opened.
     mark: WriteMark,
     current: Current,
@@ -95,7 +112,8 @@ impl<'a> Versions<'a> {
             reverse,
             times: Times { dead_at: times.dead_at.min(times.limit), ..times },
             part: Span::default(),
-            rows: Box::new(std::iter::empty()),
+            rows: Rows::Ended,
+            cached_pages_left: CACHED_PAGES_MAX,
             mark: WriteMark::default(),
             current: Current::default(),
             stretch: None,
@@ -153,24 +171,45 @@ impl<'a> Versions<'a> {
                 self.spans_skipped += 1;
             }
         }
-        self.rows = self.rows_of(&self.part.start, &self.part.end);
+        self.read_from(self.ends(&self.part).0.clone());
     }
 
-    fn rows_of(&self, start: &[u8], end: &[u8]) -> Pairs<'a> {
-        if start >= end {
-            return Box::new(std::iter::empty());
-        }
-        self.reader.range(Keyspace::Versions, start, end, self.reverse)
+    /// Opens the rows from `from` to the end of the part.
+    fn read_from(&mut self, from: Key) {
+        let rest = self.between(from, self.ends(&self.part).1.clone());
+        self.rows = if rest.start >= rest.end {
+            Rows::Ended
+        } else if self.cached_pages_left > 0
+            && let Some(CachedRows { rows, border }) =
+                self.reader.cached_rows(&rest, self.reverse, self.times.limit)
+        {
+            let advances = if self.reverse { border < rest.end } else { border > rest.start };
+            assert!(advances, "a cached page covers the place where the scan stands");
+            self.cached_pages_left -= 1;
+            Rows::Cached(rows.into_iter(), border)
+        } else if self.reverse {
+            Rows::Descending(self.reader.range(Keyspace::Versions, &rest.start, &rest.end, true))
+        } else {
+            Rows::Ascending(self.reader.cursor(&rest.start, &rest.end))
+        };
     }
 
     #[inline]
     fn try_next(&mut self) -> Result<Option<Stored>, MvccError> {
         loop {
-            let Some(row) = self.rows.next() else {
-                if self.open_next_part() {
-                    continue;
+            let row = match &mut self.rows {
+                Rows::Ended => None,
+                Rows::Cached(rows, _) => rows.next().map(Ok),
+                Rows::Ascending(rows) => rows.next(),
+                Rows::Descending(rows) => rows.next(),
+            };
+            let Some(row) = row else {
+                if let Rows::Cached(_, border) = std::mem::replace(&mut self.rows, Rows::Ended) {
+                    self.read_from(border);
+                } else if !self.open_next_part() {
+                    return Ok(None);
                 }
-                return Ok(None);
+                continue;
             };
             let (mut key, version) = row?;
             let (_, at) = mvcc::split_version_key(&key)?;
@@ -197,7 +236,7 @@ impl<'a> Versions<'a> {
                 self.current.deleted_at = is_deletion.then_some(at);
             }
             self.current.steps += 1;
-            if self.current.steps.is_multiple_of(STEPS_BEFORE_SEEK) {
+            if self.current.steps >= STEPS_BEFORE_SEEK {
                 self.seek_within(&key, at)?;
             }
             return Ok(Some(Stored { key, at, version }));
@@ -207,17 +246,19 @@ impl<'a> Versions<'a> {
     /// Passes the versions of `key` that follow the one `at`, up to the newest that the reader sees or to the next key.
     fn seek_within(&mut self, key: &[u8], at: Timestamp) -> Result<(), MvccError> {
         let limit = self.times.limit;
-        let to = match (self.reverse, at <= limit) {
-            (false, true) | (true, false) => self.behind(key),
-            (false, false) => mvcc::version_key(key, limit).into(),
-            (true, true) => match self.reader.version(key, limit)? {
-                Some((seen, _)) if seen > at => key::next(&mvcc::version_key(key, seen)),
-                _ => return Ok(()),
-            },
-        };
+        if let Rows::Ascending(rows) = &mut self.rows {
+            let to = if at <= limit { mvcc::after_versions(key) } else { mvcc::version_key(key, limit) };
+            return Ok(rows.seek(&to)?);
+        }
+        if !self.reverse || !self.current.steps.is_multiple_of(STEPS_BEFORE_REOPEN) {
+            return Ok(());
+        }
 
-        let rest = self.between(to, self.ends(&self.part).1.clone());
-        self.rows = self.rows_of(&rest.start, &rest.end);
+        if at > limit {
+            self.read_from(self.behind(key));
+        } else if let Some((seen, _)) = self.reader.version(key, limit)?.filter(|(seen, _)| *seen > at) {
+            self.read_from(key::next(&mvcc::version_key(key, seen)));
+        }
         Ok(())
     }
 

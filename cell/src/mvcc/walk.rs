@@ -1,46 +1,52 @@
 //! Finds what lies at many ascending keys: walks along while they lie close together, seeks when they do not.
 //!
 //! A batch that writes where nothing is costs one seek in all instead of one for each key. Locks are looked up key by key
-//! until many are found: a walk would step over all that are gone between two keys.
+//! until many are found: a walk would step over all that are gone between two keys. Keys in the cache of newest versions need
+//! no walk, so the commit of rows that were just locked does not read the LSM.
 
 use super::{MvccError, read};
-use crate::seam::{Pair, Pairs, StateReader};
+use crate::{
+    merge::Peeking,
+    seam::{Cursor, Pair, Pairs, StateReader},
+};
 use bytes::Bytes;
 use kv::{Key, Span, Timestamp, command::Keyspace, mvcc};
 use std::iter::Peekable;
 
-/// Rows passed before a seek is tried instead.
+/// Versions passed before a seek is tried instead.
+const VERSIONS_BEFORE_SEEK: usize = 3;
+
+/// Locks passed before a seek is tried instead.
 const STEPS_BEFORE_SEEK: usize = 32;
 
 /// Locks that are found one by one before a walk is tried, which ends where they lie far apart.
 const LOCKS_BEFORE_WALK: usize = 64;
 
+/// After so many misses in a row the walk stops asking the cache, which would only slow down a bulk write.
+const CACHE_MISSES_MAX: usize = 64;
+
 /// All versions, seen in ascending order.
 struct Versions<'a> {
     reader: &'a dyn StateReader,
-    end: Vec<u8>,
-    rows: Peekable<Pairs<'a>>,
+    end: Key,
+    /// Opened by the first key that needs it.
+    rows: Option<Peeking<Cursor<'a>>>,
 }
 
-impl<'a> Versions<'a> {
-    fn new(reader: &'a dyn StateReader, start: &[u8], end: Vec<u8>) -> Self {
-        let rows = reader.range(Keyspace::Versions, start, &end, false).peekable();
-        Versions { reader, end, rows }
-    }
+impl Versions<'_> {
     /// The first row at or above `start`, which never goes back.
     fn at(&mut self, start: &[u8]) -> Result<Option<&Pair>, MvccError> {
-        let mut steps = 0;
-        while let Some(Ok((key, _))) = self.rows.peek()
-            && &key[..] < start
-        {
-            steps += 1;
-            if steps == STEPS_BEFORE_SEEK {
-                self.rows = self.reader.range(Keyspace::Versions, start, &self.end, false).peekable();
+        let rows = self.rows.get_or_insert_with(|| Peeking::new(self.reader.cursor(start, &self.end)));
+        // Steps, unlike seeks, let the store read ever larger batches while the keys are close together.
+        for _ in 0..VERSIONS_BEFORE_SEEK {
+            if !matches!(rows.peek(), Some(Ok((key, _))) if key[..] < *start) {
                 break;
             }
-            self.rows.next();
+            rows.pop();
         }
-        match self.rows.peek() {
+
+        rows.seek(start)?;
+        match rows.peek() {
             None => Ok(None),
             Some(Ok(pair)) => Ok(Some(pair)),
             Some(Err(e)) => Err(e.clone().into()),
@@ -57,6 +63,8 @@ pub struct Walk<'a> {
     may_have_locks: bool,
     locks: Option<Peekable<Pairs<'a>>>,
     locks_found: usize,
+    /// Consecutive keys that the cache did not know.
+    cache_misses: usize,
 }
 
 /// What lies at one key.
@@ -76,7 +84,8 @@ impl<'a> Walk<'a> {
             may_have_locks: true,
             locks: None,
             locks_found: 0,
-            versions: Versions::new(reader, &span.start, read::versions_end(&span.end).into()),
+            versions: Versions { reader, end: read::versions_end(&span.end), rows: None },
+            cache_misses: 0,
         }
     }
     /// Whether nothing lies in the whole span.
@@ -85,7 +94,7 @@ impl<'a> Walk<'a> {
     /// The store's.
     pub fn is_free(&mut self) -> Result<bool, MvccError> {
         self.may_have_locks = self.reader.first(Keyspace::Locks, &self.span.start, &self.span.end)?.is_some();
-        Ok(!self.may_have_locks && self.versions.at(&[])?.is_none())
+        Ok(!self.may_have_locks && self.versions.at(&self.span.start)?.is_none())
     }
     /// What lies at `key`, which is above the one asked for before.
     ///
@@ -93,6 +102,15 @@ impl<'a> Walk<'a> {
     /// The store's.
     pub fn find(&mut self, key: &[u8]) -> Result<Found, MvccError> {
         let lock = self.lock(key)?;
+        if self.cache_misses < CACHE_MISSES_MAX
+            && let Some(cached) = self.reader.cached_version(key)
+        {
+            self.cache_misses = 0;
+            let newest = cached.map(|(at, version)| mvcc::into_value(version).map(|value| (at, value)));
+            return Ok(Found { lock, newest: newest.transpose()? });
+        }
+        self.cache_misses += 1;
+
         let newest = match self.versions.at(key)? {
             None => None,
             Some((found, value)) => {

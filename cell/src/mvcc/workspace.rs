@@ -3,7 +3,7 @@
 use crate::{
     faults::Faults,
     merge, prefixes,
-    seam::{self, DeadSpans, Pair, Pairs, StateReader, StoreError, StoredVersion},
+    seam::{self, CachedRows, Cursor, DeadSpans, Pair, Pairs, StateReader, StoreError, StoredVersion},
 };
 use bytes::Bytes;
 use kv::block::{Block, BlockBuilder};
@@ -205,6 +205,21 @@ impl StateReader for Workspace<'_> {
             Some(_) => self.range(keyspace, start, end, false).next().transpose(),
         }
     }
+
+    fn cursor<'b>(&'b self, start: &[u8], end: &[u8]) -> Cursor<'b> {
+        match self.own(Keyspace::Versions) {
+            None => self.base.cursor(start, end),
+            Some(_) => seam::reopening_cursor(self, start, end),
+        }
+    }
+
+    fn cached_rows(&self, within: &kv::Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
+        match self.own(Keyspace::Versions) {
+            None => self.base.cached_rows(within, reverse, limit),
+            Some(_) => None,
+        }
+    }
+
     fn dead_spans(&self) -> Option<&dyn DeadSpans> {
         // Own versions have not cut them, and may never be written.
         self.base.dead_spans().filter(|_| self.own(Keyspace::Versions).is_none())

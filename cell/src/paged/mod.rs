@@ -17,7 +17,10 @@ mod write;
 
 pub(crate) use page::PAGES;
 
-use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion, TakeIntent};
+use crate::seam::{
+    CachedRows, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion,
+    TakeIntent,
+};
 use directory::Directory;
 use kv::{
     Bytes, Timestamp,
@@ -126,6 +129,18 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Paged<S> {
 
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         self.inner.version(key, at)
+    }
+
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        self.inner.cursor(start, end)
+    }
+
+    fn cached_version(&self, key: &[u8]) -> Option<Option<StoredVersion>> {
+        self.inner.cached_version(key)
+    }
+
+    fn cached_rows(&self, within: &kv::Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
+        self.inner.cached_rows(within, reverse, limit)
     }
 
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {

@@ -1,10 +1,12 @@
-//! Ascending scans of the newest state of a tree, merged from the batches of its memtable and its runs.
+//! Ascending scans of the newest state of the tree of versions, merged from the batches of its memtable and its runs.
 //!
 //! The iterator of lsm-tree builds each row anew and hands it through six layers, which is most of what a scan costs. This one
 //! gives the same rows, and leaves to the library what is rare or needs an older state.
 
 use super::source::{Origin, Scan, Source};
+use crate::seam::{Pair, Seek, StoreError};
 use bytes::Bytes;
+use kv::command::Keyspace;
 use lsm_tree::{AbstractTree, Tree, file_accessor::FileAccessor};
 use std::cmp::Ordering;
 
@@ -95,13 +97,39 @@ impl Ascending {
             }
         }
     }
+
+    fn try_seek(&mut self, to: &[u8]) -> lsm_tree::Result<()> {
+        while std::mem::take(&mut self.has_taken)
+            || self.sources.first().is_some_and(|first| first.key() < to)
+        {
+            runtime::background::step();
+            if self.sources[0].seek(to, &self.scan)? {
+                self.place(0)?;
+            } else {
+                self.sources.remove(0);
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the scan.
+    fn fail(&mut self, error: lsm_tree::Error) -> StoreError {
+        self.sources.clear();
+        super::read_error(Keyspace::Versions, error.into())
+    }
 }
 
 impl Iterator for Ascending {
-    type Item = lsm_tree::Result<(Bytes, Bytes)>;
+    type Item = Result<Pair, StoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.try_next().inspect_err(|_| self.sources.clear()).transpose()
+        self.try_next().map_err(|error| self.fail(error)).transpose()
+    }
+}
+
+impl Seek for Ascending {
+    fn seek(&mut self, to: &[u8]) -> Result<(), StoreError> {
+        self.try_seek(to).map_err(|error| self.fail(error))
     }
 }
 
@@ -166,6 +194,18 @@ mod tests {
             let expected = snapshot.range(Versions, &start, &end, false).map(Result::unwrap);
             assert!(rows.map(Result::unwrap).eq(expected), "from {start:?} to {end:?}");
             compared += 1;
+
+            let (mut ours, mut theirs) = (store.cursor(&start, &end), snapshot.cursor(&start, &end));
+            while let Some(row) = theirs.next().map(Result::unwrap) {
+                assert_eq!(ours.next().unwrap().unwrap(), row);
+                let (found, _) = mvcc::split_version_key(&row.0).unwrap();
+                let n = u16::from_be_bytes(*found.last_chunk().unwrap());
+                for _ in 0..rng.random_range(0..3) {
+                    let to = key(n + [0, 1, 2, 9, 150][rng.random_range(0..5usize)]);
+                    ours.seek(&to).and(theirs.seek(&to)).unwrap();
+                }
+            }
+            assert!(ours.next().is_none());
         }
         compared
     }

@@ -23,7 +23,7 @@ pub(crate) mod inspect;
 pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
 
-use crate::seam::{Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
+use crate::seam::{self, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use ascending::Ascending;
 use bytes::Bytes;
 use compactions::Compactions;
@@ -265,15 +265,26 @@ impl StateReader for FjallStore {
 
         let stored = self.keyspace(keyspace);
         if keyspace == Keyspace::Versions && !reverse && !is_empty_range(start, end) {
-            let failed = move |e: lsm_tree::Error| read_error(keyspace, e.into());
             match Ascending::open(standard(stored), start, end) {
-                Ok(Some(rows)) => return Box::new(rows.map(move |row| row.map_err(failed))),
+                Ok(Some(rows)) => return Box::new(rows),
                 Ok(None) => {}
-                Err(e) => return Box::new(std::iter::once(Err(failed(e)))),
+                Err(e) => return Box::new(std::iter::once(Err(read_error(keyspace, e.into())))),
             }
         }
         rows::range((keyspace, stored), (start, end), SeqNo::MAX, reverse)
     }
+
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+        if self.check().is_ok()
+            && !is_empty_range(start, end)
+            && let Ok(Some(rows)) = Ascending::open(standard(self.keyspace(Keyspace::Versions)), start, end)
+        {
+            return Box::new(rows);
+        }
+        // This calls `range`, which reports the errors.
+        seam::reopening_cursor(self, start, end)
+    }
+
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
         self.check()?;
         if is_empty_range(start, end) {

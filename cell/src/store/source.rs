@@ -4,7 +4,7 @@
 //! behind the last key of the one before, so nothing stays borrowed between two.
 
 use super::COPY_BYTES_MAX;
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use lsm_tree::{
     Cache, InternalValue, Memtable, SeqNo, Slice, Table, TreeId, ValueType,
     file_accessor::FileAccessor,
@@ -20,6 +20,8 @@ use std::{collections::VecDeque, ops::Deref, sync::Arc};
 const BATCH_BYTES_FIRST: usize = 1 << 10;
 const BATCH_BYTES_MAX: usize = 32 << 10;
 const BATCH_GROWTH: usize = 4;
+/// A seek that discards so many rows at the end of a batch makes the batches small again.
+const DISCARDED_ROWS_MAX: usize = 16;
 
 pub(super) enum Origin {
     Memtable(Arc<Memtable>),
@@ -77,7 +79,7 @@ impl Source {
         self.rows[0].seqno
     }
 
-    /// The next row, unless it is a removal. `go_on` must follow.
+    /// The next row, unless it is a removal. `go_on` or `seek` must follow.
     pub fn take(&mut self) -> Option<(Bytes, Bytes)> {
         let row = self.rows.pop_front().expect("a source has a next row");
         let key = self.bytes.split_to(row.key_len);
@@ -95,6 +97,27 @@ impl Source {
         {
             self.batch_bytes = (BATCH_GROWTH * self.batch_bytes).min(BATCH_BYTES_MAX);
             self.read(&start, scan)?;
+        }
+        Ok(!self.rows.is_empty())
+    }
+
+    /// Like `go_on`, but skips the rows below `to`. It searches the origin only if the batch ends before that key.
+    pub fn seek(&mut self, to: &[u8], scan: &Scan) -> lsm_tree::Result<bool> {
+        let rows_before = self.rows.len();
+        while let Some(row) = self.rows.front() {
+            if self.key() >= to {
+                return Ok(true);
+            }
+            let value_len = if let Value::Copied(len) = row.value { len } else { 0 };
+            self.bytes.advance(row.key_len + value_len);
+            self.rows.pop_front();
+        }
+
+        if rows_before >= DISCARDED_ROWS_MAX {
+            self.batch_bytes = BATCH_BYTES_FIRST;
+        }
+        if let Some(resume) = self.resume.take() {
+            self.read(to.max(&resume[..]), scan)?;
         }
         Ok(!self.rows.is_empty())
     }

@@ -34,6 +34,7 @@ mod raft_stops;
 mod rebuild;
 mod sleep;
 mod slow_disks;
+mod store_reads;
 mod surviving_ids;
 mod wishes;
 mod witnesses;

@@ -8,6 +8,7 @@ pub enum Planted {
     Nothing,
     SkippedSync,
     ReadWithoutLease,
+    ReadPastLowerWrites,
     WriteBelowTimestampCache,
     WriteBelowClosed,
     DeleteBelowPresence,
@@ -22,8 +23,12 @@ pub enum Planted {
     TrustLocks,
     ForgetStoredLocks,
     HoldNoReads,
+    ReleaseWithoutRead,
     KeepOutdatedReserves,
+    RepeatUpdates,
     KeepDeadSpans,
+    ScanCachePastNewer,
+    ForgetPrefetchedReads,
     /// A session drops a commit and tells its client that it was cancelled.
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
@@ -62,9 +67,13 @@ impl Planted {
             Planted::AskWithoutRefusing => faults.set_ask_without_refusing(true),
             Planted::TrustLocks => faults.set_trust_locks(true),
             Planted::ForgetStoredLocks => faults.set_forget_stored_locks(true),
+            Planted::ReleaseWithoutRead => faults.set_release_without_read(true),
             Planted::HoldNoReads => faults.set_hold_no_reads(true),
             Planted::KeepOutdatedReserves => faults.set_keep_outdated_reserves(true),
+            Planted::RepeatUpdates => faults.set_repeat_updates(true),
             Planted::KeepDeadSpans => faults.set_keep_dead_spans(true),
+            Planted::ForgetPrefetchedReads => faults.set_forget_prefetched_reads(true),
+            Planted::ScanCachePastNewer => faults.set_scan_cache_past_newer(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::TrustMissingRecords => faults.set_trust_missing_records(true),
             Planted::MergeWithoutAsking => faults.set_merge_without_asking(true),
@@ -88,6 +97,7 @@ impl Planted {
             }
             Planted::ReadWithoutLease => faults.set_read_without_lease(on),
             Planted::WriteBelowTimestampCache => faults.set_write_below_timestamp_cache(on),
+            Planted::ReadPastLowerWrites => faults.set_read_past_lower_writes(on),
             Planted::WriteBelowClosed => faults.set_write_below_closed(on),
             Planted::DeleteBelowPresence => faults.set_delete_below_presence(on),
             _ => {}

@@ -8,6 +8,7 @@ use sim::{
 /// Every mix meets wrong clocks and overload. Hung disks take long, so only the last seed has them.
 const SEEDS: u64 = 15;
 const STAGED_SEEDS: u64 = 8;
+const LOOKUP_SEEDS: u64 = 2;
 /// Seeds within which a planted fault must be found. Most seeds find it, so changes that shift the traces do no harm.
 const FOUND_WITHIN: u64 = 30;
 
@@ -28,6 +29,7 @@ fn seeds_of_sessions_keep_every_promise() {
         "rollbacks to savepoints",
         "rollbacks after restart errors",
         "fetches",
+        "index lookups",
         "locking reads",
         "reads with SKIP LOCKED",
         "wrong clocks",
@@ -62,6 +64,15 @@ fn staged_commits_keep_every_promise_wherever_their_coordinators_stop() {
     ];
     let never: Vec<_> = kinds.into_iter().filter(|kind| !coverage.counts.contains_key(kind)).collect();
     assert!(!is_whole || never.is_empty(), "never happened: {never:?}");
+}
+
+#[test]
+fn prefetched_rows_are_read_serializably() {
+    let options = |seed: u64| {
+        let breakage = if seed.is_multiple_of(2) { Breakage::Random } else { Breakage::None };
+        Options::sessions(Mix::Lookups, Strain::None, breakage)
+    };
+    seeds::run_each(seeds::asked(LOOKUP_SEEDS), &options, crate::THREADS).expect("these seeds failed");
 }
 
 #[test]
@@ -139,8 +150,25 @@ fn finds_a_cursor_that_sees_later_writes() {
 
 #[test]
 #[ignore = "make test-all ONLY=planted-faults"]
+fn finds_a_scan_from_the_cache_that_ignores_a_newer_row() {
+    assert_found(
+        Planted::ScanCachePastNewer,
+        Mix::Cursors,
+        Strain::None,
+        &["not serializable", "a cursor shows"],
+    );
+}
+
+#[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn finds_a_row_that_is_skipped_as_dead() {
     assert_found(Planted::KeepDeadSpans, Mix::Cursors, Strain::None, &["not serializable"]);
+}
+
+#[test]
+#[ignore = "make test-all ONLY=planted-faults"]
+fn finds_a_prefetched_row_whose_read_is_not_recorded() {
+    assert_found(Planted::ForgetPrefetchedReads, Mix::Lookups, Strain::None, &["not serializable"]);
 }
 
 #[test]
