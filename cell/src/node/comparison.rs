@@ -94,13 +94,13 @@ enum Omission {
 }
 
 impl Cell {
-    /// Lets replicas be compared from now on. Every cell of the cluster must be of release 0.10.
+    /// Lets cells compare the data and the histories of replicas from now on. Every cell of the cluster must be of release 0.10.
     pub fn allow_comparison(&self) {
-        self.inner.shared.may_compare.store(true, Relaxed);
+        self.inner.shared.may_verify_replicas.store(true, Relaxed);
     }
 
-    pub fn may_compare(&self) -> bool {
-        self.inner.shared.may_compare.load(Relaxed)
+    pub fn may_verify_replicas(&self) -> bool {
+        self.inner.shared.may_verify_replicas.load(Relaxed)
     }
 
     /// Has the leader of any range compare its replicas. The descriptor serves only to find the leader.
@@ -153,7 +153,7 @@ pub(super) fn answer(cell: Arc<Inner>, payload: Bytes) -> BoxFuture<'static, Res
             Step::Locate => {
                 replica.note_need();
                 replica.rouse();
-                (replica.is_raft_leader() && cell.shared.may_compare.load(Relaxed)).encode_to_vec()
+                (replica.is_raft_leader() && cell.shared.may_verify_replicas.load(Relaxed)).encode_to_vec()
             }
             Step::Lead => {
                 let mut stopping = cell.shared.stopping.subscribe();
@@ -209,7 +209,7 @@ impl Comparison {
     }
 
     async fn request(&self, range: &RangeDescriptor) -> Result<RangeComparison, &'static str> {
-        if !self.cell.shared.may_compare.load(Relaxed) {
+        if !self.cell.shared.may_verify_replicas.load(Relaxed) {
             return Err("the upgrade to 0.10 is not finished");
         }
 

@@ -80,7 +80,9 @@ impl Inner {
                     return Some(history);
                 }
                 // Release 0.9 keeps no history, and refuses the question.
-                Ok(Err(TransportError::Refused(_))) if !self.shared.may_compare.load(Ordering::Relaxed) => {
+                Ok(Err(TransportError::Refused(_)))
+                    if !self.shared.may_verify_replicas.load(Ordering::Relaxed) =>
+                {
                     is_unrecorded = true;
                 }
                 _ => {}

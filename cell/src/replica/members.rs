@@ -193,7 +193,7 @@ impl Replica {
     /// The payload of `kind::REMOVED`.
     fn removal_notice(&self, replica_id: u64) -> Result<Bytes, StoreError> {
         let mut notice = (replica_id + 1).to_be_bytes().to_vec();
-        if self.shared.may_compare.load(Ordering::Relaxed) {
+        if self.shared.may_verify_replicas.load(Ordering::Relaxed) {
             notice.extend(History::load(&*self.shared.state.snapshot(), self.range_id)?.encode_to_vec());
         }
         Ok(notice.into())

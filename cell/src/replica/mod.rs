@@ -16,6 +16,7 @@ pub mod control;
 pub(crate) mod digest;
 mod fault;
 mod handover;
+mod sequences;
 pub(crate) mod history;
 pub mod install;
 pub mod invariants;
@@ -47,7 +48,7 @@ use crate::{
     blocking::{Blocking, StateWriter},
     concurrency::Concurrency,
     injected::InjectedFaults,
-    load::Meter,
+    load::{Meter, TaskLoads},
     raft::{
         self, Raft, WatchReceiver,
         log::GroupLog,
@@ -105,15 +106,18 @@ pub struct Shared {
     /// See `Cell::allow_lock_handover`.
     pub(crate) may_hand_over_locks: AtomicBool,
     /// Whether all cells can compare the data and the histories of replicas.
-    pub(crate) may_compare: AtomicBool,
+    pub(crate) may_verify_replicas: AtomicBool,
     /// Set when the cell stops.
     pub stopping: watch::Sender<bool>,
     /// Snapshots are sent one at a time.
     pub sending: tokio::sync::Mutex<()>,
     pub(crate) snapshot_bytes_per_second: u64,
+    pub(crate) apply_task_entries_min: u64,
     pub host: OnceLock<std::sync::Weak<dyn Host>>,
     /// Set by the simulator only.
     pub faults: OnceLock<Arc<crate::faults::Faults>>,
+    /// See `RangeReplica::row_format`.
+    pub(crate) row_format: Option<Arc<dyn kv::travel::TravelPolicy>>,
     pub(crate) injected: Option<Arc<InjectedFaults>>,
     pub(crate) skipped: skip::SkippedCommands,
     /// A replica has fallen asleep since the last roll call.
@@ -215,6 +219,8 @@ pub trait Host: Send + Sync {
         lead: bool,
         granted: bool,
     ) -> BoxFuture<'_, io::Result<()>>;
+    /// Evaluates a batch that a replica sends to itself, and only logs a failure. The batch does not count as use of the range.
+    fn evaluate_own(&self, batch: kv::BatchRequest) -> BoxFuture<'_, ()>;
     /// A new range id.
     fn range_id(&self) -> BoxFuture<'_, Result<RangeId, KvError>>;
     /// Makes the state durable, off the runtime's threads where there are others.
@@ -268,12 +274,14 @@ impl Shared {
             backlog: RwLock::default(),
             leaving: AtomicBool::new(false),
             may_hand_over_locks: AtomicBool::new(false),
-            may_compare: AtomicBool::new(false),
+            may_verify_replicas: AtomicBool::new(false),
             stopping: watch::Sender::new(false),
             sending: tokio::sync::Mutex::default(),
             snapshot_bytes_per_second: snapshot::BYTES_PER_SECOND,
+            apply_task_entries_min: raft::machine::TASK_ENTRIES_MIN,
             host: OnceLock::new(),
             faults: OnceLock::new(),
+            row_format: None,
             injected: None,
             skipped: skip::SkippedCommands::default(),
             has_new_sleepers: AtomicBool::new(false),
@@ -295,6 +303,11 @@ impl Shared {
         /// An odd step visits all numbers; the runtime mixes it.
         const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
         self.seeds.fetch_add(STEP, Ordering::Relaxed)
+    }
+
+    /// Whether writes wait for the disk now, or are turned away because the store is behind.
+    pub(crate) fn is_disk_queueing(&self) -> bool {
+        self.log.is_queueing() || self.row_writer.is_queueing() || self.backlog.read().is_some()
     }
 
     /// Hands a replica to the maintenance of the cell.
@@ -396,6 +409,7 @@ pub struct Replica {
     /// The size of the right half of a split that is about to take its latches.
     measured: Mutex<Option<split::Measured>>,
     pub(crate) load: Meter,
+    pub(crate) task_loads: Arc<TaskLoads>,
     /// The generation of the last freeze that the maintenance has seen, and when it first did.
     frozen_since: Mutex<Option<(u64, tokio::time::Instant)>>,
     frozen_locks: Mutex<Option<handover::FrozenLocks>>,
@@ -491,6 +505,7 @@ impl Replica {
             tending: tokio::sync::Mutex::default(),
             measured: Mutex::default(),
             load: Meter::default(),
+            task_loads: Arc::default(),
             frozen_since: Mutex::default(),
             frozen_locks: Mutex::default(),
             shared,
@@ -516,7 +531,12 @@ impl Replica {
 
     fn start_group(self: &Arc<Self>) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(async move {
-            let machine = raft::machine::Machine::new(self.clone(), self.alive.clone());
+            let machine = raft::machine::Machine::new(
+                self.clone(),
+                self.alive.clone(),
+                self.task_loads.clone(),
+                self.shared.apply_task_entries_min,
+            );
             let source: Weak<dyn SnapshotSource> = Arc::downgrade(&(self.clone() as Arc<dyn SnapshotSource>));
             drop(self.network.snapshots.set(source));
 

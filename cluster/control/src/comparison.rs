@@ -22,7 +22,7 @@ pub(crate) async fn compare(
     cell: &Cell,
     request: wire::CompareRequest,
 ) -> Result<wire::CompareReply, AdminError> {
-    if !cell.may_compare() {
+    if !cell.may_verify_replicas() {
         let text =
             "replicas can be compared once the upgrade to 0.10 is finished: run `meridian upgrade finish`";
         return Err(AdminError::Refused(text.into()));
