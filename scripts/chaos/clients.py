@@ -12,6 +12,8 @@ import psycopg
 from cluster import Client, Cluster, Failure, connect, is_transient, until
 
 from .history import Anomaly, History, Outcome, State, Transaction
+from .hot_row import HOT_ROW_SCHEMA, HotRow
+from .tickets import TICKETS_SCHEMA, take_ticket
 
 CLIENTS = 4
 ACCOUNTS = 40
@@ -26,8 +28,10 @@ STOP_TIMEOUT_S = 180
 STATEMENT_COMPLETION_UNKNOWN = "40003"
 
 SCHEMA = f"""
+{HOT_ROW_SCHEMA};
+{TICKETS_SCHEMA};
 create table lists (key int, position int, txn int not null, primary key (key, position));
-create table accounts (id int primary key, balance int not null);
+create table accounts (id int primary key, balance int not null, number int generated always as (id) stored unique);
 insert into accounts select generate_series(0, {ACCOUNTS - 1}), 1000"""
 SPLIT_POINTS = [("lists", slot * SLOT_KEYS) for slot in range(1, SLOTS)] + [("accounts", key) for key in range(10, ACCOUNTS, 10)]
 
@@ -61,6 +65,9 @@ class Clients:
     @contextmanager
     def running(self) -> Iterator[None]:
         self.stopping.clear()
+        # A repair between two runs may lose increments, so each run has its own counter.
+        self.hot_row = HotRow(self.random.getrandbits(62))
+        self.ticket_queue = self.random.getrandbits(62)
         threads = [threading.Thread(target=self.run, args=(Random(self.random.random()),), daemon=True) for _ in range(CLIENTS)]
         for thread in threads:
             thread.start()
@@ -104,6 +111,10 @@ class Clients:
                 if random.random() > self.activity:
                     continue
                 try:
+                    if random.random() < 0.5:
+                        self.hot_row.increment(client)
+                    if random.random() < 0.25:
+                        take_ticket(client, self.ticket_queue, random)
                     if random.random() < 0.1:
                         self.audit(client)
                     else:
@@ -138,7 +149,12 @@ class Clients:
             (source, target), amount = random.sample(range(ACCOUNTS), 2), random.randint(1, 99)
             txn.transfer = {source: -amount, target: amount}
             for account, change in txn.transfer.items():
-                client.execute("update accounts set balance = balance + %s where id = %s", [change, account])
+                if random.random() < 0.25:
+                    # The row comes with its index entry. Only serializability keeps the update from overwriting a concurrent one.
+                    [(balance,)] = client.execute("select balance from accounts where number = %s", [account])
+                    client.execute("update accounts set balance = %s where id = %s", [balance + change, account])
+                else:
+                    client.execute("update accounts set balance = balance + %s where id = %s", [change, account])
 
         txn.outcome = Outcome.UNKNOWN
         try:

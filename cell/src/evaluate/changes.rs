@@ -47,6 +47,6 @@ impl Evaluator<'_> {
                 .map_err(|e| self.stop(e, LockStrength::None))?;
 
         self.out.reads.push(scan::scanned_part(&r.span, found.resume.as_ref(), false));
-        Ok(Reply::Scan(ScanReply { rows: found.rows, resume: found.resume, output: None }))
+        Ok(Reply::Scan(ScanReply { rows: found.rows, resume: found.resume, ..Default::default() }))
     }
 }

@@ -102,7 +102,16 @@ impl Evaluator<'_> {
             let text = format!("commit at {commit_ts} is not below {}", r.commit_below);
             return Err(KvError::CommitTooLate(Message::new(text)).into());
         }
+        if self.is_forbidden_future(commit_ts) {
+            let text = format!("commit at {commit_ts} is ahead of the leaseholder's clock");
+            return Err(KvError::CommitTooLate(Message::new(text)).into());
+        }
         Ok(())
+    }
+
+    /// See `Header::commits_at_present`.
+    pub(super) fn is_forbidden_future(&self, commit_ts: Timestamp) -> bool {
+        self.input.header.commits_at_present && commit_ts > self.input.now
     }
 
     /// All writes of the batch are versions at `write_ts` by now, the first of which names the transaction.
@@ -116,6 +125,9 @@ impl Evaluator<'_> {
         if !self.written.contains(&r.record_key) {
             return Err(KvError::invalid("a one-phase commit that does not write its first key").into());
         }
+        if self.input.faults.release_without_read() {
+            self.out.presences.retain(|parent| !r.lock_spans.contains(parent));
+        }
         self.out.locks.extend(r.lock_spans.iter().map(|s| LockChange::Released(s.clone(), txn.id)));
         let end = one_phase_reply(at, txn.epoch);
         self.out.locks.push(LockChange::Finished(txn.id, end.clone()));
@@ -126,7 +138,7 @@ impl Evaluator<'_> {
         let txn = self.txn()?;
         let committed = read::one_phase_commit(&self.workspace, &r.record_key, txn);
         if let Some(at) = committed.map_err(Self::bad_row)? {
-            return Ok(Reply::Txn(one_phase_reply(at, txn.epoch)));
+            return repeated_reply(self.input, r, at, txn.epoch);
         }
         let marker = mvcc::marker_key(&r.record_key, txn.id);
         self.workspace.put(Keyspace::Markers, &marker, &self.input.now.encode());
@@ -139,7 +151,17 @@ impl Evaluator<'_> {
     }
 }
 
-fn one_phase_reply(at: Timestamp, epoch: u32) -> TxnReply {
+/// Reports a one-phase commit whose first answer was lost.
+fn repeated_reply(input: &super::Input<'_>, end: &EndTxn, at: Timestamp, epoch: u32) -> Result<Reply, Stop> {
+    let mut reply = one_phase_reply(at, epoch);
+    if input.header.returns_row {
+        let version = read::version_at(input.reader, &end.record_key, at).map_err(Evaluator::bad_row)?;
+        reply.row = version.and_then(|(_, value)| value);
+    }
+    Ok(Reply::Txn(reply))
+}
+
+pub(crate) fn one_phase_reply(at: Timestamp, epoch: u32) -> TxnReply {
     TxnReply {
         status: TxnStatus::Committed as i32,
         write_ts: at,
@@ -203,6 +225,9 @@ pub fn ended_by(batch: &BatchRequest, replies: &[ReplyUnion], txn: TxnId) -> Vec
 /// The store's.
 pub fn earlier_commit(input: &super::Input<'_>, batch: &BatchRequest, end: &EndTxn) -> Result<Earlier, Stop> {
     let Some(txn) = input.txn else { return Ok(Earlier::Nothing) };
+    if input.faults.repeat_updates() && batch.update().is_some() {
+        return Ok(Earlier::Nothing);
+    }
     if !end.one_phase {
         let record = record_at(input.reader, &end.record_key)?;
         let committed = record.filter(|r| r.status == TxnStatus::Committed as i32);
@@ -228,9 +253,10 @@ pub fn earlier_commit(input: &super::Input<'_>, batch: &BatchRequest, end: &EndT
             | Request::Delete(_)
             | Request::WriteBlock(_)
             | Request::ConditionalPut(_)
+            | Request::Update(_)
             | Request::Refresh(_)
             | Request::Presence(_) => Reply::Done(DoneReply::default()),
-            Request::EndTxn(_) => Reply::Txn(one_phase_reply(at, txn.epoch)),
+            Request::EndTxn(_) => repeated_reply(input, end, at, txn.epoch)?,
             Request::Increment(r) => {
                 let found = read::version_at(input.reader, &r.key, at).map_err(Evaluator::bad_row)?;
                 let value = super::write::counter(found.and_then(|(_, v)| v).as_ref())?;

@@ -25,6 +25,7 @@ mod draw;
 mod write_block;
 mod conclude;
 mod stage;
+pub mod update;
 
 use crate::{
     concurrency::{
@@ -81,6 +82,8 @@ pub struct Input<'a> {
     pub asker: Asker,
     pub waits: &'a Waits,
     pub reserves: &'a Reserves,
+    /// See `RangeReplica::row_format`.
+    pub row_format: Option<&'a dyn kv::travel::TravelPolicy>,
     pub faults: &'a Faults,
     pub info: &'a dyn Fn() -> RangeInfoReply,
     /// No version that `reader` has in the range lies above it.
@@ -299,7 +302,7 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
     }
     evaluator.check_block_conditions()?;
     if input.header.lock_generation != 0 {
-        evaluator.store_row_locks()?;
+        evaluator.store_row_locks(batch)?;
     }
     let Evaluator { mut workspace, write_ts, mut out, .. } = evaluator;
     if !input.faults.ignore_moved_intents() {
@@ -355,6 +358,7 @@ impl<'a> Evaluator<'a> {
             Request::WriteBlock(r) => self.write_block(index, r),
             Request::Increment(r) => self.increment(index, r),
             Request::Draw(r) => self.draw(index, r),
+            Request::Update(_) => Err(KvError::invalid("an update goes alone with its commit").into()),
             Request::EndTxn(r) if r.one_phase && r.status == TxnStatus::Committed as i32 => {
                 self.end_one_phase(r)
             }

@@ -9,6 +9,7 @@ use crate::{
     mvcc::{
         Conflict, MvccError, ReadAt, Times, presence, read, refresh,
         scan::{self, Held, ScanLocks},
+        used_columns::UsedColumns,
     },
 };
 use kv::{
@@ -145,7 +146,7 @@ impl<'a> Evaluator<'a> {
         if !self.input.header.shows_values() {
             scanned.rows.iter_mut().for_each(|row| row.value = Bytes::new());
         }
-        Ok(Reply::Scan(ScanReply { rows: scanned.rows, resume: scanned.resume, output: None }))
+        Ok(Reply::Scan(ScanReply { rows: scanned.rows, resume: scanned.resume, ..Default::default() }))
     }
 
     /// Stops short in a long span; `execute::refresh` goes on from there.
@@ -174,7 +175,11 @@ impl<'a> Evaluator<'a> {
         let changed = if r.presence_only {
             presence::gone_between(state, &span, r.from, to, txn.id, &|id| self.ended(id))
         } else {
-            refresh::changed_between(state, &span, r.from, to, txn.id, &|id| self.ended(id))
+            let columns = r.columns.as_ref().filter(|columns| columns.ids.is_sorted());
+            let columns = columns
+                .zip(self.input.row_format)
+                .map(|(columns, row_format)| UsedColumns { ids: &columns.ids, row_format });
+            refresh::changed_between(state, &span, (r.from, to), txn.id, &|id| self.ended(id), columns)
         };
         if let Some((key, at)) = changed.map_err(|e| self.stop(e, LockStrength::None))? {
             return Err(self.failed_refresh(r.from, key, at).unwrap_or_else(Self::bad_row));

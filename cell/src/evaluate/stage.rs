@@ -60,7 +60,10 @@ impl Evaluator<'_> {
         stage: &Stage,
         marker: &[u8],
     ) -> Result<Option<Timestamp>, Stop> {
-        if self.write_ts >= stage.commit_below || self.input.now > stage.sent_at.add_ns(STAGE_WITHIN_NS) {
+        if self.write_ts >= stage.commit_below
+            || self.is_forbidden_future(self.write_ts)
+            || self.input.now > stage.sent_at.add_ns(STAGE_WITHIN_NS)
+        {
             return Ok(None);
         }
 

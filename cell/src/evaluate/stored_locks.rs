@@ -9,12 +9,12 @@ use crate::{
     mvcc::{MvccError, Times, refresh, scan, stored_locks},
 };
 use kv::{
-    Bytes, Key, KvError, Reply, Span, TxnId, TxnStatus,
+    BatchRequest, Bytes, Key, KvError, Reply, Span, TxnId, TxnStatus,
     command::Keyspace,
     mvcc::LockStrength,
     reply::DoneReply,
     request::{Refresh, ResolveIntent},
-    stored_lock::StoredLock,
+    stored_lock::{Deferral, ScanDeferral, StoredLock},
 };
 use std::collections::BTreeMap;
 
@@ -23,13 +23,12 @@ const DELETION_BYTES: usize = 256;
 
 impl Evaluator<'_> {
     /// Stores the locks that the requests of the batch have taken, or says in their replies that this is deferred.
-    pub(super) fn store_row_locks(&mut self) -> Result<(), Stop> {
-        if self.input.deferral.is_some() {
-            for union in &mut self.out.replies {
-                if let Some(Reply::Get(got)) = &mut union.reply {
-                    got.deferral = self.input.deferral;
-                }
-            }
+    pub(super) fn store_row_locks(&mut self, batch: &BatchRequest) -> Result<(), Stop> {
+        let deferred_max = batch.requests.len().max(batch.header.deferred_rows_max as usize);
+        if let Some(deferral) = self.input.deferral
+            && self.locked_rows() <= deferred_max
+        {
+            self.defer_row_locks(batch, deferral);
             return Ok(());
         }
 
@@ -52,6 +51,36 @@ impl Evaluator<'_> {
             return Err(too_many(ROWS_MAX, "rows"));
         }
         rows.into_iter().try_for_each(|(key, strength)| self.store_lock(Span::point(key), strength))
+    }
+
+    fn locked_rows(&self) -> usize {
+        let rows = |change: &LockChange| match change {
+            LockChange::Locked(..) => 1,
+            LockChange::LockedRun(keys, _) => keys.iter().count(),
+            _ => 0,
+        };
+        self.out.locks.iter().map(rows).sum()
+    }
+
+    fn defer_row_locks(&mut self, batch: &BatchRequest, deferral: Deferral) {
+        for (request, union) in batch.iter().zip(&mut self.out.replies) {
+            match &mut union.reply {
+                Some(Reply::Get(got)) => got.deferral = Some(deferral),
+                Some(Reply::Scan(page)) => {
+                    page.deferrals = vec![ScanDeferral { span: request.span(), deferral }]
+                }
+                _ => {}
+            }
+        }
+
+        // The lock table may drop a run. It has promised room only for single keys.
+        let mut unpacked = Vec::new();
+        self.out.locks.retain(|change| {
+            let LockChange::LockedRun(keys, strength) = change else { return true };
+            unpacked.extend(keys.iter().map(|key| LockChange::Locked(Key::copy_from_slice(key), *strength)));
+            false
+        });
+        self.out.locks.append(&mut unpacked);
     }
 
     /// Keeps other writers out of what a transaction has read. It stops short in a long span, as a refresh does.

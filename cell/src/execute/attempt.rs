@@ -3,6 +3,7 @@
 use super::{
     Executor, Passage,
     passage::takes_lock,
+    released::report_released,
     replicate::{Effect, apply_locks},
     validate,
 };
@@ -97,7 +98,8 @@ impl Executor {
             {
                 Ok(Outcome::Again(Again::AskSkipped(evaluation.skipped)))
             }
-            Ok(evaluation) => {
+            Ok(mut evaluation) => {
+                report_released(&passage.batch, &range.span, &mut evaluation.replies);
                 self.note_reads(&evaluation.reads, passage);
                 self.note_presences(&evaluation.presences, passage);
                 self.note_deleted_locks(&evaluation.locks);
@@ -171,7 +173,7 @@ impl Executor {
             local_limit: passage.local_limit,
             mode: passage.mode,
             can_forward: passage.can_forward && lease.is_some(),
-            now: self.clock.now().to_timestamp(),
+            now: self.time_for(passage, lease).to_timestamp(),
             has_lease: lease.is_some(),
             lease_start: lease.map_or(Timestamp::ZERO, |l| l.start),
             deferral: self.deferral(passage, lease),
@@ -179,6 +181,7 @@ impl Executor {
             asker: passage.asker,
             waits: self.concurrency.waits(),
             reserves: self.concurrency.reserves(),
+            row_format: self.replica.row_format(),
             faults: &self.faults,
             info: &|| self.replica.range_info(),
             newest: &|| self.replica.newest_version(reader),
@@ -200,6 +203,9 @@ impl Executor {
                     }
                     Earlier::Forbidden => return Err(Stop::NotOnePhase(passage.write_ts)),
                 }
+            }
+            if passage.batch.update().is_some() {
+                return evaluate::update::evaluate(input, &passage.batch, self.programs());
             }
             evaluate::evaluate(input, &passage.batch)
         })
@@ -248,7 +254,14 @@ impl Executor {
         if !evaluation.writes.is_empty() || !evaluation.blocks.is_empty() {
             let lease = lease.ok_or_else(|| KvError::bug("a write without a lease"))?;
             self.ahead.raise(evaluation.ahead);
-            return Ok(Outcome::Replicate(Effect { evaluation, lease, guard, tracked }));
+            Self::admit_lower_reads(passage, &evaluation, &guard);
+            return Ok(Outcome::Replicate(Effect {
+                evaluation,
+                lease,
+                guard,
+                tracked,
+                joined: Default::default(),
+            }));
         }
 
         apply_locks(self.concurrency.locks(), &evaluation.locks, passage.txn.as_ref());

@@ -15,11 +15,15 @@ mod invariants;
 mod local_limit;
 mod passage;
 mod timestamps;
+mod passing;
 mod stored_locks;
+mod released;
 mod wait;
 mod skipped;
+mod waiting_updates;
 mod replicate;
 mod attempt;
+mod update;
 mod replaced;
 mod follower;
 mod refresh;
@@ -55,6 +59,9 @@ pub struct Executor {
     arrivals: AtomicU64,
     /// Held while the holders of skipped locks are asked for their fate.
     asking_skipped: Arc<tokio::sync::Mutex<()>>,
+    /// Runs the programs of updates, which are declined without it.
+    programs: std::sync::OnceLock<Arc<dyn kv::program::ProgramRunner>>,
+    waiting_updates: waiting_updates::WaitingUpdates,
 }
 
 impl Executor {
@@ -75,6 +82,8 @@ impl Executor {
             ahead: local_limit::Ahead::default(),
             arrivals: AtomicU64::new(1),
             asking_skipped: Arc::default(),
+            programs: Default::default(),
+            waiting_updates: Default::default(),
         })
     }
 
@@ -89,6 +98,9 @@ impl Executor {
             .map_err(|e| KvError::NotServing(Message::new(format!("refused a batch: {e}"))))?;
         if batch.iter().all(|r| matches!(r, Request::Refresh(_))) {
             return Box::pin(self.refresh_in_steps(batch)).await;
+        }
+        if batch.update().is_some() {
+            return Box::pin(self.serve_update(batch)).await;
         }
         self.serve(batch).await
     }
@@ -182,7 +194,10 @@ impl Executor {
     async fn latch(&self, passage: &Passage) -> Result<LatchGuard, KvError> {
         let range = self.replica.descriptor();
         let spans = passage.batch.iter().filter_map(|r| validate::latch(r, &range));
-        let queued = match self.concurrency.latches().enter(spans) {
+        let spans = spans.chain(released::latch_against_splits(&passage.batch));
+        let entered = self.concurrency.latches().enter(spans);
+        let entered = entered.or_else(|queued| queued.pass_writes_above(self.ignores_writes_above(passage)));
+        let queued = match entered {
             Ok(guard) => return Ok(guard),
             Err(queued) => queued,
         };

@@ -23,14 +23,19 @@ impl Executor {
     /// be behind this one.
     pub(super) fn deferral(&self, passage: &Passage, lease: Option<&Lease>) -> Option<Deferral> {
         let lease = lease.filter(|_| passage.batch.header.may_defer_locks)?;
-        let is_of_one_key = |request: &Request| matches!(request, Request::Get(_) | Request::Presence(_));
-        if !passage.batch.iter().all(is_of_one_key) || !self.concurrency.locks().has_room() {
+        let is_deferrable = |request: &Request| match request {
+            Request::Get(_) | Request::Presence(_) => true,
+            Request::Scan(_) => passage.batch.header.deferred_rows_max > 0,
+            _ => false,
+        };
+        if !passage.batch.iter().all(is_deferrable) || !self.concurrency.locks().has_room() {
             return None;
         }
 
         let safe_ns = (FORMER_LOCKS.as_nanos() as u64).saturating_sub(self.clock.max_offset_ns());
         let safe_below = self.clock.now().to_timestamp().add_ns(safe_ns).min(lease.expiration);
-        Some(Deferral { lease_sequence: lease.sequence, safe_below })
+        let writes_at_present = self.replica.closes_soon().is_zero();
+        Some(Deferral { lease_sequence: lease.sequence, safe_below, writes_at_present })
     }
 
     /// Checks a batch that stores deferred locks. No lock is lost within a lease or in a handover, and after a failover the next
@@ -66,7 +71,7 @@ impl Executor {
             LockStrength::KeyShare => self.concurrency.presences(),
             _ => self.concurrency.timestamps(),
         };
-        cache.lock().add(&lock.span, commit_ts, lock.holder().ok());
+        cache.add(&lock.span, commit_ts, lock.holder().ok());
     }
 
     /// Gets the stored locks that an ended transaction has on `key` out of the way. That of a single row needs no command.

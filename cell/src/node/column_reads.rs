@@ -122,7 +122,9 @@ impl Inner {
             .map_err(|_| KvError::bug("the program of a scan has panicked; the cell's log says where"))?;
         let resume = (rest.start < scan.span.end).then(|| Span::new(rest.start, scan.span.end.clone()));
         Ok(Some(BatchReply {
-            replies: vec![Reply::Scan(ScanReply { rows: Vec::new(), resume, output: Some(output) }).into()],
+            replies: vec![
+                Reply::Scan(ScanReply { resume, output: Some(output), ..Default::default() }).into(),
+            ],
             now: self.config.clock.now(),
             range: (batch.header.range_generation < range.generation).then(|| (*range).clone()),
             lease: None,

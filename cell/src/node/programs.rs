@@ -292,7 +292,7 @@ impl Answer {
 
     fn finish(self) -> Result<BatchReply, KvError> {
         let output = Some(contained(|| self.run.finish())?);
-        let scan = Reply::Scan(ScanReply { rows: Vec::new(), resume: self.rest, output });
+        let scan = Reply::Scan(ScanReply { resume: self.rest, output, ..Default::default() });
         Ok(BatchReply { replies: vec![scan.into()], ..self.reply })
     }
 }

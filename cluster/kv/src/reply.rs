@@ -6,7 +6,7 @@ use crate::{
     draw::Drawn,
     report::CellReport,
     staged::Vote,
-    stored_lock::Deferral,
+    stored_lock::{Deferral, ScanDeferral},
     task::TaskReply,
     transaction::{SequenceRange, TxnStatus},
 };
@@ -31,6 +31,9 @@ pub struct BatchReply {
     /// The timestamp at which a request without transaction read or wrote.
     #[prost(message, required, tag = "6")]
     pub timestamp: Timestamp,
+    /// Rows that `Header::prefetch` has asked for, read at the read timestamp of `txn`.
+    #[prost(message, repeated, tag = "1070")]
+    pub prefetched: Vec<Row>,
 }
 
 /// One reply, as prost wants a oneof to be wrapped.
@@ -103,6 +106,9 @@ pub struct ScanReply {
     /// What the header's program has made of the rows, which are then left out. Absent: the cell has not run it.
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub output: Option<Bytes>,
+    /// The parts of a locking scan whose locks were to be stored, and are only in memory.
+    #[prost(message, repeated, tag = "1030")]
+    pub deferrals: Vec<ScanDeferral>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct DoneReply {
@@ -127,6 +133,8 @@ pub struct TxnReply {
     pub write_ts: Timestamp,
     #[prost(uint32, tag = "3")]
     pub epoch: u32,
+    /// The spans that the record lists. After a one-phase commit, which has no record: where the range has released the in-memory
+    /// locks of `EndTxn::lock_spans` (since release 0.10).
     #[prost(message, repeated, tag = "4")]
     pub lock_spans: Vec<Span>,
     #[prost(uint32, repeated, tag = "5")]
@@ -137,6 +145,9 @@ pub struct TxnReply {
     /// replies of the batch are empty, and `write_ts` says where the commit must lie at least.
     #[prost(bool, tag = "7")]
     pub one_phase: bool,
+    /// With `Header::returns_row`: the value that a one-phase commit has written at its first key.
+    #[prost(bytes = "bytes", optional, tag = "1075")]
+    pub row: Option<Bytes>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RegisterWaitReply {

@@ -11,6 +11,7 @@ use crate::{
     staged::{Conclude, Stage, Step},
     task::Task,
     transaction::{SequenceRange, TxnStatus},
+    update::Update,
     wishes::{ColumnarWish, TenantWish},
 };
 
@@ -75,6 +76,9 @@ pub struct Header {
     /// Region of the gateway, for counters of traffic and for policies.
     #[prost(string, tag = "16")]
     pub gateway_region: String,
+    /// The store of the cell whose own router sends the batch, or 0 for a separate router. Cells before 0.10 skip it.
+    #[prost(uint64, tag = "1080")]
+    pub gateway_store: u64,
     /// A read that any replica may serve if its closed timestamp covers it.
     #[prost(bool, tag = "17")]
     pub follower_read: bool,
@@ -128,6 +132,14 @@ pub struct Header {
     /// else can have had them since. Cells before 0.9 do not check that, so it waits for the upgrade.
     #[prost(uint64, tag = "702")]
     pub deferred_under: u64,
+    /// With `may_defer_locks`: the locks of scans may stay in memory too, if the batch locks at most this many rows of a range.
+    /// Cells before 0.10 store them.
+    #[prost(uint32, tag = "1030")]
+    pub deferred_rows_max: u32,
+    /// The batch must not commit or vote above the leaseholder's clock, because its transaction has locks whose release does not wait
+    /// for the commit timestamp. Cells before 0.10 ignore it, so it waits for the upgrade.
+    #[prost(bool, tag = "1031")]
+    pub commits_at_present: bool,
     /// A batch that asks for a cell's time also asks how far its replicas have come. Cells before 0.9 skip it.
     #[prost(bool, tag = "700")]
     pub wants_positions: bool,
@@ -142,6 +154,12 @@ pub struct Header {
     /// only those that may differ, and an empty value for each that is gone. The whole span counts as read. Since release 0.9.
     #[prost(message, optional, tag = "800")]
     pub changed_since: Option<Timestamp>,
+    /// The batch reads index entries without locks, and the sender will read their rows next. Cells before 0.10 skip it.
+    #[prost(message, optional, boxed, tag = "1070")]
+    pub prefetch: Option<Box<crate::prefetch::Prefetch>>,
+    /// A reply that reports a one-phase commit carries `TxnReply::row`. Since release 0.10.
+    #[prost(bool, tag = "1075")]
+    pub returns_row: bool,
     /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<crate::TraceParent>>,
@@ -183,7 +201,7 @@ pub struct BatchRequest {
 pub struct RequestUnion {
     #[prost(
         oneof = "Request",
-        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270,800,840,900"
+        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251,270,800,840,900,1075"
     )]
     pub request: Option<Request>,
 }
@@ -251,6 +269,8 @@ pub enum Request {
     Reshape(Reshape),
     #[prost(message, tag = "900")]
     Changes(Changes),
+    #[prost(message, tag = "1075")]
+    Update(Update),
 }
 
 /// Reads one key; with `lock`, locks it first (also if it is absent).
@@ -374,6 +394,10 @@ pub struct Refresh {
     /// Proves only that the keys which had a value at `from` still have one.
     #[prost(bool, tag = "40")]
     pub presence_only: bool,
+    /// Proves only that the same rows exist at both timestamps, with the same values in these columns. Cells before 0.10 ignore
+    /// the field, and fail on any write.
+    #[prost(message, optional, tag = "1020")]
+    pub columns: Option<ColumnIds>,
 }
 /// Ends the transaction at its record, or makes a local record DELEGATED.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -636,6 +660,7 @@ impl Request {
             Request::ConditionalPut(r) => Span::point(r.key.clone()),
             Request::Increment(r) => Span::point(r.key.clone()),
             Request::Draw(r) => Span::point(r.key.clone()),
+            Request::Update(r) => Span::point(r.key.clone()),
             Request::Refresh(r) => r.span.clone(),
             Request::EndTxn(r) => Span::point(r.record_key.clone()),
             Request::Stage(r) => Span::point(r.key.clone()),
@@ -713,6 +738,7 @@ impl Request {
             | Request::ConditionalPut(_)
             | Request::Increment(_)
             | Request::Draw(_)
+            | Request::Update(_)
             | Request::EndTxn(_)
             | Request::Stage(_)
             | Request::HeartbeatTxn(_)
@@ -752,6 +778,15 @@ impl BatchRequest {
     pub fn changes(&self) -> Option<&Changes> {
         match &self.requests[..] {
             [RequestUnion { request: Some(Request::Changes(changes)) }] => Some(changes),
+            _ => None,
+        }
+    }
+
+    /// Its two requests, if they are an update and its commit.
+    pub fn update(&self) -> Option<(&Update, &EndTxn)> {
+        let [first, second] = &self.requests[..] else { return None };
+        match (&first.request, &second.request) {
+            (Some(Request::Update(update)), Some(Request::EndTxn(end))) => Some((update, end)),
             _ => None,
         }
     }

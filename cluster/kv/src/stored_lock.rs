@@ -22,6 +22,19 @@ pub struct Deferral {
     /// A rival that gets the lock from a later leaseholder reads at or above it from then on.
     #[prost(message, required, tag = "2")]
     pub safe_below: Timestamp,
+    /// The range closes no future timestamps, so it will probably accept `Header::commits_at_present`. Since release 0.10.
+    #[prost(bool, tag = "1030")]
+    pub writes_at_present: bool,
+}
+
+/// The promise for the rows that one range has locked for a scan. Since release 0.10.
+#[derive(Clone, PartialEq, Eq, Hash, Message)]
+pub struct ScanDeferral {
+    /// The part of the scan that the range has received.
+    #[prost(message, required, tag = "1")]
+    pub span: Span,
+    #[prost(message, required, tag = "2")]
+    pub deferral: Deferral,
 }
 
 /// The lock of one transaction. It ends when its transaction is resolved there, as an intent does.

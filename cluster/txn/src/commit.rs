@@ -198,8 +198,8 @@ impl Coordinator {
         };
         if matches!(self.are_unchanged(&reads, at).await, Ok(true)) {
             // A commit defers no further reads.
-            for (_, proved_to) in &mut self.state.lock().deferred {
-                proved_to.forward(at);
+            for read in &mut self.state.lock().deferred {
+                read.at.forward(at);
             }
         }
     }

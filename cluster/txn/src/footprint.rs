@@ -30,7 +30,7 @@ pub(crate) struct Footprint {
     pub end_sent: bool,
     /// Keys whose locks only the memory of a leaseholder holds.
     unreplicated: BTreeMap<Key, LockStrength>,
-    /// Where it may have stored locks. Only a resolution deletes them.
+    /// Where it has asked for stored locks, including deferred ones.
     pub with_stored_locks: BTreeSet<DomicileId>,
     /// Batches that may have stored a lock. A batch counts from before it is sent, until a reply says that its locks were all deferred.
     pub storing_batches: usize,
@@ -101,10 +101,15 @@ impl Footprint {
         }
     }
 
-    /// Where locks may be left after the commit of `written`. A write releases a lock in memory, but not a stored one.
+    /// Whether a lock may need a resolution. A commit releases only locks in memory.
     ///
     /// If a reply was lost and only the repeated request was deferred, a stored lock is missed. It is then removed like a lock whose
     /// coordinator has died after its commit.
+    pub fn may_have_stored_locks(&self) -> bool {
+        self.storing_batches > 0
+    }
+
+    /// Where locks may be left after the commit of `written`.
     pub fn locks_besides<'a>(
         &self,
         written: impl Iterator<Item = &'a Key>,
@@ -112,7 +117,7 @@ impl Footprint {
         if self.is_empty() {
             return BTreeMap::new(); // of most transactions: the keys need not be sorted
         }
-        let written: BTreeSet<&Key> = written.filter(|_| self.storing_batches == 0).collect();
+        let written: BTreeSet<&Key> = written.filter(|_| !self.may_have_stored_locks()).collect();
         let rest = |d: &DomicileFootprint| {
             d.locks.iter().filter(|s| !(s.is_point() && written.contains(&s.start))).collect::<Vec<_>>()
         };

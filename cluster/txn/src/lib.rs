@@ -8,6 +8,7 @@
 //! Db / Transaction     what SQL sessions and background jobs call
 //!   read, write        requests of a statement; buffer: its writes, sent together with the commit
 //!   merge              scans that see the buffered writes
+//!   prefetch           rows that have come with their index entries
 //!   flush, packed      sends the buffer early, as intents; its form for large statements
 //!   lock, unique       explicit row locks; the locks of unique keys
 //!   nested             statements within a statement
@@ -24,6 +25,7 @@
 //!   refresh            read spans: moves the read timestamp instead of restarting
 //!   observed_clocks    readings of the cells' clocks, which narrow the uncertainty
 //!   export             settles the timestamp of the reads, so that others can read the same
+//!   read_set           the spans and columns that a refresh must find unchanged
 //!   deferred           reads of locked rows, which the commit proves
 //!   copy_reads         reads that fill a new table, which the commit need not prove
 //!   weak               READ COMMITTED and REPEATABLE READ: snapshots, and what their commits prove
@@ -34,6 +36,7 @@
 //!   dated              rows whose keys tell when their transaction has committed
 //!   number             commits that increment a counter
 //!   one_batch          a commit together with all its writes
+//!   update             a transaction of one update, which the leaseholder computes and commits
 //!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
@@ -76,10 +79,13 @@ mod one_batch;
 mod observed_clocks;
 mod observer;
 mod lock;
+mod locked_row;
 mod packed;
+mod prefetch;
 mod prepared;
 mod presence;
 mod read;
+mod read_set;
 mod reads_count;
 mod refresh;
 mod release;
@@ -97,6 +103,7 @@ mod undone_reads;
 mod uncommitted;
 mod unique;
 mod unlock;
+mod update;
 mod view;
 mod weak;
 mod write;
@@ -127,5 +134,6 @@ pub use task::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader}
 pub use task::{RemoteTask, TaskCell, TaskCells, TaskHost, TaskRunner, Ticket};
 pub use transaction::Transaction;
 pub use undone_reads::ReadsMark;
+pub use update::{Returns, Updated};
 pub use weak::{AsideSnapshot, Isolation, Recheck};
 pub use write::EntryWrite;

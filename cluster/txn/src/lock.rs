@@ -1,13 +1,16 @@
-//! Locks of different strengths in one request.
+//! Locks of different strengths in one request, and locking reads that need none.
 
 use crate::{
     TxnError,
     coordinator::Coordinator,
+    locked_row::LockedRow,
     read::{BatchLimits, READS_MAX},
-    view::View,
+    state::State,
+    view::{Owner, View},
+    weak::Basis,
 };
 use kv::{
-    BatchRequest, Key, KvError, Reply, Request, Span, key,
+    BatchRequest, Bytes, Key, KvError, Reply, Request, Span, key,
     mvcc::LockStrength,
     reply::GetReply,
     request::{Get, LockRows, Scan, WaitPolicy},
@@ -29,6 +32,37 @@ pub struct LockRequest {
     /// The span counts as read, so the commit fails if the lock was lost and somebody has written there. Without this the caller
     /// needs a condition of its own.
     pub is_read: bool,
+}
+
+impl State {
+    /// Whether a read may use `locked_row`. Cursors, routines and checks read at other times, and own intents may have replaced the value.
+    fn shares_locked_row(&self, view: View) -> bool {
+        let is_of_query = match view.basis {
+            Basis::Serial => self.weak.is_none(),
+            Basis::Snapshot(_) => true,
+            Basis::Check | Basis::Search => false,
+        };
+        is_of_query
+            && !matches!(view.owner, Owner::Copy)
+            && view.is_of_current_statement(self)
+            && !self.nesting.is_nested()
+            && !self.footprint.has_intents()
+    }
+
+    /// Only a transaction with explicit locks awaits their release. Any other has its locked rows in the buffer.
+    pub fn remember_locked_row(&mut self, key: &Key, value: &Bytes, strength: LockStrength, view: View) {
+        if self.release.is_awaited && self.shares_locked_row(view) {
+            let (key, value) = (key.clone(), value.clone());
+            self.locked_row = Some(LockedRow { key, value, strength, statement: self.statement });
+        }
+    }
+
+    /// Answers a locking read of the row that an earlier statement has locked, unless the transaction has written it since.
+    pub fn value_of_locked_row(&self, keys: &[Key], strength: LockStrength, view: View) -> Option<Bytes> {
+        let row = self.locked_row.as_ref().filter(|row| row.answers(keys, strength, self.statement))?;
+        let is_current = self.shares_locked_row(view) && self.buffer.value_at(&row.key, u32::MAX).is_none();
+        is_current.then(|| row.value.clone())
+    }
 }
 
 impl Coordinator {
@@ -66,6 +100,8 @@ impl Coordinator {
         }
         keys.sort_unstable();
         keys.dedup();
+        // These locks count as no read of their own, so the statement's reads must cover the whole rows.
+        view.read_set(&mut self.state.lock()).widen();
 
         let lock = self.state.lock().strength(strength) as i32;
         let of_domicile = |keys: &[Key]| {

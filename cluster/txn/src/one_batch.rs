@@ -62,6 +62,11 @@ impl Batch {
         self.writes.len() + self.blocks.len()
     }
 
+    /// The written keys, without those of blocks.
+    fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.writes.iter().map(|write| &write.key)
+    }
+
     /// The reads come first, or they would find what this batch writes.
     fn requests(&self, reads: Vec<Request>, end: EndTxn) -> Vec<Request> {
         let writes = self.writes.iter().map(BufferedWrite::request);
@@ -97,6 +102,12 @@ impl Coordinator {
             let Attempt { reads_sent, answer } = self.send_batch(&batch).await?;
             let mut reply = match answer {
                 Ok(reply) => reply,
+                Err(error @ KvError::CommitTooLate(_)) if self.state.lock().stored.commits_at_present => {
+                    self.undecided(&error);
+                    Box::pin(self.allow_future_commit()).await?;
+                    batch.other_locks = self.state.lock().footprint.locks_besides(batch.keys());
+                    continue;
+                }
                 Err(error) => {
                     // The batch may have waited for a lock beyond its limit. Two phases read the deadlines after such waits.
                     if matches!(error, KvError::CommitTooLate(_))
@@ -174,17 +185,24 @@ impl Coordinator {
         Ok(Some(Batch { writes, blocks, required, record_key, domicile, other_locks, is_overtaken: false }))
     }
 
-    async fn prepare_batch(self: &Arc<Self>, batch: &mut Batch) -> Result<(), TxnError> {
-        // A deferred read rides with the write of its key, unless that was rolled back.
+    /// Whether the deferred reads go to no range besides those of the writes.
+    fn carries_deferred_reads(&self, batch: &Batch) -> bool {
+        let state = self.state.lock();
+        let read_keys = || state.deferred.iter().map(|read| &read.key);
         let is_written = |key: &Key| batch.writes.binary_search_by(|write| write.key.cmp(key)).is_ok();
-        if !self.state.lock().deferred.iter().all(|(key, _)| is_written(key)) {
+        read_keys().all(is_written)
+            || batch.blocks.is_empty() && self.are_in_one_range(read_keys().chain(batch.keys()))
+    }
+
+    async fn prepare_batch(self: &Arc<Self>, batch: &mut Batch) -> Result<(), TxnError> {
+        if !self.carries_deferred_reads(batch) {
             Box::pin(self.refresh_to_write_ts()).await?;
             self.state.lock().end_deferral();
         }
 
         {
             let footprint = &mut self.state.lock().footprint;
-            batch.other_locks = footprint.locks_besides(batch.writes.iter().map(|write| &write.key));
+            batch.other_locks = footprint.locks_besides(batch.keys());
             // Ranges that refuse lay intents instead. Noted first, for it says where records must be.
             batch.writes.iter().for_each(|write| footprint.lock(Span::point(write.key.clone()), true));
             batch.blocks.iter().for_each(|block| footprint.lock(block.span.clone(), true));
@@ -233,6 +251,7 @@ impl Coordinator {
 
         let mut reads = if batch.is_overtaken { refreshes(state, batch.domicile) } else { Vec::new() };
         let mut header = self.header(state, state.sequences.last(), WaitPolicy::Block)?;
+        header.commits_at_present = state.stored.commits_at_present;
         header.can_forward_read_ts = !reads.is_empty() || gate.may_forward(state);
         assert!(
             !header.can_forward_read_ts || matches!(gate, Gate::Alone(_)),
@@ -337,9 +356,12 @@ impl Coordinator {
 
     /// Notes the commit, and has what it has left cleaned up.
     async fn finish_batch(&self, batch: Batch, record: &TxnReply) -> CommitInfo {
-        let is_released = record.one_phase && self.state.lock().footprint.with_stored_locks.is_empty();
-        let locks =
-            if is_released { locks_outside(batch.other_locks, &batch.writes) } else { batch.other_locks };
+        let mut locks = batch.other_locks;
+        if record.one_phase && !self.state.lock().footprint.may_have_stored_locks() {
+            let is_held =
+                |span: &Span| !record.lock_spans.iter().any(|released| released.contains_span(span));
+            locks.values_mut().for_each(|spans| spans.retain(is_held));
+        }
 
         let left = self.left_of_one_batch(record, batch.domicile, locks);
         let info = self.decided(record, 1, CommitProtocol::of_record(record));
@@ -395,16 +417,4 @@ fn refreshes(state: &State, domicile: Option<DomicileId>) -> Vec<Request> {
         return Vec::new();
     }
     all.into_iter().map(Request::Refresh).collect()
-}
-
-/// Leaves out the locks between the writes of a one-phase commit: they lay in its range, which has released them.
-fn locks_outside(
-    mut locks: BTreeMap<DomicileId, Vec<Span>>,
-    writes: &[BufferedWrite],
-) -> BTreeMap<DomicileId, Vec<Span>> {
-    if let [first, .., last] = writes {
-        let is_outside = |span: &Span| span.start < first.key || span.end_key() > last.key;
-        locks.values_mut().for_each(|spans| spans.retain(is_outside));
-    }
-    locks
 }

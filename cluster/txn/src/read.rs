@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use kv::{
     BatchReply, Bytes, Header, Key, KvError, Reply, Request, Span,
     mvcc::LockStrength,
+    prefetch::Prefetch,
     program::Program,
     reply::{GetReply, ReplyUnion, Row},
     request::{ColumnIds, Get, Scan, WaitPolicy},
@@ -74,24 +75,57 @@ pub struct ScanPage {
 pub enum Values {
     #[default]
     All,
+    /// They are rows of a table and arrive whole, but the caller must use only these columns. A refresh compares no others.
+    Using(Arc<ColumnIds>),
     /// They stay where they are, and empty ones say that there are some.
     None,
     /// They are rows of a table, and other columns stay where they are.
     Columns(ColumnIds),
     /// As `Columns`, and the cell may answer with the program's output instead. Only for one scan without a lock.
     Program(ColumnIds, Program),
+    /// They are index entries, whose rows are read next. See [`Values::prefetching`].
+    Prefetching(Arc<(Values, Prefetch)>),
 }
 
 impl Values {
+    /// Whether the range answers with all columns.
+    fn are_whole(&self) -> bool {
+        matches!(self, Values::All | Values::Using(_))
+    }
+
+    /// Lets the cells return the rows of these index entries too. A following read of those rows without locks, which wants `of_rows`,
+    /// may then need no call.
+    pub fn prefetching(self, key_mapping: Bytes, of_rows: Values) -> Values {
+        let prefetch = match of_rows {
+            Values::Columns(columns) => Prefetch { key_mapping, is_trimmed: true, column_ids: columns.ids },
+            _ => Prefetch { key_mapping, ..Prefetch::default() },
+        };
+        Values::Prefetching(Arc::new((self, prefetch)))
+    }
+
+    /// The columns on which the result of a read depends, if they are known.
+    pub(crate) fn used_columns(&self) -> Option<Arc<ColumnIds>> {
+        match self {
+            Values::All | Values::None | Values::Prefetching(_) => None,
+            Values::Using(columns) => Some(columns.clone()),
+            Values::Columns(columns) | Values::Program(columns, _) => Some(Arc::new(columns.clone())),
+        }
+    }
+
     /// Has them asked for by a request.
     pub(crate) fn ask(&self, header: &mut Header) {
         match self {
-            Values::All => {}
+            Values::All | Values::Using(_) => {}
             Values::None => header.without_values = true,
             Values::Columns(columns) => header.columns = Some(columns.clone()),
             Values::Program(columns, program) => {
                 header.columns = Some(columns.clone());
                 header.program = Some(program.clone());
+            }
+            Values::Prefetching(both) => {
+                let (of_entries, prefetch) = &**both;
+                of_entries.ask(header);
+                header.prefetch = Some(Box::new(prefetch.clone()));
             }
         }
     }
@@ -130,6 +164,9 @@ impl Coordinator {
                 let state = self.state.lock();
                 state.usable()?;
                 let sequence = view.fix(&state);
+                if let Some(value) = state.value_of_locked_row(keys, lock, view) {
+                    return Ok(vec![GetReply { value: Some(value), ..Default::default() }]);
+                }
                 keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>()
             };
             if own.iter().all(Option::is_none) {
@@ -203,6 +240,7 @@ impl Coordinator {
         let lock = self.state.lock().strength(lock);
         let requests = keys.iter().map(|k| Request::Get(Get { key: k.clone(), lock: lock as i32 })).collect();
         let locking = lock != LockStrength::None;
+        let reads_newest_row = values.are_whole() && lock.covers(LockStrength::NoKeyUpdate);
         let bytes_max = if keys.len() > 1 { GET_BYTES_MAX } else { 0 };
         let limits = BatchLimits { values, bytes_max, ..BatchLimits::default() };
         let reply = self.read(requests, limits, locking, wait, view).await?;
@@ -216,6 +254,9 @@ impl Coordinator {
             .collect();
         if replies.len() != keys.len() {
             return Err(KvError::bug(format!("{} replies to {} reads", replies.len(), keys.len())).into());
+        }
+        if reads_newest_row && let [GetReply { value: Some(value), .. }] = &replies[..] {
+            self.state.lock().remember_locked_row(&keys[0], value, lock, view);
         }
         Ok(replies)
     }
@@ -286,9 +327,16 @@ impl Coordinator {
         let ScanOptions { reverse, lock, wait, skips_newer, keys_max, bytes_max, values } = options;
         let lock = self.state.lock().strength(lock);
         let requests = spans.into_iter().map(|span| Request::Scan(Scan { span, reverse, lock: lock as i32 }));
+        let reads_newest_row = values.are_whole() && lock.covers(LockStrength::NoKeyUpdate);
         let limits = BatchLimits { skips_newer, keys_max, bytes_max, values, ..BatchLimits::default() };
 
         let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, view).await?;
+        if reads_newest_row
+            && let [ReplyUnion { reply: Some(Reply::Scan(page)) }] = &reply.replies[..]
+            && let [row] = &page.rows[..]
+        {
+            self.state.lock().remember_locked_row(&row.key, &row.value, lock, view);
+        }
         let pages = reply.replies.into_iter().map(|r| match r.reply {
             Some(Reply::Scan(scan)) => {
                 Ok(ScanPage { rows: scan.rows, resume: scan.resume, output: scan.output })
@@ -402,7 +450,7 @@ impl Coordinator {
         }
 
         header.lock_generation = state.store_locks_of(requests, view.basis);
-        header.may_defer_locks = header.lock_generation != 0 && state.may_defer_locks(requests);
+        state.allow_deferral(&mut header, requests);
         header.locks_only_absent = limits.locks_only_absent;
         header.lock_timeout_ms = limits.lock_timeout_ms.unwrap_or(header.lock_timeout_ms);
         header.skips_newer = limits.skips_newer;
@@ -441,6 +489,8 @@ impl Coordinator {
             return locked.for_each(|(key, _)| view.read_set(state).insert(Span::point(key)));
         }
 
+        let is_serializable = state.weak.is_none() && state.tasks.rechecked.is_none();
+        let columns = limits.values.used_columns().filter(|_| is_serializable);
         for (request, reply) in requests.iter().zip(&reply.replies) {
             let span = read_span(request, reply);
             match (request, &reply.reply) {
@@ -454,7 +504,8 @@ impl Coordinator {
                     if let Some(leaf) = &mut state.tasks.rechecked {
                         leaf.proofs.note_read(&span, state.read_ts);
                     }
-                    view.read_set(state).insert(span);
+                    // A locked row may be written back, so all of its columns count.
+                    view.read_set(state).insert_using(span, columns.as_ref().filter(|_| !request.is_write()));
                 }
             }
         }

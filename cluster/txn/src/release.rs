@@ -16,12 +16,12 @@ const RELEASE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(crate) struct Release {
-    is_awaited: bool,
+    pub is_awaited: bool,
     under_way: Option<JoinHandle<()>>,
 }
 
 impl Transaction {
-    /// Makes `commit` and `rollback` wait until the locks are free. That costs a round trip unless the commit writes all locked rows.
+    /// Makes `commit` and `rollback` wait until the locks are free. That costs a round trip unless the commit releases them all.
     pub fn await_release_at_end(&self) {
         self.inner.state.lock().release.is_awaited = true;
     }

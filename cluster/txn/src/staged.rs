@@ -120,7 +120,8 @@ impl Coordinator {
         } else {
             commit_below = commit_below.min(state.read_ts.next());
         }
-        let header = self.header(state, state.sequences.last(), WaitPolicy::Block)?;
+        let mut header = self.header(state, state.sequences.last(), WaitPolicy::Block)?;
+        header.commits_at_present = state.stored.commits_at_present;
 
         let sent_at = self.services.clock.now().to_timestamp();
         let first_keys: Vec<Key> = parts.iter().map(|part| part[0].key.clone()).collect();
@@ -183,7 +184,7 @@ fn reads_only(state: &State, keys: &[Key]) -> bool {
         && state.presences.is_empty()
         && state.statement_presences.is_empty()
         && state.reads.iter().chain(state.statement_reads.iter()).all(is_among)
-        && state.deferred.iter().all(|(key, _)| keys.binary_search(key).is_ok())
+        && state.deferred.iter().all(|read| !read.presence_only && keys.binary_search(&read.key).is_ok())
 }
 
 fn vote_of(answer: Result<BatchReply, KvError>) -> Result<Vote, KvError> {

@@ -7,12 +7,18 @@ use crate::{
     footprint::Footprint,
     given_up::GivenUp,
     observed_clocks::ObservedClocks,
+    prefetch::Prefetched,
+    read_set::ReadSet,
     sequence::{Savepoint, Sequences},
     settle::Decision,
     task::Tasks,
     weak::WeakState,
 };
-use kv::{BatchReply, Bytes, Key, KvError, Timestamp, Txn, TxnId, mvcc::LockStrength, request::Refresh};
+use kv::{
+    BatchReply, Bytes, Key, KvError, Timestamp, Txn, TxnId,
+    mvcc::LockStrength,
+    request::{ColumnIds, Refresh},
+};
 use kv_client::spans::SpanSet;
 use tokio::time::{Duration, Instant};
 
@@ -81,11 +87,22 @@ pub(crate) struct Requirement {
     pub sequence: u32,
 }
 
+/// A read of a locked key whose proof waits for the commit: see `deferred`.
+pub(crate) struct DeferredRead {
+    pub key: Key,
+    /// The read is known to hold up to this timestamp.
+    pub at: Timestamp,
+    pub presence_only: bool,
+}
+
 pub(crate) struct State {
     pub phase: Phase,
     /// Set while a commit may have happened of which no answer has come.
     pub decision: Option<Decision>,
     pub committed: Option<CommitInfo>,
+    /// See `Header::returns_row`. The row is kept here, because an interruption drops the future of the commit.
+    pub returns_row: bool,
+    pub committed_row: Option<Bytes>,
     /// The counter that numbers the commit, and the number once a range has given it.
     pub counter: Option<kv::Key>,
     pub number: Option<i64>,
@@ -94,6 +111,7 @@ pub(crate) struct State {
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,
     pub observed: ObservedClocks,
+    pub prefetched: Prefetched,
     pub commit_below: Timestamp,
     /// The same if nothing was written; zero: no limit.
     pub read_below: Timestamp,
@@ -108,16 +126,17 @@ pub(crate) struct State {
     pub required: Vec<Requirement>,
     pub given_up: GivenUp,
     /// What earlier statements have read, and what the current one has.
-    pub reads: SpanSet,
-    pub statement_reads: SpanSet,
+    pub reads: ReadSet,
+    pub statement_reads: ReadSet,
     /// The same for keys of which only their presence was read.
     pub presences: SpanSet,
     pub statement_presences: SpanSet,
     /// The reads of the running copy, and of earlier ones: see `copy_reads`.
-    pub copy_reads: SpanSet,
-    pub finished_copy_reads: SpanSet,
+    pub copy_reads: ReadSet,
+    pub finished_copy_reads: ReadSet,
     /// Keys that were read at a timestamp of their own, the oldest first: see `deferred`.
-    pub deferred: Vec<(kv::Key, Timestamp)>,
+    pub deferred: Vec<DeferredRead>,
+    pub locked_row: Option<crate::locked_row::LockedRow>,
     /// `None`: the transaction is serializable.
     pub weak: Option<Box<WeakState>>,
     /// Parts that were handed out to be scanned at the same time.
@@ -151,6 +170,8 @@ impl State {
             phase: Phase::Active,
             decision: None,
             committed: None,
+            returns_row: false,
+            committed_row: None,
             counter: None,
             number: None,
             dated: None,
@@ -158,6 +179,7 @@ impl State {
             write_ts: read_ts,
             uncertainty_limit,
             observed: ObservedClocks::default(),
+            prefetched: Prefetched::default(),
             commit_below: Timestamp::ZERO,
             read_below: Timestamp::ZERO,
             commit_deadlines: Vec::new(),
@@ -167,13 +189,14 @@ impl State {
             absences: Vec::new(),
             required: Vec::new(),
             given_up: GivenUp::default(),
-            reads: SpanSet::new(READ_SPANS_BYTES_MAX),
-            statement_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
+            reads: ReadSet::new(READ_SPANS_BYTES_MAX),
+            statement_reads: ReadSet::new(READ_SPANS_BYTES_MAX),
             presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_presences: SpanSet::new(READ_SPANS_BYTES_MAX),
-            copy_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
-            finished_copy_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
+            copy_reads: ReadSet::new(READ_SPANS_BYTES_MAX),
+            finished_copy_reads: ReadSet::new(READ_SPANS_BYTES_MAX),
             deferred: Vec::new(),
+            locked_row: None,
             weak: None,
             scan_parts: 0,
             has_weak_locks: false,
@@ -246,6 +269,7 @@ impl State {
 
     pub fn begin_statement(&mut self) {
         self.statement += 1;
+        self.prefetched = Prefetched::default();
         self.stored.of_statement = 0;
         self.tasks.begin_statement();
         self.sequences.step();
@@ -278,10 +302,14 @@ impl State {
 
     /// The requests that prove at a later timestamp all that was read.
     pub fn refreshes(&self) -> Vec<Refresh> {
-        let refresh = |span, presence_only| Refresh { span, from: self.read_ts, presence_only };
-        let reads = self.read_spans().into_iter().map(|span| refresh(span, false));
+        let refresh =
+            |span, presence_only, columns| Refresh { span, from: self.read_ts, presence_only, columns };
+        let reads = self.reads_with_columns().map(|(span, columns)| refresh(span, false, columns.cloned()));
         let presences = self.presences.iter().chain(self.statement_presences.iter());
-        reads.chain(presences.map(|span| refresh(span, true))).chain(self.deferred_refreshes()).collect()
+        reads
+            .chain(presences.map(|span| refresh(span, true, None)))
+            .chain(self.deferred_refreshes())
+            .collect()
     }
 
     /// The buffered writes, without those that nothing can see any more.
@@ -291,12 +319,18 @@ impl State {
     }
 
     pub fn read_spans(&self) -> Vec<kv::Span> {
-        let looked = self.weak.iter().flat_map(|weak| weak.looked.iter());
-        let copied = self.copy_reads.iter().chain(self.finished_copy_reads.iter());
-        self.reads.iter().chain(self.statement_reads.iter()).chain(copied).chain(looked).collect()
+        self.reads_with_columns().map(|(span, _)| span).collect()
     }
+
+    fn reads_with_columns(&self) -> impl Iterator<Item = (kv::Span, Option<&ColumnIds>)> {
+        let looked = self.weak.iter().flat_map(|weak| weak.looked.iter()).map(|span| (span, None));
+        let sets = [&self.reads, &self.statement_reads, &self.copy_reads, &self.finished_copy_reads];
+        sets.into_iter().flat_map(ReadSet::with_columns).chain(looked)
+    }
+
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.buffer.truncate_after(savepoint.sequence);
+        self.locked_row = None;
         self.absences.retain(|a| a.sequence <= savepoint.sequence);
         self.required.retain(|r| r.sequence <= savepoint.sequence);
         self.given_up.truncate_after(savepoint.sequence);
@@ -308,9 +342,10 @@ impl State {
     /// Whether nothing was read that a refresh would have to prove: a range may then move the read timestamp by itself,
     /// if the request is the only one under way.
     pub fn may_forward(&self) -> bool {
-        [&self.reads, &self.statement_reads, &self.presences, &self.statement_presences]
-            .iter()
-            .all(|set| set.is_empty())
+        self.reads.is_empty()
+            && self.statement_reads.is_empty()
+            && self.presences.is_empty()
+            && self.statement_presences.is_empty()
             && !self.has_copy_reads()
             && !self.tasks.have_read()
             && self.weak.as_ref().is_none_or(|weak| weak.looked.is_empty())

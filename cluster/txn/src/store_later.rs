@@ -6,11 +6,14 @@
 //! ```text
 //! the transaction lasts        the lock is stored with the next reminder; the range refuses that unless the lock is unbroken
 //! one batch writes its row     the commit lies within the promise, and the next holder finds the new version
+//! one batch writes other rows  the commit lies within the promise, and not in the future
 //! nothing was written          the transaction ends within the promise
 //! any other commit             the locks are stored first, all in one round
 //! ```
-//! A lock on a row that is not written must be stored even for a quick commit. Only then does its release wait for a commit that lies
-//! in the future, which the next holder would not see.
+//! The next holder would not see a commit in the future, and only the release of a stored lock waits for that time. A range therefore
+//! refuses such a commit (`Header::commits_at_present`), and the coordinator stores the locks before it tries again.
+//!
+//! A promise binds only rivals that ask for a new lock. The commit still proves every locked key against other writers (`weak::commit`).
 
 use crate::{
     Transaction, TxnError,
@@ -23,6 +26,7 @@ use futures::future::join_all;
 use kv::{
     BatchRequest, Key, KvError, Timestamp,
     error::{ErrorKind, RetryCause, TxnRetry},
+    key::domicile_of,
     mvcc::LockStrength,
     request::WaitPolicy,
 };
@@ -34,6 +38,12 @@ impl Transaction {
     pub fn store_locks_later(&self) {
         self.inner.state.lock().stored.may_defer = true;
     }
+
+    /// Extends `store_locks_later` to scans, to savepoints and to rows that the commit does not write. All cells must be of release
+    /// 0.10 or later.
+    pub fn keep_short_locks_in_memory(&self) {
+        self.inner.state.lock().stored.may_stay_in_memory = true;
+    }
 }
 
 impl State {
@@ -41,6 +51,15 @@ impl State {
     fn is_kept_by_write(&self, key: &Key, lock: &DeferredLock) -> bool {
         let written = self.buffer.value_at(key, u32::MAX);
         written.is_some_and(|value| LockStrength::of_write(value.as_ref()).covers(lock.strength))
+    }
+
+    /// Whether a commit at the present is likely, going by the promises from the written domicile. A wrong guess costs a call.
+    fn expects_commit_at_present(&self, now: Timestamp) -> bool {
+        let Some(write) = self.buffer.writes().first() else { return false };
+        let vouches = |(key, lock): (&Key, &DeferredLock)| {
+            lock.deferral.writes_at_present && domicile_of(key) == domicile_of(&write.key)
+        };
+        self.stored.may_stay_in_memory && self.write_ts <= now && self.stored.deferred.iter().any(vouches)
     }
 }
 
@@ -74,19 +93,39 @@ impl Coordinator {
     pub async fn store_before_commit(&self) -> Result<Option<Timestamp>, TxnError> {
         let Some(gate) = self.state.lock().stored.storing.clone() else { return Ok(None) };
         let _alone = gate.lock().await;
-        let (now, has_writes, has_intents) = {
+        let (earliest, may_be_future, has_intents) = {
             let state = &mut *self.state.lock();
             state.usable()?;
             state.stored.is_committing = true;
-            let now = self.services.clock.now().to_timestamp().max(state.write_ts);
-            (now, !state.buffer.is_empty(), state.footprint.has_intents())
+            let now = self.services.clock.now().to_timestamp();
+            let may_be_future = !state.buffer.is_empty() && !state.expects_commit_at_present(now);
+            (now.max(state.write_ts), may_be_future, state.footprint.has_intents())
         };
 
         let must_store = |state: &State, key: &Key, lock: &DeferredLock| {
-            has_intents || lock.deferral.safe_below <= now || has_writes && !state.is_kept_by_write(key, lock)
+            has_intents
+                || lock.deferral.safe_below <= earliest
+                || may_be_future && !state.is_kept_by_write(key, lock)
         };
         self.store_deferred(must_store).await?;
-        Ok(self.state.lock().stored.deferred.values().map(|lock| lock.deferral.safe_below).min())
+
+        let state = &mut *self.state.lock();
+        state.stored.commits_at_present = !state.buffer.is_empty()
+            && !may_be_future
+            && state.stored.deferred.iter().any(|(key, lock)| !state.is_kept_by_write(key, lock));
+        Ok(state.stored.deferred.values().map(|lock| lock.deferral.safe_below).min())
+    }
+
+    /// Stores the locks that have kept a commit in one batch from lying in the future.
+    ///
+    /// # Errors
+    /// As `store_before_commit`.
+    pub async fn allow_future_commit(&self) -> Result<(), TxnError> {
+        self.store_all_deferred_locks().await?;
+        let stored = &mut self.state.lock().stored;
+        assert!(stored.is_committing, "no further lock is deferred");
+        stored.commits_at_present = false;
+        Ok(())
     }
 
     /// Stores all deferred locks, for an end that no promise bounds.

@@ -11,8 +11,8 @@
 
 use crate::{TxnError, coordinator::Coordinator, state::State, weak::Basis};
 use kv::{
-    BatchReply, DomicileId, Key, Reply, Request, Timestamp, key, mvcc::LockStrength, reply::ReplyUnion,
-    stored_lock::Deferral, transaction::HEARTBEAT_EXPIRY_MS,
+    BatchReply, DomicileId, Header, Key, Reply, Request, Span, Timestamp, key, mvcc::LockStrength,
+    reply::ReplyUnion, stored_lock::Deferral, transaction::HEARTBEAT_EXPIRY_MS,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,6 +45,10 @@ pub(crate) struct Stored {
     pub of_statement: usize,
     /// See `Transaction::store_locks_later`.
     pub may_defer: bool,
+    /// See `Transaction::keep_short_locks_in_memory`.
+    pub may_stay_in_memory: bool,
+    /// A rollback to a savepoint has sent a release. A late copy of it would end any lock in memory, so no further lock is deferred.
+    has_unlocked: bool,
     pub deferred: BTreeMap<Key, DeferredLock>,
     /// Held while deferred locks are stored. Made with the first of them.
     pub storing: Option<Arc<tokio::sync::Mutex<()>>>,
@@ -52,12 +56,56 @@ pub(crate) struct Stored {
     pub has_lost_one: bool,
     /// The commit has taken the deferred locks over from the reminders.
     pub is_committing: bool,
+    /// The commit leaves locks in memory whose rows it does not write. See `Header::commits_at_present`.
+    pub commits_at_present: bool,
 }
 
 impl Stored {
     /// For `Header::lock_generation`.
     pub fn generation(&self) -> u32 {
         self.rollbacks.saturating_add(1)
+    }
+
+    /// Forgets the deferred locks that a rollback to a savepoint frees.
+    pub fn give_up(&mut self, freed: &[Span]) {
+        self.has_unlocked = true;
+        self.deferred.retain(|key, _| !freed.iter().any(|span| span.contains(key)));
+    }
+
+    /// Notes the locks that a request has got in memory. Returns whether it has certainly stored none.
+    fn note_reply(&mut self, request: &Request, union: &ReplyUnion) -> bool {
+        match (request, &union.reply) {
+            (_, Some(Reply::Get(got))) => {
+                let Some(deferral) = got.deferral else { return false };
+                match request {
+                    _ if got.skipped || !request.is_write() => {}
+                    // FOR KEY SHARE keeps nobody from inserting the key, so storing it could only meet that intent and fail.
+                    Request::Get(get) if get.lock() == LockStrength::KeyShare && got.value.is_none() => {}
+                    Request::Get(get) => self.defer(get.key.clone(), get.lock(), deferral),
+                    Request::Presence(asked) if got.value.is_some() => {
+                        self.defer(asked.key.clone(), LockStrength::KeyShare, deferral)
+                    }
+                    _ => {}
+                }
+                true
+            }
+            (Request::Scan(scan), Some(Reply::Scan(page))) => {
+                for part in page.deferrals.iter().filter(|_| request.is_write()) {
+                    for row in page.rows.iter().filter(|row| part.span.contains(&row.key)) {
+                        // The key may be a slice of the whole page.
+                        self.defer(Key::copy_from_slice(&row.key), scan.lock(), part.deferral);
+                    }
+                }
+                page.deferrals.iter().any(|part| part.span.contains_span(&scan.span))
+            }
+            _ => false,
+        }
+    }
+
+    fn defer(&mut self, key: Key, strength: LockStrength, deferral: Deferral) {
+        self.storing.get_or_insert_default();
+        let lock = self.deferred.entry(key).or_insert(DeferredLock { strength, deferral });
+        lock.strength = lock.strength.strongest(strength);
     }
 }
 
@@ -79,39 +127,31 @@ impl State {
         self.stored.generation()
     }
 
-    /// `Header::may_defer_locks`. A lock under a savepoint is stored at once, so that no rollback races with its storing.
-    pub fn may_defer_locks(&self, requests: &[Request]) -> bool {
-        self.stored.may_defer
-            && !self.stored.is_committing
-            && self.footprint.layers.is_none()
-            && self.stored.deferred.len() + requests.len() <= DEFERRED_LOCKS_MAX
+    /// Says in the header of a batch which of the locks that it would store may stay in memory.
+    pub fn allow_deferral(&self, header: &mut Header, requests: &[Request]) {
+        let stored = &self.stored;
+        let room = DEFERRED_LOCKS_MAX.saturating_sub(stored.deferred.len());
+        header.may_defer_locks = header.lock_generation != 0
+            && stored.may_defer
+            && !(stored.is_committing || stored.has_unlocked)
+            && (stored.may_stay_in_memory || self.footprint.layers.is_none())
+            && requests.len() <= room;
+
+        // A transaction with intents stores all its locks anyway, and its scans do that without another call.
+        if header.may_defer_locks && stored.may_stay_in_memory && !self.footprint.has_intents() {
+            header.deferred_rows_max = room as u32;
+        }
     }
 
     /// Notes the locks that ranges have granted without storing them.
     pub fn note_deferrals(&mut self, requests: &[Request], reply: &BatchReply) {
-        let is_deferred =
-            |union: &ReplyUnion| matches!(&union.reply, Some(Reply::Get(got)) if got.deferral.is_some());
-        if !reply.replies.is_empty() && reply.replies.iter().all(is_deferred) {
+        let mut has_stored_none = !reply.replies.is_empty();
+        for (request, union) in requests.iter().zip(&reply.replies) {
+            has_stored_none &= self.stored.note_reply(request, union);
+        }
+        if has_stored_none {
             // The transaction may have ended meanwhile, which resets its footprint.
             self.footprint.storing_batches = self.footprint.storing_batches.saturating_sub(1);
-        }
-
-        for (request, union) in requests.iter().zip(&reply.replies) {
-            let Some(Reply::Get(got)) = &union.reply else { continue };
-            let Some(deferral) = got.deferral.filter(|_| request.is_write() && !got.skipped) else {
-                continue;
-            };
-            let (key, strength) = match request {
-                // FOR KEY SHARE keeps nobody from inserting the key, so storing it could only meet that intent and fail.
-                Request::Get(get) if get.lock() == LockStrength::KeyShare && got.value.is_none() => continue,
-                Request::Get(get) => (&get.key, get.lock()),
-                Request::Presence(asked) if got.value.is_some() => (&asked.key, LockStrength::KeyShare),
-                _ => continue,
-            };
-
-            self.stored.storing.get_or_insert_default();
-            let lock = self.stored.deferred.entry(key.clone()).or_insert(DeferredLock { strength, deferral });
-            lock.strength = lock.strength.strongest(strength);
         }
     }
 

@@ -89,6 +89,7 @@ impl Coordinator {
         state.stored.rollbacks = lock_generation;
         let freed = state.footprint.give_up_since(layer);
         let Some(layers) = state.footprint.layers.as_mut().filter(|_| !freed.is_empty()) else { return };
+        state.stored.give_up(&freed);
 
         // Earlier rollbacks have seen to their own intents, so the newest stretch is enough.
         let template = ResolveIntent {
@@ -102,8 +103,13 @@ impl Coordinator {
 
         let (earlier, relocking) = (layers.unlocking.take(), layers.relocking.clone());
         let (sender, txn) = (self.services.sender.clone(), self.id);
+        let storing = state.stored.storing.clone();
         let task = tokio::spawn(async move {
+            // A request that takes or stores one of these locks again must not arrive after the release.
             drop(relocking.write().await);
+            if let Some(storing) = storing {
+                drop(storing.lock().await);
+            }
             if let Err(error) = resolve_intents(&*sender, requests).await {
                 tracing::debug!(%txn, %error, "locks since a savepoint stay until the transaction ends");
             }

@@ -127,6 +127,7 @@ impl SimClient {
             txn.store_locks(); // as in a transaction block
             if txn.allows_fast_writes() {
                 txn.store_locks_later();
+                txn.keep_short_locks_in_memory();
             }
         }
         SimTransaction {
@@ -209,6 +210,8 @@ async fn confirm(
 /// A read, as a statement.
 enum Statement {
     Get(Key),
+    /// Reads a row that has been prefetched, with itself as the index entry.
+    Lookup(Key),
     GetForUpdate(Key),
     Scan(Span),
     Program(Span),
@@ -219,6 +222,12 @@ impl Statement {
         let row = |key: &Key, value: Option<Bytes>| value.map(|v| (key.clone(), v)).into_iter().collect();
         match self {
             Statement::Get(key) => Ok(row(key, txn.get(key.clone()).await?)),
+            Statement::Lookup(key) => {
+                match crate::prefetch::get_entry(txn, key.clone(), key.clone()).await? {
+                    Some(_) => Ok(row(key, txn.get(key.clone()).await?)),
+                    None => Ok(Vec::new()),
+                }
+            }
             Statement::GetForUpdate(key) => {
                 Ok(row(key, txn.get_for_update(key.clone(), WaitPolicy::Block).await?.value))
             }
@@ -272,7 +281,11 @@ impl workload::Transaction for SimTransaction<'_> {
 
     async fn read(&mut self, table: &str, key: i64) -> Result<Option<i64>, ClientError> {
         let key = cell_key(table, key);
-        let read = if self.locks { Statement::GetForUpdate(key) } else { Statement::Get(key) };
+        let read = match self.client.scans {
+            _ if self.locks => Statement::GetForUpdate(key),
+            Scans::Rows => Statement::Get(key),
+            Scans::Programs => Statement::Lookup(key),
+        };
         self.statement(read).await?.first().map(|(_, value)| number(value)).transpose()
     }
     async fn scan(&mut self, table: &str, first: i64, last: i64) -> Result<Vec<(i64, i64)>, ClientError> {

@@ -72,6 +72,14 @@ impl Statement {
         Statement { level: rng.random_range(0..levels), id: rng.random_range(1..=IDS), change }
     }
 
+    /// A parent comes, its child comes and locks it, the parent is updated, and the parent goes with its children.
+    pub fn draw_locked_parent(rng: &mut StdRng) -> [Statement; 4] {
+        let id = rng.random_range(IDS + 1..=u8::MAX);
+        let comes = Change::Upsert { parent: id, hold: Some(Hold::Lock) };
+        [(0, comes), (1, comes), (0, Change::Touch), (0, Change::Delete(Action::Cascade))]
+            .map(|(level, change)| Statement { level, id, change })
+    }
+
     /// A parent comes, its child comes, the child goes, and the parent goes. Other statements do not name these rows.
     pub fn draw_short_life(rng: &mut StdRng) -> [Statement; 4] {
         let id = rng.random_range(IDS + 1..=u8::MAX);

@@ -64,6 +64,7 @@ impl Mutex {
         txn.store_locks();
         if rng.random_ratio(1, 2) {
             txn.store_locks_later();
+            txn.keep_short_locks_in_memory();
         }
 
         let drawn = self.add_ticket(&txn, rng, unique).await;

@@ -111,6 +111,7 @@ fn begin(db: &Db) -> Transaction {
     txn.allow_weak_locks();
     txn.store_locks();
     txn.store_locks_later();
+    txn.keep_short_locks_in_memory();
     txn
 }
 

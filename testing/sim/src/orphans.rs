@@ -13,7 +13,7 @@ use kv::Timestamp;
 use parking_lot::Mutex;
 use rand::{RngExt, rngs::StdRng};
 use std::{collections::VecDeque, time::Duration};
-use txn::{Db, Transaction, TxnError, TxnOptions};
+use txn::{Db, Isolation, Transaction, TxnError, TxnOptions};
 use workload::{ClientError, Transaction as _};
 
 /// Statements of one transaction at most.
@@ -22,6 +22,8 @@ const STATEMENTS_MAX: u32 = 3;
 const IDLE_MS_MAX: u64 = 800;
 /// How many transactions there are for one that waits for a child to come and go.
 const SHORT_LIFE_ONE_IN: u32 = 24;
+/// How many transactions there are for one that deletes a parent right after the commit of its child.
+const LOCKED_PARENT_ONE_IN: u32 = 16;
 /// How old a commit is before its snapshot is read.
 const AUDIT_AFTER_NS: u64 = 1_000_000_000;
 /// Longest time of an audit, milliseconds.
@@ -85,6 +87,9 @@ impl Orphans {
         if rng.random_ratio(1, SHORT_LIFE_ONE_IN) {
             return self.short_life(&client.process.db, family, rng).await.map_err(|e| before_commit(&e));
         }
+        if rng.random_ratio(1, LOCKED_PARENT_ONE_IN) {
+            return self.locked_parent(&client.process.db, family, rng).await.map_err(|e| before_commit(&e));
+        }
 
         let is_faulty = client.planted == Planted::SearchInSnapshot;
         let session = client.transaction();
@@ -109,24 +114,46 @@ impl Orphans {
 
     /// Deletes a parent in a transaction that began before its child came and went. Chance alone seldom brings that about.
     async fn short_life(&self, db: &Db, family: Family, rng: &mut StdRng) -> Result<(), TxnError> {
-        let begin = || db.begin(TxnOptions { statement_timeout_ms: AUDIT_MS, ..Default::default() });
-        let commit = async |txn: Transaction, statement: Statement| {
-            txn.allow_weak_locks();
-            txn.begin_statement();
-            family.run(&txn, statement).await?;
-            txn.commit().await?;
-            self.unread.lock().push_back((family, txn.write_ts()));
-            Ok::<(), TxnError>(())
-        };
-
         let [parent_comes, child_comes, child_goes, parent_goes] = Statement::draw_short_life(rng);
-        commit(begin(), parent_comes).await?;
-        let slow = begin();
+        self.commit(begin(db), family, parent_comes).await?;
+        let slow = begin(db);
         // The child lives beyond the slow transaction's uncertainty, so that it is not seen.
         tokio::time::sleep(Duration::from_nanos(db.clock().max_offset_ns()) * 3 / 2).await;
-        commit(begin(), child_comes).await?;
-        commit(begin(), child_goes).await?;
-        commit(slow, parent_goes).await
+        self.commit(begin(db), family, child_comes).await?;
+        self.commit(begin(db), family, child_goes).await?;
+        self.commit(slow, family, parent_goes).await
+    }
+
+    /// Deletes a parent in a transaction that began between a child's lock and that child's commit. The lock is gone by then, so only
+    /// the read that the commit has noted keeps the deletion from going below the child.
+    async fn locked_parent(&self, db: &Db, family: Family, rng: &mut StdRng) -> Result<(), TxnError> {
+        let [parent_comes, child_comes, parent_changes, parent_goes] = Statement::draw_locked_parent(rng);
+        self.commit(begin(db), family, parent_comes).await?;
+
+        let child = begin(db).with_isolation(Isolation::ReadCommitted).for_checks();
+        child.store_locks();
+        child.store_locks_later();
+        child.keep_short_locks_in_memory();
+        child.begin_statement();
+        family.run(&child, child_comes).await?;
+
+        // The deleter reads the leaseholder's clock, so the child's later commit is not uncertain to it.
+        let deleter = begin(db);
+        deleter.begin_statement();
+        family.run(&deleter, parent_changes).await?;
+
+        child.look_at_present().await?;
+        let commit_ts = child.commit().await?.commit_ts;
+        self.unread.lock().push_back((family, commit_ts));
+        self.commit(deleter, family, parent_goes).await
+    }
+
+    async fn commit(&self, txn: Transaction, family: Family, last: Statement) -> Result<(), TxnError> {
+        txn.begin_statement();
+        family.run(&txn, last).await?;
+        txn.commit().await?;
+        self.unread.lock().push_back((family, txn.write_ts()));
+        Ok(())
     }
 
     async fn audit(
@@ -164,6 +191,12 @@ impl Orphans {
         checked.references += references;
         Ok(())
     }
+}
+
+fn begin(db: &Db) -> Transaction {
+    let txn = db.begin(TxnOptions { statement_timeout_ms: AUDIT_MS, ..Default::default() });
+    txn.allow_weak_locks();
+    txn
 }
 
 /// One statement whose conditions go with the commit, or a block in which statements are flushed, fail and are rolled back.

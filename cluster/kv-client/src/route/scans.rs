@@ -73,7 +73,7 @@ impl Distributor {
 
             let whole = request.span();
             let reverse = matches!(request, Request::Scan(s) if s.reverse);
-            let (mut rest, mut rows) = (Some(whole.clone()), Vec::new());
+            let (mut rest, mut page) = (Some(whole.clone()), ScanReply::default());
             while let Some(span) = rest.clone().filter(|_| !left.met) {
                 let (target, part) = self.first_part(call, &span, reverse).await?;
                 let piece = [Piece { index, request: split::with_span(request, part.clone()) }];
@@ -87,7 +87,8 @@ impl Distributor {
                 let resume = match reply.replies.first_mut().and_then(|r| r.reply.as_mut()) {
                     Some(Reply::Scan(scan)) => {
                         left.take(&scan.rows);
-                        rows.append(&mut scan.rows);
+                        page.rows.append(&mut scan.rows);
+                        page.deferrals.append(&mut scan.deferrals);
                         scan.resume.take()
                     }
                     Some(_) => None,
@@ -99,7 +100,7 @@ impl Distributor {
             }
 
             let reply = match request {
-                Request::Scan(_) => Reply::Scan(ScanReply { rows, resume: rest, output: None }),
+                Request::Scan(_) => Reply::Scan(ScanReply { resume: rest, ..page }),
                 _ => Reply::Done(kv::reply::DoneReply { resume: rest, ..Default::default() }),
             };
             gathered.add_reply(index, reply);
@@ -179,7 +180,7 @@ impl Distributor {
         mut left: Limits,
         gathered: &mut Gathered,
     ) -> Result<(), KvError> {
-        let unread = |scan: &Request| ScanReply { rows: Vec::new(), resume: Some(scan.span()), output: None };
+        let unread = |scan: &Request| ScanReply { resume: Some(scan.span()), ..Default::default() };
         let mut pages: Vec<ScanReply> = scans.iter().map(unread).collect();
 
         while !left.met && pages.iter().any(|page| page.resume.is_some()) {
@@ -253,6 +254,7 @@ fn add_rows(
         left.met |= found.resume.is_some();
         page.resume = split::resume_of(&rest, false, found.resume.as_ref(), &part);
         page.rows.extend(found.rows);
+        page.deferrals.extend(found.deferrals);
     }
     Ok(())
 }

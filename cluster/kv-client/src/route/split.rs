@@ -3,6 +3,7 @@
 use kv::{
     BatchReply, Key, KvError, Reply, Request, Span,
     error::Message,
+    prefetch,
     reply::{DoneReply, ReplyUnion, ScanReply, TxnReply},
     request::EndTxn,
     task::TaskOrder,
@@ -180,6 +181,11 @@ impl Gathered {
         }
         self.head.now = self.head.now.max(reply.now);
         self.head.timestamp.forward(reply.timestamp);
+        if prefetch::bytes_of(&self.head.prefetched) + prefetch::bytes_of(&reply.prefetched)
+            <= prefetch::BYTES_MAX
+        {
+            self.head.prefetched.extend(reply.prefetched);
+        }
         Ok(())
     }
     pub fn add_reply(&mut self, index: usize, reply: Reply) {
@@ -235,6 +241,7 @@ fn join_scan(request: &Request, a: &mut ScanReply, b: ScanReply) {
         (Some(gap), Request::Scan(scan)) => a.resume = resume_of(&scan.span, scan.reverse, Some(gap), gap),
         _ => {
             a.rows.extend(b.rows);
+            a.deferrals.extend(b.deferrals);
             a.resume = b.resume;
         }
     }
@@ -274,7 +281,7 @@ mod tests {
     }
     fn rows(keys: &[&'static str]) -> Reply {
         let row = |k: &&'static str| Row { key: Key::from_static(k.as_bytes()), value: Bytes::new() };
-        Reply::Scan(ScanReply { rows: keys.iter().map(row).collect(), resume: None, output: None })
+        Reply::Scan(ScanReply { rows: keys.iter().map(row).collect(), ..Default::default() })
     }
     fn reply(parts: Vec<Reply>) -> BatchReply {
         BatchReply { replies: parts.into_iter().map(Into::into).collect(), ..Default::default() }

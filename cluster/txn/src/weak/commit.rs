@@ -1,7 +1,7 @@
 //! Proves at the commit what a weakly isolated transaction depends on.
 //!
 //! ```text
-//! a few rows, all locked and written   deferred reads: the writes carry the proofs, at no cost
+//! a few locked rows                    deferred reads, which the commit carries: if it writes them all, or all is in one range
 //! little else                          proved up to the read timestamp, and ordinary reads from there on
 //! much, or searches with a recheck     the writes become intents; what these do not keep is proved before each decision
 //! ```
@@ -17,7 +17,7 @@ use crate::{
     lock::UNCHANGED_ROWS_MIN,
     read::READS_MAX,
     refresh::REFRESH_SPANS_MAX,
-    state::{READ_SPANS_BYTES_MAX, State},
+    state::{DeferredRead, READ_SPANS_BYTES_MAX, State},
     stored::DEFERRED_LOCKS_MAX,
 };
 use kv::{
@@ -42,32 +42,11 @@ impl State {
         &mut self.weak.as_mut().expect("only a weak transaction has proofs").proofs
     }
 
-    /// Makes deferred reads of all proofs, if each is of a row with a buffered write; says whether it did.
-    fn defer_proofs(&mut self) -> bool {
-        let room = DEFERRED_LOCKS_MAX.saturating_sub(self.deferred.len());
-        let proofs = self.proofs();
-        let keys: Vec<Refresh> = proofs.of_keys().take(room + 1).collect();
-        let has_spans = KINDS.iter().any(|kind| proofs.of_spans(*kind).next().is_some());
-
-        let is_written = |key: &Refresh| {
-            !key.presence_only
-                && self.buffer.value_at(&key.span.start, u32::MAX).is_some()
-                && self.deferred.iter().all(|(deferred, _)| *deferred != key.span.start)
-        };
-        if has_spans || keys.len() > room || !keys.iter().all(is_written) {
-            return false;
-        }
-
-        self.deferred.extend(keys.into_iter().map(|key| (key.span.start, key.from)));
-        *self.proofs() = Proofs::default();
-        true
-    }
-
     /// Makes ordinary reads of proofs that hold up to the read timestamp.
     fn adopt_proofs(&mut self) {
         let proofs = std::mem::take(self.proofs());
         for proof in proofs.of_keys().chain(KINDS.iter().flat_map(|kind| proofs.of_spans(*kind))) {
-            let reads = if proof.presence_only { &mut self.presences } else { &mut self.reads };
+            let reads = if proof.presence_only { &mut self.presences } else { self.reads.widen() };
             reads.insert(proof.span);
         }
     }
@@ -118,13 +97,51 @@ impl Coordinator {
         }
 
         self.refresh_to_write_ts().await?;
-        if self.allows_fast_writes() && self.state.lock().defer_proofs() {
+        if self.allows_fast_writes() && self.defer_proofs() {
             return Ok(());
         }
         let at = self.state.lock().read_ts;
         self.prove(at).await?;
         self.state.lock().adopt_proofs();
         Ok(())
+    }
+
+    /// Makes deferred reads of all proofs, if the buffered writes can carry them; says whether it did.
+    fn defer_proofs(&self) -> bool {
+        let state = &mut *self.state.lock();
+        let room = DEFERRED_LOCKS_MAX.saturating_sub(state.deferred.len());
+        let proofs = state.proofs();
+        let defer = |proof: Refresh| DeferredRead {
+            key: proof.span.start,
+            at: proof.from,
+            presence_only: proof.presence_only,
+        };
+        let mut reads: Vec<DeferredRead> = proofs.of_keys().take(room + 1).map(defer).collect();
+        let has_spans = KINDS.iter().any(|kind| proofs.of_spans(*kind).next().is_some());
+
+        let is_deferred = |read: &DeferredRead| state.deferred.iter().any(|earlier| earlier.key == read.key);
+        if has_spans || reads.len() > room || reads.iter().any(is_deferred) || !self.can_carry(state, &reads)
+        {
+            return false;
+        }
+
+        state.deferred.append(&mut reads);
+        *state.proofs() = Proofs::default();
+        true
+    }
+
+    /// Any commit proves the rows that it writes. A one-phase commit can prove the other rows of its range too.
+    fn can_carry(&self, state: &State, reads: &[DeferredRead]) -> bool {
+        let is_written =
+            |read: &DeferredRead| !read.presence_only && state.buffer.value_at(&read.key, u32::MAX).is_some();
+        if reads.iter().all(is_written) {
+            return true;
+        }
+
+        let written = state.buffer.writes().iter().map(|write| &write.key);
+        state.stored.may_stay_in_memory
+            && !(state.buffer.is_empty() || state.buffer.is_packed() || state.footprint.has_intents())
+            && self.are_in_one_range(written.chain(reads.iter().map(|read| &read.key)))
     }
 
     /// Lays the intents. Many rows that were read together are then proved by one pass, and for good: the intents keep them.

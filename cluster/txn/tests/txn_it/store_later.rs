@@ -22,14 +22,14 @@ use std::{
 };
 use txn::{Db, Isolation, Transaction, TxnErrorKind, Values};
 
-fn holder(db: &Db) -> Transaction {
+pub fn holder(db: &Db) -> Transaction {
     let txn = begin(db).with_isolation(Isolation::ReadCommitted);
     txn.store_locks();
     txn.store_locks_later();
     txn
 }
 
-async fn lock(txn: &Transaction, key: Key) {
+pub async fn lock(txn: &Transaction, key: Key) {
     txn.begin_statement();
     txn.clone().at_snapshot(Timestamp::ZERO).get_for_update(key, WaitPolicy::Block).await.unwrap();
     txn.fix_snapshot();
@@ -43,7 +43,7 @@ async fn range_info(db: &Db) -> kv::reply::RangeInfoReply {
     info
 }
 
-async fn move_lease_once(db: &Db) {
+pub async fn move_lease_once(db: &Db) {
     let target_store = range_info(db).await.lease.unwrap().store_id % 3 + 1;
     let transfer = AdminTransferLease { key: parent(), target_store };
     db.send(vec![Request::AdminTransferLease(transfer)], 30_000).await.unwrap();
@@ -59,7 +59,7 @@ async fn silenced_holder(cells: &Cells, locked_for: Duration) -> (Transaction, A
     (txn, faults)
 }
 
-async fn is_locked(db: &Db) -> bool {
+pub async fn is_locked(db: &Db) -> bool {
     let rival = begin(db);
     let got = rival.get_for_update(parent(), WaitPolicy::Skip).await.unwrap();
     rival.commit().await.unwrap();

@@ -59,3 +59,10 @@ fn finds_two_holders_of_a_forgotten_lock() {
 fn finds_a_write_into_the_unlocked_reads_of_a_prepared_transaction() {
     assert_found(Planted::HoldNoReads, prepared, "not serializable");
 }
+
+#[test]
+#[ignore = "make test-all ONLY=planted-faults"]
+fn finds_the_orphan_of_a_release_that_notes_no_read() {
+    let families = |_| Options { work: Work::Families, ..Options::default() };
+    assert_found(Planted::ReleaseWithoutRead, families, "orphans");
+}

@@ -133,6 +133,9 @@ impl Session {
             if version.allows(catalog::Feature::Of0_9("locks that are stored later")) {
                 txn.store_locks_later();
             }
+            if version.allows(catalog::Feature::Of0_10("short transactions without stored locks")) {
+                txn.keep_short_locks_in_memory();
+            }
         }
     }
 

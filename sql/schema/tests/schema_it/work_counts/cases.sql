@@ -3,12 +3,9 @@
 --   10 times: A; B       runs A and B ten times, and waits for each answer
 --   10 pipelined: A      sends A ten times before one Sync
 --   10 rows: INSERT ...  repeats the row after VALUES within one statement
---   warm up 10 times: A  precedes each run, and is not counted
 --
 -- These are sent as parameters: `:run` numbers the runs of a case from 1 to 12, `:i` numbers the repeats of a line from 1, `:new` is a
 -- key that no other run or repeat has, and `:7` is 7. Every statement must find a row.
---
--- The warm-ups keep sequences busy. A sequence that is used less than once a second costs one more command for each value.
 
 == schema
 BEGIN
@@ -17,6 +14,8 @@ CREATE TABLE products (id int PRIMARY KEY, name text, price int)
 CREATE TABLE orders (id bigserial PRIMARY KEY, user_id int NOT NULL REFERENCES users, product_id int NOT NULL REFERENCES products, note text)
 CREATE INDEX ON orders (user_id)
 CREATE TABLE events (id bigserial PRIMARY KEY, note text)
+CREATE TABLE jobs (id int PRIMARY KEY, is_done bool NOT NULL)
+CREATE INDEX ON jobs (is_done, id)
 CREATE TABLE pairs (k int PRIMARY KEY, v int)
 CREATE TABLE warehouse (w int PRIMARY KEY, tax int, ytd int)
 CREATE TABLE district (w int, d int, next_o int, tax int, ytd int, PRIMARY KEY (w, d))
@@ -44,6 +43,8 @@ INSERT INTO stock SELECT 1, id, 50 FROM users
 20 rows: INSERT INTO new_order VALUES (1, 1, :i)
 10 times: INSERT INTO line SELECT w, d, o, :i + 0, 1, 1 FROM new_order
 INSERT INTO sbtest SELECT id, id, md5(email) FROM users
+INSERT INTO jobs SELECT id, false FROM users
+INSERT INTO users (id) SELECT id + 1000 FROM products WHERE id <= 12
 ANALYZE
 
 == read by key
@@ -65,14 +66,12 @@ SELECT o.id, u.name FROM orders o JOIN users u ON u.id = o.user_id WHERE o.id = 
 UPDATE users SET orders = orders + 1 WHERE id = :run
 
 == insert with a serial
-warm up 20 times: SELECT nextval('events_id_seq')
 INSERT INTO events (note) VALUES ('x')
 
 == upsert
 INSERT INTO pairs VALUES (:1, 1) ON CONFLICT (k) DO UPDATE SET v = pairs.v + 1
 
 == ORM request
-warm up 20 times: SELECT nextval('orders_id_seq')
 BEGIN
 SELECT * FROM users WHERE id = :run
 INSERT INTO orders (user_id, product_id, note) VALUES (:run, :run, 'x') RETURNING id
@@ -80,7 +79,6 @@ UPDATE users SET orders = orders + 1 WHERE id = :run
 COMMIT
 
 == ORM request in a savepoint
-warm up 20 times: SELECT nextval('orders_id_seq')
 BEGIN
 SAVEPOINT s
 SELECT * FROM users WHERE id = :run
@@ -90,16 +88,43 @@ RELEASE SAVEPOINT s
 COMMIT
 
 == insert, then list
-warm up 20 times: SELECT nextval('orders_id_seq')
 BEGIN
 INSERT INTO orders (user_id, product_id, note) VALUES (:run, :run, 'x') RETURNING id
 SELECT id, user_id FROM orders WHERE user_id = :run
 COMMIT
 
+== write, then read by index
+BEGIN
+UPDATE warehouse SET ytd = ytd + 1 WHERE w = 1
+SELECT * FROM users WHERE email = :run
+COMMIT
+
+== join by an index
+SELECT u.name, o.note FROM users u JOIN orders o ON o.user_id = u.id WHERE u.email = :run
+
+== filtered update by index
+UPDATE users SET orders = orders + 1 WHERE email = :run AND orders >= 0
+
 == row as a mutex
 BEGIN
 SELECT id FROM users WHERE id = :run FOR UPDATE
 INSERT INTO pairs VALUES (:new, 1)
+COMMIT
+
+== update by index in a block
+BEGIN
+UPDATE orders SET note = 'y' WHERE user_id = :run
+COMMIT
+
+== job from a queue
+BEGIN
+SELECT id FROM jobs WHERE is_done = false ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED
+UPDATE jobs SET is_done = true WHERE id = :run
+COMMIT
+
+== delete of a parent
+BEGIN
+DELETE FROM users WHERE id = :run + 1000
 COMMIT
 
 == insert of 20 rows
