@@ -149,6 +149,7 @@ impl LocalCluster {
                 travel: Some(policies[&place.region].clone()),
                 splits: Some(schema::cuts::GroupSplits::new(db.clone())),
                 programs: Some(Arc::new(crate::programs::Programs)),
+                row_keys: Some(catalog::row::key_mapping::row_keys),
                 columnar: Some(crate::programs::columnar_config(
                     &dir.join(&place.region).join(&place.zone),
                     ColumnarLimits::within(COLUMNAR_MEMORY_BYTES, COLUMNAR_DISK_BYTES),

@@ -163,6 +163,10 @@ const LOG_MEMORY_PARTS: u64 = 64;
 
 impl CellPolicies for CellSettings {
     fn apply(&self, config: CellConfig, db: &Db) -> CellConfig {
+        let read_budget = config.read_budget.clone();
+        read_budget.fit_to(self.memory_bytes);
+        crate::memory::on_change(self.memory_bytes, move |bound| read_budget.fit_to(bound));
+
         CellConfig {
             disk_reserve_bytes: self.disk_reserve_bytes,
             collect_after: self.collect_after,
@@ -179,6 +183,7 @@ impl CellPolicies for CellSettings {
             travel: Some(TravelPolicies::new(db.clone())),
             splits: Some(schema::cuts::GroupSplits::new(db.clone())),
             programs: Some(Arc::new(crate::programs::Programs)),
+            row_keys: Some(catalog::row::key_mapping::row_keys),
             columnar: Some(crate::programs::columnar_config(&self.store, self.columnar_limits)),
             task_host: Some(sql::task_host(
                 db.clone(),

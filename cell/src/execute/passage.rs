@@ -120,11 +120,16 @@ impl Executor {
         txn.observed.retain(|reading| reading.store_id == lease.store_id);
         if txn.observed.is_empty() {
             txn.observed
-                .push(ObservedTimestamp { store_id: lease.store_id, at: self.clock.now().to_timestamp() });
+                .push(ObservedTimestamp { store_id: lease.store_id, at: self.clock.recent().to_timestamp() });
         }
 
         let local = self.ahead.local_limit(txn.observed[0].at, lease, span, &*self.replica, &self.faults);
         passage.local_limit = passage.uncertainty_limit.min(local);
+    }
+
+    /// The time for a batch's evaluation or reply. A read reuses the clock reading with which its lease has just been checked.
+    pub(super) fn time_for(&self, passage: &Passage, lease: Option<&Lease>) -> kv::ClockTimestamp {
+        if lease.is_some() && !passage.is_write { self.clock.recent() } else { self.clock.now() }
     }
 
     pub(super) fn reply(
@@ -143,10 +148,11 @@ impl Executor {
                 t.write_ts.forward(write_ts.max(passage.read_ts));
                 t
             }),
-            now: self.clock.now(),
+            now: self.time_for(passage, lease),
             range: stale.then(|| (*range).clone()),
             lease: lease.filter(|_| stale).cloned(),
             timestamp: passage.read_ts,
+            prefetched: Vec::new(),
         }
     }
 }
@@ -157,7 +163,7 @@ pub(super) fn takes_lock(request: &Request) -> bool {
         Request::Get(r) => r.lock != LockStrength::None as i32,
         Request::Scan(r) => r.lock != LockStrength::None as i32,
         Request::Presence(_) => request.is_write(),
-        Request::Ingest(_) | Request::LockRows(_) => true,
+        Request::Ingest(_) | Request::LockRows(_) | Request::Update(_) => true,
         _ => false,
     }
 }

@@ -6,10 +6,6 @@ use crate::{
     evaluate::{Evaluation, Mode},
 };
 use kv::{BatchRequest, KvError, Request, Timestamp, TxnId, error::BelowCollection, write_block::BlockWrite};
-use parking_lot::Mutex;
-
-/// Keys of a block that are looked up before other requests get the timestamp cache.
-const MARKS_AT_ONCE: usize = 512;
 
 impl Executor {
     /// Nothing may look at versions of a time from which some are gone.
@@ -50,7 +46,7 @@ impl Executor {
         }
         let mut at = self.above_presences(passage);
         if !self.faults.write_below_timestamp_cache() {
-            let timestamps = self.concurrency.timestamps().lock();
+            let timestamps = self.concurrency.timestamps();
             for request in passage.batch.iter() {
                 let key = match request {
                     Request::Put(r) => &r.key,
@@ -58,6 +54,7 @@ impl Executor {
                     Request::ConditionalPut(r) => &r.key,
                     Request::Increment(r) => &r.key,
                     Request::Draw(r) => &r.key,
+                    Request::Update(r) => &r.key,
                     _ => continue,
                 };
                 if self.faults.write_below_own_read()
@@ -116,7 +113,7 @@ impl Executor {
         if self.faults.delete_below_presence() {
             return passage.write_ts;
         }
-        let presences = self.concurrency.presences().lock();
+        let presences = self.concurrency.presences();
         passage.batch.iter().fold(passage.write_ts, |at, request| match request {
             Request::Delete(r) => presences.forward_write(&r.key, at, passage.asker.txn),
             _ => at,
@@ -139,14 +136,18 @@ impl Executor {
                     | Request::ConditionalPut(_)
                     | Request::Increment(_)
                     | Request::Draw(_)
+                    | Request::Update(_)
                     | Request::WriteBlock(_)
             )
         })
     }
 
     pub(super) fn note_reads(&self, reads: &[kv::Span], passage: &Passage) {
+        if passage.batch.header.prefetch.is_some() && self.faults.forget_prefetched_reads() {
+            return;
+        }
         if !reads.is_empty() {
-            let mut timestamps = self.concurrency.timestamps().lock();
+            let timestamps = self.concurrency.timestamps();
             for span in reads {
                 timestamps.add(span, passage.read_ts, passage.asker.txn);
             }
@@ -155,7 +156,7 @@ impl Executor {
 
     pub(super) fn note_presences(&self, spans: &[kv::Span], passage: &Passage) {
         if !spans.is_empty() {
-            let mut presences = self.concurrency.presences().lock();
+            let presences = self.concurrency.presences();
             for span in spans {
                 presences.add(span, passage.read_ts, passage.asker.txn);
             }
@@ -164,21 +165,14 @@ impl Executor {
 }
 
 fn above_marks<'a>(
-    cache: &Mutex<TimestampCache>,
+    cache: &TimestampCache,
     writes: impl Iterator<Item = BlockWrite<'a>>,
-    mut at: Timestamp,
+    at: Timestamp,
     txn: Option<TxnId>,
 ) -> Timestamp {
-    let mut cache = cache.lock();
     if !cache.may_move(at, txn) {
         return at;
     }
 
-    for (seen, write) in writes.enumerate() {
-        at = cache.forward_write(write.key, at, txn);
-        if seen % MARKS_AT_ONCE == 0 {
-            parking_lot::MutexGuard::bump(&mut cache);
-        }
-    }
-    at
+    writes.fold(at, |at, write| cache.forward_write(write.key, at, txn))
 }

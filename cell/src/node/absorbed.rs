@@ -106,6 +106,7 @@ impl Inner {
     pub(super) async fn forget_absorbed(&self, left: RangeId, right: Absorbed) -> Result<(), StoreError> {
         let id = right.range.id();
         assert!(!self.shared.quarantine.holds(id), "a quarantined replica was absorbed");
+        self.range_starts.remove(id);
         self.slots.write().remove(&id);
         self.shared.unstarted.lock().remove(&id);
         self.broken.lock().remove(&id);

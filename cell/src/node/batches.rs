@@ -1,6 +1,6 @@
 //! Leads a batch to the evaluator of its range. A split also needs the id of a new range.
 
-use super::{Cell, Inner, RangeStatus, Slot, orders::order_of, tallies::Part};
+use super::{Cell, Inner, RangeStatus, Slot, orders::order_of, prefetch::Prefetcher, tallies::Part};
 use crate::transport::KvHandler;
 use futures::future::BoxFuture;
 use kv::{
@@ -77,6 +77,7 @@ impl Inner {
         let run = self.start_program(&mut batch)?;
         if !batch.iter().any(Request::is_admin) {
             self.check_travel(&batch).await?;
+            let prefetcher = Prefetcher::take_from(&mut batch);
             let columns = batch.header.columns.clone().filter(|_| batch.header.shows_values());
             let reply = match (run, Part::of(&batch)) {
                 (Some(run), _) => Box::pin(self.clone().run_program(slot.clone(), batch, run)).await,
@@ -88,6 +89,12 @@ impl Inner {
                     // What does not read back here may do so elsewhere: the sender tries again while the lease moves on.
                     slot.replica.note_unreadable(&m.text);
                     Err(KvError::NotServing(m))
+                }
+                Ok(mut reply) => {
+                    if let Some(prefetcher) = prefetcher {
+                        Box::pin(prefetcher.add_rows(&self, &mut reply)).await;
+                    }
+                    Ok(reply)
                 }
                 other => other,
             };

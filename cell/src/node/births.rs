@@ -25,7 +25,7 @@ impl Inner {
             None if state::is_gone(&*self.config.state, range)? => return Ok(()),
             None => return Err(StoreError::Corrupt(format!("range {range} has no descriptor")).into()),
         };
-        self.begin(local, Concurrency::new(), false).await.map(drop)
+        self.begin(local, Concurrency::within(self.config.read_budget.clone()), false).await.map(drop)
     }
 
     /// Starts the replica of rows that are durable.
@@ -44,7 +44,11 @@ impl Inner {
         }
         replica.start(seed).await.map_err(|e| CellError::Start { range, why: e.to_string() })?;
         let evaluator = (self.config.evaluator)(replica.clone(), concurrency);
+        if let Some(runner) = &self.config.programs {
+            evaluator.use_programs(runner.clone());
+        }
 
+        self.range_starts.insert(replica.descriptor().span.start.clone(), range);
         self.slots.write().insert(range, Slot { replica: replica.clone(), evaluator });
         self.shared.unstarted.lock().remove(&range);
         self.shared.note_awake(range);
@@ -105,7 +109,7 @@ impl Inner {
         let state = self.config.state.clone();
         self.config.blocking.run(move || state.write(&[&rows])).await?;
         Host::persist(self).await?;
-        let replica = self.begin(local, Concurrency::new(), false).await?;
+        let replica = self.begin(local, Concurrency::within(self.config.read_budget.clone()), false).await?;
         if leads {
             self.campaign(replica);
         }

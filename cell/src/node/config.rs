@@ -3,7 +3,7 @@
 use super::{Blocking, MERGE_AFTER, ProgramLimits, SplitSizes, collect, idle, scrub};
 use crate::{
     columnar::ColumnarConfig,
-    concurrency::{Concurrency, Pusher, SenderPusher},
+    concurrency::{Concurrency, Pusher, ReadBudget, SenderPusher},
     dead::DeadLimits,
     execute::{Executor, Faults, RangeReplica},
     injected::InjectedFaults,
@@ -25,6 +25,9 @@ pub const DISK_RESERVE_BYTES: u64 = 512 << 20;
 /// Evaluates batches of one range. `execute::Executor` is the one; tests have simpler ones.
 pub trait Evaluate: Send + Sync {
     fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>>;
+
+    /// Provides the cell's runner of programs, before the first batch.
+    fn use_programs(&self, _runner: Arc<dyn ProgramRunner>) {}
 }
 
 /// Makes the evaluator of a replica that is born.
@@ -34,6 +37,10 @@ pub type MakeEvaluator =
 impl Evaluate for Executor {
     fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>> {
         Box::pin(self.execute(batch))
+    }
+
+    fn use_programs(&self, runner: Arc<dyn ProgramRunner>) {
+        self.set_programs(runner);
     }
 }
 
@@ -91,6 +98,8 @@ pub struct CellConfig {
     pub purge_entries_min: u64,
     /// The size of each budget in `raft::memory`. Not 0.
     pub log_memory_bytes: u32,
+    /// So many committed entries are applied in a task of their own, even if their range is not busy.
+    pub apply_task_entries_min: u64,
     /// What must be left on the disk: below it writes are refused. 0: no reserve.
     pub disk_reserve_bytes: u64,
     /// Versions that were replaced longer ago are collected. Longer than a commit may be repeated (`collect::AFTER_MIN`).
@@ -114,9 +123,13 @@ pub struct CellConfig {
     /// Runs the programs that ride in scans. Without it, the cell answers with rows.
     pub programs: Option<Arc<dyn ProgramRunner>>,
     pub program_limits: ProgramLimits,
+    /// Finds the rows of index entries. Without it, the cell prefetches no rows.
+    pub row_keys: Option<kv::prefetch::RowKeys>,
     /// `None`: the cell keeps no columnar copies.
     pub columnar: Option<ColumnarConfig>,
     pub dead_limits: DeadLimits,
+    /// The memory that the timestamp caches of all ranges share.
+    pub read_budget: Arc<ReadBudget>,
     /// Runs parts of transactions of other regions; `None`: they are refused.
     pub task_host: Option<Arc<dyn kv_client::TaskServer>>,
     /// `None`: faults on request are refused.
@@ -162,6 +175,7 @@ impl CellConfig {
             persist_every: Duration::from_secs(10),
             purge_entries_min: 2_000,
             log_memory_bytes: crate::raft::memory::BUDGET_BYTES_DEFAULT,
+            apply_task_entries_min: crate::raft::machine::TASK_ENTRIES_MIN,
             disk_reserve_bytes: DISK_RESERVE_BYTES,
             collect_after: collect::AFTER,
             collect_every: collect::EVERY,
@@ -173,9 +187,11 @@ impl CellConfig {
             travel: None,
             splits: None,
             programs: None,
+            row_keys: None,
             program_limits: ProgramLimits::default(),
             columnar: None,
             dead_limits: DeadLimits::default(),
+            read_budget: Arc::default(),
             task_host: None,
             injected: None,
             skipped_commands: Vec::new(),

@@ -15,6 +15,7 @@
 //! a busy process        -> admit, before all else
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
+//! reads of an index     -> prefetch, behind the executor
 //! scans of columns      -> column_reads                  columnar: builds the copies
 //! staged commits        -> tallies, behind the executor
 //! faults on request     -> injection                     rebuild, scrub, quarantine: damaged replicas
@@ -30,6 +31,7 @@ mod admit;
 mod arrivals;
 mod audit;
 mod tallies;
+mod prefetch;
 mod batches;
 mod births;
 mod closing;
@@ -133,6 +135,7 @@ pub(crate) struct Inner {
     shared: Arc<Shared>,
     dead_spans: Arc<dead::Registry>,
     slots: RwLock<BTreeMap<RangeId, Slot>>,
+    range_starts: prefetch::RangeStarts,
     /// Ranges whose rows do not load: named, not served.
     broken: Mutex<BTreeMap<RangeId, String>>,
     damage: rebuild::Damage,
@@ -155,6 +158,7 @@ pub(crate) struct Inner {
     program_turns: runtime::Turns,
     columnar: Option<columnar::Columnar>,
     tallies: tallies::Tallies,
+    queueing: Mutex<crate::load::Queueing>,
     figures: std::sync::OnceLock<kv::figures::FigureSource>,
     disk_level: Mutex<DiskLevel>,
     disk_level_changed: tokio::sync::Notify,
@@ -199,14 +203,17 @@ impl Cell {
                 config.seed,
                 config.blocking,
             )?;
+            shared.row_format = config.travel.clone();
             shared.injected = config.injected.clone();
             shared.log_memory = Arc::new(LogMemory::new(config.log_memory_bytes));
             shared.skipped.0.clone_from(&config.skipped_commands);
+            shared.apply_task_entries_min = config.apply_task_entries_min;
             shared.snapshot_bytes_per_second = config.snapshot_bytes_per_second;
             let inner = Arc::new(Inner {
                 shared: Arc::new(shared),
                 dead_spans,
                 slots: RwLock::default(),
+                range_starts: prefetch::RangeStarts::default(),
                 broken: Mutex::default(),
                 damage: rebuild::Damage::default(),
                 born: Notify::new(),
@@ -225,6 +232,7 @@ impl Cell {
                 program_turns: runtime::Turns::default(),
                 columnar: config.columnar.clone().map(columnar::Columnar::new),
                 tallies: tallies::Tallies::default(),
+                queueing: Mutex::default(),
                 figures: Default::default(),
                 disk_level: Mutex::default(),
                 disk_level_changed: tokio::sync::Notify::new(),
@@ -480,6 +488,17 @@ impl Host for Inner {
                 self.campaign(replica);
             }
             Ok(())
+        })
+    }
+    fn evaluate_own(&self, range: RangeId, request: kv::Request) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let batch = BatchRequest::new(Header { range_id: range.0, ..self.header() }, [request]);
+            if let Some(slot) = self.slot(range)
+                && let Err(error) | Ok(Err(error)) =
+                    slot.replica.guarded(slot.evaluator.evaluate(batch)).await
+            {
+                tracing::debug!(%range, %error, "a replica's own request has failed");
+            }
         })
     }
     fn range_id(&self) -> BoxFuture<'_, Result<RangeId, KvError>> {

@@ -89,6 +89,7 @@ impl Inner {
         self.clear_buried(range, span).await?;
 
         // Only now may another replica get the span.
+        self.range_starts.remove(range);
         self.slots.write().remove(&range);
         self.shared.unstarted.lock().remove(&range);
         self.broken.lock().remove(&range);

@@ -55,7 +55,7 @@ impl Cost {
             Some(Reply::Task(task)) => task.rows,
             _ => 0,
         });
-        rows.sum()
+        rows.sum::<u64>() + reply.prefetched.len() as u64
     }
 }
 

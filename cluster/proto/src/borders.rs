@@ -97,6 +97,9 @@ pub struct NotedBatch {
 
 impl NotedBatch {
     pub fn note_reply(self, reply: &BatchReply) {
+        if let Some(Some(table)) = self.subjects.first().filter(|_| !reply.prefetched.is_empty()) {
+            table.count(&mut self.border.inward.lock(), kv::prefetch::bytes_of(&reply.prefetched));
+        }
         for (subject, reply) in self.subjects.iter().zip(&reply.replies) {
             if let Some(subject) = subject {
                 subject.count(&mut self.border.inward.lock(), reply.encoded_len());

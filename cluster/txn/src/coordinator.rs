@@ -30,6 +30,8 @@ pub(crate) struct Services {
     /// Runs the heartbeats. A lock may be taken on another runtime, whose threads compute for long.
     pub runtime: tokio::runtime::Handle,
     pub gateway_region: String,
+    /// See `Db::set_gateway_store`.
+    pub gateway_store: OnceLock<kv::StoreId>,
     pub counts: Arc<crate::counts::TxnCounts>,
     /// Its clones count the transactions that keep locks alive.
     pub lock_holders: Arc<()>,
@@ -146,6 +148,11 @@ impl Coordinator {
                 self.options.principal.clone()
             },
             gateway_region: state.tasks.destination.as_ref().unwrap_or(&self.services.gateway_region).clone(),
+            gateway_store: match self.services.gateway_store.get() {
+                // A remote task runs here for a session elsewhere.
+                Some(store) if !state.tasks.is_leaf() && state.tasks.destination.is_none() => store.0,
+                _ => 0,
+            },
             descriptor_version: state.catalog_version,
             is_background: self.options.is_background,
             is_awaited: state.is_awaited,
@@ -172,35 +179,40 @@ impl Coordinator {
 
     async fn send_and_absorb(
         &self,
-        mut header: Header,
+        header: Header,
         requests: Vec<Request>,
         forwarded: bool,
     ) -> Result<BatchReply, KvError> {
-        {
+        let mut batch = BatchRequest::new(header, requests);
+        let counted = self.reads_tally.get().map(|tally| (tally, ReadsTally::addressed_by(&batch)));
+        let pending = {
             let state = &mut *self.state.lock();
             state.has_sent = true;
-            if let Some(txn) = &mut header.txn {
+            if let Some(txn) = &mut batch.header.txn {
                 state.observed.attach(txn);
             }
             // Without either it holds nothing that an abort could take from it.
             if state.heartbeats || state.footprint.has_intents() {
                 state.footprint.note_needed_records(|| self.services.clock.now().to_timestamp());
             }
-        }
+            state.prefetched.begin(&mut batch)
+        };
 
-        let batch = BatchRequest::new(header, requests);
-        let counted = self.reads_tally.get().map(|tally| (tally, ReadsTally::addressed_by(&batch)));
-        let result = match self.cost.get() {
+        let mut result = match self.cost.get() {
+            _ if pending.is_answered() => {
+                Ok(BatchReply { txn: batch.header.txn.take(), ..Default::default() })
+            }
             None => self.services.sender.send(batch).await,
             Some(cost) => self.services.sender.send_measured(batch, cost).await,
         };
-        if let (Some((tally, addressed)), Ok(reply)) = (counted, &result) {
-            tally.note(addressed, reply);
-        }
 
         let mut state = self.state.lock();
-        match &result {
+        match &mut result {
             Ok(reply) => {
+                state.prefetched.finish(pending, reply)?;
+                if let Some((tally, addressed)) = counted {
+                    tally.note(addressed, reply);
+                }
                 state.absorb(reply, forwarded);
                 state.note_number(reply);
             }

@@ -28,6 +28,7 @@
 pub mod bucket;
 mod column;
 mod fields;
+pub mod key_mapping;
 mod layout;
 #[cfg(test)]
 mod prefix_tests;

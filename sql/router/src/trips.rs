@@ -247,7 +247,12 @@ impl Count<'_> {
         // A key that is all that a row must meet is read and locked by one request.
         let is_locked_later =
             scan.lock.is_some() && (scan.filter.is_some() || scan.index_join || !reach.is_certain);
-        let row = if scan.index_join { first } else { Trips::NONE };
+        let row = match scan.index_join {
+            true if scan.lock.is_some() => first,
+            // The entry brings its row if one cell serves both.
+            true => Trips { least: 0, ..first },
+            false => Trips::NONE,
+        };
         first.then(row).then(Trips::between(0, is_locked_later.into()))
     }
 

@@ -10,7 +10,7 @@
 //! external   a third: transactions on distinct keys, whose timestamps must agree with real time
 //! uncertainty  a fourth: reads directly after commits from a fast clock, while leases move
 //! no_aborts  a story without faults, in which no READ COMMITTED transaction may fail while ranges move, split and merge
-//! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `mutex`, `counters`, `sessions`
+//! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `mutex`, `counters`, `additions`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
 //! programs   a program for scans, and how clients read by it          merges     ranges are cut and merged all the time
@@ -36,6 +36,7 @@ pub mod strain;
 pub mod recovery;
 pub mod columns;
 pub mod programs;
+pub mod prefetch;
 pub mod member;
 pub mod boot;
 pub mod conductor;
@@ -47,6 +48,7 @@ pub mod orphans;
 pub mod two_phase;
 pub mod mutex;
 pub mod counters;
+pub mod additions;
 pub mod sessions;
 pub mod load;
 pub mod idle;

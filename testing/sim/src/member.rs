@@ -211,14 +211,22 @@ impl CellPolicies for Settings {
             evaluator: executors(config.clock.clone(), config.sender.clone(), self.faults.clone()),
             seed: self.seed,
             admission: Admission::new(self.pacing),
+            // Cells apply all, some or few runs in a separate task.
+            apply_task_entries_min: [1, 2, config.apply_task_entries_min][(self.seed % 3) as usize],
             persist_every: PERSIST_EVERY,
             purge_entries_min: PURGE_ENTRIES_MIN,
             collect_after: self.collect_after,
             collect_every: COLLECT_EVERY,
             sleep_after: SLEEP_AFTER,
             merge_after: Duration::ZERO,
-            programs: self.lister.clone().map(|lister| Arc::new(lister) as _),
+            programs: config
+                .programs
+                .clone()
+                .or_else(|| self.lister.clone().map(|lister| Arc::new(lister) as _)),
             program_limits: programs::LIMITS,
+            row_keys: config
+                .row_keys
+                .or(self.lister.is_some().then_some(crate::prefetch::row_keys as kv::prefetch::RowKeys)),
             dead_limits: DEAD_LIMITS,
             ..config
         }

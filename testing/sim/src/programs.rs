@@ -11,6 +11,7 @@ use kv::{
     program::{Appetite, Program, ProgramRun, ProgramRunner, columnar::ColumnarRun},
     reply::{Row, ScanReply},
     request::ColumnIds,
+    update::{Computed, Update},
 };
 use prost::Message;
 use std::{sync::Arc, time::Duration};
@@ -35,7 +36,7 @@ const OUTPUT_ROWS: usize = 6;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scans {
     Rows,
-    /// By the program, all parts of a span at once.
+    /// By the program, all parts of a span at once. Single rows are prefetched.
     Programs,
 }
 
@@ -44,6 +45,15 @@ pub enum Scans {
 pub struct Lister(pub Tally);
 
 impl ProgramRunner for Lister {
+    /// Adds the argument to a counter.
+    fn update(&self, update: &Update, row: &[u8]) -> Computed {
+        let number = |bytes: &[u8]| bytes.try_into().ok().map(i64::from_be_bytes);
+        match (number(row), number(&update.arguments)) {
+            (Some(old), Some(added)) => Computed::Value((old + added).to_be_bytes().to_vec().into()),
+            _ => Computed::Declined,
+        }
+    }
+
     fn start(&self, program: &Program, _: &[u32]) -> Option<Box<dyn ProgramRun>> {
         let (tally, prefers_columns) = (self.0.clone(), program.prefers_columns);
         Some(Box::new(Listing { list: ScanReply::default(), pages: 0, tally, prefers_columns }))

@@ -1,6 +1,6 @@
 //! Walks the columns of a stored row without building their values.
 //!
-//! `IndexCodec::locate` and `StoredColumns` walk the same layout by themselves. A change of the layout must change all three.
+//! `IndexCodec::locate`, `StoredColumns` and `key_mapping` walk the same layout by themselves. A change of the layout must change all four.
 
 use super::{IndexCodec, ROW_FORMAT, take_varint};
 use crate::CatalogError;

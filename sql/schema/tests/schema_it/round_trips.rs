@@ -15,7 +15,7 @@ const HOME: u64 = 2;
 const TRIES_MAX: u32 = 40;
 const BETWEEN_TRIES: Duration = Duration::from_secs(1);
 
-const SCHEMA: [&str; 12] = [
+const SCHEMA: [&str; 14] = [
     "ALTER DATABASE app SET PRIMARY REGION eu",
     "ALTER DATABASE app ADD REGION ap",
     "ALTER DATABASE app ADD REGION us",
@@ -24,6 +24,8 @@ const SCHEMA: [&str; 12] = [
     "CREATE TABLE by_row (id int PRIMARY KEY, v int) LOCALITY REGIONAL BY ROW",
     "CREATE TABLE child (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), parent int REFERENCES everywhere) \
      LOCALITY REGIONAL BY ROW",
+    "CREATE TABLE coded (id int PRIMARY KEY, code int UNIQUE, v int) LOCALITY REGIONAL BY TABLE IN eu",
+    "INSERT INTO coded VALUES (1, 5, 0)",
     "INSERT INTO away VALUES (1, 0)",
     "INSERT INTO everywhere VALUES (1, 0)",
     "INSERT INTO by_row (id, v, meridian_region) VALUES (1, 0, 'eu')",
@@ -34,9 +36,10 @@ const UPDATE_AT_HOME: &str = "UPDATE by_row SET v = v + 1 WHERE id = 2";
 const UPDATE_ABROAD: &str = "UPDATE away SET v = v + 1 WHERE id = 1";
 
 /// A statement, what it takes at SERIALIZABLE, and what EXPLAIN says of that. `#` stands for a new key.
-const STATEMENTS: [(&str, u32, &str); 12] = [
+const STATEMENTS: [(&str, u32, &str); 13] = [
     ("SELECT v FROM everywhere WHERE id = 1", 0, "0 round trips"),
     ("SELECT v FROM away WHERE id = 1", 1, "1 round trip"),
+    ("SELECT v FROM coded WHERE code = 5", 1, "1 to 2 round trips"),
     ("SELECT v FROM by_row WHERE id = 2", 0, "0 to 1 round trips"),
     ("SELECT v FROM by_row WHERE id = 1", 1, "0 to 1 round trips"),
     (UPDATE_AT_HOME, 0, "0 to 3 round trips"),

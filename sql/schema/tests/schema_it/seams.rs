@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 use cell::node::CellConfig;
 use control::{domiciles::Domiciles, network::Network, seam::CellPolicies};
+use kv::program::{Program, ProgramRun, ProgramRunner};
+use kv::update::{Computed, Update};
 use kv::{BatchReply, BatchRequest, DomicileDescriptor, DomicileId, KvError, Request, StoreId};
 use kv_client::Sender;
 use planner::{Plan, Rel};
@@ -27,7 +29,26 @@ impl CellPolicies for SqlInCells {
         let region = db.begin(Default::default()).gateway_region().to_owned();
         let counted = with_sender(db, &region, Arc::new(crate::in_cell::OfCell(db.sender().clone())));
         let tasks = TaskHost::new(db.clone(), Arc::new(CellTasks::new(counted, usize::MAX)));
-        CellConfig { travel: Some(TravelPolicies::new(db.clone())), task_host: Some(tasks), ..config }
+        CellConfig {
+            travel: Some(TravelPolicies::new(db.clone())),
+            task_host: Some(tasks),
+            programs: Some(Arc::new(Updates)),
+            row_keys: Some(catalog::row::key_mapping::row_keys),
+            ..config
+        }
+    }
+}
+
+/// Runs updates as the binary does. The programs of scans need DataFusion, which cannot run in virtual time.
+struct Updates;
+
+impl ProgramRunner for Updates {
+    fn start(&self, _: &Program, _: &[u32]) -> Option<Box<dyn ProgramRun>> {
+        None
+    }
+
+    fn update(&self, update: &Update, row: &[u8]) -> Computed {
+        tables::compiled::update_runner::run(update, row)
     }
 }
 

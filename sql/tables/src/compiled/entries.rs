@@ -224,14 +224,23 @@ impl Entries {
         self
     }
 
-    /// Leaves other columns than these where they are.
-    pub fn with_columns(mut self, columns: &ColumnIds) -> Entries {
+    /// Promises that the reader uses no other columns than these.
+    pub fn with_columns(mut self, columns: &Arc<ColumnIds>) -> Entries {
         self.values = self.values_of(columns);
         self
     }
     /// What to ask for of rows that live where these entries lie. Columns are left out only where something crosses a border.
-    pub fn values_of(&self, columns: &ColumnIds) -> Values {
-        if self.are_far { Values::Columns(columns.clone()) } else { Values::All }
+    pub fn values_of(&self, columns: &Arc<ColumnIds>) -> Values {
+        if self.are_far { Values::Columns(ColumnIds::clone(columns)) } else { Values::Using(columns.clone()) }
+    }
+
+    /// Asks for the rows together with their entries, unless a search, a sieve or a merge may discard many of the entries.
+    pub fn prefetching(mut self, key_mapping: Bytes, of_rows: Values) -> Entries {
+        let is_merged = self.ordered && self.lanes.len() > 1 && !self.are_keys();
+        if self.postings.is_none() && !is_merged && self.lanes.iter().all(|lane| lane.sieve.is_none()) {
+            self.values = self.values.prefetching(key_mapping, of_rows);
+        }
+        self
     }
 
     /// Whether a read can take its locks: all entries lie in one region, and all are wanted.

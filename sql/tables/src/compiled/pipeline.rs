@@ -18,6 +18,7 @@ use super::table::{TableCodec, Tables};
 use super::travel::Travel;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
+use catalog::row::key_mapping;
 use datum::table_functions::{Rows, TableFunction};
 use datum::value::row_bytes;
 use datum::{Datum, EvalContext};
@@ -63,6 +64,8 @@ struct ScanOp {
     /// Number of the index in `codec`.
     index: usize,
     index_join: bool,
+    /// Present if the cells are asked to return the rows of the index join with their entries.
+    key_mapping: Option<Bytes>,
     spans: Vec<IndexSpan>,
     reverse: bool,
     ordered: bool,
@@ -71,8 +74,8 @@ struct ScanOp {
     /// Of an index join: what its entries must give (the primary key).
     entry_wanted: Vec<bool>,
     /// What is needed of the values of the index's entries, and of the rows themselves.
-    entry_columns: ColumnIds,
-    row_columns: ColumnIds,
+    entry_columns: Arc<ColumnIds>,
+    row_columns: Arc<ColumnIds>,
     /// Position in the descriptor of each fetched column.
     fetch: Vec<usize>,
     filter: Option<Scalar>,
@@ -194,10 +197,15 @@ impl ScanOp {
         let entry_columns = ColumnIds { ids: codec.indexes[index].codec.value_ids(needed) };
         let row_columns = ColumnIds { ids: codec.primary().value_ids(&wanted) };
         let reads = [(index, &entry_columns), (0, &row_columns)];
+        // Without a filter, a locking scan reads its rows only under their locks.
+        let prefetches = index_join && (scan.lock.is_none() || scan.filter.is_some());
         Ok(Some(ScanOp {
+            key_mapping: prefetches
+                .then(|| key_mapping::encode(&codec.indexes[index].codec, codec.primary()))
+                .flatten(),
             travel: Travel::of(&codec, if index_join { &reads } else { &reads[..1] }),
-            entry_columns,
-            row_columns,
+            entry_columns: Arc::new(entry_columns),
+            row_columns: Arc::new(row_columns),
             index,
             index_join,
             spans: scan.spans.clone(),
@@ -518,6 +526,13 @@ impl Cursor {
             .read_by(&self.txn)
             .with_columns(&op.entry_columns)
             .guarded(op.travel.clone().map(|travel| travel.guard(home, &self.ctx)));
+        let entries = match &op.key_mapping {
+            Some(key_mapping) => {
+                let of_rows = entries.values_of(&op.row_columns);
+                entries.prefetching(key_mapping.clone(), of_rows)
+            }
+            None => entries,
+        };
 
         let limits = self.limits.iter().map(|(skip, left)| skip.saturating_add(*left));
         let limit = limits.fold(self.scan_left.min(self.expected), u64::min);

@@ -12,6 +12,8 @@ pub enum Statement {
     Get,
     /// Reads the rows with one id in all domiciles.
     GetTwins,
+    /// Reads one row as an index entry, and then another row that the first read has prefetched.
+    Lookup,
     Scan,
     /// Reads a row under a lock of any strength, waiting or not.
     Lock,
@@ -34,6 +36,7 @@ impl Statement {
     pub fn name(self) -> &'static str {
         match self {
             Statement::Get | Statement::GetTwins | Statement::Scan => "reads",
+            Statement::Lookup => "index lookups",
             Statement::Lock => "locking reads",
             Statement::Claim => "reads with SKIP LOCKED",
             Statement::Put | Statement::Update | Statement::Insert | Statement::Delete => "writes",
@@ -59,10 +62,12 @@ pub enum Mix {
     Transfers,
     /// Transactions read spans and rows, write elsewhere, and half of them are prepared.
     Prepared,
+    /// Transactions read rows only through index lookups, and write one of them.
+    Lookups,
 }
 
 impl Mix {
-    /// `Transfers` and `Prepared` have seeds of their own.
+    /// `Transfers`, `Prepared` and `Lookups` have seeds of their own.
     pub const IN_TURN: [Mix; 5] = [Mix::Everything, Mix::Conflicts, Mix::Churn, Mix::Cursors, Mix::Queue];
 
     /// The statements of one transaction.
@@ -72,10 +77,12 @@ impl Mix {
             (0..rng.random_range(1..=count_max)).map(|_| among[rng.random_range(0..among.len())]).collect()
         };
         match self {
-            Mix::Everything => {
-                some(&[Get, Scan, Lock, Claim, Put, Insert, Delete, Rewrite, Savepoint, RollbackTo, Fetch], 6)
-            }
+            Mix::Everything => some(
+                &[Get, Lookup, Scan, Lock, Claim, Put, Insert, Delete, Rewrite, Savepoint, RollbackTo, Fetch],
+                6,
+            ),
             Mix::Conflicts => [vec![GetTwins], some(&[Lock], 2), vec![Put]].concat(),
+            Mix::Lookups => [some(&[Lookup], 2), vec![Put]].concat(),
             Mix::Churn => some(&[Insert, Delete], 1),
             Mix::Cursors => some(&[Fetch, Fetch, Fetch, Fetch, Put, Put, Delete, Savepoint, RollbackTo], 9),
             Mix::Queue => some(&[Claim], 2),
@@ -94,7 +101,7 @@ impl Mix {
         match self {
             Mix::Everything | Mix::Transfers => 10,
             Mix::Queue => 40,
-            Mix::Conflicts | Mix::Churn | Mix::Cursors | Mix::Prepared => 0,
+            Mix::Conflicts | Mix::Churn | Mix::Cursors | Mix::Prepared | Mix::Lookups => 0,
         }
     }
 

@@ -135,6 +135,13 @@ impl Session {
                     self.saw(row, value.as_deref().map(decode))?;
                 }
             }
+            Statement::Lookup => {
+                let entry = Row::draw(rng).twins().into_iter().find(|twin| twin.0 == row.0).unwrap_or(row);
+                let value = crate::prefetch::get_entry(&self.txn, entry.key(), row.key()).await?;
+                self.saw(entry, value.as_deref().map(decode))?;
+                let value = self.txn.get(row.key()).await?;
+                self.saw(row, value.as_deref().map(decode))?;
+            }
             Statement::Scan => {
                 let page = self.txn.scan(row.table(), ScanOptions::default()).await?;
                 covered(&row.table(), &page).into_iter().try_for_each(|(row, value)| self.saw(row, value))?;

@@ -211,8 +211,24 @@ fn entry_at<'e>(sorted: &'e [Entry], key: &Key) -> Option<&'e Entry> {
 }
 
 impl Block<'_> {
-    fn values(&self, columns: &ColumnIds) -> Values {
-        if self.are_far { Values::Columns(columns.clone()) } else { Values::All }
+    fn values(&self, columns: &Arc<ColumnIds>) -> Values {
+        if self.are_far { Values::Columns(ColumnIds::clone(columns)) } else { Values::Using(columns.clone()) }
+    }
+
+    /// Asks for the rows together with their entries, unless a limit or a sieve may discard many of the entries.
+    fn entry_values(&self) -> Values {
+        let op = &self.lookup.op;
+        let values = self.values(&op.entry_columns);
+        let joins_all = || {
+            self.lookup.entries_max() == usize::MAX
+                && self.targets.iter().flatten().all(|target| target.sieve.is_none())
+        };
+        match &op.key_mapping {
+            Some(key_mapping) if joins_all() => {
+                values.prefetching(key_mapping.clone(), self.values(&op.row_columns))
+            }
+            _ => values,
+        }
     }
 
     /// Complete keys are unique over the regions, so what the nearest region has is asked of no other.
@@ -244,7 +260,7 @@ impl Block<'_> {
             }
         }
 
-        let values = self.values(&self.lookup.op.entry_columns);
+        let values = self.entry_values();
         let entries = self.lookup.get(keys.iter().map(|key| key.2.clone()).collect(), &values).await?;
         for (number, _, key) in keys {
             found[*number].entries.extend(entry_at(&entries, key).cloned());
@@ -292,7 +308,7 @@ impl Block<'_> {
             let options = ScanOptions {
                 keys_max: spans.len().saturating_mul(self.key_rows_max).min(PAGE_ROWS_MAX) as u64,
                 bytes_max: bytes_max.clamp(1, PAGE_BYTES_MAX) as u64,
-                values: self.values(&self.lookup.op.entry_columns),
+                values: self.entry_values(),
                 ..ScanOptions::default()
             };
             let asked: Vec<Span> = spans.iter().map(|(span, _)| span.clone()).collect();
