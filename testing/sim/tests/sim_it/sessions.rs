@@ -67,6 +67,7 @@ fn staged_commits_keep_every_promise_wherever_their_coordinators_stop() {
 }
 
 #[test]
+#[ignore = "make test-all ONLY=planted-faults"]
 fn prefetched_rows_are_read_serializably() {
     let options = |seed: u64| {
         let breakage = if seed.is_multiple_of(2) { Breakage::Random } else { Breakage::None };
@@ -111,6 +112,12 @@ fn finds_a_commit_after_its_cancellation() {
 #[ignore = "make test-all ONLY=planted-faults"]
 fn finds_write_skew_after_a_rollback_to_a_savepoint() {
     assert_found(Planted::WriteBelowOwnRead, Mix::Conflicts, Strain::None, &["not serializable"]);
+}
+
+#[test]
+#[ignore = "make test-all ONLY=planted-faults"]
+fn finds_a_read_that_passes_a_lower_write() {
+    assert_found(Planted::ReadPastLowerWrites, Mix::Conflicts, Strain::None, &["not serializable"]);
 }
 
 #[test]
