@@ -197,17 +197,18 @@ impl Round<'_> {
         let wrong_cells = votes.disagreeing.keys().copied().filter(|_| pro >= contra && self.fault.is_none());
         *self.clock.wrong_cells.lock() = wrong_cells.collect();
 
-        let state = &mut *self.clock.state.lock();
-        let steady_ns = self.clock.physical.steady_ns();
-        let Some(guard) = &mut state.guard else { return };
-        if contra > pro {
-            let mut offsets: Vec<i64> = votes.disagreeing.values().copied().collect();
-            offsets.sort_unstable();
-            let by_ms = offsets[contra / 2] / NS_PER_MS;
-            let bound_ms = self.clock.max_offset_ns / NS_PER_MS.unsigned_abs();
-            guard.distrust(ClockFault::OutOfBounds { by_ms, bound_ms }, guard.setting.wall_at(steady_ns));
-        } else if pro > contra && (votes.agreeing > 0 || matches!(role, Role::SoleVoter(_))) {
-            guard.confirm(self.setting, steady_ns, &mut state.last);
-        }
+        let Some(guard) = &self.clock.guard else { return };
+        guard.with(|guard| {
+            let steady_ns = self.clock.physical.steady_ns();
+            if contra > pro {
+                let mut offsets: Vec<i64> = votes.disagreeing.values().copied().collect();
+                offsets.sort_unstable();
+                let by_ms = offsets[contra / 2] / NS_PER_MS;
+                let bound_ms = self.clock.max_offset_ns / NS_PER_MS.unsigned_abs();
+                guard.distrust(ClockFault::OutOfBounds { by_ms, bound_ms }, guard.setting.wall_at(steady_ns));
+            } else if pro > contra && (votes.agreeing > 0 || matches!(role, Role::SoleVoter(_))) {
+                guard.confirm(self.setting, steady_ns, &self.clock.time);
+            }
+        });
     }
 }

@@ -8,8 +8,11 @@
 //! A step never reaches a reading before the cells have confirmed it: until then the time advances by the steady clock. So
 //! no lease, closed timestamp or version carries the wrong time, and nothing remains when the wall clock is right again.
 
+use super::hybrid::HybridTime;
 use super::physical::{PRECISION_NS, PhysicalClock, Setting};
-use kv::{ClockTimestamp, KvError, error::Message};
+use kv::{KvError, error::Message};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
 
 /// Smaller steps are followed at once even where the cluster's bound is zero.
 const STEP_MIN_NS: u64 = 100_000_000;
@@ -38,6 +41,50 @@ pub enum ClockFault {
 impl From<ClockFault> for KvError {
     fn from(fault: ClockFault) -> KvError {
         KvError::NotServing(Message::new(fault.to_string()))
+    }
+}
+
+/// A guard whose mutex is needed only while the clock is not trusted, or when it has stepped.
+pub(super) struct SharedGuard {
+    guard: Mutex<Guard>,
+    /// The guard's setting, or `UNTRUSTED`.
+    trusted: AtomicI64,
+    was_corrected: AtomicBool,
+}
+
+impl SharedGuard {
+    const UNTRUSTED: i64 = i64::MIN;
+
+    pub fn new(physical: &dyn PhysicalClock, max_offset_ns: u64) -> SharedGuard {
+        SharedGuard {
+            guard: Mutex::new(Guard::new(physical, max_offset_ns)),
+            trusted: AtomicI64::new(Self::UNTRUSTED),
+            was_corrected: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns the wall time if it is trusted and has not stepped. Both clocks must be read each time: the wall clock alone would
+    /// hide a step back, and the steady clock alone a suspension.
+    pub fn read_trusted(&self, physical: &dyn PhysicalClock) -> Option<u64> {
+        let (steady_ns, wall_ns) = (physical.steady_ns(), physical.wall_ns());
+        // The setting is loaded last, so the reading is older than any fault that this thread misses.
+        let setting = self.trusted.load(SeqCst);
+        let is_sound = setting != Self::UNTRUSTED
+            && wall_ns.abs_diff(Setting(setting).wall_at(steady_ns)) < PRECISION_NS;
+        is_sound.then_some(wall_ns)
+    }
+
+    pub fn was_corrected(&self) -> bool {
+        self.was_corrected.load(SeqCst)
+    }
+
+    /// Runs `change` under the mutex, and publishes the resulting state.
+    pub fn with<R>(&self, change: impl FnOnce(&mut Guard) -> R) -> R {
+        let mut guard = self.guard.lock();
+        let result = change(&mut guard);
+        self.was_corrected.store(guard.corrected_ns > 0, SeqCst);
+        self.trusted.store(if guard.fault.is_none() { guard.setting.0 } else { Self::UNTRUSTED }, SeqCst);
+        result
     }
 }
 
@@ -87,8 +134,8 @@ impl Guard {
         }
     }
 
-    /// The cells agree with `setting`. If it differs from the time that was kept, the clock's `last` reading moves with it.
-    pub fn confirm(&mut self, setting: Setting, steady_ns: u64, last: &mut ClockTimestamp) {
+    /// The cells agree with `setting`. If it differs from the time that was kept, the hybrid `time` moves with it.
+    pub fn confirm(&mut self, setting: Setting, steady_ns: u64, time: &HybridTime) {
         if self.fault.is_none() {
             return;
         }
@@ -101,7 +148,7 @@ impl Guard {
                 return;
             }
             (self.setting, self.corrected_ns) = (setting, wall);
-            *last = ClockTimestamp::new(wall, 0);
+            time.reset(wall);
         }
         self.fault = None;
     }

@@ -83,7 +83,7 @@ impl Clock {
 
     /// The error is read second, so that it covers a step of the wall clock before the reading.
     fn wall_and_error(&self) -> (u64, ClockError) {
-        let wall_ns = self.wall_ns(&mut self.state.lock());
+        let wall_ns = self.read_wall(|wall_ns, _| wall_ns);
         (wall_ns, self.error())
     }
 }

@@ -3,13 +3,15 @@
 //! A process of a cluster has a *guarded* clock: it serves nothing unless the cells agree with its wall clock.
 
 mod physical;
+mod hybrid;
 mod guard;
 mod compare;
 mod interval;
 
 pub use compare::{FindWitnesses, Reading, Witnesses};
 pub use guard::ClockFault;
-use guard::Guard;
+use guard::SharedGuard;
+use hybrid::HybridTime;
 pub use interval::MAX_OFFSET_SOURCE;
 use kv::{
     BatchReply, ClockTimestamp, Header, Reply, StoreId, Timestamp,
@@ -38,7 +40,8 @@ const FUTURE_MAX: Duration = Duration::from_secs(5);
 /// Source: Kulkarni et al., "Logical Physical Clocks", 2014.
 pub struct Clock {
     physical: Arc<dyn PhysicalClock>,
-    state: Mutex<State>,
+    time: HybridTime,
+    guard: Option<SharedGuard>,
     max_offset_ns: u64,
     role: Mutex<Role>,
     /// The minority whose clocks disagreed with this one at the last comparison.
@@ -49,11 +52,6 @@ pub struct Clock {
     /// Most cells that measure their errors have clocks that this one's claimed error excludes.
     is_contradicted: AtomicBool,
     outwaited_ns: AtomicU64,
-}
-
-struct State {
-    last: ClockTimestamp,
-    guard: Option<Guard>,
 }
 
 /// What a process is among the cells that it compares its clock with.
@@ -97,9 +95,18 @@ impl Clock {
     ///
     /// `max_offset_ns`: the cluster-wide bound between any two clocks (250 ms unless set; 0 where one kernel clock serves all).
     pub fn new(physical: Arc<dyn PhysicalClock>, max_offset_ns: u64) -> Arc<Clock> {
+        Clock::with_guard(physical, max_offset_ns, None)
+    }
+
+    fn with_guard(
+        physical: Arc<dyn PhysicalClock>,
+        max_offset_ns: u64,
+        guard: Option<SharedGuard>,
+    ) -> Arc<Clock> {
         Arc::new(Clock {
             physical,
-            state: Mutex::new(State { last: ClockTimestamp::ZERO, guard: None }),
+            time: HybridTime::default(),
+            guard,
             max_offset_ns,
             role: Mutex::new(Role::Client),
             wrong_cells: Mutex::default(),
@@ -112,9 +119,8 @@ impl Clock {
 
     /// A clock that is trusted only while the cells agree with it. The first `Distributor` that gets it starts the comparisons.
     pub fn guarded(physical: Arc<dyn PhysicalClock>, max_offset_ns: u64) -> Arc<Clock> {
-        let clock = Clock::new(physical, max_offset_ns);
-        clock.state.lock().guard = Some(Guard::new(&*clock.physical, max_offset_ns));
-        clock
+        let guard = SharedGuard::new(&*physical, max_offset_ns);
+        Clock::with_guard(physical, max_offset_ns, Some(guard))
     }
 
     pub fn max_offset_ns(&self) -> u64 {
@@ -122,39 +128,47 @@ impl Clock {
     }
     /// A reading above every earlier one.
     pub fn now(&self) -> ClockTimestamp {
-        let state = &mut *self.state.lock();
-        let (wall, last) = (self.wall_ns(state), &mut state.last);
-        *last = if wall > last.wall_ns {
-            ClockTimestamp::new(wall, 0)
-        } else {
-            let t = last.to_timestamp().next();
-            ClockTimestamp::new(t.wall_ns, t.logical)
-        };
-        *last
+        self.read_wall(|wall_ns, _| self.time.tick(wall_ns))
     }
+
+    /// Does `check` and `now` with one reading.
+    ///
+    /// # Errors
+    /// Why this node may not serve.
+    pub fn checked_now(&self) -> Result<ClockTimestamp, ClockFault> {
+        self.read_wall(|wall_ns, fault| self.refuse_on(fault).map(|()| self.time.tick(wall_ns)))
+    }
+
+    /// A reading at or above every earlier one, for a caller that has just taken one. It is not unique: a guarded clock, whose
+    /// readings cost twice as much, repeats its highest.
+    pub fn recent(&self) -> ClockTimestamp {
+        if self.guard.is_some() { self.time.last() } else { self.now() }
+    }
+
     /// Moves the clock past a reading of another node's.
     ///
     /// # Errors
     /// The reading is too far ahead: refuse the message and log it; this clock has not moved.
     pub fn update(&self, remote: ClockTimestamp) -> Result<(), ClockOffsetExceeded> {
-        let state = &mut *self.state.lock();
-        if remote <= state.last {
+        if remote <= self.time.last() {
             return Ok(());
         }
 
-        let ahead_ns = remote.wall_ns.saturating_sub(self.wall_ns(state));
-        // With a configured offset of 0 (one kernel clock) readings can still race by scheduling; allow a little.
-        let bound_ns = self.max_offset_ns.max(1_000_000);
-        if ahead_ns > bound_ns {
-            self.suspicion.notify_one();
-            return Err(ClockOffsetExceeded { remote, ahead_ns, bound_ns });
-        }
-        state.last = state.last.max(remote);
-        Ok(())
+        self.read_wall(|wall_ns, _| {
+            let ahead_ns = remote.wall_ns.saturating_sub(wall_ns);
+            // With a configured offset of 0 (one kernel clock) readings can still race by scheduling; allow a little.
+            let bound_ns = self.max_offset_ns.max(1_000_000);
+            if ahead_ns > bound_ns {
+                self.suspicion.notify_one();
+                return Err(ClockOffsetExceeded { remote, ahead_ns, bound_ns });
+            }
+            self.time.forward(remote);
+            Ok(())
+        })
     }
     /// Waits until this clock has reached `at`, which lies in the near future.
     pub async fn reach(&self, at: Timestamp) {
-        if self.state.lock().last.to_timestamp() >= at {
+        if self.time.last().to_timestamp() >= at {
             return;
         }
 
@@ -170,7 +184,7 @@ impl Clock {
 
     /// Whether this clock can vouch that at most `ns` have passed since it read `since`.
     pub fn is_within(&self, since: Timestamp, ns: u64) -> bool {
-        self.check().is_ok() && self.now().to_timestamp() <= since.add_ns(ns)
+        self.checked_now().is_ok_and(|now| now.to_timestamp() <= since.add_ns(ns))
     }
 
     /// Where the uncertainty of a transaction that begins at `start` ends.
@@ -184,9 +198,11 @@ impl Clock {
     /// # Errors
     /// Why it may not.
     pub fn check(&self) -> Result<(), ClockFault> {
-        let Some(guard) = &mut self.state.lock().guard else { return Ok(()) };
-        guard.read(&*self.physical);
-        let Some(fault) = guard.fault else { return Ok(()) };
+        if self.guard.is_some() { self.read_wall(|_, fault| self.refuse_on(fault)) } else { Ok(()) }
+    }
+
+    fn refuse_on(&self, fault: Option<ClockFault>) -> Result<(), ClockFault> {
+        let Some(fault) = fault else { return Ok(()) };
         self.suspicion.notify_one();
         Err(fault)
     }
@@ -204,9 +220,8 @@ impl Clock {
 
     /// Whether a correction has shown that an earlier reading may have been wrong.
     pub fn has_revoked(&self, reading: Timestamp) -> bool {
-        let state = self.state.lock();
-        let corrected_ns = state.guard.as_ref().map_or(0, |guard| guard.corrected_ns);
-        corrected_ns > 0 && !(corrected_ns..=state.last.wall_ns).contains(&reading.wall_ns)
+        let Some(guard) = self.guard.as_ref().filter(|guard| guard.was_corrected()) else { return false };
+        guard.with(|guard| !(guard.corrected_ns..=self.time.last().wall_ns).contains(&reading.wall_ns))
     }
 
     pub fn moment(&self) -> Moment {
@@ -215,11 +230,10 @@ impl Clock {
 
     /// When `moment` was; `None` while the clock is not trusted. A suspension of the machine makes it later, never earlier.
     pub fn time_of(&self, moment: Moment) -> Option<Timestamp> {
-        match &self.state.lock().guard {
-            None => Some(moment.reading),
-            Some(guard) if guard.fault.is_some() => None,
-            Some(guard) => Some(Timestamp::new(guard.setting.wall_at(moment.steady_ns), 0)),
-        }
+        let Some(guard) = &self.guard else { return Some(moment.reading) };
+        guard.with(|guard| {
+            guard.fault.is_none().then(|| Timestamp::new(guard.setting.wall_at(moment.steady_ns), 0))
+        })
     }
 
     /// Whether the clock of another cell was out of bounds when it last answered: that cell could not use a lease.
@@ -252,16 +266,21 @@ impl Clock {
 
     /// Starts the task that compares a guarded clock with those of the cells. Only the first call counts.
     pub fn start_comparing(self: &Arc<Self>, find: FindWitnesses) {
-        if self.state.lock().guard.is_some() {
+        if self.guard.is_some() {
             let comparisons = compare::run(self.clone(), find);
             self.comparing.call_once(|| drop(crate::watch::spawn("clock comparison", comparisons)));
         }
     }
 
-    fn wall_ns(&self, state: &mut State) -> u64 {
-        match &mut state.guard {
-            Some(guard) => guard.read(&*self.physical),
-            None => self.physical.wall_ns(),
+    /// Calls `then` with the wall time, and with the fault if the clock is not trusted.
+    ///
+    /// An untrusted time is used under the guard's mutex, so it cannot undo a correction. A trusted time needs no mutex, because no
+    /// correction goes below it.
+    fn read_wall<R>(&self, then: impl FnOnce(u64, Option<ClockFault>) -> R) -> R {
+        let Some(guard) = &self.guard else { return then(self.physical.wall_ns(), None) };
+        match guard.read_trusted(&*self.physical) {
+            Some(wall_ns) => then(wall_ns, None),
+            None => guard.with(|guard| then(guard.read(&*self.physical), guard.fault)),
         }
     }
 }

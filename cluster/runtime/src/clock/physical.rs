@@ -52,7 +52,7 @@ impl PhysicalClock for SystemClock {
 
 /// Wall time less steady time. Only a step of the wall clock changes it: the kernel slews both clocks alike.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Setting(i64);
+pub(super) struct Setting(pub i64);
 
 impl Setting {
     /// `None`: the thread was preempted at every try, which must not be taken for a step.
