@@ -2,141 +2,83 @@
 //!
 //! ```text
 //! read  | read    together
-//! read  | write   wait
+//! read  | write   wait, unless the write came first and is known to be above the read
 //! write | write   wait
 //! ```
 //! A set of latches takes its place among all others at once, so there is no deadlock: waiting goes to earlier ones only.
 //! It is held from before evaluation until the fate of the proposal is known.
 
-use foldhash::fast::FixedState;
-use kv::Span;
-use parking_lot::Mutex;
-use std::{collections::BTreeMap, hash::BuildHasher, sync::Arc};
-use tokio::sync::Notify;
-
-/// What a request does to a span.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Access {
-    Read,
-    Write,
-}
-
-/// The spans that one request reads, or those that it writes.
-#[derive(Default)]
-struct Spans {
-    /// Ascending and disjoint after `merge`.
-    spans: Vec<Span>,
-    /// A bit for the hash of each key, and all bits for an interval: sets without a common bit do not meet.
-    signature: u128,
-}
-
-impl Spans {
-    fn push(&mut self, span: Span) {
-        if span.is_point() {
-            self.signature |= 1 << (FixedState::default().hash_one(&span.start) % u64::from(u128::BITS));
-        } else if span.start < span.end {
-            self.signature = u128::MAX;
-        } else {
-            return;
-        }
-        self.spans.push(span);
-    }
-
-    fn merge(&mut self) {
-        self.spans.sort_unstable();
-        self.spans.dedup_by(|next, kept| {
-            let overlaps = kept.contains(&next.start);
-            if overlaps && next.end > kept.end {
-                kept.end = std::mem::take(&mut next.end);
-            }
-            overlaps
-        });
-    }
-
-    /// Each side in turn skips what ends before the other begins, so sets that lie apart cost one search.
-    fn meets(&self, other: &Spans) -> bool {
-        if self.signature & other.signature == 0 {
-            return false;
-        }
-
-        let (mut ahead, mut behind) = (&self.spans[..], &other.spans[..]);
-        while let Some(next) = ahead.first() {
-            let is_before = |span: &Span| span.start < next.start && span.end <= next.start;
-            behind = &behind[behind.partition_point(is_before)..];
-            if behind.first().is_some_and(|span| span.overlaps(next)) {
-                return true;
-            }
-            (ahead, behind) = (behind, &ahead[1..]);
-        }
-        false
-    }
-}
-
-/// The latches of one request.
-#[derive(Default)]
-struct Set {
-    reads: Spans,
-    writes: Spans,
-}
-
-impl Set {
-    fn new(spans: impl IntoIterator<Item = (Span, Access)>) -> Set {
-        let mut set = Set::default();
-        for (span, access) in spans {
-            match access {
-                Access::Read => set.reads.push(span),
-                Access::Write => set.writes.push(span),
-            }
-        }
-
-        set.reads.merge();
-        set.writes.merge();
-        set
-    }
-
-    fn conflicts_with(&self, other: &Set) -> bool {
-        self.writes.meets(&other.writes) || self.writes.meets(&other.reads) || self.reads.meets(&other.writes)
-    }
-}
-
-struct Held {
-    set: Set,
-    /// Conflicting sets before this one that are still there.
-    waits_for: usize,
-    /// Later sets that wait for this one.
-    dependents: Vec<u64>,
-    wake: Option<Arc<Notify>>,
-}
-
-#[derive(Default)]
-struct State {
-    next_id: u64,
-    held: BTreeMap<u64, Held>,
-}
+pub use super::latch_set::Access;
+use super::{
+    latch_index::{LatchIndex, Layout},
+    latch_set::{Set, Ticket},
+};
+use kv::{Span, Timestamp};
+use std::sync::{
+    Arc, Weak,
+    atomic::{AtomicU64, Ordering, fence},
+};
 
 /// The latches of one range.
 #[derive(Default)]
 pub struct Latches {
-    state: Mutex<State>,
+    index: LatchIndex,
+    next_id: AtomicU64,
 }
 
 /// A set of latches; dropping it lets the next ones go.
 pub struct LatchGuard {
     latches: Arc<Latches>,
-    id: u64,
+    ticket: Arc<Ticket>,
+    layout: Layout,
+    comparisons: usize,
 }
 
 /// A set of latches that waits for earlier ones; dropping it gives its place back.
 pub struct Queued {
     guard: LatchGuard,
-    wake: Arc<Notify>,
+    /// The conflicting requests before this one, the oldest first.
+    blockers: Vec<Weak<Ticket>>,
+    /// Writes above this timestamp are not waited for.
+    limit: Timestamp,
 }
 
 impl Queued {
-    pub async fn granted(self) -> LatchGuard {
-        // One permit is stored, so a wake-up before this await is not lost.
-        self.wake.notified().await;
+    /// Stops waiting for the writes that are above `limit`, or that later turn out to be.
+    ///
+    /// # Errors
+    /// Other writes remain: wait.
+    ///
+    /// # Panics
+    /// The set has a write latch, and `limit` is not `Timestamp::MAX`.
+    pub fn pass_writes_above(mut self, limit: Timestamp) -> Result<LatchGuard, Queued> {
+        assert!(
+            limit == Timestamp::MAX || self.guard.ticket.set.spans(Access::Write).is_empty(),
+            "only reads pass writes"
+        );
+        self.limit = limit;
+        if self.next_blocker().is_some() { Err(self) } else { Ok(self.guard) }
+    }
+
+    pub async fn granted(mut self) -> LatchGuard {
+        while let Some(closing) = self.next_blocker().map(|blocker| blocker.subscribe(self.limit)) {
+            closing.await.expect_err("the channel is only ever closed");
+        }
         self.guard
+    }
+
+    /// Returns the newest request that is still in the way. It usually ends last, so a release wakes one writer of a long queue.
+    fn next_blocker(&mut self) -> Option<Arc<Ticket>> {
+        while let Some(newest) = self.blockers.last() {
+            if let Some(blocker) = newest.upgrade().filter(|blocker| blocker.blocks(self.limit)) {
+                return Some(blocker);
+            }
+            self.blockers.pop();
+        }
+
+        // A failed upgrade alone does not order this thread after the work of the ticket's holder.
+        fence(Ordering::Acquire);
+        None
     }
 }
 
@@ -157,52 +99,41 @@ impl Latches {
         self: &Arc<Self>,
         spans: impl IntoIterator<Item = (Span, Access)>,
     ) -> Result<LatchGuard, Queued> {
-        let set = Set::new(spans);
-        let mut state = self.state.lock();
-        let id = state.next_id;
-        state.next_id += 1;
+        let ticket = Arc::new(Ticket::new(self.next_id.fetch_add(1, Ordering::Relaxed), Set::new(spans)));
+        let (layout, candidates) = self.index.insert(&ticket);
+        let conflicting = candidates.tickets.iter().filter(|earlier| ticket.set.conflicts_with(&earlier.set));
+        let blockers: Vec<_> = conflicting.map(Arc::downgrade).collect();
 
-        let mut waits_for = 0;
-        for held in state.held.values_mut().filter(|held| set.conflicts_with(&held.set)) {
-            held.dependents.push(id);
-            waits_for += 1;
-        }
-        let wake = (waits_for > 0).then(|| Arc::new(Notify::new()));
-        state.held.insert(id, Held { set, waits_for, dependents: Vec::new(), wake: wake.clone() });
-
-        let guard = LatchGuard { latches: self.clone(), id };
-        match wake {
-            None => Ok(guard),
-            Some(wake) => Err(Queued { guard, wake }),
-        }
+        let guard = LatchGuard { latches: self.clone(), ticket, layout, comparisons: candidates.comparisons };
+        if blockers.is_empty() { Ok(guard) } else { Err(Queued { guard, blockers, limit: Timestamp::MAX }) }
     }
 
-    /// Sets held or waited for.
-    pub fn len(&self) -> usize {
-        self.state.lock().held.len()
-    }
+    /// Whether no latch is held or waited for.
     pub fn is_empty(&self) -> bool {
-        self.len() == 0
+        self.index.is_empty()
+    }
+
+    /// Frees the spare memory of an idle range.
+    pub(super) fn shrink(&self) {
+        self.index.shrink();
+    }
+}
+
+impl LatchGuard {
+    /// Promises that the holder changes nothing that a read below `writes_from` could see.
+    pub fn let_reads_pass(&self, writes_from: Timestamp) {
+        self.ticket.set_writes_from(writes_from);
+    }
+
+    /// The number of latches that were examined in the search for conflicts.
+    pub fn comparisons(&self) -> usize {
+        self.comparisons
     }
 }
 
 impl Drop for LatchGuard {
     fn drop(&mut self) {
-        let mut state = self.latches.state.lock();
-        let Some(gone) = state.held.remove(&self.id) else { return };
-        for id in gone.dependents {
-            if let Some(held) = state.held.get_mut(&id) {
-                held.waits_for -= 1;
-                if held.waits_for == 0
-                    && let Some(wake) = &held.wake
-                {
-                    wake.notify_one();
-                }
-            }
-        }
-
-        // A large set is freed outside the mutex.
-        drop(state);
+        self.latches.index.remove(&self.ticket, self.layout);
     }
 }
 

@@ -9,17 +9,25 @@
 //! a circle: all waiting goes to holders of locks, or to requests that run.
 //!
 //! Plain reads wait for intents only and have no turn: all of them go when the intent is gone or above them.
+//!
+//! Entries are sharded by key, since a queue concerns one key only. Runs and stored locks cover many keys and share one mutex, which
+//! is skipped while there are none. The order of locking is: `packed`, shards in ascending order, `finished`. Invariants:
+//!
+//! - A lock only moves from `packed` into an entry, under both mutexes. Searches and releases go the same way, and so miss none.
+//! - A new lock is added and counted while `finished` is held. So it is either refused, or found by the release that follows the
+//!   end of its transaction.
 
 use super::finished::Finished;
 pub use super::lock_entry::{Asker, Turn, Want};
 use super::lock_entry::{Entry, Waiter};
 use super::lock_runs::{LockRuns, SortedKeys};
+use super::shards::Shards;
 use super::stored_locks::StoredLocks;
 use crate::mvcc::{Conflict, Holder, MvccError};
 use kv::lock_handover::HeldLocks;
 use kv::stored_lock::StoredLock;
 use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply::TxnReply};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::{
     collections::{
         BTreeMap,
@@ -41,29 +49,35 @@ const SURVEYED_MAX: usize = 256;
 /// Bytes of locked keys that a lease command carries. The range serves nothing while that command is replicated.
 const HANDOVER_BYTES_MAX: usize = 2 << 20;
 
+type Entries = BTreeMap<Key, Entry>;
+
+/// The locks that get an entry only when another request asks about their key.
 #[derive(Default)]
-struct State {
-    entries: BTreeMap<Key, Entry>,
+struct Packed {
     runs: LockRuns,
     stored: StoredLocks,
-    counts: Counts,
-    finished: Finished,
 }
 
-impl State {
-    /// Moves the locks of `key` from runs into its entry, unless only `asker` is concerned with the key.
-    fn unpack(&mut self, key: &Key, asker: Asker) {
+/// A locked shard.
+struct Shard<'a> {
+    entries: MutexGuard<'a, Entries>,
+    counts: &'a Counts,
+}
+
+impl Shard<'_> {
+    /// Moves the locks of `key` from runs into its entry, and copies its stored locks, unless only `asker` is concerned with the key.
+    fn unpack(&mut self, packed: &mut Packed, key: &Key, asker: Asker) {
         let point = Span::point(key.clone());
-        if self.runs.has_others(&point, asker.txn) || self.entries.contains_key(key) {
-            for holder in self.runs.take(&point, |_| true) {
+        if packed.runs.has_others(&point, asker.txn) || self.entries.contains_key(key) {
+            for holder in packed.runs.take(&point, |_| true) {
                 self.change_or_add(key, |entry| entry.lock(holder));
             }
         }
-    }
 
-    /// The same for stored locks, which also stay where they are.
-    fn unpack_stored(&mut self, key: &Key, asker: Asker) {
-        let holders = self.stored.holders(key);
+        if packed.stored.len() == 0 {
+            return;
+        }
+        let holders = packed.stored.holders(key);
         if holders.iter().any(|holder| Some(holder.txn_id) != asker.txn) || self.entries.contains_key(key) {
             for holder in holders {
                 self.change_or_add(key, |entry| entry.lock(holder));
@@ -82,7 +96,10 @@ impl State {
         // The key may be a slice of a whole page of rows, which must not stay in memory.
         let slot = match self.entries.entry(Key::copy_from_slice(key)) {
             Slot::Occupied(slot) => slot,
-            Slot::Vacant(slot) => slot.insert_entry(Entry::default()),
+            Slot::Vacant(slot) => {
+                recount(&self.counts.entries, 0, 1);
+                slot.insert_entry(Entry::default())
+            }
         };
         self.counts.change(slot, change);
     }
@@ -91,23 +108,32 @@ impl State {
 /// Sums over all entries.
 #[derive(Default)]
 struct Counts {
-    unreplicated: usize,
-    waiters: usize,
+    entries: AtomicUsize,
+    unreplicated: AtomicUsize,
+    waiters: AtomicUsize,
+}
+
+/// Replaces one term of a sum.
+fn recount(sum: &AtomicUsize, before: usize, after: usize) {
+    if before != after {
+        sum.fetch_add(after.wrapping_sub(before), Ordering::AcqRel);
+    }
 }
 
 impl Counts {
-    fn change(&mut self, mut slot: OccupiedEntry<'_, Key, Entry>, change: impl FnOnce(&mut Entry)) {
+    fn change(&self, mut slot: OccupiedEntry<'_, Key, Entry>, change: impl FnOnce(&mut Entry)) {
         let entry = slot.get_mut();
         let (locks, waiters) = (entry.locks.len(), entry.queue.len());
         change(entry);
-        self.unreplicated = self.unreplicated + entry.locks.len() - locks;
-        self.waiters = self.waiters + entry.queue.len() - waiters;
+        recount(&self.unreplicated, locks, entry.locks.len());
+        recount(&self.waiters, waiters, entry.queue.len());
 
         if entry.queue.is_empty() {
             // A staged intent must be met before the lock of its transaction, for only its votes know whether that has ended.
             entry.intent.take_if(|intent| intent.vote_key.is_none());
             if entry.locks.is_empty() {
                 slot.remove();
+                recount(&self.entries, 1, 0);
             }
         }
     }
@@ -116,9 +142,12 @@ impl Counts {
 /// The lock table of one range.
 #[derive(Default)]
 pub struct LockTable {
-    state: Mutex<State>,
-    /// Entries, readable without the mutex: most ranges have none.
-    len: AtomicUsize,
+    shards: Shards<Mutex<Entries>>,
+    counts: Counts,
+    packed: Mutex<Packed>,
+    /// The number of runs and stored locks, readable without their mutex.
+    packed_len: AtomicUsize,
+    finished: RwLock<Finished>,
     /// The sequence of the lease under which the stored locks were read; 0: they must be read again.
     restored_for: AtomicU64,
 }
@@ -132,27 +161,45 @@ pub struct Place {
 }
 
 impl LockTable {
-    fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {
-        let mut state = self.state.lock();
-        let out = f(&mut state);
-        self.len.store(state.entries.len() + state.runs.len() + state.stored.len(), Ordering::Release);
-        out
+    fn shard(&self, key: &Key) -> Shard<'_> {
+        Shard { entries: self.shards.of_key(key).lock(), counts: &self.counts }
     }
+
+    /// Locks each shard as it is yielded.
+    fn each_shard(&self) -> impl Iterator<Item = Shard<'_>> {
+        self.shards.iter().map(|entries| Shard { entries: entries.lock(), counts: &self.counts })
+    }
+
+    fn with_packed<R>(&self, change: impl FnOnce(&mut Packed) -> R) -> R {
+        let mut packed = self.packed.lock();
+        let result = change(&mut packed);
+        self.count_packed(&packed);
+        result
+    }
+
+    fn count_packed(&self, packed: &Packed) {
+        self.packed_len.store(packed.runs.len() + packed.stored.len(), Ordering::Release);
+    }
+
+    fn has_packed(&self) -> bool {
+        self.packed_len.load(Ordering::Acquire) > 0
+    }
+
     /// What is in the way of `asker` at `key`, as far as this table knows; the store may know more.
     pub fn conflict(&self, key: &Key, asker: Asker, want: Want) -> Option<Conflict> {
-        if self.len.load(Ordering::Acquire) == 0 {
+        if self.is_empty() {
             return None;
         }
-        let turn = self.with(|state| {
-            if state.runs.len() > 0 {
-                state.unpack(key, asker);
-            }
-            if state.stored.len() > 0 {
-                state.unpack_stored(key, asker);
-            }
-            Some(state.entries.get(key)?.turn(asker, want))
-        });
-        match turn? {
+        let shard = if self.has_packed() {
+            self.with_packed(|packed| {
+                let mut shard = self.shard(key);
+                shard.unpack(packed, key, asker);
+                shard
+            })
+        } else {
+            self.shard(key)
+        };
+        match shard.entries.get(key)?.turn(asker, want) {
             Turn::Go => None,
             Turn::Held(holder) => Some(Conflict { key: key.clone(), holder: Some(holder) }),
             Turn::Behind => Some(Conflict { key: key.clone(), holder: None }),
@@ -165,22 +212,33 @@ impl LockTable {
             return false;
         }
 
-        let state = self.state.lock();
+        let is_packed = |packed: &mut Packed| {
+            packed.runs.has_others(span, Some(own)) || packed.stored.has_others(span, own)
+        };
+        if self.has_packed() && self.with_packed(is_packed) {
+            return true;
+        }
+
         let is_shared =
             |entry: &Entry| !entry.queue.is_empty() || entry.holders().any(|holder| holder.txn_id != own);
-        let entries = state.entries.range(span.start.clone()..).take_while(|(key, _)| span.contains(key));
-        state.runs.has_others(span, Some(own))
-            || state.stored.has_others(span, own)
-            || entries.enumerate().any(|(seen, (_, entry))| seen == SURVEYED_MAX || is_shared(entry))
+        let mut seen = 0;
+        self.each_shard().any(|shard| {
+            let mut entries =
+                shard.entries.range::<Key, _>(&span.start..).take_while(|(key, _)| span.contains(key));
+            entries.any(|(_, entry)| {
+                seen += 1;
+                seen > SURVEYED_MAX || is_shared(entry)
+            })
+        })
     }
 
     /// A scan has locked many keys.
     pub fn acquired_run(&self, keys: Arc<SortedKeys>, holder: Holder) {
-        self.with(|state| {
-            if !state.finished.has(holder.txn_id) {
-                state.runs.add(keys, holder);
-            }
-        });
+        let (mut packed, finished) = (self.packed.lock(), self.finished.read());
+        if !finished.has(holder.txn_id) {
+            packed.runs.add(keys, holder);
+            self.count_packed(&packed);
+        }
     }
 
     /// Takes a place in the queue of the conflict's key, and notes the intent that was met there.
@@ -194,45 +252,43 @@ impl LockTable {
         want: Want,
     ) -> Result<Place, KvError> {
         let wake = Arc::new(Notify::new());
-        self.with(|state| {
-            if state.counts.waiters >= WAITERS_MAX {
-                let text = format!("{WAITERS_MAX} requests wait for locks of this range");
-                return Err(KvError::Overloaded(Message::new(text)));
-            }
+        if self.waiters() >= WAITERS_MAX {
+            let text = format!("{WAITERS_MAX} requests wait for locks of this range");
+            return Err(KvError::Overloaded(Message::new(text)));
+        }
 
-            // The holder may have ended since it was met, and then nobody would wake this request.
-            let intent = conflict.holder.clone().filter(|h| h.replicated && !state.finished.has(h.txn_id));
-            state.change_or_add(&conflict.key, |entry| {
-                entry.queue.insert(asker.sequence, Waiter { asker, want, active: true, wake: wake.clone() });
-                entry.intent = intent.or(entry.intent.take());
-            });
-            Ok(())
-        })?;
+        // The holder may have ended since it was met, and then nobody would wake this request.
+        let (mut shard, finished) = (self.shard(&conflict.key), self.finished.read());
+        let intent = conflict.holder.clone().filter(|h| h.replicated && !finished.has(h.txn_id));
+        shard.change_or_add(&conflict.key, |entry| {
+            entry.queue.insert(asker.sequence, Waiter { asker, want, active: true, wake: wake.clone() });
+            entry.intent = intent.or(entry.intent.take());
+        });
         Ok(Place { table: self.clone(), key: conflict.key.clone(), asker, wake })
     }
     /// A request has locked `key`, or (`replicated`) laid an intent there. Intents without a queue are not noted: the
     /// store knows them.
     pub fn acquired(&self, key: &Key, holder: Holder) {
-        if holder.replicated && self.len.load(Ordering::Acquire) == 0 {
+        if holder.replicated && self.is_empty() {
             return;
         }
-        self.with(|state| {
-            if holder.replicated {
-                return state.change(key, |entry| entry.lay(holder));
-            }
+        let mut shard = self.shard(key);
+        if holder.replicated {
+            return shard.change(key, |entry| entry.lay(holder));
+        }
 
-            // A request may get its turn after its transaction has ended; nobody would release that lock.
-            let has_ended = state.finished.has(holder.txn_id);
-            let is_upgrade = || state.entries.get(key).is_some_and(|entry| entry.is_held_by(holder.txn_id));
-            if !has_ended && (state.counts.unreplicated < UNREPLICATED_MAX || is_upgrade()) {
-                state.change_or_add(key, |entry| entry.lock(holder));
-            }
-        });
+        // A request may get its turn after its transaction has ended; nobody would release that lock.
+        let finished = self.finished.read();
+        let fits = self.counts.unreplicated.load(Ordering::Acquire) < UNREPLICATED_MAX
+            || shard.entries.get(key).is_some_and(|entry| entry.is_held_by(holder.txn_id));
+        if fits && !finished.has(holder.txn_id) {
+            shard.change_or_add(key, |entry| entry.lock(holder));
+        }
     }
     /// The transaction's lock on `key` has ended.
     pub fn release(&self, key: &Key, txn: TxnId) {
-        if self.len.load(Ordering::Acquire) != 0 {
-            self.with(|state| state.change(key, |entry| entry.release(txn)));
+        if !self.is_empty() {
+            self.shard(key).change(key, |entry| entry.release(txn));
         }
     }
     /// All locks of the transaction in `span` have ended.
@@ -246,52 +302,51 @@ impl LockTable {
     }
 
     fn change_held(&self, span: &Span, txn: TxnId, change: fn(&mut Entry, TxnId)) {
-        if self.len.load(Ordering::Acquire) == 0 {
+        if self.is_empty() {
             return;
         }
-        self.with(|state| {
-            state.runs.take(span, |holder| holder == txn);
-            if span.is_point() {
-                return state.change(&span.start, |entry| change(entry, txn));
-            }
-            if span.start >= span.end {
-                return;
-            }
+        if self.has_packed() {
+            self.with_packed(|packed| packed.runs.take(span, |holder| holder == txn));
+        }
+        if span.is_point() {
+            return self.shard(&span.start).change(&span.start, |entry| change(entry, txn));
+        }
+        if span.start >= span.end {
+            return;
+        }
 
-            let keys: Vec<Key> = state
+        for mut shard in self.each_shard() {
+            let held = shard
                 .entries
-                .range(span.start.clone()..span.end.clone())
-                .filter(|(_, e)| e.is_held_by(txn))
-                .map(|(k, _)| k.clone())
-                .collect();
+                .range::<Key, _>(&span.start..&span.end)
+                .filter(|(_, entry)| entry.is_held_by(txn));
+            let keys: Vec<Key> = held.map(|(key, _)| key.clone()).collect();
             for key in keys {
-                state.change(&key, |entry| change(entry, txn));
+                shard.change(&key, |entry| change(entry, txn));
             }
-        });
+        }
     }
     /// The transaction's intent on `key` has moved up to `at`: reads below it may pass.
     pub fn moved(&self, key: &Key, txn: TxnId, at: Timestamp) {
-        if self.len.load(Ordering::Acquire) == 0 {
+        if self.is_empty() {
             return;
         }
-        self.with(|state| {
-            if let Some(entry) = state.entries.get_mut(key)
-                && let Some(holder) = entry.intent.as_mut().filter(|h| h.txn_id == txn)
-            {
-                holder.timestamp.forward(at);
-                entry.wake();
-            }
-        });
+        if let Some(entry) = self.shard(key).entries.get_mut(key)
+            && let Some(holder) = entry.intent.as_mut().filter(|h| h.txn_id == txn)
+        {
+            holder.timestamp.forward(at);
+            entry.wake();
+        }
     }
     /// Remembers that a transaction is over.
     pub fn note_finished(&self, txn: TxnId, record: &TxnReply) {
         if !matches!(record.txn_status(), TxnStatus::Committed | TxnStatus::Aborted) {
             return;
         }
-        self.with(|state| {
-            state.runs.release_all(txn);
-            state.finished.note(txn, record);
-        });
+        self.finished.write().note(txn, record);
+        if self.has_packed() {
+            self.with_packed(|packed| packed.runs.release_all(txn));
+        }
     }
 
     /// Notes the outcome of a staged intent. A commit also ends the lock of its transaction; after an abort that goes on.
@@ -305,65 +360,71 @@ impl LockTable {
 
     /// How a transaction ended, if that is remembered.
     pub fn finished(&self, txn: TxnId) -> Option<TxnReply> {
-        self.state.lock().finished.get(txn).cloned()
+        self.finished.read().get(txn).cloned()
     }
 
     /// As `finished`, for a statement that has come across what the transaction has left. Its clean-up then waits for no turn.
     pub fn meet(&self, txn: TxnId) -> Option<TxnReply> {
-        self.state.lock().finished.meet(txn).cloned()
+        self.finished.write().meet(txn).cloned()
     }
 
     pub fn was_met(&self, txn: TxnId) -> bool {
-        self.state.lock().finished.was_met(txn)
+        self.finished.read().was_met(txn)
     }
 
     /// Forgets all holders and lets all waiters try again: the lease is over.
     pub fn clear(&self) {
-        self.with(|state| {
-            state.runs = LockRuns::default();
-            state.stored = StoredLocks::default();
+        self.with_packed(|packed| {
+            *packed = Packed::default();
             self.restored_for.store(0, Ordering::Release);
-            let keys: Vec<Key> = state.entries.keys().cloned().collect();
-            for key in keys {
-                state.change(&key, |entry| {
-                    entry.intent = None;
-                    entry.locks.clear();
-                    entry.queue.values().for_each(|w| w.wake.notify_one());
-                });
+            for mut shard in self.each_shard() {
+                let keys: Vec<Key> = shard.entries.keys().cloned().collect();
+                for key in keys {
+                    shard.change(&key, |entry| {
+                        entry.intent = None;
+                        entry.locks.clear();
+                        entry.queue.values().for_each(|w| w.wake.notify_one());
+                    });
+                }
+                if shard.entries.is_empty() {
+                    // An emptied map keeps its root node.
+                    *shard.entries = Entries::new();
+                }
             }
         });
     }
     /// Moves the locks from `key` on to another table; who waits for them here tries again.
     pub fn split_off(&self, key: &Key, right: &LockTable) {
-        let moved = self.with(|state| {
+        let (runs, moved) = self.with_packed(|packed| {
             // Both halves read their stored locks anew.
             self.restored_for.store(0, Ordering::Release);
-            let moved = state.entries.split_off(key);
-            for entry in moved.values() {
-                state.counts.waiters -= entry.queue.len();
-                state.counts.unreplicated -= entry.locks.len();
-            }
-            moved
+            let moved: Entries =
+                self.each_shard().flat_map(|mut shard| shard.entries.split_off(key)).collect();
+            (packed.runs.split_off(key), moved)
         });
-        let (runs, finished) = self.with(|state| (state.runs.split_off(key), state.finished.clone()));
-        right.with(|state| {
-            (state.runs, state.finished) = (runs, finished);
-            for (key, entry) in moved {
-                entry.queue.values().for_each(|w| w.wake.notify_one());
-                state.change_or_add(&key, |new| (new.locks, new.intent) = (entry.locks, entry.intent));
-            }
-        });
+
+        *right.finished.write() = self.finished.read().clone();
+        right.with_packed(|packed| packed.runs = runs);
+        for (key, entry) in moved {
+            recount(&self.counts.entries, 1, 0);
+            recount(&self.counts.waiters, entry.queue.len(), 0);
+            recount(&self.counts.unreplicated, entry.locks.len(), 0);
+            entry.queue.values().for_each(|w| w.wake.notify_one());
+            right
+                .shard(&key)
+                .change_or_add(&key, |new| (new.locks, new.intent) = (entry.locks, entry.intent));
+        }
     }
     /// Keys with a lock or a queue; a run counts once.
     pub fn len(&self) -> usize {
-        self.len.load(Ordering::Acquire)
+        self.packed_len.load(Ordering::Acquire) + self.counts.entries.load(Ordering::Acquire)
     }
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
     /// Requests that wait, or run and keep their place.
     pub fn waiters(&self) -> usize {
-        self.state.lock().counts.waiters
+        self.counts.waiters.load(Ordering::Acquire)
     }
 }
 
@@ -372,19 +433,21 @@ impl LockTable {
     /// Whether the transactions that began after `since` hold more than half of what a handover carries. The other half is left for
     /// the locks that are granted before the lease ends.
     pub fn may_exceed_handover(&self, since: Timestamp) -> bool {
-        let state = self.state.lock();
-        let counts = |holder: &Holder| holder.start_ts > since && !state.finished.has(holder.txn_id);
+        let packed = self.packed.lock();
+        let shards: Vec<_> = self.each_shard().collect();
+        let finished = self.finished.read();
+        let counts = |holder: &Holder| holder.start_ts > since && !finished.has(holder.txn_id);
 
-        let single = state
-            .entries
+        let single = shards
             .iter()
+            .flat_map(|shard| shard.entries.iter())
             .map(|(key, entry)| key.len() * entry.locks.iter().filter(|h| counts(h)).count());
-        let packed = state
+        let in_runs = packed
             .runs
             .iter()
             .filter(|(holder, _)| counts(holder))
             .flat_map(|(_, keys)| keys.map(<[u8]>::len));
-        single.chain(packed).try_fold(HANDOVER_BYTES_MAX / 2, usize::checked_sub).is_none()
+        single.chain(in_runs).try_fold(HANDOVER_BYTES_MAX / 2, usize::checked_sub).is_none()
     }
 
     /// Copies the in-memory locks of open transactions. Returns `None` beyond [`HANDOVER_BYTES_MAX`].
@@ -395,11 +458,14 @@ impl LockTable {
             strength: holder.strength as i32,
             ..Default::default()
         };
-        let (state, mut bytes_left) = (self.state.lock(), HANDOVER_BYTES_MAX);
+        let packed = self.packed.lock();
+        let shards: Vec<_> = self.each_shard().collect();
+        let finished = self.finished.read();
+        let mut bytes_left = HANDOVER_BYTES_MAX;
 
         let mut by_holder = BTreeMap::new();
-        for (key, entry) in &state.entries {
-            for holder in entry.locks.iter().filter(|holder| !state.finished.has(holder.txn_id)) {
+        for (key, entry) in sorted_entries(&shards) {
+            for holder in entry.locks.iter().filter(|holder| !finished.has(holder.txn_id)) {
                 bytes_left = bytes_left.checked_sub(key.len())?;
                 let held =
                     by_holder.entry((holder.txn_id, holder.strength)).or_insert_with(|| no_keys(holder));
@@ -408,7 +474,7 @@ impl LockTable {
         }
 
         let mut locks: Vec<HeldLocks> = by_holder.into_values().collect();
-        for (holder, keys) in state.runs.iter() {
+        for (holder, keys) in packed.runs.iter() {
             let keys: Vec<Key> = keys.map(Key::copy_from_slice).collect();
             bytes_left = bytes_left.checked_sub(keys.iter().map(Key::len).sum())?;
             locks.push(HeldLocks { keys, is_run: true, ..no_keys(holder) });
@@ -434,7 +500,7 @@ impl LockTable {
                 continue;
             }
             for key in &held.keys {
-                self.with(|state| state.change_or_add(key, |entry| entry.lock(holder.clone())));
+                self.shard(key).change_or_add(key, |entry| entry.lock(holder.clone()));
             }
         }
         Ok(())
@@ -458,12 +524,12 @@ impl LockTable {
         }
 
         // The mutex is held during the read, so a command that it misses tells of its changes afterwards.
-        let mut state = self.state.lock();
+        let mut packed = self.packed.lock();
         if !is_restored() {
             let mut stored = StoredLocks::default();
             read()?.into_iter().try_for_each(|lock| stored.put(lock))?;
-            state.stored = stored;
-            self.len.store(state.entries.len() + state.runs.len() + state.stored.len(), Ordering::Release);
+            packed.stored = stored;
+            self.count_packed(&packed);
             self.restored_for.store(lease_sequence, Ordering::Release);
         }
         Ok(())
@@ -471,37 +537,37 @@ impl LockTable {
 
     /// A command has written a stored lock.
     pub fn note_stored(&self, lock: &StoredLock) {
-        self.with(|state| state.stored.put(lock.clone())).expect("the evaluation has made the lock");
+        self.with_packed(|packed| packed.stored.put(lock.clone())).expect("the evaluation has made the lock");
     }
 
     /// A command has deleted a stored lock.
     pub fn note_deleted(&self, lock: &StoredLock) {
-        self.with(|state| state.stored.remove(lock));
+        self.with_packed(|packed| packed.stored.remove(lock));
     }
 
     /// The stored lock that writing `lock` would replace.
     pub fn stored_at_marker_of(&self, lock: &StoredLock) -> Option<StoredLock> {
-        self.state.lock().stored.at_marker_of(lock).cloned()
+        self.packed.lock().stored.at_marker_of(lock).cloned()
     }
 
     /// Whether a lock in memory is certain to be kept. The other half is for the batches that are being evaluated meanwhile.
     pub fn has_room(&self) -> bool {
-        self.state.lock().counts.unreplicated < UNREPLICATED_MAX / 2
+        self.counts.unreplicated.load(Ordering::Acquire) < UNREPLICATED_MAX / 2
     }
 
     /// The numbers of stored locks: of rows, and of spans.
     pub fn stored_counts(&self) -> (usize, usize) {
-        self.state.lock().stored.counts()
+        self.packed.lock().stored.counts()
     }
 
     /// Up to `count_max` stored locks of a transaction that meet `span`: those of spans, then those of rows in ascending order.
     pub fn stored_by(&self, span: &Span, txn: TxnId, count_max: usize) -> Vec<StoredLock> {
-        if self.is_empty() { Vec::new() } else { self.state.lock().stored.held_by(span, txn, count_max) }
+        if self.has_packed() { self.packed.lock().stored.held_by(span, txn, count_max) } else { Vec::new() }
     }
 
     /// Whether a transaction has many stored locks of rows around `key`.
     pub fn has_many_stored_near(&self, key: &Key, txn: TxnId) -> bool {
-        self.state.lock().stored.has_many_near(key, txn)
+        self.packed.lock().stored.has_many_near(key, txn)
     }
 
     pub fn is_stored(&self, key: &Key, txn: TxnId) -> bool {
@@ -510,18 +576,22 @@ impl LockTable {
 
     /// Lets others pass the lock that an ended transaction has on a row, even if the store still has it. The caller holds its latch.
     pub fn dismiss(&self, key: &Key, txn: TxnId) {
-        self.with(|state| {
-            state.stored.make_void(key, txn);
-            state.change(key, |entry| entry.release(txn));
+        self.with_packed(|packed| {
+            packed.stored.make_void(key, txn);
+            self.shard(key).change(key, |entry| entry.release(txn));
         });
     }
+}
+
+fn sorted_entries<'a>(shards: &'a [Shard<'_>]) -> BTreeMap<&'a Key, &'a Entry> {
+    shards.iter().flat_map(|shard| shard.entries.iter()).collect()
 }
 
 impl std::fmt::Display for LockTable {
     /// One line for each key, for tests and diagnosis: no key's columns are shown unless they are text.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let state = self.state.lock();
-        for (key, entry) in &state.entries {
+        let shards: Vec<_> = self.each_shard().collect();
+        for (key, entry) in sorted_entries(&shards) {
             write!(f, "{}", String::from_utf8_lossy(key))?;
             if entry.holders().next().is_none() {
                 write!(f, " free")?;
@@ -546,16 +616,16 @@ impl Place {
     }
     /// What this request finds now.
     pub fn look(&self) -> Turn {
-        let state = self.table.state.lock();
-        let Some(entry) = state.entries.get(&self.key) else { return Turn::Go };
+        let shard = self.table.shard(&self.key);
+        let Some(entry) = shard.entries.get(&self.key) else { return Turn::Go };
         let Some(waiter) = entry.queue.get(&self.asker.sequence) else { return Turn::Go };
         entry.turn(self.asker, waiter.want)
     }
 
     /// The transactions that are in the way of `want`, up to `count_max`, the oldest lock first.
     pub fn blockers(&self, want: Want, count_max: usize) -> Vec<TxnId> {
-        let state = self.table.state.lock();
-        let Some(entry) = state.entries.get(&self.key) else { return Vec::new() };
+        let shard = self.table.shard(&self.key);
+        let Some(entry) = shard.entries.get(&self.key) else { return Vec::new() };
         entry.blockers(self.asker, want).map(|holder| holder.txn_id).take(count_max).collect()
     }
 
@@ -564,8 +634,8 @@ impl Place {
         let (table, key, asker) = (self.table.clone(), self.key.clone(), self.asker);
         let bytes = |id: TxnId| kv::Bytes::copy_from_slice(&id.0);
         Arc::new(move || {
-            let state = table.state.lock();
-            let entry = state.entries.get(&key)?;
+            let shard = table.shard(&key);
+            let entry = shard.entries.get(&key)?;
             let want = entry.queue.get(&asker.sequence)?.want;
             Some(runtime::watch::LockWait {
                 waiter: bytes(asker.txn?),
@@ -582,8 +652,8 @@ impl Place {
 
     /// Whether this is the first that waits for `holder`: it asks for the holder's fate on behalf of all.
     pub fn is_first(&self, holder: TxnId) -> bool {
-        let state = self.table.state.lock();
-        let Some(entry) = state.entries.get(&self.key) else { return true };
+        let shard = self.table.shard(&self.key);
+        let Some(entry) = shard.entries.get(&self.key) else { return true };
         !entry
             .queue
             .range(..self.asker.sequence)
@@ -596,15 +666,14 @@ impl Place {
     }
     /// Lets those behind pass while this request waits elsewhere (`false`), or takes the place again.
     pub fn set_active(&self, active: bool) {
-        self.table.with(|state| {
-            let Some(entry) = state.entries.get_mut(&self.key) else { return };
-            if let Some(waiter) = entry.queue.get_mut(&self.asker.sequence) {
-                waiter.active = active;
-            }
-            if !active {
-                entry.wake();
-            }
-        });
+        let mut shard = self.table.shard(&self.key);
+        let Some(entry) = shard.entries.get_mut(&self.key) else { return };
+        if let Some(waiter) = entry.queue.get_mut(&self.asker.sequence) {
+            waiter.active = active;
+        }
+        if !active {
+            entry.wake();
+        }
     }
 }
 
@@ -619,7 +688,7 @@ impl Drop for Place {
                 }
             }
         };
-        self.table.with(|state| state.change(&self.key, leave));
+        self.table.shard(&self.key).change(&self.key, leave);
     }
 }
 

@@ -1,5 +1,9 @@
 //! What keeps the requests of one range apart: latches (one request), locks (outlive it), and the timestamp cache.
 
+mod shards;
+mod interval_tree;
+mod latch_set;
+mod latch_index;
 pub mod latches;
 mod finished;
 mod former_leases;
@@ -9,6 +13,7 @@ pub mod stored_locks;
 pub mod lock_table;
 pub mod pusher;
 pub mod reserves;
+mod read_budget;
 pub mod timestamp_cache;
 pub mod tracker;
 pub mod waits;
@@ -24,6 +29,7 @@ use latches::Latches;
 use lock_table::LockTable;
 use parking_lot::Mutex;
 pub use pusher::{Push, Pusher, SenderPusher};
+pub use read_budget::ReadBudget;
 use reserves::Reserves;
 use std::{sync::Arc, time::Duration};
 use timestamp_cache::TimestampCache;
@@ -42,9 +48,10 @@ pub struct Concurrency {
     locks: Arc<LockTable>,
     waits: Waits,
     reserves: Reserves,
-    timestamps: Mutex<TimestampCache>,
+    timestamps: TimestampCache,
     /// Up to when keys were found to have a value. Only deletions are moved above these reads.
-    presences: Mutex<TimestampCache>,
+    presences: TimestampCache,
+    read_budget: Arc<ReadBudget>,
     tracker: Arc<Tracker>,
     /// Before, locks are granted only to who had them from a former leaseholder.
     locks_from: Mutex<Option<Instant>>,
@@ -54,13 +61,19 @@ pub struct Concurrency {
 impl Concurrency {
     /// State of a replica that holds no lease yet.
     pub fn new() -> Arc<Concurrency> {
+        Concurrency::within(Arc::default())
+    }
+
+    /// As `new`, with timestamp caches that share the memory of a cell.
+    pub fn within(read_budget: Arc<ReadBudget>) -> Arc<Concurrency> {
         Arc::new(Concurrency {
             latches: Arc::new(Latches::default()),
             locks: Arc::new(LockTable::default()),
             waits: Waits::default(),
             reserves: Reserves::default(),
-            timestamps: Mutex::new(TimestampCache::new(Timestamp::ZERO)),
-            presences: Mutex::new(TimestampCache::new(Timestamp::ZERO)),
+            timestamps: TimestampCache::new(read_budget.clone()),
+            presences: TimestampCache::new(read_budget.clone()),
+            read_budget,
             tracker: Arc::new(Tracker::default()),
             locks_from: Mutex::default(),
             former_leases: Mutex::default(),
@@ -70,8 +83,8 @@ impl Concurrency {
     /// at or below `start`, nor `read_summary`, which came with a transfer or split: what the former holder has closed is below.
     pub fn on_lease_start(&self, start: Timestamp, read_summary: Option<Timestamp>) {
         let closed = start.max(read_summary.unwrap_or(Timestamp::ZERO));
-        self.timestamps.lock().reset(closed);
-        self.presences.lock().reset(closed);
+        self.timestamps.reset(closed);
+        self.presences.reset(closed);
         self.tracker.restore(closed);
         *self.former_leases.lock() = FormerLeases::default();
     }
@@ -121,17 +134,25 @@ impl Concurrency {
     /// The replica sleeps and has given its lease up. Of its reads only the highest timestamp stays in memory.
     pub(crate) fn on_sleep(&self) {
         self.on_lease_end();
+        self.reserves.clear();
         let summary = self.read_summary();
-        self.timestamps.lock().reset(summary);
-        self.presences.lock().reset(summary);
+        self.timestamps.reset(summary);
+        self.presences.reset(summary);
+        self.latches.shrink();
+    }
+
+    /// Returns the memory of old reads to the cell's budget. Call it every few seconds.
+    pub(crate) fn expire_reads(&self, now: Timestamp) {
+        self.timestamps.expire(now);
+        self.presences.expire(now);
     }
 
     /// The range was cut by an applied command: returns the state of the right half on this store. Its reads start at the
     /// split's summary; it holds the locks of its keys, and writes nothing at or below what the split's command has `closed`.
     pub fn on_split(&self, split: &Split, closed: Timestamp) -> Arc<Concurrency> {
-        let right = Concurrency::new();
+        let right = Concurrency::within(self.read_budget.clone());
         right.tracker.restore(closed);
-        right.timestamps.lock().reset(split.read_summary);
+        right.timestamps.reset(split.read_summary);
         self.locks.split_off(&split.right.span.start, &right.locks);
         self.reserves.split_off(&split.right.span.start, &right.reserves);
         *right.locks_from.lock() = self.locks_from();
@@ -142,8 +163,8 @@ impl Concurrency {
     /// this lease, and as what was closed. Ask after `check_lease` has stopped granting the lease (transfer), or under a
     /// latch over the span (split).
     pub fn read_summary(&self) -> Timestamp {
-        let present = self.presences.lock().max();
-        self.timestamps.lock().max().max(present).max(self.tracker.closed())
+        let present = self.presences.max();
+        self.timestamps.max().max(present).max(self.tracker.closed())
     }
     /// The closed timestamp for the next command (see `Tracker::closed_target`): ask while giving the command its lease
     /// index, under the same lock, and put it in the command.
@@ -166,10 +187,10 @@ impl Concurrency {
     pub(crate) fn reserves(&self) -> &Reserves {
         &self.reserves
     }
-    pub(crate) fn timestamps(&self) -> &Mutex<TimestampCache> {
+    pub(crate) fn timestamps(&self) -> &TimestampCache {
         &self.timestamps
     }
-    pub(crate) fn presences(&self) -> &Mutex<TimestampCache> {
+    pub(crate) fn presences(&self) -> &TimestampCache {
         &self.presences
     }
     pub(crate) fn tracker(&self) -> &Arc<Tracker> {

@@ -51,6 +51,10 @@ impl Ahead {
         }
     }
 
+    pub fn bound(&self) -> Timestamp {
+        self.0.lock().bound
+    }
+
     /// The highest clock reading that a transaction has used in this range.
     pub fn latest_reading(&self) -> Timestamp {
         self.0.lock().latest_reading

@@ -307,7 +307,8 @@ impl<'a, 'b> Scan<'a, 'b> {
     }
 }
 
-/// The rows of `span` as `at` sees them. Nothing may change there in `reader` meanwhile: a latch forbids it, or it is a snapshot.
+/// The rows of `span` as `at` sees them. Meanwhile `reader` may only gain versions and intents there that are above the read
+/// timestamp: a latch forbids other changes, or it is a snapshot.
 ///
 /// # Errors
 /// As [`read::get`]; a conflict comes with those that follow it, up to [`CONFLICTS_MAX`].

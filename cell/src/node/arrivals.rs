@@ -231,7 +231,10 @@ impl Inner {
             write_synced(&self.config.log, range, vec![LogChange::Remove]).await.map_err(refused)?;
         }
         let local = self.install_staged(range, None, None).await.map_err(refused)?;
-        let replica = self.begin(local, Concurrency::new(), false).await.map_err(refused)?;
+        let replica = self
+            .begin(local, Concurrency::within(self.config.read_budget.clone()), false)
+            .await
+            .map_err(refused)?;
         tracing::info!(%range, store = %self.config.store_id, "a replica came as a snapshot");
         let vote = replica.log().vote().ok_or_else(|| refused("the new replica has no vote"))?;
         Ok(codec::encode_vote(&vote))

@@ -85,14 +85,18 @@ pub(super) async fn run(cell: Weak<Inner>) {
         }
 
         inner.look_at_clock();
+        inner.sample_queues();
         if looks.is_due(FORGOTTEN_EVERY, 0) {
             let inner = inner.clone();
             tokio::spawn(async move { tokio::join!(inner.retire_forgotten(), inner.rebuild()) });
         }
         if looks.is_due(SIZES_EVERY, 0) {
             splits.forget_gone(&inner);
+            let now = inner.config.clock.now().to_timestamp();
             for slot in awake {
+                slot.replica.concurrency().expire_reads(now);
                 slot.replica.load.look();
+                slot.replica.task_loads.look();
                 splits.begin_if_due(&inner, slot);
             }
         }

@@ -93,11 +93,11 @@ impl Replica {
 
     /// See `RangeReplica::check_lease`.
     pub(super) fn look_at_lease(&self, at: Timestamp) -> Result<Arc<Lease>, KvError> {
-        self.shared.clock.check()?;
         let granted = self.granted.load(Ordering::Acquire);
+        let now = self.shared.clock.checked_now()?;
         if granted > 0 && self.giving.load(Ordering::Acquire) != granted {
             let lease = self.lease();
-            let at = at.max(self.shared.clock.now().to_timestamp());
+            let at = at.max(now.to_timestamp());
             if lease.sequence == granted && lease.covers(at, self.shared.clock.max_offset_ns()) {
                 self.used.store(true, Ordering::Relaxed);
                 return Ok(lease);
@@ -147,7 +147,7 @@ impl Replica {
                 Step::NoQuorum | Step::Elect if self.has_just_woken() => RETRY_WAKING,
                 Step::NoQuorum => RETRY,
                 Step::Elect => {
-                    if elected.is_none_or(|t| t.elapsed() >= ELECT_EVERY) && !self.has_backlog() {
+                    if elected.is_none_or(|t| t.elapsed() >= ELECT_EVERY) && self.could_serve() {
                         elected = Some(Instant::now());
                         self.elect().await;
                     }
@@ -272,7 +272,7 @@ impl Replica {
         let is_last = !self.could_serve();
         let before_me = |id: &&u64| (is_last || **id < self.replica_id.0) && Some(**id) != leader;
         let turn = Group::of(&raft).voters().iter().filter(before_me).count() as u32;
-        let patience = LEADER_SILENT + ELECTION_TURN * turn;
+        let patience = LEADER_SILENT + ELECTION_TURN * turn + self.campaign_delay();
         {
             let mut heard = self.heard.lock();
             if heard.elapsed() < patience || self.is_raft_leader() || self.is_leaving() {
@@ -376,6 +376,7 @@ impl Replica {
         &self,
         command: impl FnOnce(&Lease, Timestamp, Option<LockHandover>) -> Change,
     ) -> Result<(), KvError> {
+        let _settling = self.settle_sequences().await;
         let _one = self.acquiring.lock().await;
         let lease = self.look_at_lease(Timestamp::ZERO)?;
         let summary = {

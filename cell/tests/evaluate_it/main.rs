@@ -4,8 +4,11 @@
 mod blocks;
 mod bounds;
 mod harness;
+mod latches;
 mod model;
+mod passing;
 mod scripts;
+mod shared_state;
 mod speed;
 mod staged_clean_up;
 mod waiting;

@@ -10,12 +10,12 @@ use kv::{
 };
 use std::{pin::pin, sync::atomic::Ordering};
 
-fn put(name: &str, value: u8) -> Request {
+pub fn put(name: &str, value: u8) -> Request {
     Request::Put(Put { key: row(name), value: vec![value].into(), sequence: 1 })
 }
 
 /// Transaction `n` begins at `n` seconds, and stages its number at these rows.
-async fn stage(range: &Range, n: u8, names: &[&str]) {
+pub async fn stage(range: &Range, n: u8, names: &[&str]) {
     let (began, key) = (seconds(n.into()), row(names[0]));
     let stage = Stage {
         parts: vec![key.clone(), row("elsewhere")],
@@ -30,7 +30,7 @@ async fn stage(range: &Range, n: u8, names: &[&str]) {
     range.send(with_txn(&txn(n, n.into())), requests).await.unwrap();
 }
 
-async fn conclude(range: &Range, n: u8, step: Step, names: &[&str], commit_ts: Option<Timestamp>) {
+pub async fn conclude(range: &Range, n: u8, step: Step, names: &[&str], commit_ts: Option<Timestamp>) {
     let staged_id = Bytes::copy_from_slice(&id(n).twin().0);
     let conclude = |name: &&str| {
         Request::Conclude(Conclude {

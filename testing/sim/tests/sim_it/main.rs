@@ -1,5 +1,6 @@
 //! Seeds of the simulator on the fast network. See `sim::seeds` for how to run others.
 
+mod additions;
 mod combined;
 mod counters;
 mod external;
