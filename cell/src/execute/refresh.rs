@@ -57,5 +57,5 @@ impl Executor {
 /// What a step has left of a request.
 fn rest((request, reply): (&Request, &ReplyUnion)) -> Option<Request> {
     let (Request::Refresh(refresh), Some(Reply::Done(done))) = (request, &reply.reply) else { return None };
-    Some(Request::Refresh(Refresh { span: done.resume.clone()?, ..*refresh }))
+    Some(Request::Refresh(Refresh { span: done.resume.clone()?, ..refresh.clone() }))
 }

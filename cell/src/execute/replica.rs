@@ -108,6 +108,10 @@ pub trait RangeReplica: Send + Sync {
     fn newest_version(&self, _reader: &dyn StateReader) -> Timestamp {
         Timestamp::MAX
     }
+    /// Extracts columns from rows. Without it, a refresh fails on any write.
+    fn row_format(&self) -> Option<&dyn kv::travel::TravelPolicy> {
+        None
+    }
     /// Which keys were written here lately; `None`: nobody notes that.
     fn trail(&self) -> Option<&Trail> {
         None

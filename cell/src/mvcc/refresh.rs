@@ -2,6 +2,7 @@
 
 use super::{
     MvccError, read,
+    used_columns::UsedColumns,
     versions::{Stored, Times, Versions},
 };
 use crate::seam::StateReader;
@@ -51,41 +52,57 @@ pub fn rest_after(
     Ok((end < span.end).then(|| Span::new(end, span.end.clone())))
 }
 
-/// Whether any version or intent of others lies in `span` in `(from, to]`: where, and at what timestamp.
+/// Finds a version or a rival's intent in `span` in `(from, to]`, and returns its key and timestamp. With `columns`, it passes the
+/// rows in which those are unchanged.
 ///
 /// # Errors
-/// The store's.
+/// `Conflict` with a staged intent, or the store's.
 pub fn changed_between(
     reader: &dyn StateReader,
     span: &Span,
-    from: Timestamp,
-    to: Timestamp,
+    (from, to): (Timestamp, Timestamp),
     own: TxnId,
     ended: super::Ended<'_>,
+    columns: Option<UsedColumns<'_>>,
 ) -> Result<Option<(Key, Timestamp)>, MvccError> {
+    let is_harmless =
+        |key: &Key| columns.map_or(Ok(false), |columns| columns.are_unchanged(reader, key, own, (from, to)));
+    let change_by_intent = |key: &Key, lock: &LockRecord| match intrusion(key, lock, own, (from, to), ended) {
+        Ok(Some(_)) | Err(MvccError::Conflict(_)) if is_harmless(key)? => Ok(None),
+        found => found,
+    };
+
     if span.is_point() {
-        if let Some(lock) = read::lock_of(reader, &span.start)?
-            && let Some(at) = intrusion(&span.start, &lock, own, (from, to), ended)?
+        let key = &span.start;
+        if let Some(lock) = read::lock_of(reader, key)?
+            && let Some(at) = change_by_intent(key, &lock)?
         {
-            return Ok(Some((span.start.clone(), at)));
+            return Ok(Some((key.clone(), at)));
         }
-        let newest = read::version_at(reader, &span.start, to)?;
-        return Ok(newest.filter(|(ts, _)| *ts > from).map(|(ts, _)| (span.start.clone(), ts)));
+        return Ok(match read::version_at(reader, key, to)? {
+            Some((at, _)) if at > from && !is_harmless(key)? => Some((key.clone(), at)),
+            _ => None,
+        });
     }
     if span.start >= span.end {
         return Ok(None);
     }
+
     for row in reader.range(Keyspace::Locks, &span.start, &span.end, false) {
         let (key, bytes) = row?;
-        let lock = LockRecord::decode_from(&bytes)?;
-        if let Some(at) = intrusion(&key, &lock, own, (from, to), ended)? {
+        if let Some(at) = change_by_intent(&key, &LockRecord::decode_from(&bytes)?)? {
             return Ok(Some((key, at)));
         }
     }
+
+    let mut passed = None;
     for row in Versions::new(reader, span, false, Times { dead_at: from, limit: to }) {
         let Stored { key, at, .. } = row?;
-        if from < at && at <= to && span.contains(&key) {
-            return Ok(Some((key, at)));
+        if from < at && at <= to && span.contains(&key) && passed.as_ref() != Some(&key) {
+            if !is_harmless(&key)? {
+                return Ok(Some((key, at)));
+            }
+            passed = Some(key);
         }
     }
     Ok(None)

@@ -180,6 +180,7 @@ impl Script {
                 span: span(2, 3),
                 from: args.at("from").unwrap(),
                 presence_only: args.has("keyshare"),
+                columns: None,
             })],
             "onephase" | "stage" => {
                 let mut requests = Vec::new();

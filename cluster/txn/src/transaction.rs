@@ -648,15 +648,11 @@ impl Transaction {
         spans.into_iter().for_each(|span| exclusive.insert(span));
 
         let state = &mut *self.inner.state.lock();
-        for set in [
-            &mut state.reads,
-            &mut state.statement_reads,
-            &mut state.finished_copy_reads,
-            &mut state.presences,
-            &mut state.statement_presences,
-        ] {
+        for set in [&mut state.reads, &mut state.statement_reads, &mut state.finished_copy_reads] {
             set.subtract(&exclusive);
         }
+        state.presences.subtract(&exclusive);
+        state.statement_presences.subtract(&exclusive);
         if let Some(weak) = &mut state.weak {
             weak.forget_reads(&exclusive);
         }

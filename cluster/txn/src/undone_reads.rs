@@ -3,19 +3,24 @@
 //! Schema changes and TRUNCATE read serializably at every level, under locks that keep their reads valid. A rollback to a savepoint
 //! releases these locks. If the reads stayed, the next writer of those rows would fail the commit.
 
-use crate::Transaction;
+use crate::{Transaction, state::State};
 use kv_client::spans::SpanSet;
 
 /// The serializable reads that a weakly isolated transaction had at a savepoint.
 pub struct ReadsMark(SpanSet);
+
+/// A weakly isolated transaction tracks whole rows, so widening its reads loses nothing.
+fn span_sets(state: &mut State) -> [&mut SpanSet; 4] {
+    [state.reads.widen(), state.statement_reads.widen(), &mut state.presences, &mut state.statement_presences]
+}
 
 impl Transaction {
     /// Notes the reads so far, for `forget_reads_since`.
     pub fn mark_reads(&self) -> ReadsMark {
         let mut earlier = SpanSet::new(usize::MAX);
         if self.is_weak() {
-            let state = self.inner.state.lock();
-            for set in [&state.reads, &state.statement_reads, &state.presences, &state.statement_presences] {
+            let state = &mut *self.inner.state.lock();
+            for set in span_sets(state) {
                 set.iter().for_each(|span| earlier.insert(span));
             }
         }
@@ -29,12 +34,7 @@ impl Transaction {
         }
 
         let state = &mut *self.inner.state.lock();
-        for set in [
-            &mut state.reads,
-            &mut state.statement_reads,
-            &mut state.presences,
-            &mut state.statement_presences,
-        ] {
+        for set in span_sets(state) {
             let mut later = set.clone();
             later.subtract(&mark.0);
             set.subtract(&later);

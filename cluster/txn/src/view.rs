@@ -3,8 +3,7 @@
 //! A cursor keeps the sequence number of its declaration. It may read while other statements run; a restart of those must not
 //! forget its reads, and their deadlines do not concern it.
 
-use crate::{coordinator::Coordinator, state::State, weak::Basis};
-use kv_client::spans::SpanSet;
+use crate::{coordinator::Coordinator, read_set::ReadSet, state::State, weak::Basis};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,7 +42,7 @@ impl View {
     }
 
     /// The set that tracks the serializable reads of this view.
-    pub fn read_set(self, state: &mut State) -> &mut SpanSet {
+    pub fn read_set(self, state: &mut State) -> &mut ReadSet {
         match self.owner {
             Owner::Copy => &mut state.copy_reads,
             _ if self.is_of_current_statement(state) => &mut state.statement_reads,

@@ -304,7 +304,12 @@ impl Coordinator {
         self.confirm_alive(|| lot.iter().map(|(span, _)| span.start.clone()).collect()).await?;
 
         let hold = |(span, presence_only): &Read| {
-            Request::Refresh(Refresh { span: span.clone(), from, presence_only: *presence_only })
+            Request::Refresh(Refresh {
+                span: span.clone(),
+                from,
+                presence_only: *presence_only,
+                columns: None,
+            })
         };
         match self.refresh_lot(&header, lot.iter().map(hold).collect()).await {
             Err(KvError::LockConflict(conflict)) if conflict.waited_ms == 0 => {

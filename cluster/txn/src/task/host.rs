@@ -141,8 +141,8 @@ impl TaskHost {
 
         let state = &mut *leaf.state.lock();
         let reply = finish(state, key.1, answer);
-        let sets = [&state.reads, &state.statement_reads, &state.presences, &state.statement_presences];
-        let bytes = LEAF_BYTES + sets.iter().map(|set| set.bytes()).sum::<usize>();
+        let presences_bytes = state.presences.bytes() + state.statement_presences.bytes();
+        let bytes = LEAF_BYTES + state.reads.bytes() + state.statement_reads.bytes() + presences_bytes;
         self.finished.lock().keep(key, leaf.clone(), bytes);
         Ok((Reply::Task(reply), state.write_ts))
     }

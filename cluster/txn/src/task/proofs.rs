@@ -42,12 +42,12 @@ impl LeafProofs {
         if span.is_point() {
             self.writable.entry(span.start.clone()).or_insert(from);
         } else {
-            self.fixed.reads.push(Refresh { span: span.clone(), from, presence_only: false });
+            self.fixed.reads.push(Refresh { span: span.clone(), from, presence_only: false, columns: None });
         }
     }
 
     pub fn note_presence(&mut self, span: &Span, from: Timestamp) {
-        self.fixed.reads.push(Refresh { span: span.clone(), from, presence_only: true });
+        self.fixed.reads.push(Refresh { span: span.clone(), from, presence_only: true, columns: None });
     }
 
     pub fn note_write(&mut self, key: &[u8]) {
@@ -61,7 +61,8 @@ impl LeafProofs {
     /// Keeps the reads so far even if their keys are written. A write notices no version below the read timestamp, so this must precede
     /// any move of that timestamp without a refresh.
     pub(super) fn fix(&mut self) {
-        let refresh = |(key, from)| Refresh { span: Span::point(key), from, presence_only: false };
+        let refresh =
+            |(key, from)| Refresh { span: Span::point(key), from, presence_only: false, columns: None };
         self.fixed.reads.extend(std::mem::take(&mut self.writable).into_iter().map(refresh));
     }
 

@@ -32,7 +32,7 @@ impl State {
     pub(super) fn finish_rechecked(&mut self) {
         if let Some((mut spans, from)) = self.tasks.rechecked.take().and_then(|leaf| leaf.set_aside) {
             assert!(from <= self.read_ts, "a running leaf only moves its reads up");
-            self.reads.append(&mut spans);
+            self.reads.widen().append(&mut spans);
             self.read_ts = from;
         }
     }
@@ -55,9 +55,9 @@ impl Coordinator {
         let leaf = state.tasks.rechecked.as_mut().expect("the task is still running");
         leaf.proofs.fix();
         let (spans, _) = leaf.set_aside.get_or_insert((SpanSet::new(READ_SPANS_BYTES_MAX), state.read_ts));
-        spans.append(&mut state.statement_reads);
+        spans.append(state.statement_reads.widen());
         spans.append(&mut state.statement_presences);
-        spans.append(&mut state.reads);
+        spans.append(state.reads.widen());
         spans.append(&mut state.presences);
 
         state.write_ts.forward(self.services.clock.now().to_timestamp());

@@ -166,7 +166,12 @@ impl Coordinator {
             };
 
             let stored = keys.iter().filter(|key| state.buffer.value_at(key, u32::MAX).is_none());
-            let refresh = |key: &Key| Refresh { span: Span::point(key.clone()), from, presence_only: false };
+            let refresh = |key: &Key| Refresh {
+                span: Span::point(key.clone()),
+                from,
+                presence_only: false,
+                columns: None,
+            };
             (stored.map(refresh).collect::<Vec<_>>(), state.read_ts)
         };
 

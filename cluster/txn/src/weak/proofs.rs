@@ -250,7 +250,12 @@ impl Proofs {
     }
 
     fn refresh(&self, kind: Kind, span: Span, origin: Origin) -> Refresh {
-        Refresh { span, from: origin.at.max(self.proved_at), presence_only: kind == Kind::Presence }
+        Refresh {
+            span,
+            from: origin.at.max(self.proved_at),
+            presence_only: kind == Kind::Presence,
+            columns: None,
+        }
     }
 
     /// The proofs of the keys, sorted within their kind.
@@ -290,7 +295,7 @@ pub(super) fn groups(keys: &[Refresh]) -> impl Iterator<Item = (Refresh, &[Refre
         let (first, last) = (&group[0], &group[group.len() - 1]);
         let from = group.iter().fold(first.from, |from, key| from.min(key.from));
         let span = Span::new(first.span.start.clone(), last.span.end_key());
-        (Refresh { span, from, presence_only: first.presence_only }, group)
+        (Refresh { span, from, presence_only: first.presence_only, columns: None }, group)
     })
 }
 

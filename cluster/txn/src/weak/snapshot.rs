@@ -175,7 +175,7 @@ impl Coordinator {
             snapshot
                 .reads
                 .iter()
-                .map(|span| Refresh { span, from: snapshot.at, presence_only: false })
+                .map(|span| Refresh { span, from: snapshot.at, presence_only: false, columns: None })
                 .collect()
         };
 

@@ -100,8 +100,8 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
 /// Merges the parts of a unique index and counts the keys that an earlier part has too. `None`: a policy keeps the keys at home.
 pub(super) async fn repeated_keys(reader: &Transaction, codec: &IndexCodec) -> SqlResult<Option<u64>> {
     let parts = codec.spans().map(Target::of).collect();
-    let mut entries =
-        Entries::new(codec, parts, reader.gateway_region(), false, true).with_columns(&ColumnIds::default());
+    let mut entries = Entries::new(codec, parts, reader.gateway_region(), false, true)
+        .with_columns(&ColumnIds::default().into());
 
     let (mut last, mut repeated) = (Key::new(), 0);
     loop {

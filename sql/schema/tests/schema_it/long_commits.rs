@@ -13,7 +13,7 @@ use tokio::time::sleep;
 const DELAY: Duration = Duration::from_secs(14);
 const TABLES: &str =
     "CREATE TABLE t (); CREATE TABLE log (id int PRIMARY KEY, n int); INSERT INTO log VALUES (1, 0)";
-const UPDATE: &str = "UPDATE log SET n = 1 WHERE id = 1";
+const UPDATE: &str = "UPDATE log SET n = n + 1 WHERE id = 1";
 const ALTER: &str = "ALTER TABLE t ADD v int";
 
 fn writes_row(request: &Request) -> bool {

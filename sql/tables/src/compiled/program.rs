@@ -72,7 +72,7 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     let Some(code) = order.code.filter(|code| !needs_entries && !needs_merge && is_light(code)) else {
         let entries = Entries::new(&index.codec, targets, home, scan.reverse, scan.ordered).read_by(txn);
         return Ok(as_entries(
-            entries.across_buckets(&index.codec).with_columns(&columns).guarded(guard),
+            entries.across_buckets(&index.codec).with_columns(&columns.into()).guarded(guard),
             scan,
             order.demand,
             txn.clone(),

@@ -26,7 +26,7 @@ async fn sweep(
     let target = |span: Span| Some(span).filter(is_wanted).map(Target::of).unwrap_or_default();
     let mut entries =
         Entries::new(codec, codec.spans().map(target).collect(), reader.gateway_region(), false, true)
-            .with_columns(&ColumnIds::default());
+            .with_columns(&ColumnIds::default().into());
 
     let (mut group, mut identity, mut open) = (Vec::new(), Vec::new(), Vec::<Entry>::new());
     while let Some(page) = entries.next(reader, PageOptions::all()).await? {

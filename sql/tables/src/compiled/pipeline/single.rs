@@ -109,7 +109,7 @@ impl SingleRow {
         let keys = std::slice::from_ref(&key);
         let mut found = match op.lock {
             Some(lock) => txn.lock_many(keys, Values::All, lock.strength, lock.wait).await?,
-            None => txn.read_many(keys, Values::All, None).await?,
+            None => txn.read_many(keys, Values::Using(op.entry_columns.clone()), None).await?,
         };
         let value = found.pop().filter(|reply| !reply.skipped).and_then(|reply| reply.value);
         self.row(value.map(|value| (key, value)), env)
@@ -117,6 +117,37 @@ impl SingleRow {
 
     pub fn pipeline(&self) -> &Arc<Pipeline> {
         &self.pipeline
+    }
+
+    /// The conditions over the table's columns, if the row is a whole row of the primary index as it is stored.
+    pub(crate) fn conditions_of_whole_row(&self) -> Option<Vec<Scalar>> {
+        let Source::Scan(op) = &self.pipeline.source else { return None };
+        let is_whole = op.output.iter().map(|at| op.fetch[*at]).eq(0..op.codec.columns_len());
+        if op.index != 0 || !is_whole || !self.limits.is_empty() || !self.pipeline.stages.is_empty() {
+            return None;
+        }
+
+        let mut conditions = Vec::from_iter(op.filter.clone());
+        for condition in &mut conditions {
+            condition.transform(&mut |part| {
+                if let Scalar::Column { index, .. } = part {
+                    *index = op.fetch[*index];
+                }
+            });
+        }
+        Some(conditions)
+    }
+
+    /// Whether the row needs no table, and can be computed twice without anybody noticing.
+    pub(crate) fn is_repeatable_values(&self) -> bool {
+        let Source::Values(rows) = &self.pipeline.source else { return false };
+        let is_repeatable = |exprs: &[Scalar]| !exprs.iter().any(planner::rules::is_volatile);
+        is_repeatable(&rows[0])
+            && self
+                .pipeline
+                .stages
+                .iter()
+                .all(|stage| matches!(stage, Stage::Project(exprs) if is_repeatable(exprs)))
     }
 
     pub fn locks(&self) -> bool {
