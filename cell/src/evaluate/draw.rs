@@ -1,7 +1,7 @@
 //! Draw: hands out the values of a counter, from memory where its stored value lies ahead.
 //!
-//! A counter that is drawn from now and then stores each value, so that a new leaseholder leaves no gap. One that is written in
-//! quick succession stores ahead, twice as far with each write.
+//! A counter stores 32 values ahead, as in PostgreSQL, and more if it is written in quick succession. Only its first write at a
+//! leaseholder is exact: a range that wakes for a single value would otherwise need a second command to settle it.
 
 use super::{Evaluator, Stop};
 use crate::{concurrency::reserves::Reserve, mvcc::write::KeyState};
@@ -14,8 +14,12 @@ use kv::{
 
 /// A write that comes within this time after the one before is quick.
 const QUICK_NS: u64 = 1_000_000_000;
-/// Quick writes in a row that store nothing ahead.
-const EXACT_WRITES_MAX: u32 = 16;
+/// After so many quick writes in a row a counter is busy, and stores twice as far ahead with each further one.
+const BUSY_WRITES_MIN: u32 = 16;
+/// The values that any counter stores ahead.
+const AHEAD_VALUES_MIN: u32 = 32;
+/// At most this share of the remaining values is stored ahead. A restore takes a step of half of them for a `setval`.
+const REMAINING_SHARE_DIVISOR: u32 = 4;
 
 impl Evaluator<'_> {
     pub(super) fn draw(&mut self, index: usize, r: &Draw) -> Result<Reply, Stop> {
@@ -35,7 +39,7 @@ impl Evaluator<'_> {
             }
             DrawKind::Look => {}
             DrawKind::Settle => {
-                if let Some(reserve) = reserve.filter(|reserve| reserve.last != reserve.bound) {
+                if let Some(reserve) = reserve.filter(Reserve::has_unused_values) {
                     self.store_counter(r, state, Reserve { bound: reserve.last, ..reserve })?;
                 }
             }
@@ -61,7 +65,7 @@ impl Evaluator<'_> {
 
         let quick = reserve.filter(|reserve| self.input.now < reserve.version.add_ns(QUICK_NS));
         let quick_writes = quick.map_or(0, |reserve| reserve.quick_writes.saturating_add(1));
-        let bound = r.series.advance(last, ahead(r, quick_writes));
+        let bound = if reserve.is_some() { self.bound_after(r, last, quick_writes) } else { last };
         let version = self.input.write_ts;
         self.store_counter(r, state, Reserve { version, bound, last, taker, quick_writes })?;
         Ok(Reply::Drawn(drawn))
@@ -73,12 +77,25 @@ impl Evaluator<'_> {
         let (Some(reserve), Ok(last)) = (unmoved, i64::try_from(last)) else { return Ok(()) };
 
         let returned = Reserve { last, taker: None, ..reserve };
-        let bound = r.series.advance(last, ahead(r, reserve.quick_writes));
+        let bound = self.bound_after(r, last, reserve.quick_writes);
         if lies_within(r, last, reserve.bound, bound) {
             self.input.reserves.set(&r.key, returned);
             return Ok(());
         }
         self.store_counter(r, state, Reserve { bound, ..returned })
+    }
+
+    /// The value to store when `last` has been handed out.
+    fn bound_after(&self, r: &Draw, last: i64, quick_writes: u32) -> i64 {
+        if self.input.reserves.is_settling() {
+            return last;
+        }
+
+        let usual = if self.input.reserves.is_crowded() { 0 } else { AHEAD_VALUES_MIN };
+        let busy =
+            quick_writes.checked_sub(BUSY_WRITES_MIN).map_or(0, |doublings| 2u32.saturating_pow(doublings));
+        let remaining = r.series.take(last.into(), u32::MAX).count;
+        r.series.advance(last, usual.max(busy).min(r.ahead_max).min(remaining / REMAINING_SHARE_DIVISOR))
     }
 
     /// Writes the reserve's bound. The reserve counts once that is applied.
@@ -92,13 +109,6 @@ impl Evaluator<'_> {
 /// Whether `value` comes after `after` in the series, and not after `bound`.
 fn lies_within(r: &Draw, after: i64, value: i64, bound: i64) -> bool {
     if r.series.increment > 0 { after < value && value <= bound } else { after > value && value >= bound }
-}
-
-/// How many values a write stores ahead.
-fn ahead(r: &Draw, quick_writes: u32) -> u32 {
-    quick_writes
-        .checked_sub(EXACT_WRITES_MAX)
-        .map_or(0, |doublings| 2u32.saturating_pow(doublings).min(r.ahead_max))
 }
 
 fn encoded(value: i64) -> Bytes {

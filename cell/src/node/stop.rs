@@ -63,6 +63,15 @@ impl Inner {
     }
 
     async fn leave(&self, to_others: bool) {
+        // Settling may have to renew a lease that has lapsed, which a leaving cell does not do.
+        let (slots, mut unsettled) = (self.slots(), Vec::new());
+        for slot in &slots {
+            if slot.replica.concurrency().reserves().has_unused_values() {
+                unsettled.push(slot.replica.settle_sequences());
+            }
+        }
+        let _settling = futures::future::join_all(unsettled).await;
+
         self.shared.leaving.store(true, Ordering::Release);
         let all = self.slots().into_iter().map(|slot| async move {
             if let Err(e) = slot.replica.leave(to_others).await {

@@ -129,6 +129,9 @@ impl Replica {
         if lease.sequence == 0 || self.granted.load(Ordering::Acquire) != lease.sequence {
             return self.hold_lease();
         }
+        if self.concurrency.reserves().has_unused_values() {
+            return Box::pin(self.settle_sequences_for_sleep()).await;
+        }
 
         let (Ok(turning), Ok(acquiring), Ok(settling)) =
             (self.sleep.turning.try_lock(), self.acquiring.try_lock(), self.settling.try_lock())

@@ -5,7 +5,7 @@
 //! 8 bytes            no value beyond this one was handed out
 //! 8 bytes and a 0    this value comes next
 //! ```
-//! The stored value of a busy counter lies ahead of the last value that was drawn, and the leaseholder hands out the values
+//! The stored value of a counter may lie ahead of the last value that was drawn, and the leaseholder hands out the values
 //! between the two from memory. Whoever lacks that memory goes on behind the stored value, so a loss leaves a gap and no more.
 
 use crate::Key;

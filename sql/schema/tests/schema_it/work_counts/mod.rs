@@ -6,6 +6,7 @@
 mod script;
 mod driver;
 mod meter;
+mod sequences;
 
 use crate::world::{World, simulate};
 use driver::Driver;
@@ -33,10 +34,6 @@ async fn measure(world: &World, driver: &mut Driver, case: &Section<'_>) -> Vec<
 
         let mut runs = Vec::new();
         for run in first_run..first_run + RUNS {
-            for pipeline in case.warm_up(run) {
-                driver.run(&pipeline).await;
-            }
-
             let before = Work::so_far(world);
             let mut tags = Vec::new();
             for pipeline in case.pipelines(run) {

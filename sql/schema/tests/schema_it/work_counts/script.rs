@@ -15,7 +15,6 @@ pub struct Section<'a> {
 
 /// Keeps the values of `:new` apart: a case has fewer runs than this, and a line fewer repeats.
 const NEW_KEY_BASE: u32 = 100;
-const WARM_UP: &str = "warm up ";
 
 pub fn plain(sql: String) -> Statement {
     Statement { sql, values: Vec::new() }
@@ -33,14 +32,7 @@ pub fn parse(text: &str) -> Vec<Section<'_>> {
 impl Section<'_> {
     /// Returns the statements of one run, grouped by the Sync message that follows them.
     pub fn pipelines(&self, run: u32) -> Vec<Vec<Statement>> {
-        let counted = self.lines.iter().filter(|line| !line.starts_with(WARM_UP));
-        counted.flat_map(|line| self.expand(line, run)).collect()
-    }
-
-    /// Returns the statements that precede a run, and are not counted.
-    pub fn warm_up(&self, run: u32) -> Vec<Vec<Statement>> {
-        let lines = self.lines.iter().filter_map(|line| line.strip_prefix(WARM_UP));
-        lines.flat_map(|line| self.expand(line, run)).collect()
+        self.lines.iter().flat_map(|line| self.expand(line, run)).collect()
     }
 
     fn expand(&self, line: &str, run: u32) -> Vec<Vec<Statement>> {
