@@ -3,14 +3,18 @@
 use crate::{progress, remote};
 use anyhow::Context;
 use clap::Args;
-use control::registry;
-use proto::{AdminClient, wire};
+use control::{ControlError, registry};
+use proto::{AdminClient, Dialer, admin::AdminError, wire};
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// For the first ranges, their leases and the catalog.
 const INIT: Duration = Duration::from_secs(90);
+/// For so long a step is repeated while a cell is starting or overloaded.
+const RETRY_FOR: Duration = Duration::from_secs(60);
+const RETRY_EVERY: Duration = Duration::from_millis(250);
 const PASSWORD_CHARS: usize = 24;
 
 #[derive(Args)]
@@ -35,15 +39,14 @@ pub struct Options {
 /// Asks one of the cells to make the cluster.
 ///
 /// # Errors
-/// There is one already (with its id), a cell does not answer, or they do not fit together.
+/// There is one already (with its id), a cell does not answer for a minute, or they do not fit together.
 pub async fn run(options: Options) -> anyhow::Result<()> {
     let (dialer, _) = remote::dialer(&options.certs)?;
     let given = options.password_file.as_deref().map(remote::password).transpose()?;
     // One that belongs to a cluster knows better than the others: it refuses, or takes up what was interrupted.
     let mut to = None;
     for address in &options.join {
-        let mut client = AdminClient::connect(&dialer, address, remote::ASK).await?;
-        let status = client.status().await.with_context(|| format!("the cell at {address}"))?;
+        let status = status_of(&dialer, address).await?;
         if to.is_none() || status.initialized {
             to = Some(address);
         }
@@ -60,8 +63,13 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         password: password.clone(),
         ..Default::default()
     };
-    let mut cell = AdminClient::connect(&dialer, to, INIT).await?;
-    let reply = progress::during("making the first ranges and the catalog", cell.init(request)).await?;
+    let mut retries = Retries::new();
+    let init = || async { AdminClient::connect(&dialer, to, INIT).await?.init(request.clone()).await };
+    let reply = progress::during("making the first ranges and the catalog", retries.run(init)).await;
+    if reply.is_err() && retries.may_have_run && given.is_none() {
+        eprintln!("meridian: an interrupted attempt may have created the user with the password {password}");
+    }
+    let reply = reply?;
 
     // A password that was not written is lost, so a closed pipe is an error here.
     let mut out = std::io::stdout();
@@ -72,6 +80,57 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         writeln!(out, "password {password}")?;
     }
     Ok(())
+}
+
+async fn status_of(dialer: &Dialer, address: &str) -> anyhow::Result<wire::StatusReply> {
+    let ask = || async { AdminClient::connect(dialer, address, remote::ASK).await?.status().await };
+    let status = Retries::new().run(ask).await;
+    status
+        .with_context(|| format!("the cell at {address} (check that it runs, and check --join and --certs)"))
+}
+
+/// Repeats a call that fails for a reason that may pass.
+struct Retries {
+    until: Instant,
+    /// An attempt has failed after it was sent.
+    may_have_run: bool,
+}
+
+impl Retries {
+    fn new() -> Retries {
+        Retries { until: Instant::now() + RETRY_FOR, may_have_run: false }
+    }
+
+    async fn run<T, F>(&mut self, call: impl Fn() -> F) -> Result<T, AdminError>
+    where
+        F: Future<Output = Result<T, AdminError>>,
+    {
+        let mut is_announced = false;
+        loop {
+            let error = match call().await {
+                Ok(reply) => return Ok(reply),
+                Err(error) => error,
+            };
+            self.may_have_run |= matches!(error, AdminError::Failed(_));
+            if !self.may_pass(&error) || Instant::now() >= self.until {
+                return Err(error);
+            }
+
+            if !std::mem::replace(&mut is_announced, true) {
+                progress::erase();
+                eprintln!("meridian: {error}; retrying for up to {} s", RETRY_FOR.as_secs());
+            }
+            sleep(RETRY_EVERY).await;
+        }
+    }
+
+    fn may_pass(&self, error: &AdminError) -> bool {
+        match error {
+            AdminError::Unreachable(why) | AdminError::Failed(why) => !why.contains("certificate"),
+            // The cell may not have noticed yet that the earlier attempt was abandoned.
+            AdminError::Refused(why) => self.may_have_run && *why == ControlError::InitRunning.to_string(),
+        }
+    }
 }
 
 fn generate_password() -> String {

@@ -62,12 +62,8 @@ impl Cluster {
         cluster.start();
         let init = ["init", "--join", &cluster.join(), "--certs", &text(certs.join("admin"))];
         let init = [&init[..], &["--password-file", &password]].concat();
-        let made = async {
-            while !succeeds(&init) {
-                tokio::time::sleep(ASK_AGAIN).await;
-            }
-        };
-        tokio::time::timeout(START, made).await.expect("all cells answer in time");
+        // It waits for cells that are still starting.
+        run(&init);
         cluster
     }
 
