@@ -2,7 +2,7 @@
 //!
 //! A lease is applied behind that backlog, so the range would stand still meanwhile, although another replica could serve at once. Such
 //! a replica therefore campaigns last, asks for no lease, and reports its backlog in its answers to the leader, which then gives it
-//! none. If it wins an election all the same, it hands over. Once it has caught up, it reports only an apply that has stalled.
+//! none. If it wins an election all the same, it hands over. Once it has caught up, the same holds while its apply is stalled (`stall`).
 
 use super::Replica;
 use crate::raft::{self, Timers, WatchReceiver};
@@ -62,16 +62,22 @@ impl Replica {
 
     /// Called by the maintenance of the cell.
     pub(crate) async fn yield_if_backlogged(&self) {
-        let Some(raft) = self.raft().filter(|_| !self.backlog.has_caught_up.load(Relaxed)) else { return };
+        let Some(raft) = self.raft() else { return };
+        // `elect_if_silent` still campaigns if no other replica does.
+        raft::set_election_timer(
+            &raft,
+            if self.reports_backlog() { Timers::Stopped } else { Timers::Running },
+        );
+        if self.backlog.has_caught_up.load(Relaxed) {
+            return;
+        }
+
         if !self.has_backlog() {
-            raft::set_election_timer(&raft, Timers::Running);
             let knows_commit = raft.metrics().borrow_watched().cluster_committed.is_some();
             self.backlog.has_caught_up.fetch_or(knows_commit && self.has_caught_up(), Relaxed);
             return;
         }
 
-        // `elect_if_silent` still campaigns if no other replica does.
-        raft::set_election_timer(&raft, Timers::Stopped);
         let heir = self.successor().filter(|heir| self.is_close(&raft.metrics().borrow_watched(), heir));
         if let Some(heir) = heir {
             drop(raft.trigger().transfer_leader(heir.replica_id).await);

@@ -2,6 +2,8 @@
 //!
 //! Its heartbeats go on, so nobody would call an election, and only a leader takes a lease. It first stops asking for leases,
 //! because leadership follows a lease that runs. When the last one has ended, it hands the leadership over.
+//!
+//! A stalled follower campaigns only after the others have failed several times. It may be the only one that has the newest entries.
 
 use super::{LEASE, Replica};
 use std::time::Duration;
@@ -9,8 +11,10 @@ use tokio::time::Instant;
 
 /// A run of entries that takes this long has stalled.
 const APPLY_MAX: Duration = Duration::from_secs(2);
-/// Time between two handovers. If all disks are slow, the leadership comes back.
-const YIELD_EVERY: Duration = Duration::from_secs(10);
+/// Time between two handovers. A follower that reports a stall of its own is no successor.
+const YIELD_EVERY: Duration = Duration::from_secs(2);
+/// Time for five campaigns of each sound replica, or for a slow leader to be heard again.
+const CAMPAIGN_DELAY: Duration = Duration::from_secs(3);
 
 /// A run of entries that is being applied.
 pub(super) struct RunInProgress {
@@ -28,6 +32,11 @@ impl RunInProgress {
 impl Replica {
     pub(super) fn is_stalled(&self) -> bool {
         self.in_progress.lock().as_ref().is_some_and(|run| run.since.elapsed() >= APPLY_MAX)
+    }
+
+    /// How much longer than its turn this replica waits before it asks for votes.
+    pub(super) fn campaign_delay(&self) -> Duration {
+        if self.is_stalled() { CAMPAIGN_DELAY } else { Duration::ZERO }
     }
 
     /// For the maintenance of the cell.

@@ -159,6 +159,47 @@ async fn a_restarted_leaseholder_neither_leads_nor_gets_a_lease_before_it_has_ap
     holder.transfer_lease(StoreId(1)).await.unwrap();
 }
 
+/// The first cell leads, and the apply of the second has stalled long after its start.
+async fn with_a_stalled_follower() -> Arc<Cluster> {
+    let c = started(Arc::default()).await;
+    c.put(0, "first").await.unwrap();
+    let group = c.cell(2).replica(FIRST).unwrap().raft().unwrap();
+    until("its election timer runs", 10, || group.runtime_config().is_elect_enabled()).await;
+
+    pause_apply(&c, 2, 600_000);
+    c.put(0, "second").await.unwrap();
+    until("its election timer stops", 10, || !group.runtime_config().is_elect_enabled()).await;
+    c
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_follower_leaves_the_election_to_a_sound_one_that_is_slow() {
+    let c = with_a_stalled_follower().await;
+    let [stalled, sound] = [2, 3].map(|store| c.cell(store).replica(FIRST).unwrap());
+    let heard_from = tokio::time::Instant::now() + Duration::from_millis(3_500);
+    c.peers.set_hook(Some(Arc::new(move |from, _| {
+        if from == StoreId(3) && tokio::time::Instant::now() < heard_from {
+            Verdict::Drop
+        } else {
+            Verdict::Deliver
+        }
+    })));
+
+    c.crash(1).await;
+    until("there is a leader", 30, || stalled.is_raft_leader() || sound.is_raft_leader()).await;
+    assert!(sound.is_raft_leader());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_follower_that_alone_has_the_newest_entries_passes_them_on() {
+    let c = with_a_stalled_follower().await;
+    c.crash(3).await;
+    c.put(0, "newest").await.unwrap();
+    c.crash(1).await;
+    c.start(3).await;
+    assert_eq!(c.get(0).await.unwrap(), "newest");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_range_serves_again_when_all_its_replicas_have_a_backlog() {
     let c = started(Arc::default()).await;
