@@ -28,6 +28,9 @@ pub(super) const CALLS_MAX: usize = 16 << 10;
 const TURN_FRAMES_MAX: usize = 256;
 /// Calls of one turn that run in place. A longer backlog shows that one core does not keep up.
 const IN_PLACE_MAX: usize = 32;
+/// The same from `MANY_WORKERS` on, where other cores are likely to be free. A few dozen sessions of one router would otherwise share one core.
+const IN_PLACE_AMONG_MANY_MAX: usize = 4;
+const MANY_WORKERS: usize = 4;
 /// Turns in a row that may put off a write for the answers of other calls.
 const HELD_TURNS_MAX: usize = 8;
 
@@ -100,7 +103,10 @@ pub(super) async fn run(
     connection: Box<dyn Connection>,
     closing: CancellationToken,
 ) {
-    let mut dispatcher = Dispatcher { handler: &handler, connection, calls: Running::new(), held_turns: 0 };
+    let workers = tokio::runtime::Handle::current().metrics().num_workers();
+    let in_place_max = if workers < MANY_WORKERS { IN_PLACE_MAX } else { IN_PLACE_AMONG_MANY_MAX };
+    let mut dispatcher =
+        Dispatcher { handler: &handler, connection, calls: Running::new(), held_turns: 0, in_place_max };
     let broken = poll_fn(|cx| match dispatcher.turn(cx) {
         Ok(()) => Poll::Pending,
         Err(error) => Poll::Ready(error),
@@ -141,6 +147,7 @@ struct Dispatcher<'a> {
     connection: Box<dyn Connection>,
     calls: Running<Call<'a>>,
     held_turns: usize,
+    in_place_max: usize,
 }
 
 impl Dispatcher<'_> {
@@ -203,7 +210,7 @@ impl Dispatcher<'_> {
             Err(Failure::Overloaded)
         };
         let work = match made {
-            Ok(work) if place_in_turn < IN_PLACE_MAX || handler.needs_order() => work,
+            Ok(work) if place_in_turn < self.in_place_max || handler.needs_order() => work,
             Ok(work) => in_task(work),
             Err(failure) => Box::pin(ready(handler.not_handled(failure))),
         };

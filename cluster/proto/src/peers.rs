@@ -1,4 +1,4 @@
-//! The address book, and one connection for each peer and class of traffic.
+//! The address book, and the connections for each peer and class of traffic.
 
 use crate::{
     admin::{AdminClient, AdminError},
@@ -11,11 +11,14 @@ use crate::{
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use kv::{CellDescriptor, RangeDescriptor, StoreId};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::RwLock;
 use prost::Message;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
     time::Duration,
 };
 use tokio::runtime::Handle;
@@ -23,6 +26,11 @@ use tokio_util::sync::CancellationToken;
 
 /// For one cell to say who is there.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+/// One task serves each end of a connection, so a large process spreads its short batches over several. Fewer would share more writes.
+const WORKERS_PER_CONNECTION: usize = 8;
+
+/// The peer, the class, and the number of the connection within the class.
+type StreamKey = (StoreId, Class, usize);
 
 /// Cells that this process knows, and the connections to them.
 pub struct Peers {
@@ -32,7 +40,9 @@ pub struct Peers {
     /// Given up by a repair, and never in `cells`, whose lock comes first.
     lost: RwLock<BTreeSet<StoreId>>,
     root_range: RwLock<Option<RangeDescriptor>>,
-    streams: Mutex<BTreeMap<(StoreId, Class), Arc<StreamClient>>>,
+    streams: RwLock<BTreeMap<StreamKey, Arc<StreamClient>>>,
+    /// The connections of `Class::Kv` to each peer. Other classes have one.
+    kv_connections: usize,
     /// Runs the connections. Their first caller may be on the threads for long queries.
     runtime: Option<Handle>,
     superseded: CancellationToken,
@@ -48,14 +58,17 @@ impl Peers {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             epoch: 0,
         };
+        let runtime = Handle::try_current().ok();
+        let workers = runtime.as_ref().map_or(1, |runtime| runtime.metrics().num_workers());
         Arc::new(Peers {
             dialer,
             me: Arc::new(RwLock::new(me)),
             cells: RwLock::default(),
             lost: RwLock::default(),
             root_range: RwLock::default(),
-            streams: Mutex::default(),
-            runtime: Handle::try_current().ok(),
+            streams: RwLock::default(),
+            kv_connections: workers.div_ceil(WORKERS_PER_CONNECTION),
+            runtime,
             superseded: CancellationToken::new(),
         })
     }
@@ -111,7 +124,7 @@ impl Peers {
             let mut cells = self.cells.write();
             self.lost.write().insert(store);
             cells.remove(&store);
-            self.streams.lock().retain(|(to, _), _| *to != store);
+            self.streams.write().retain(|(to, ..), _| *to != store);
         }
     }
 
@@ -212,7 +225,7 @@ impl Peers {
         Ok(())
     }
 
-    /// Queues a call to `store`; in order with the others of its class.
+    /// Queues a call to `store`. It keeps its order with the others of its class; in `Class::Kv`, only with those of its thread.
     pub fn call(
         &self,
         store: StoreId,
@@ -233,18 +246,32 @@ impl Peers {
     fn stream(&self, store: StoreId, class: Class) -> Option<Arc<StreamClient>> {
         let cells = self.cells.read();
         let address = &cells.get(&store)?.address;
-        let mut streams = self.streams.lock();
-        if let Some(stream) = streams.get(&(store, class))
-            && stream.address() == address
-            && !stream.is_dead()
-        {
-            return Some(stream.clone());
+        let key = (store, class, if class == Class::Kv { thread_number() % self.kv_connections } else { 0 });
+        let usable = |streams: &BTreeMap<StreamKey, Arc<StreamClient>>| {
+            streams.get(&key).filter(|stream| stream.address() == address && !stream.is_dead()).cloned()
+        };
+        if let Some(stream) = usable(&self.streams.read()) {
+            return Some(stream);
+        }
+
+        let mut streams = self.streams.write();
+        if let Some(stream) = usable(&streams) {
+            return Some(stream);
         }
         let me = self.me.clone();
         let hello: MakeHello = Arc::new(move || me.read().clone());
         let runtime = self.runtime.clone().unwrap_or_else(Handle::current);
         let stream = StreamClient::new(self.dialer.clone(), address, class, hello, &runtime);
-        streams.insert((store, class), stream.clone());
+        streams.insert(key, stream.clone());
         Some(stream)
     }
+}
+
+/// Numbers the threads in the order of their first calls.
+fn thread_number() -> usize {
+    static NEXT: AtomicUsize = AtomicUsize::new(0);
+    thread_local! {
+        static NUMBER: usize = NEXT.fetch_add(1, Relaxed);
+    }
+    NUMBER.with(|number| *number)
 }

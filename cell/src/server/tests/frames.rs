@@ -194,3 +194,31 @@ async fn callers_on_many_threads_get_their_own_answers_while_others_abandon_thei
     });
     soon("all answers", join_all(callers)).await.into_iter().for_each(Result::unwrap);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_cell_with_many_workers_spreads_even_a_short_backlog_over_tasks() {
+    let tasks = Arc::new(Tasks::default());
+    let pipe = Piped::to(KvCalls { handler: tasks.clone(), peer: PeerInfo::Plain, clock: clock() });
+    let mut client = SocketConnection::new(Box::new(buffered(pipe.dial("pipe").await.unwrap())));
+    client.send(Frame::empty(Kind::Hello, 0)).await.unwrap();
+    client.first_frame().await.unwrap();
+
+    let payload = Bytes::from(batch("root", []).encode_to_vec());
+    (0..20).for_each(|sequence| client.push(Frame { kind: Kind::Data, sequence, payload: payload.clone() }));
+    poll_fn(|cx| client.poll_flush(cx)).await.unwrap();
+    for _ in 0..20 {
+        poll_fn(|cx| client.poll_frame(cx)).await.unwrap();
+    }
+    assert_eq!(tasks.0.lock().len(), 17);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 16)]
+async fn a_process_with_many_workers_spreads_its_batches_over_connections() {
+    let tasks = Arc::new(Tasks::default());
+    let (cells, runtime) = (cells_of(tasks.clone()), tokio::runtime::Handle::current());
+    for _ in 0..32 {
+        let call = || runtime.block_on(async { cells.send(StoreId(2), batch("root", [])).await.is_ok() });
+        assert!(std::thread::scope(|scope| scope.spawn(call).join().unwrap()));
+    }
+    assert_eq!(tasks.0.lock().len(), 2);
+}
