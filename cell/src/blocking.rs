@@ -94,6 +94,11 @@ impl StateWriter {
         Ok(StateWriter { state, jobs: Some(jobs) })
     }
 
+    /// Whether writes wait for the thread to finish earlier ones.
+    pub(crate) fn is_queueing(&self) -> bool {
+        self.jobs.as_ref().is_some_and(|jobs| jobs.capacity() < JOBS_MAX)
+    }
+
     /// Writes the batches in order and atomically, without a sync.
     ///
     /// # Errors

@@ -187,6 +187,10 @@ impl LogStore for FaultyLog {
         }
     }
 
+    fn is_queueing(&self) -> bool {
+        self.log.is_queueing()
+    }
+
     fn queued_bytes(&self) -> usize {
         self.log.queued_bytes()
     }

@@ -194,6 +194,7 @@ impl ClusterInfo for ClusterTables {
                     leaseholder: StoreId(cell.store_id).to_string(),
                     leaseholder_region: cell.region.clone(),
                     cell_cpu_percent: cell.cpu_percent,
+                    cell_queue_percent: told.queue_percent(),
                     load: *load,
                 });
             }

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 pub const TICK: Duration = Duration::from_millis(10);
 /// A look weighs so much in the moving average of the load.
 const LOOK_WEIGHT: f64 = 0.25;
+/// A machine with fewer idle cores is full.
+const IDLE_CORES_MIN: f64 = 0.5;
 
 static USAGE: Mutex<Usage> = Mutex::new(Usage { load: 0.0, throttled: 0.0 });
 static REQUESTED_CORES: OnceLock<f64> = OnceLock::new();
@@ -74,13 +76,16 @@ pub struct CpuMeter {
     last: Reading,
     /// The number of threads that serve requests, which is fixed at the start.
     workers: usize,
+    /// The machine's idle time at the last look, and the moving average of its idle cores.
+    idle_time: Option<Duration>,
+    idle_cores: f64,
 }
 
 impl CpuMeter {
     /// Call it before anything is sized by `runtime::cores`.
     pub fn start() -> CpuMeter {
         let last = Reading::take(&Groups::of_process());
-        CpuMeter { last, workers: crate::workers_for(cores::count()) }
+        CpuMeter { last, workers: crate::workers_for(cores::count()), idle_time: None, idle_cores: 0.0 }
     }
 
     /// For about every second.
@@ -101,11 +106,29 @@ impl CpuMeter {
             }
         }
 
+        self.look_at_machine(now.at - earlier.at);
+
         let requested = REQUESTED_CORES.get().copied().unwrap_or(f64::INFINITY);
         let Usage { load, throttled } = now.usage_since(earlier, requested.min(self.workers as f64));
         let mut usage = USAGE.lock();
         *usage = Usage { load: usage.load + (load - usage.load) * LOOK_WEIGHT, throttled };
     }
+
+    fn look_at_machine(&mut self, elapsed: Duration) {
+        let now = std::fs::read_to_string("/proc/stat").ok().and_then(|stat| idle_time(&stat));
+        let Some((before, now)) = std::mem::replace(&mut self.idle_time, now).zip(now) else { return };
+
+        let idle_cores = now.saturating_sub(before).div_duration_f64(elapsed.max(TICK));
+        self.idle_cores += (idle_cores - self.idle_cores) * LOOK_WEIGHT;
+        cores::set_machine_full(self.idle_cores < IDLE_CORES_MIN);
+    }
+}
+
+/// `None` in sandboxes that report only zeros. Source: proc_stat(5), `idle` and `iowait` of the first line.
+fn idle_time(stat: &str) -> Option<Duration> {
+    let fields = stat.strip_prefix("cpu ")?.split_whitespace().skip(3).take(2);
+    let ticks: u64 = fields.map(|field| field.parse::<u64>().ok()).sum::<Option<_>>()?;
+    (ticks > 0).then(|| Duration::from_millis(ticks * TICK.as_millis() as u64))
 }
 
 /// The processor time of the whole process. Zero on systems other than Linux.
@@ -134,6 +157,12 @@ mod tests {
             Reading { at: Instant::now(), share, used: Duration::ZERO, throttling: Throttling::default() };
         let at = earlier.at + Duration::from_secs(1);
         Reading { at, share, used, throttling: Throttling { periods, stopped } }.usage_since(earlier, 4.0)
+    }
+
+    #[test]
+    fn a_machine_is_idle_also_while_it_waits_for_its_disk() {
+        assert_eq!(idle_time("cpu  7 8 9 150 50 0 3\ncpu0 1"), Some(Duration::from_secs(2)));
+        assert_eq!(idle_time("cpu  0 0 0 0 0 0 0"), None);
     }
 
     #[test]

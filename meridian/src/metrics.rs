@@ -6,7 +6,7 @@ use crate::traffic::Meter;
 use cell::node::{Cell, counts::Count};
 use control::view::{Health, View};
 use parking_lot::Mutex;
-use prometheus::{IntCounterVec, IntGaugeVec, Opts, PullingGauge, Registry};
+use prometheus::{GaugeVec, IntCounterVec, IntGaugeVec, Opts, PullingGauge, Registry};
 use router::Router;
 use std::collections::BTreeMap;
 use std::sync::{
@@ -123,6 +123,8 @@ pub struct Cells {
     disk_level: IntGaugeVec,
     reads_served: IntGaugeVec,
     reads_missed: IntGaugeVec,
+    /// In the order of `load_percents`.
+    loads: [GaugeVec; 4],
 }
 
 impl Cells {
@@ -130,8 +132,27 @@ impl Cells {
     /// Names are malformed: a fault in this program.
     pub fn new(cells: Vec<Cell>) -> anyhow::Result<Cells> {
         let gauge = |name: &str, help: &str| IntGaugeVec::new(Opts::new(name, help), &["store"]);
+        let ratio = |name: &str, help: &str| GaugeVec::new(Opts::new(name, help), &["store"]);
         Ok(Cells {
             cells,
+            loads: [
+                ratio(
+                    "meridian_cell_cpu_queue_ratio",
+                    "share of the last 30 seconds in which requests queued for CPU",
+                )?,
+                ratio(
+                    "meridian_cell_disk_queue_ratio",
+                    "share of the last 30 seconds in which writes queued for the disk",
+                )?,
+                ratio(
+                    "meridian_cell_replication_task_ratio",
+                    "share of one core that the busiest Raft task of a leased range uses",
+                )?,
+                ratio(
+                    "meridian_cell_apply_task_ratio",
+                    "share of one core that the busiest apply task of a leased range uses",
+                )?,
+            ],
             ranges: gauge("meridian_cell_replicas", "replicas on the store")?,
             sleeping: gauge(
                 "meridian_cell_sleeping_replicas",
@@ -195,9 +216,20 @@ impl Cells {
     }
 }
 
+fn load_percents(cell: &Cell) -> [u32; 4] {
+    let load = cell.load().unwrap_or_default();
+    let replication = load.hot.iter().map(|range| range.replication_percent).max().unwrap_or(0);
+    let apply = load.hot.iter().map(|range| range.apply_percent).max().unwrap_or(0);
+    [load.cpu_queue_percent, load.disk_queue_percent, replication, apply]
+}
+
 impl prometheus::core::Collector for Cells {
     fn desc(&self) -> Vec<&prometheus::core::Desc> {
-        self.gauges().into_iter().flat_map(|g| g.desc()).collect()
+        self.gauges()
+            .into_iter()
+            .flat_map(|g| g.desc())
+            .chain(self.loads.iter().flat_map(|g| g.desc()))
+            .collect()
     }
     fn collect(&self) -> Vec<prometheus::proto::MetricFamily> {
         for cell in &self.cells {
@@ -223,9 +255,13 @@ impl prometheus::core::Collector for Cells {
             let read = |counter: &AtomicU64| bytes(counter.load(Ordering::Relaxed));
             self.reads_served.with_label_values(&[&store]).set(read(&counters.follower_reads_served));
             self.reads_missed.with_label_values(&[&store]).set(read(&counters.follower_reads_missed));
+            for (gauge, percent) in self.loads.iter().zip(load_percents(cell)) {
+                gauge.with_label_values(&[&store]).set(f64::from(percent) / 100.0);
+            }
         }
 
         let totals = self.totals().into_values().flat_map(|total| total.collect());
-        self.gauges().into_iter().flat_map(|g| g.collect()).chain(totals).collect()
+        let loads = self.loads.iter().flat_map(|g| g.collect());
+        self.gauges().into_iter().flat_map(|g| g.collect()).chain(loads).chain(totals).collect()
     }
 }

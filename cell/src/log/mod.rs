@@ -42,7 +42,7 @@ use std::{
     path::Path,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicU64, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
         mpsc,
     },
     task::{Wake, Waker},
@@ -162,6 +162,7 @@ struct Inner {
     filled: Arc<Filled>,
     /// Bytes of the items in the queue.
     queued_bytes: AtomicUsize,
+    was_last_write_slow: AtomicBool,
     /// Wakes the purging thread when the log closes.
     purge: (Mutex<bool>, Condvar),
     poisoned: Mutex<Option<String>>,
@@ -218,6 +219,7 @@ impl RaftEngineLog {
             queue: Mutex::default(),
             filled: Arc::default(),
             queued_bytes: AtomicUsize::new(0),
+            was_last_write_slow: AtomicBool::new(false),
             purge: (Mutex::new(false), Condvar::new()),
             poisoned: Mutex::new(None),
             next_submission: AtomicU64::new(1),
@@ -324,6 +326,10 @@ impl LogStore for RaftEngineLog {
             Err(e) => (Vec::new(), Err(e)),
         };
         inner.push(Item::new(group, submission, operations, result, done));
+    }
+
+    fn is_queueing(&self) -> bool {
+        self.queued_bytes() > 0 && self.inner.was_last_write_slow.load(Ordering::Relaxed)
     }
 
     fn queued_bytes(&self) -> usize {

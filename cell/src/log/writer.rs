@@ -8,12 +8,18 @@ use crate::{
 use kv::RangeId;
 use raft_engine::LogBatch;
 use runtime::watch::{self, Kind};
-use std::{collections::VecDeque, sync::atomic::Ordering};
+use std::{
+    collections::VecDeque,
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
+};
 
 /// Most bytes of one batch (it may pass it by one submission).
 const BATCH_BYTES_MAX: usize = 8 << 20;
 /// Most submissions of which synced entries stay in memory.
 const SYNCED_MAX: usize = 1 << 16;
+/// A disk that takes this long for a write and its sync is saturated.
+const SLOW_WRITE: Duration = Duration::from_millis(20);
 
 /// One submission in the queue.
 pub(super) struct Item {
@@ -43,7 +49,9 @@ pub(super) fn run(inner: &Inner) {
     // Submissions that are synced and may still be in memory, oldest first.
     let mut synced: VecDeque<(RangeId, u64)> = VecDeque::new();
     while let Some(mut items) = next(inner) {
+        let began = Instant::now();
         let written = write(inner, &mut items);
+        inner.was_last_write_slow.store(began.elapsed() >= SLOW_WRITE, Ordering::Relaxed);
         if let Err(e) = &written {
             inner.poison("log-writer", e.to_string());
         }

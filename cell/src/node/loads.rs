@@ -57,14 +57,31 @@ impl Cell {
 
         let load = CellLoad {
             cost_us: warm.iter().map(|(_, rates)| rates.cost_us).sum(),
-            hot: warm.iter().take(HOT_MAX).map(|(replica, rates)| replica.load.explain(*rates)).collect(),
+            hot: warm
+                .iter()
+                .take(HOT_MAX)
+                .map(|(replica, rates)| with_tasks(replica, replica.load.explain(*rates)))
+                .collect(),
             mergeable: self.inner.mergeable(),
+            is_machine_full: runtime::cores::is_machine_full(),
+            ..self.inner.queueing.lock().report()
         };
         (load != CellLoad::default()).then_some(load)
     }
 }
 
+fn with_tasks(replica: &Replica, load: RangeLoad) -> RangeLoad {
+    let [replication_percent, apply_percent] = replica.task_loads.percents();
+    RangeLoad { replication_percent, apply_percent, ..load }
+}
+
 impl Inner {
+    /// Called at each look of the maintenance.
+    pub(super) fn sample_queues(&self) {
+        let (admission, is_disk_queueing) = (self.config.admission.report(), self.shared.is_disk_queueing());
+        self.queueing.lock().sample(&admission, is_disk_queueing);
+    }
+
     pub(super) fn may_reshape(&self) -> bool {
         self.may_reshape.load(Ordering::Relaxed)
     }

@@ -1,6 +1,11 @@
 //! The state machine that openraft drives: tells the replica how far to apply its log.
+//!
+//! Apply runs in a task of its own when many entries are committed or the range is busy, so that the group replicates the next entries
+//! on another core. Otherwise it runs in the group's task, because waking a thread costs more than applying a few commands.
+//! Either way, a run begins only after the previous one has ended.
 
 use super::{LogId, StoredMembership, Types};
+use crate::load::TaskLoads;
 use futures::{Stream, StreamExt, future::BoxFuture};
 use openraft::{
     OptionalSend, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
@@ -8,8 +13,12 @@ use openraft::{
     storage::{EntryResponder, RaftStateMachine},
 };
 use std::{collections::VecDeque, io, sync::Arc};
+use tokio_util::task::AbortOnDropHandle;
 
-/// What applies a range's log. Called by one task, in log order.
+/// The default of `CellConfig::apply_task_entries_min`.
+pub(crate) const TASK_ENTRIES_MIN: u64 = 16;
+
+/// What applies a range's log. Calls come one at a time, in log order.
 pub trait Apply: Send + Sync {
     /// Applied log id and membership, as they are in the state store.
     fn applied(&self) -> (Option<LogId>, StoredMembership);
@@ -40,13 +49,45 @@ pub async fn wait_until_gone(alive: &Alive) {
 /// openraft's view of a replica.
 pub struct Machine {
     target: Arc<dyn Apply>,
-    _alive: Alive,
+    alive: Alive,
+    pub(super) loads: Arc<TaskLoads>,
+    task_entries_min: u64,
+    applied_index: u64,
 }
 
 impl Machine {
-    pub fn new(target: Arc<dyn Apply>, alive: Alive) -> Machine {
-        Machine { target, _alive: alive }
+    pub(crate) fn new(
+        target: Arc<dyn Apply>,
+        alive: Alive,
+        loads: Arc<TaskLoads>,
+        task_entries_min: u64,
+    ) -> Machine {
+        let applied_index = target.applied().0.map_or(0, |applied| applied.index);
+        Machine { target, alive, loads, task_entries_min, applied_index }
     }
+
+    fn is_worth_a_task(&self, through: u64) -> bool {
+        through.saturating_sub(self.applied_index) >= self.task_entries_min
+            || self.loads.is_busy() && runtime::cores::count() > 1
+    }
+
+    async fn apply_in_task(&self, through: u64) -> io::Result<u64> {
+        let (target, alive, loads) = (self.target.clone(), self.alive.clone(), self.loads.clone());
+        let task = tokio::spawn(async move {
+            let _alive = alive;
+            // tokio runs a new task next on the same thread. The log writes and messages that the group has deferred must start first.
+            tokio::task::yield_now().await;
+            loads.apply.measure(target.apply(through)).await
+        });
+
+        match AbortOnDropHandle::new(task).await {
+            Ok(applied) => applied,
+            Err(error) if error.is_panic() => Err(io::Error::other(error.to_string())),
+            // The runtime shuts down, and drops the group next.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
     fn snapshot(&self) -> SnapshotOf<Types, ()> {
         let (last_log_id, last_membership) = self.target.applied();
         Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: () }
@@ -83,7 +124,12 @@ impl RaftStateMachine<Types> for Machine {
         }
 
         loop {
-            let applied = self.target.apply(through).await?;
+            let applied = match self.is_worth_a_task(through) {
+                true => self.apply_in_task(through).await?,
+                false => self.target.apply(through).await?,
+            };
+            self.applied_index = applied;
+
             let done = responders.partition_point(|(index, _)| *index <= applied);
             responders.drain(..done).for_each(|(_, responder)| responder.send(()));
             if applied >= through {
@@ -95,6 +141,7 @@ impl RaftStateMachine<Types> for Machine {
         Builder(self.snapshot())
     }
     async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<Types>, (): ()) -> io::Result<()> {
+        self.applied_index = meta.last_log_id.map_or(0, |last| last.index);
         self.target.install(meta.last_log_id).await
     }
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, ()>>> {

@@ -65,6 +65,7 @@ pub(crate) async fn start(
     log.forget_leader();
     runtime::in_one_task(
         network.pace.first_slot(),
+        machine.loads.clone(),
         Box::pin(async {
             let pace = network.pace.clone();
             let raft = Raft::new(network.from_replica.0, CONFIG.clone(), network, log, machine).await?;

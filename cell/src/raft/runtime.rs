@@ -1,9 +1,9 @@
 //! Runs all tasks of one group inside one task of tokio.
 //!
 //! openraft passes each entry through five tasks. As tasks of tokio they would wake other threads at every step, which costs
-//! more than the steps do. Different groups still run in parallel.
+//! more than the steps do. Different groups still run in parallel, and so does the apply of a busy group (`machine`).
 
-use crate::panics;
+use crate::{load::TaskLoads, panics};
 use futures::{
     FutureExt, StreamExt,
     future::BoxFuture,
@@ -38,10 +38,15 @@ tokio::task_local! {
 }
 
 /// Runs `start`. What it spawns begins when it returns, and shares one task with everything that is spawned from there.
-pub(super) async fn in_one_task<F: Future>(first_tick: Instant, start: F) -> F::Output {
+pub(super) async fn in_one_task<F: Future>(
+    first_tick: Instant,
+    loads: Arc<TaskLoads>,
+    start: F,
+) -> F::Output {
     let collect = async { (start.await, SPAWNED.with(RefCell::take)) };
     let (started, tasks) = SPAWNED.scope(RefCell::default(), collect).await;
-    tokio::spawn(SPAWNED.scope(RefCell::new(tasks), FIRST_TICK.scope(first_tick, drive())));
+    let measured = async move { loads.replication.measure(drive()).await };
+    tokio::spawn(SPAWNED.scope(RefCell::new(tasks), FIRST_TICK.scope(first_tick, measured)));
     started
 }
 
@@ -190,7 +195,7 @@ mod tests {
 
     #[tokio::test]
     async fn tasks_and_their_children_share_one_task_and_survive_a_panic() {
-        let (broken, parent) = in_one_task(Instant::now(), async {
+        let (broken, parent) = in_one_task(Instant::now(), Arc::default(), async {
             let parent = async { (task::id(), GroupRuntime::spawn(async { task::id() }).await.unwrap()) };
             (GroupRuntime::spawn(async { panic!("planted") }), GroupRuntime::spawn(parent))
         })
@@ -203,7 +208,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn no_wake_up_from_another_thread_is_lost() {
-        let (first, mut last) = in_one_task(Instant::now(), async {
+        let (first, mut last) = in_one_task(Instant::now(), Arc::default(), async {
             let (first, mut last) = mpsc::channel(1);
             for _ in 0..3 {
                 let (to, next) = mpsc::channel(1);

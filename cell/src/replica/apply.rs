@@ -38,6 +38,31 @@ pub enum ApplyError {
     Violation { index: u64, why: Violation },
 }
 
+/// A log entry with its command, which is decoded only once.
+pub struct Decoded {
+    entry: Entry,
+    /// `None`: the entry carries no command. Judging the entry reports an error.
+    command: Option<Result<Command, prost::DecodeError>>,
+}
+
+impl Decoded {
+    pub fn new(entry: Entry) -> Decoded {
+        let command = match &entry.payload {
+            EntryPayload::Normal(data) => Some(Command::decode(data.0.clone())),
+            _ => None,
+        };
+        Decoded { entry, command }
+    }
+
+    /// The command and its encoded size, if the entry has a valid one.
+    pub(super) fn command(&self) -> Option<(&Command, usize)> {
+        match (&self.command, &self.entry.payload) {
+            (Some(Ok(command)), EntryPayload::Normal(data)) => Some((command, data.0.len())),
+            _ => None,
+        }
+    }
+}
+
 /// Whether a lease may follow `current`. The one rule by which leases change; see `kv::lease`.
 pub fn may_follow(current: &Lease, range: &RangeDescriptor, change: &LeaseChange) -> bool {
     let new = &change.lease;
@@ -130,18 +155,20 @@ impl Applying {
     }
 
     /// Decides what a run of entries does, without changing anything yet.
-    pub(super) fn judge(&self, entries: &[Entry]) -> Result<(Applying, Run), ApplyError> {
+    pub(super) fn judge(&self, entries: Vec<Decoded>) -> Result<(Applying, Run), ApplyError> {
         let (mut next, mut run) = (self.clone(), Run::default());
 
         // openraft may ask again for what a former run has written.
-        for entry in entries.iter().skip_while(|entry| entry.log_id.index <= self.applied.log_id().index) {
+        let applied = self.applied.log_id().index;
+        for decoded in entries.into_iter().skip_while(|decoded| decoded.entry.log_id.index <= applied) {
+            let entry = &decoded.entry;
             let broken = |why| ApplyError::Violation { index: entry.log_id.index, why };
             invariants::entry_follows(&entry.log_id, &next.applied.log_id()).map_err(broken)?;
             if entry.log_id.committed_leader_id() != next.applied.log_id().committed_leader_id() {
                 Arc::make_mut(&mut next.term_starts).push(&entry.log_id);
                 next.term_starts.put(&mut run.local, next.descriptor.id());
             }
-            next.entry(entry, &mut run)?;
+            next.entry(decoded, &mut run)?;
         }
 
         let index = next.applied.log_id().index;
@@ -153,19 +180,13 @@ impl Applying {
     ///
     /// # Errors
     /// The replica must stop: it can neither apply nor skip the entry.
-    pub fn entry(&mut self, entry: &Entry, run: &mut Run) -> Result<(), ApplyError> {
-        match &entry.payload {
-            EntryPayload::Blank => {}
-            EntryPayload::Membership(m) => {
-                self.membership = StoredMembership::new(Some(entry.log_id), m.clone());
-                state::put_membership(&mut run.local, self.descriptor.id(), &self.membership);
-            }
-            EntryPayload::Normal(data) => {
-                let index = entry.log_id.index;
-                let command = Command::decode(data.0.clone())
-                    .map_err(|e| ApplyError::Decode { index, why: e.to_string() })?;
-                self.command(index, command, run)?;
-            }
+    pub fn entry(&mut self, Decoded { entry, command }: Decoded, run: &mut Run) -> Result<(), ApplyError> {
+        if let Some(command) = command {
+            let index = entry.log_id.index;
+            self.command(index, command.map_err(|e| ApplyError::Decode { index, why: e.to_string() })?, run)?;
+        } else if let EntryPayload::Membership(membership) = entry.payload {
+            self.membership = StoredMembership::new(Some(entry.log_id), membership);
+            state::put_membership(&mut run.local, self.descriptor.id(), &self.membership);
         }
         self.applied.set_log_id(&entry.log_id);
         Ok(())
@@ -406,7 +427,7 @@ mod tests {
     fn give(a: &mut Applying, index: u64, c: Command) -> Result<(Vec<WriteBatch>, Vec<Effect>), ApplyError> {
         let entry = entry(index, &c);
         let mut run = Run::default();
-        a.entry(&entry, &mut run)?;
+        a.entry(Decoded::new(entry), &mut run)?;
         Ok(a.finish(run))
     }
     fn change(lease: Lease, transfer: bool) -> Option<Change> {

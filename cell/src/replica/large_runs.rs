@@ -1,9 +1,7 @@
 //! Decides how the apply of a large run of entries competes with statements. Nothing here changes what is applied.
 
-use super::Replica;
-use crate::raft::{Entry, EntryPayload};
-use kv::{Bytes, Lease, Timestamp, command::Command};
-use prost::Message;
+use super::{Replica, apply::Decoded};
+use kv::{Lease, Timestamp};
 use runtime::background::Class;
 use std::time::Duration;
 
@@ -23,21 +21,14 @@ impl Replica {
 }
 
 /// `None`: the run is small. No apply waits for a turn, but one that only jobs and clean-ups make large is charged to their share.
-pub(super) fn class_of(entries: &[Entry]) -> Option<Class> {
-    let commands = entries.iter().filter_map(|entry| match &entry.payload {
-        EntryPayload::Normal(data) => Some(&data.0),
-        _ => None,
-    });
-    if commands.clone().map(Bytes::len).sum::<usize>() < LARGE_RUN_BYTES_MIN {
+pub(super) fn class_of(entries: &[Decoded]) -> Option<Class> {
+    let commands = entries.iter().filter_map(Decoded::command);
+    if commands.clone().map(|(_, bytes)| bytes).sum::<usize>() < LARGE_RUN_BYTES_MIN {
         return None;
     }
 
-    let is_of_statement = |bytes: &&Bytes| {
-        // The apply reports a command that does not decode.
-        let command = Command::decode(Bytes::clone(bytes)).unwrap_or_default();
-        !command.is_ingested && !command.is_clean_up
-    };
-    let statement_bytes: usize = commands.filter(is_of_statement).map(Bytes::len).sum();
+    let of_statements = commands.filter(|(command, _)| !command.is_ingested && !command.is_clean_up);
+    let statement_bytes: usize = of_statements.map(|(_, bytes)| bytes).sum();
     Some(if statement_bytes < LARGE_RUN_BYTES_MIN { Class::Awaited } else { Class::Long })
 }
 
@@ -50,15 +41,16 @@ fn spare_time(lease: &Lease, now: Timestamp, max_offset_ns: u64) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::{Data, log_id};
-    use kv::command::Change;
+    use crate::raft::{Data, Entry, EntryPayload, log_id};
+    use kv::command::{Change, Command};
+    use prost::Message;
 
     fn entry(command: &Command) -> Entry {
         Entry { log_id: log_id(1, 1, 1), payload: EntryPayload::Normal(Data(command.encode_to_vec().into())) }
     }
 
     fn class(run: [&Command; 2]) -> Option<Class> {
-        class_of(&run.map(entry))
+        class_of(&run.map(entry).map(Decoded::new))
     }
 
     fn write(bytes: usize) -> Command {

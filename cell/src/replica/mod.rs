@@ -219,8 +219,8 @@ pub trait Host: Send + Sync {
         lead: bool,
         granted: bool,
     ) -> BoxFuture<'_, io::Result<()>>;
-    /// Evaluates a batch that a replica sends to itself, and only logs a failure. The batch does not count as use of the range.
-    fn evaluate_own(&self, batch: kv::BatchRequest) -> BoxFuture<'_, ()>;
+    /// Evaluates a request that a replica sends to itself, and only logs a failure. The request does not count as use of the range.
+    fn evaluate_own(&self, range: RangeId, request: kv::Request) -> BoxFuture<'_, ()>;
     /// A new range id.
     fn range_id(&self) -> BoxFuture<'_, Result<RangeId, KvError>>;
     /// Makes the state durable, off the runtime's threads where there are others.

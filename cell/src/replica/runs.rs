@@ -4,7 +4,7 @@
 
 use super::{
     LEASE, Replica,
-    apply::{ApplyError, Applying, Effect, Run},
+    apply::{ApplyError, Applying, Decoded, Effect, Run},
     fault::Suspect,
     large_runs, next_run,
     proposals::Fate,
@@ -14,7 +14,7 @@ use super::{
 use crate::{
     injected::{self, FaultKind},
     panics,
-    raft::{Entry, LogId, RaftEntry, StoredMembership, log::io_error, machine::Apply, memory::Reservation},
+    raft::{Entry, LogId, StoredMembership, log::io_error, machine::Apply, memory::Reservation},
 };
 use futures::future::BoxFuture;
 use kv::{command::Split, lock_handover::LockHandover, timestamp::CLOSED_LAG_NS};
@@ -50,7 +50,8 @@ impl Replica {
             return Ok(());
         }
 
-        let (entries, memory) = next_run::read(&self.log, first, through).await?;
+        let blank = |entries: &mut [Entry]| self.shared.skipped.blank(self.range_id, entries);
+        let (entries, memory) = next_run::read(&self.log, first, through, blank).await?;
         match large_runs::class_of(&entries) {
             Some(class) if self.is_raft_leader() => {
                 let applying = self.apply_run(entries, Some(class), memory);
@@ -62,12 +63,10 @@ impl Replica {
 
     async fn apply_run(
         &self,
-        mut entries: Vec<Entry>,
+        entries: Vec<Decoded>,
         class: Option<Class>,
         memory: Option<Reservation>,
     ) -> io::Result<()> {
-        self.shared.skipped.blank(self.range_id, &mut entries);
-        let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
         let (next, mut run) = self.judge(entries, class).await.map_err(|e| self.apply_failed(e))?;
         // A merge waits for the apply of its right range, which may need the memory.
@@ -109,7 +108,7 @@ impl Replica {
         if let Some(right) = absorbed {
             self.host()?.forget(self.range_id, right).await.map_err(io_error)?;
         }
-        tracing::trace!(range = %self.range_id, %last, "applied");
+        tracing::trace!(range = %self.range_id, last = %next.applied.log_id(), "applied");
         self.shared.counters.entries_applied.fetch_add(count, Ordering::Relaxed);
         self.shared.counters.runs_applied.fetch_add(1, Ordering::Relaxed);
         Ok(())
@@ -122,10 +121,14 @@ impl Replica {
     }
 
     /// Judges a large run as background work: its commands are expanded and checked row by row.
-    async fn judge(&self, entries: Vec<Entry>, class: Option<Class>) -> Result<(Applying, Run), ApplyError> {
+    async fn judge(
+        &self,
+        entries: Vec<Decoded>,
+        class: Option<Class>,
+    ) -> Result<(Applying, Run), ApplyError> {
         let before = self.applying.lock().clone();
-        let Some(class) = class else { return before.judge(&entries) };
-        self.shared.blocking.run_in_background(class, move || before.judge(&entries)).await
+        let Some(class) = class else { return before.judge(entries) };
+        self.shared.blocking.run_in_background(class, move || before.judge(entries)).await
     }
 
     fn is_apply_paused(&self) -> bool {
@@ -139,7 +142,8 @@ impl Replica {
 
     /// Runs a step of the state machine. openraft would not notice its panic before the next entry.
     async fn apply_guarded(&self, step: impl Future<Output = io::Result<()>>) -> io::Result<()> {
-        *self.in_progress.lock() = Some(stall::RunInProgress::begin());
+        let earlier = self.in_progress.lock().replace(stall::RunInProgress::begin());
+        assert!(earlier.is_none(), "a range applies one run at a time");
         let outcome = panics::catch_async(step).await;
         *self.in_progress.lock() = None;
 
@@ -222,6 +226,7 @@ impl Replica {
             }
             if before.store_id != lease.store_id {
                 self.load.restart();
+                self.task_loads.restart();
             }
             self.order_floor.fetch_max(lease_index + 1, Ordering::AcqRel);
             self.shared.counters.leases_acquired.fetch_add(1, Ordering::Relaxed);
@@ -244,6 +249,7 @@ impl Replica {
     async fn split_applied(&self, split: Split, right: LocalState) -> io::Result<()> {
         let host = self.host()?;
         self.load.restart();
+        self.task_loads.restart();
         let concurrency = self.concurrency.on_split(&split, right.applied.closed);
         let lead = right.replica_on(self.shared.store_id).is_some_and(|r| r.0 == split.right_leader);
         let granted = self.granted.load(Ordering::Acquire) > 0;

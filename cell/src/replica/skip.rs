@@ -4,7 +4,11 @@
 //! `meridian cell repair --skip-failed-commands` verifies that no replica has applied it, and has every cell record it. All replicas
 //! then apply a blank entry in its place, and thus stay identical. The log itself is not changed.
 
-use super::{apply::Applying, repair::position, state::LocalState};
+use super::{
+    apply::{Applying, Decoded},
+    repair::position,
+    state::LocalState,
+};
 use crate::{
     panics,
     raft::{Entry, EntryPayload, codec},
@@ -70,6 +74,6 @@ impl SkippedCommands {
 
 /// `None`: the entry fails a check.
 fn state_after(state: &Applying, entry: &Entry) -> Option<Applying> {
-    let (after, run) = panics::catch(|| state.judge(std::slice::from_ref(entry))).ok()?.ok()?;
+    let (after, run) = panics::catch(|| state.judge(vec![Decoded::new(entry.clone())])).ok()?.ok()?;
     run.blocks.iter().all(|(block, span)| block.check(span, || ()).is_ok()).then_some(after)
 }

@@ -23,6 +23,7 @@ mod placement_load;
 mod placement_rebuild;
 mod quarantine;
 mod past_reads;
+mod queueing;
 mod quiet;
 mod raft_executor;
 mod raft_leases;

@@ -75,6 +75,38 @@ async fn the_runtime_and_the_range_go_on_while_the_leaseholders_store_blocks() {
     assert_eq!(*on_runtime.lock(), []);
 }
 
+/// The store blocks the very task that applies, as a long computation would.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_group_replicates_while_its_apply_task_is_held() {
+    let (gate, held) = (Arc::new(RwLock::new(())), Arc::new(Mutex::new(0)));
+    let shared = (gate.clone(), held.clone());
+    let c = Cluster::started_with(move |config| {
+        let (store, (gate, held)) = (config.store_id, shared.clone());
+        config.apply_task_entries_min = 1;
+        hook(config, move |call| {
+            if call == Call::WriteRows && store != StoreId(1) && gate.try_read().is_err() {
+                *held.lock() += 1;
+                tokio::task::block_in_place(|| drop(gate.blocking_read()));
+            }
+        });
+    })
+    .await;
+    insist(&c, Request::AdminTransferLease(AdminTransferLease { key: key(0), target_store: 1 })).await;
+
+    let blocked = gate.write().await;
+    insist(&c, put(0)).await;
+    until("both followers are held", 120, || *held.lock() == 2).await;
+    for n in 1..=20 {
+        insist(&c, put(n)).await;
+    }
+    let applied = |store: u64| c.statuses(FIRST)[&store].applied_index;
+    assert!(applied(2).max(applied(3)) + 20 <= applied(1));
+
+    drop(blocked);
+    let last = applied(1);
+    until("they catch up", 120, || applied(2).min(applied(3)) >= last).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_cell_that_stops_while_it_installs_a_snapshot_starts_again() {
     let (gate, is_installing) = (Arc::new(RwLock::new(())), Arc::new(Notify::new()));

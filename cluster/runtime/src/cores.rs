@@ -2,10 +2,11 @@
 
 use std::num::NonZero;
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 /// The bits of an `f64`. Zero: nobody has reported a share.
 static SHARE: AtomicU64 = AtomicU64::new(0);
+static IS_MACHINE_FULL: AtomicBool = AtomicBool::new(false);
 
 /// In cores, and so possibly a fraction. It changes with the limit.
 pub fn share() -> f64 {
@@ -24,6 +25,15 @@ pub fn count() -> usize {
 pub fn set_limit(limit: Option<f64>) {
     let processors = processors().unwrap_or_else(seen_by_libraries);
     SHARE.store(share_of(processors, limit).to_bits(), Relaxed);
+}
+
+/// Whether this and other processes leave no processor of the machine idle.
+pub fn is_machine_full() -> bool {
+    IS_MACHINE_FULL.load(Relaxed)
+}
+
+pub fn set_machine_full(is_full: bool) {
+    IS_MACHINE_FULL.store(is_full, Relaxed);
 }
 
 /// The number by which libraries size themselves: the limit at the first call, rounded down.

@@ -189,6 +189,7 @@ pub struct HotRangeRow {
     pub leaseholder: String,
     pub leaseholder_region: String,
     pub cell_cpu_percent: u32,
+    pub cell_queue_percent: u32,
     pub load: kv::load::RangeLoad,
 }
 

@@ -11,6 +11,7 @@ use tables::SessionCatalog;
 pub(super) fn hot_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: Vec<HotRangeRow>) {
     let (snapshot, sees) = (&catalog.snapshot, audience::sees_domicile(catalog));
     let bigint = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
+    let integer = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
 
     for range in ranges.into_iter().filter(|range| sees(range.domicile_id)) {
         let load = range.load;
@@ -23,10 +24,12 @@ pub(super) fn hot_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: 
             range_id: bigint(load.range_id), domicile: range.domicile, database: database.map(|d| d.name.clone()),
             table_name: table.map(|t| t.name.clone()), index_name: index.map(|i| i.name.clone()),
             leaseholder: range.leaseholder, leaseholder_region: range.leaseholder_region,
-            cell_cpu_percent: i32::try_from(range.cell_cpu_percent).unwrap_or(i32::MAX),
+            cell_cpu_percent: integer(range.cell_cpu_percent),
             cpu_ms_per_second: Datum::Float8(load.cost_us as f64 / 1e3),
             reads_per_second: bigint(load.reads), writes_per_second: bigint(load.writes),
             pattern: pattern.map(str::to_owned), remedy: remedy.map(str::to_owned),
+            cell_queue_percent: integer(range.cell_queue_percent),
+            replication_percent: integer(load.replication_percent), apply_percent: integer(load.apply_percent),
         });
     }
 }

@@ -29,6 +29,14 @@ pub struct CellLoad {
     /// Some of its ranges that could be merged into their left neighbours. They take turns.
     #[prost(uint64, repeated, tag = "3")]
     pub mergeable: Vec<u64>,
+    /// The share of the last 30 seconds in which requests queued for a processor, and for the disk. Since release 0.10.
+    #[prost(uint32, tag = "1090")]
+    pub cpu_queue_percent: u32,
+    #[prost(uint32, tag = "1091")]
+    pub disk_queue_percent: u32,
+    /// The cell's machine has no idle processor, whichever processes use them.
+    #[prost(bool, tag = "1092")]
+    pub is_machine_full: bool,
 }
 
 /// All figures are for one second.
@@ -54,4 +62,28 @@ pub struct RangeLoad {
     pub table_id: u32,
     #[prost(uint32, tag = "8")]
     pub index_id: u32,
+    /// The share of one core that the range's replication uses at the leaseholder, and that its apply uses. Since release 0.10.
+    #[prost(uint32, tag = "1090")]
+    pub replication_percent: u32,
+    #[prost(uint32, tag = "1091")]
+    pub apply_percent: u32,
+    /// The most frequent `Header::gateway_store` among the batches of clients. Since release 0.10.
+    #[prost(uint64, tag = "20")]
+    pub gateway_store: u64,
+    /// Its share of these batches, or 0 if there are too few samples to tell.
+    #[prost(uint32, tag = "21")]
+    pub gateway_percent: u32,
+}
+
+impl CellLoad {
+    pub fn queue_percent(&self) -> u32 {
+        self.cpu_queue_percent.max(self.disk_queue_percent)
+    }
+}
+
+impl RangeLoad {
+    /// The load of the range's busier task. Neither task can use more than one core.
+    pub fn task_percent(&self) -> u32 {
+        self.replication_percent.max(self.apply_percent)
+    }
 }

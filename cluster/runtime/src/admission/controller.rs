@@ -81,6 +81,8 @@ pub struct Tally {
 /// What a controller shows of itself.
 #[derive(Clone, Copy, Debug)]
 pub struct Report {
+    /// All statements and batches so far, without background work.
+    pub requests: u64,
     /// How long after their time tasks have run lately. Zero without a stream of requests.
     pub lateness: Duration,
     /// The part of the processors that background work may take.
@@ -261,6 +263,7 @@ impl Admission {
     pub fn report(&self) -> Report {
         let state = self.state.lock();
         Report {
+            requests: self.requests.load(Relaxed),
             lateness: state.queue.lateness,
             background_share: state.allowance.share(),
             classes: state.classes,

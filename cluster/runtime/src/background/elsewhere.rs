@@ -7,6 +7,6 @@ pub(super) fn lengthen_time_slice() -> io::Result<()> {
     Err(Unsupported.into())
 }
 
-pub(super) fn time_on_core() -> io::Result<Duration> {
+pub fn time_on_core() -> io::Result<Duration> {
     Err(Unsupported.into())
 }

@@ -18,7 +18,7 @@ pub(super) fn lengthen_time_slice() -> io::Result<()> {
 
 /// The processor time that the calling thread has used.
 #[allow(unsafe_code)]
-pub(super) fn time_on_core() -> io::Result<Duration> {
+pub fn time_on_core() -> io::Result<Duration> {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // Safety: the kernel writes only this structure.
     checked(unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) }.into())?;

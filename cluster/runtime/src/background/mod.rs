@@ -16,5 +16,6 @@ mod pace;
 mod threads;
 
 pub use crate::admission::Class;
+pub use kernel::time_on_core;
 pub use pace::{Paced, due_in, offer_core, step};
 pub use threads::{is_beside_statements, run_blocking};
