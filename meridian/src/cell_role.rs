@@ -12,6 +12,7 @@ use crate::traffic::{Counted, Meter};
 use crate::wiring::{CellSettings, SqlCatalog};
 use crate::{cell_tasks, faults, metrics, remote, sql, store, wan};
 use anyhow::Context;
+use backup::SiteAccess;
 use cell::{
     columnar::ColumnarLimits,
     injected::InjectedFaults,
@@ -90,8 +91,11 @@ pub struct Options {
     #[arg(long)]
     certs: PathBuf,
     /// Carries a router that listens here
-    #[arg(long)]
+    #[arg(long, env = "MERIDIAN_CELL_LISTEN_SQL")]
     listen_sql: Option<SocketAddr>,
+    /// That router leaves backups and restores to other routers, so it needs no access to backup sites
+    #[arg(long, env = "MERIDIAN_NO_BACKUPS")]
+    no_backups: bool,
     /// Address for browsers: that router serves the console there, over TLS with the certificate that SQL clients see
     #[arg(long, requires = "listen_sql")]
     listen_console: Option<SocketAddr>,
@@ -486,6 +490,7 @@ async fn serve_sql(
     }
 
     let store = node.cell().map_or(StoreId(0), |cell| cell.store_id());
+    node.db.set_gateway_store(store);
     let cell = RelayCell { store, region: options.region.clone() };
     let parts = sql::Parts {
         db: node.db.clone(),
@@ -493,6 +498,7 @@ async fn serve_sql(
         local_cells: None,
         traffic: Counted::Everywhere(node.peers.clone()),
         relays: Arc::new(OwnRelay { cell, relay, peers: node.peers.clone() }),
+        backup_sites: if options.no_backups { SiteAccess::Unavailable } else { SiteAccess::Available },
         spill_directory: Some(options.store.join(sql::SPILL)),
         query_memory: crate::queries::shared_memory(options.memory / 4),
     };

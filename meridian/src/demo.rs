@@ -217,6 +217,7 @@ async fn start(
             local_cells: Some(cluster.local_cells()),
             traffic: Counted::Here(cluster.peers.traffic().clone()),
             relays: relays.seen_from(region),
+            backup_sites: backup::SiteAccess::Available,
             spill_directory: Some(options.data_dir.join(region).join("spill")),
             query_memory: query_memory.clone(),
         };

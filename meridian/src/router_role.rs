@@ -131,6 +131,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         local_cells: None,
         traffic: Counted::Everywhere(peers.clone()),
         relays: peers.clone(),
+        backup_sites: backup::SiteAccess::Available,
         spill_directory: options.spill_dir.clone(),
         query_memory: crate::queries::shared_memory(memory_bytes / 2),
     };

@@ -37,6 +37,7 @@ pub struct Parts {
     pub traffic: Counted,
     /// The way to other routers.
     pub relays: Arc<dyn Relays>,
+    pub backup_sites: backup::SiteAccess,
 }
 
 /// A router, and the upkeep that must run beside it.
@@ -53,6 +54,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
         catalog.service_jobs(),
         parts.domiciles,
         buckets,
+        parts.backup_sites,
     );
     catalog.serve(backups.clone());
     let options = RouterOptions { backups: Some(backups), ..options };
@@ -141,6 +143,7 @@ mod tests {
             db: cluster.db(region),
             domiciles: Arc::new(CatalogDomiciles(cluster.domiciles())),
             spill_directory: None,
+            backup_sites: backup::SiteAccess::Available,
             query_memory: crate::queries::shared_memory(0),
             local_cells: Some(cluster.local_cells()),
             traffic: Counted::Here(cluster.peers.traffic().clone()),

@@ -96,5 +96,7 @@ def compare(options, servers):
     print(f"{'beside a reader':32}  seconds  p99_before_ms  p99_during_ms   p99_after_ms  p99_ratio  stolen")
     theirs = build_beside_reader(servers, "PostgreSQL", servers.postgres, options.rows)
     near = build_beside_reader(servers, "Meridian, at the leaseholder", cells_by_lease(servers)[0], options.rows)
-    far = build_beside_reader(servers, "Meridian, at another cell", cells_by_lease(servers)[1], options.rows)
+    servers.ask("select count(*) from big")  # Only a range that is awake has a lease to pin.
+    with servers.leases_in_place():
+        far = build_beside_reader(servers, "Meridian, at another cell", cells_by_lease(servers)[1], options.rows)
     print(f"Meridian takes {near / theirs:.1f} and {far / theirs:.1f} times as long")

@@ -56,8 +56,11 @@ def short_transactions(options, servers, case):
     print(f"\nleases: {leases}\n{short.HEADING}")
     for clients in options.clients:
         peer = servers.postgres if case in ("select1", "read", "text") else servers.quorum
-        listeners = servers.listeners() if (case, clients) == ("read", 8) else []
-        short.compare(options, [peer, servers.meridian, *listeners], case, clients)
+        if (case, clients) == ("read", 8):
+            with servers.leases_in_place():
+                short.compare(options, [peer, servers.meridian, *servers.listeners()], case, clients)
+        else:
+            short.compare(options, [peer, servers.meridian], case, clients)
     if (now := servers.leases()) != leases:
         print(f"leases at the end: {now}")
 

@@ -6,6 +6,7 @@ import re
 import signal
 import subprocess
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -181,6 +182,17 @@ class Servers:
         if list((now := holders()).values()) != [holder]:
             print(f"the database is not one range in {holder}; its leases are {now}")
         for number in ranges:
+            self.cluster.administer("unpin", "--range", str(number))
+
+    @contextmanager
+    def leases_in_place(self) -> Iterator[None]:
+        """Pins the leases where they are. Otherwise they would follow a client that measures another cell."""
+        held = self.ask("""select distinct range_id, leaseholder from meridian_catalog.table_ranges
+            where database = current_database() and leaseholder is not null""")
+        for number, holder in held:
+            self.cluster.administer("pin", holder.removeprefix("s"), "--range", str(number))
+        yield
+        for number, _ in held:
             self.cluster.administer("unpin", "--range", str(number))
 
     def leases(self):

@@ -99,6 +99,7 @@ LONG = {
     "copies": "scripts/test-copies.sh",
     "chaos": 'scripts/test-chaos.sh "$@"',
     "healing": 'scripts/test-healing.sh "$@"',
+    "leases": "scripts/test-leases.sh",
     "cuts": "scripts/test-cuts.sh",
     "alerts": "scripts/test-alerts.sh",
     "chrony": "scripts/test-chrony.sh",

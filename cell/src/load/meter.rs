@@ -145,7 +145,9 @@ impl Meter {
     pub(crate) fn explain(&self, rates: RangeLoad) -> RangeLoad {
         let sampled = self.samples();
         let (table_id, index_id) = samples::main_index(&sampled).unwrap_or_default();
-        RangeLoad { pattern: samples::pattern(&sampled) as i32, table_id, index_id, ..rates }
+        let (gateway_store, gateway_percent) = samples::main_gateway(&sampled).unwrap_or_default();
+        let pattern = samples::pattern(&sampled) as i32;
+        RangeLoad { pattern, table_id, index_id, gateway_store, gateway_percent, ..rates }
     }
 
     /// A cut behind this key would divide the load. It may be no key of a row.
@@ -228,7 +230,8 @@ fn sample_of(batch: &BatchRequest, work: Work) -> Option<Sample> {
     let last = batch.iter().map(Request::span).map(|span| span.end.max(span.start)).max()?;
     let copy = |key: Key| Key::copy_from_slice(&key[..key.len().min(KEY_BYTES_MAX)]);
     let weight = if work == Work::Write { BATCH_US + REPLICATION_US } else { BATCH_US };
-    Some(Sample { first: copy(first), last: copy(last), weight })
+    let gateway_store = batch.header.is_for_client().then_some(batch.header.gateway_store);
+    Some(Sample { first: copy(first), last: copy(last), weight, gateway_store })
 }
 
 /// Scatters numbers, so that samples do not fall in step with the statements of a transaction.
@@ -282,6 +285,19 @@ mod tests {
         serve(&meter, 12, &header, |_| Request::Put(Put { key: row(3), ..Default::default() })).await;
         let load = meter.explain(meter.rates(RangeId(7)).unwrap());
         assert_eq!((load.reads, load.writes, load.pattern()), (0, 1_000, Pattern::OneKey));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_the_batches_of_clients_name_a_gateway() {
+        let meter = Meter::default();
+        for (principal, gateway_store, expected) in
+            [("ann", 2, (2, 100)), ("ann", 0, (0, 100)), ("system", 2, (0, 0))]
+        {
+            let header = Header { principal: principal.into(), gateway_store, ..Default::default() };
+            serve(&meter, 12, &header, get).await;
+            let load = meter.explain(meter.rates(RangeId(7)).unwrap());
+            assert_eq!((load.gateway_store, load.gateway_percent), expected);
+        }
     }
 
     #[tokio::test(start_paused = true)]

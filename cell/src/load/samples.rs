@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 
 /// Fewer samples say nothing.
 const SAMPLES_MIN: usize = 32;
+/// Fewer samples of clients name no gateway. The clean-up after commits can make up most of a range's batches.
+const CLIENT_SAMPLES_MIN: u32 = 12;
 /// Each side of a cut must have this part of the weight for itself.
 const SIDE_DIVISOR: u64 = 8;
 
@@ -22,6 +24,8 @@ pub(super) struct Sample {
     pub last: Key,
     /// Its estimated cost.
     pub weight: u64,
+    /// The batch's `Header::gateway_store`, or `None` if no client has sent it.
+    pub gateway_store: Option<u64>,
 }
 
 /// The weights that a cut would leave.
@@ -88,6 +92,18 @@ pub(super) fn main_index(samples: &[Sample]) -> Option<(TableId, IndexId)> {
     weights.into_iter().max_by_key(|(_, weight)| *weight).map(|(index, _)| index)
 }
 
+/// The gateway that has sent most of the clients' batches, and its share of them in percent.
+pub(super) fn main_gateway(samples: &[Sample]) -> Option<(u64, u32)> {
+    let mut counts: BTreeMap<u64, u32> = BTreeMap::new();
+    for store in samples.iter().filter_map(|sample| sample.gateway_store) {
+        *counts.entry(store).or_default() += 1;
+    }
+
+    let total: u32 = counts.values().sum();
+    let (store, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+    (total >= CLIENT_SAMPLES_MIN).then_some((store, count * 100 / total))
+}
+
 fn index_of(sample: &Sample) -> Option<(TableId, IndexId)> {
     key::split_prefix(&sample.first).ok().map(|(_, table, index, _)| (table, index))
 }
@@ -126,7 +142,10 @@ mod tests {
 
     /// Takes the first and the last key of each of 64 batches.
     fn sampled(keys: impl Fn(u64) -> (Key, Key)) -> Vec<Sample> {
-        (0..64).map(keys).map(|(first, last)| Sample { first, last, weight: 1 }).collect()
+        (0..64)
+            .map(keys)
+            .map(|(first, last)| Sample { first, last, weight: 1, gateway_store: None })
+            .collect()
     }
 
     /// Each number below 64 once, out of order.

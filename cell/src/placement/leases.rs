@@ -6,8 +6,9 @@
 //! ```text
 //! pin      a lease goes where an administrator wants it
 //! shed     a busy cell that does not say what its leases cost gives a share of them to a calmer one; for others see `relief`
-//! gather   a domicile's leases go to the cell that has most of them, if it could do the work of both cells
-//! even     a whole domicile goes to a cell with far fewer leases, under the same condition, unless it is its cell's main work
+//! follow   a lease goes to the cell whose router sends most of its requests, if that cell could do the work of both
+//! gather   a domicile's other leases go to the cell that has most of those in use, under the same condition
+//! even     a whole domicile that is not in use goes to a cell with far fewer leases, under the same condition
 //! ```
 
 use kv::{DomicileId, RangeId, StoreId};
@@ -19,9 +20,7 @@ pub(super) const BUSY_PERCENT: u32 = 75;
 /// It sheds leases only to a cell that uses so much less.
 const GAP_PERCENT: u32 = 30;
 /// Two cells' work fits into one up to this sum. The distance to `BUSY_PERCENT` keeps leases from going back and forth.
-const FITS_PERCENT: u32 = 60;
-/// A cell that uses less has no main work.
-const IDLE_PERCENT: u32 = 10;
+pub(super) const FITS_PERCENT: u32 = 60;
 /// Moves of one round.
 pub(super) const MOVES_MAX: usize = 32;
 
@@ -38,6 +37,17 @@ pub struct HeldLease {
     pub is_measured: bool,
     /// 0 unless its cell names the range as hot.
     pub cost_us: u64,
+    /// `LeaseHistory` fills it in.
+    pub usage: Usage,
+}
+
+/// How clients have used a range in the last minutes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Usage {
+    Idle,
+    InUse,
+    /// Most requests come from the router within this cell, which is called the range's gateway.
+    Through(StoreId),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +64,6 @@ pub fn advise_leases(leases: &[HeldLease], cpu_percent: BTreeMap<StoreId, u32>) 
     let mut round = Round { cpu_percent, ..Default::default() };
     for lease in leases {
         *round.counts.entry(lease.holder).or_default() += 1;
-        *round.costs_us.entry(lease.holder).or_default() += lease.cost_us;
     }
 
     let mut by_cell: BTreeMap<StoreId, Vec<&HeldLease>> = BTreeMap::new();
@@ -70,10 +79,11 @@ pub fn advise_leases(leases: &[HeldLease], cpu_percent: BTreeMap<StoreId, u32>) 
 
     by_cell.iter().for_each(|(cell, held)| round.shed(*cell, held));
     for group in by_domicile.values() {
-        if group.iter().all(|lease| lease.holder == group[0].holder) {
+        if group.iter().all(|lease| lease.holder == group[0].holder && lease.usage == Usage::Idle) {
             round.even(group);
         } else {
-            round.gather(group);
+            let holders: Vec<StoreId> = group.iter().map(|lease| round.follow(lease)).collect();
+            round.gather(group, &holders);
         }
     }
 
@@ -81,13 +91,19 @@ pub fn advise_leases(leases: &[HeldLease], cpu_percent: BTreeMap<StoreId, u32>) 
     round.moves
 }
 
+/// How strongly a cell attracts the other leases of a domicile. Earlier fields count first.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Weight {
+    at_gateway: usize,
+    in_use: usize,
+    leases: usize,
+}
+
 #[derive(Default)]
 struct Round {
     cpu_percent: BTreeMap<StoreId, u32>,
     /// Leases of each cell after the moves so far.
     counts: BTreeMap<StoreId, usize>,
-    /// Of the leases that each cell had when the round began.
-    costs_us: BTreeMap<StoreId, u64>,
     /// For each cell, those that have given it a lease.
     givers: BTreeMap<StoreId, BTreeSet<StoreId>>,
     moves: Vec<LeaseMove>,
@@ -112,28 +128,41 @@ impl Round {
         }
     }
 
-    fn gather(&mut self, group: &[&HeldLease]) {
-        // A lease that must not move outweighs the others.
-        let mut weights: BTreeMap<StoreId, usize> = BTreeMap::new();
-        for lease in group {
-            *weights.entry(lease.holder).or_default() +=
-                if lease.candidates.is_empty() { group.len() } else { 1 };
+    /// Returns the cell that holds the lease afterwards.
+    fn follow(&mut self, lease: &HeldLease) -> StoreId {
+        match lease.usage {
+            Usage::Through(to) if lease.candidates.contains(&to) && self.fits(lease.holder, to) => {
+                self.give(lease, to, "its sessions are there");
+                to
+            }
+            _ => lease.holder,
+        }
+    }
+
+    /// `holders` has the result of `follow` for each lease.
+    fn gather(&mut self, group: &[&HeldLease], holders: &[StoreId]) {
+        let mut weights: BTreeMap<StoreId, Weight> = BTreeMap::new();
+        for (lease, holder) in group.iter().zip(holders) {
+            let weight = weights.entry(*holder).or_default();
+            weight.at_gateway += usize::from(lease.usage == Usage::Through(*holder));
+            weight.in_use += usize::from(lease.usage != Usage::Idle);
+            // A lease that must not move outweighs the others.
+            weight.leases += if lease.candidates.is_empty() { group.len() } else { 1 };
         }
         let heaviest = weights.into_iter().max_by_key(|(cell, weight)| (*weight, Reverse(*cell)));
         let Some((to, _)) = heaviest else { return };
 
-        for lease in group {
-            if lease.candidates.contains(&to) && self.fits(lease.holder, to) {
+        for (lease, holder) in group.iter().zip(holders) {
+            if lease.usage != Usage::Through(*holder)
+                && lease.candidates.contains(&to)
+                && self.fits(lease.holder, to)
+            {
                 self.give(lease, to, "the other leases of its domicile are there");
             }
         }
     }
 
     fn even(&mut self, group: &[&HeldLease]) {
-        if self.is_main_work(group) {
-            return;
-        }
-
         let from = group[0].holder;
         let takes_all =
             |to: &StoreId| self.fits(from, *to) && group.iter().all(|lease| lease.candidates.contains(to));
@@ -147,12 +176,6 @@ impl Round {
         }
     }
 
-    /// Whether these leases of one cell cost more than its others. Moving them would spread nothing, and may part them from their sessions.
-    fn is_main_work(&self, group: &[&HeldLease]) -> bool {
-        let (cell, cost_us) = (group[0].holder, group.iter().map(|lease| lease.cost_us).sum::<u64>());
-        self.cpu(cell) >= IDLE_PERCENT && 2 * cost_us > self.costs_us[&cell]
-    }
-
     /// Whether `to` stays calm even if all work of `from`, and of its other givers, comes with their leases.
     fn fits(&self, from: StoreId, to: StoreId) -> bool {
         let others = self.givers.get(&to).into_iter().flatten().filter(|giver| **giver != from);
@@ -163,6 +186,7 @@ impl Round {
         if to == lease.holder {
             return;
         }
+        assert!(lease.candidates.contains(&to), "a lease moves only to a cell that may have it");
         *self.counts.entry(lease.holder).or_default() -= 1;
         *self.counts.entry(to).or_default() += 1;
         self.givers.entry(to).or_default().insert(lease.holder);
@@ -194,6 +218,7 @@ mod tests {
             pinned_to: None,
             is_measured: false,
             cost_us: 0,
+            usage: Usage::Idle,
         };
         (0..).zip(all).map(lease).collect()
     }
@@ -225,15 +250,13 @@ mod tests {
     }
 
     #[test]
-    fn the_main_work_of_a_cell_does_not_move_for_the_count_of_leases() {
-        let with_costs = |costs_us: [u64; 3]| {
-            let mut held = leases(&[&[1], &[1], &[1]]);
-            held.iter_mut().zip(costs_us).for_each(|(lease, cost_us)| lease.cost_us = cost_us);
-            held
+    fn a_lease_in_use_does_not_move_for_the_count_of_leases() {
+        let first_in_use = |mut held: Vec<HeldLease>| {
+            held[0].usage = Usage::InUse;
+            settle(held, 1)
         };
-        assert_eq!(settle(with_costs([90_000, 1_000, 0]), 10), [1, 2, 3]);
-        assert_eq!(settle(with_costs([30_000; 3]), 10), [2, 3, 1]);
-        assert_eq!(settle(with_costs([900, 0, 0]), 1), [2, 3, 1], "the cell is idle");
+        assert_eq!(first_in_use(leases(&[&[1], &[1], &[1]])), [1, 2, 3]);
+        assert_eq!(first_in_use(leases(&[&[1, 2, 2]])), [1, 1, 1]);
     }
 
     #[test]

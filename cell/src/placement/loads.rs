@@ -4,18 +4,18 @@
 //! with each move, and a steady load comes to rest. Processor time only says *whether* a cell gives or takes, because it includes
 //! sessions, which do not move with a lease.
 
-use super::leases::BUSY_PERCENT;
+use super::{busy::busy_percents, leases::BUSY_PERCENT};
 use kv::{
     CellDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId,
     load::{Pattern, RangeLoad},
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A busy cell gives only to one that uses so much less of its processors.
 const GAP_PERCENT: u32 = 15;
 /// A move must gain this part of the giver's cost, because the figures swing.
 const MARGIN_DIVISOR: u64 = 10;
-/// While no cell of a range uses this share of its processors, its load is no reason to keep it from the balance of counts.
+/// While no cell of a range uses this share of its processors, its followers may move for the balance of counts.
 const WORKING_PERCENT: u32 = 30;
 /// A range that costs less is not cut.
 const CUT_COST_US_MIN: u64 = 5_000;
@@ -30,6 +30,8 @@ pub(super) struct Unit {
     pub follower_cost_us: u64,
     /// Its costliest range that a cut would divide, with that one's cost.
     pub divisible: Option<(u64, RangeId)>,
+    /// A range that a split would divide, and whose replication or apply task nearly fills a core.
+    pub saturated: Option<RangeId>,
 }
 
 impl Unit {
@@ -46,6 +48,9 @@ impl Unit {
             && range.domicile() != DomicileId::SYSTEM
         {
             self.divisible = self.divisible.max(Some((load.cost_us, range.id())));
+            if load.task_percent() >= BUSY_PERCENT {
+                self.saturated = Some(range.id());
+            }
         }
     }
 }
@@ -53,10 +58,13 @@ impl Unit {
 /// The loads of all cells at one moment.
 #[derive(Clone, Debug, Default)]
 pub struct Loads {
+    /// See `busy_percents`.
     cpu_percent: BTreeMap<StoreId, u32>,
     costs_us: BTreeMap<StoreId, u64>,
     /// By their first ranges.
     pub(super) units: BTreeMap<RangeId, Unit>,
+    /// The units whose leaseholders keep their replicas however calm the cells are, because clients use them.
+    in_use: BTreeSet<RangeId>,
 }
 
 impl Loads {
@@ -66,10 +74,11 @@ impl Loads {
         ranges: &[RangeDescriptor],
         matching: &[Vec<RangeId>],
     ) -> Loads {
-        let (mut loads, mut hot) = (Loads::default(), BTreeMap::new());
+        let cells: Vec<&CellDescriptor> = cells.collect();
+        let mut loads = Loads { cpu_percent: busy_percents(cells.iter().copied()), ..Default::default() };
+        let mut hot = BTreeMap::new();
         for cell in cells {
             let store = StoreId(cell.store_id);
-            loads.cpu_percent.insert(store, cell.cpu_percent);
             if let Some(load) = &cell.load {
                 loads.add(store, load.cost_us);
                 hot.extend(load.hot.iter().map(|range| (RangeId(range.range_id), (store, range))));
@@ -89,10 +98,19 @@ impl Loads {
 
             let ranges = sets.get(&range.id()).map_or_else(|| vec![range.id()], |set| set.to_vec());
             let first = ranges[0];
-            let empty = Unit { ranges, holder, cost_us: 0, follower_cost_us: 0, divisible: None };
+            let empty =
+                Unit { ranges, holder, cost_us: 0, follower_cost_us: 0, divisible: None, saturated: None };
             loads.units.entry(first).or_insert(empty).add(range, load);
+            if range.domicile() != DomicileId::SYSTEM {
+                loads.in_use.insert(first);
+            }
         }
         loads
+    }
+
+    /// Lets the balance of counts move leases in use between calm cells, for a rebalance that an administrator has started.
+    pub fn release_leaseholders(&mut self) {
+        self.in_use.clear();
     }
 
     pub fn cost_us(&self, cell: StoreId) -> u64 {
@@ -105,7 +123,8 @@ impl Loads {
 
     /// Whether `lets_even` may say no.
     pub(super) fn matters(&self) -> bool {
-        !self.units.is_empty() && self.cpu_percent.values().any(|cpu| *cpu >= WORKING_PERCENT)
+        let is_working = self.cpu_percent.values().any(|cpu| *cpu >= WORKING_PERCENT);
+        !self.in_use.is_empty() || (!self.units.is_empty() && is_working)
     }
 
     fn cpu(&self, cell: StoreId) -> u32 {
@@ -140,7 +159,7 @@ impl Loads {
         let Some(unit) = self.units.get(&range.id()) else { return true };
         let mut cells = range.replicas.iter().map(|replica| replica.store()).chain([new]);
         if cells.all(|cell| self.cpu(cell) < WORKING_PERCENT) {
-            return true;
+            return old != unit.holder || !self.in_use.contains(&range.id());
         }
 
         let awaits_lease = self.relieves(unit.holder, old, unit.lease_cost_us());

@@ -3,7 +3,9 @@
 //!
 //! ```text
 //! leases.rs   which leases should move
+//! busy.rs     how busy each cell is
 //! together.rs which of them move together
+//! history.rs  how they were used in earlier rounds
 //! loads.rs    what each cell carries
 //! kinds.rs    which few cells are worth a look
 //! target.rs   where the replicas should lie
@@ -19,7 +21,9 @@
 //! ```
 
 mod leases;
+mod busy;
 mod together;
+mod history;
 mod loads;
 mod kinds;
 mod step;
@@ -32,10 +36,12 @@ mod steering;
 mod granted;
 mod forecast;
 
+pub use busy::busy_percents;
 pub use forecast::{Forecast, NewReplica, forecast};
 pub use granted::voters_granted;
+pub use history::LeaseHistory;
 pub use keepers::Keepers;
-pub use leases::{HeldLease, LeaseMove, advise_leases};
+pub use leases::{HeldLease, LeaseMove, Usage, advise_leases};
 pub use loads::Loads;
 pub use rebuild::Damage;
 pub use relief::{Relief, Swap, advise_relief};

@@ -7,6 +7,8 @@
 //! ```
 //! A cut comes last, because a commit over two ranges costs more than within one. But it comes before the copies of ranges that
 //! cost little beside the one to be cut. `loads` says why this comes to rest.
+//!
+//! A range whose own task fills a core is split however calm its cell is, because each half gets its own tasks.
 
 use super::{
     CellState, Standing,
@@ -52,7 +54,7 @@ pub fn advise_relief<'a>(
     domicile: impl Fn(&RangeDescriptor) -> &'a DomicileDescriptor,
 ) -> Relief {
     let mut busy: Vec<&CellState> = cells.iter().filter(|cell| loads.is_busy(cell.store)).collect();
-    if busy.is_empty() || loads.units.is_empty() {
+    if loads.units.values().all(|unit| busy.is_empty() && unit.saturated.is_none()) {
         return Relief::default();
     }
     busy.sort_by_key(|cell| Reverse(loads.cost_us(cell.store)));
@@ -73,6 +75,9 @@ pub fn advise_relief<'a>(
 
     for cell in busy {
         round.relieve(cell, by_voter.get(&cell.store).map(Vec::as_slice).unwrap_or_default(), &may_cut);
+    }
+    for piece in &pieces {
+        round.split_saturated(piece, &may_cut);
     }
     round.relief
 }
@@ -224,7 +229,7 @@ impl<'a> Round<'a> {
 
     /// Says whether a replica of the piece moves to relieve `from`.
     fn move_replica(&mut self, piece: &Piece<'_>, from: StoreId, takers: &[StoreId]) -> bool {
-        if piece.candidates.is_empty() || !piece.is_aligned || self.moved.contains(&piece.first.id()) {
+        if !self.is_free(piece) {
             return false;
         }
 
@@ -261,10 +266,25 @@ impl<'a> Round<'a> {
         able.max_by_key(|old| (*old != piece.unit.holder, self.loads.cost_us(*old)))
     }
 
+    fn split_saturated(&mut self, piece: &Piece<'_>, may_cut: &impl Fn(RangeId) -> bool) {
+        if let Some(range) = piece.unit.saturated
+            && self.is_free(piece)
+            && may_cut(range)
+            && !self.relief.cuts.iter().any(|cut| piece.unit.ranges.contains(cut))
+        {
+            self.relief.cuts.push(range);
+        }
+    }
+
+    /// Whether the piece is neither pinned nor moving.
+    fn is_free(&self, piece: &Piece<'_>) -> bool {
+        !piece.candidates.is_empty() && piece.is_aligned && !self.moved.contains(&piece.first.id())
+    }
+
     /// The range to cut, if a cell has room for a part of the piece.
     fn cut_of(&self, piece: &Piece<'_>, takers: &[StoreId]) -> Option<RangeId> {
         let (_, range) = piece.unit.divisible?;
-        if piece.candidates.is_empty() || !piece.is_aligned || self.moved.contains(&piece.first.id()) {
+        if !self.is_free(piece) {
             return None;
         }
 

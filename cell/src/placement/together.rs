@@ -3,7 +3,7 @@
 //! Tables that belong together are cut at the same keys, and their ranges *match* if they begin at the same one. The leases of
 //! matching ranges first meet in one cell. From then on `leases` takes them for one, so they move together.
 
-use super::leases::{HeldLease, LeaseMove, MOVES_MAX, advise_leases};
+use super::leases::{HeldLease, LeaseMove, MOVES_MAX, Usage, advise_leases};
 use kv::{RangeDescriptor, RangeId, Span, StoreId, outline};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,26 +104,38 @@ fn may_lie(lease: &HeldLease, cell: StoreId) -> bool {
     pin(lease).map_or(lease.holder == cell || lease.candidates.contains(&cell), |to| to == cell)
 }
 
-/// The cell where most of the leases may lie, and then where most do. Some may have no voter there yet.
+/// The cell where most of the leases may lie, and then where most do, counting those in use first. Some may have no voter there yet.
 fn meeting_place(held: &[&HeldLease]) -> Option<StoreId> {
     let cells = held.iter().flat_map(|lease| lease.candidates.iter().chain([&lease.holder])).copied();
     cells.collect::<BTreeSet<_>>().into_iter().max_by_key(|cell| {
         let welcome = held.iter().filter(|lease| may_lie(lease, *cell));
-        (welcome.clone().count(), welcome.filter(|lease| lease.holder == *cell).count(), Reverse(*cell))
+        let there = welcome.clone().filter(|lease| lease.holder == *cell);
+        let in_use = there.clone().filter(|lease| lease.usage != Usage::Idle);
+        (welcome.count(), in_use.count(), there.count(), Reverse(*cell))
     })
 }
 
 /// One lease that stands for several in `cell`. While one of them is pinned or has yet to come, it counts as pinned there, so it
 /// draws no other lease of its domicile.
 fn as_one(met: &[HeldLease], cell: StoreId) -> HeldLease {
-    let one =
-        HeldLease { holder: cell, cost_us: met.iter().map(|lease| lease.cost_us).sum(), ..met[0].clone() };
+    let cost_us = met.iter().map(|lease| lease.cost_us).sum();
+    let one = HeldLease { holder: cell, cost_us, usage: common_usage(met), ..met[0].clone() };
     if met.iter().any(|lease| lease.holder != cell || pin(lease).is_some()) {
         return HeldLease { candidates: vec![cell], pinned_to: Some(cell), ..one };
     }
     let takes_all = |to: &StoreId| met.iter().all(|lease| lease.candidates.contains(to));
     let candidates = met[0].candidates.iter().copied().filter(takes_all).collect();
     HeldLease { candidates, pinned_to: None, ..one }
+}
+
+/// A set has a gateway only if its ranges do not name different ones.
+fn common_usage(met: &[HeldLease]) -> Usage {
+    let mut gateways = met.iter().map(|lease| lease.usage).filter(|usage| matches!(usage, Usage::Through(_)));
+    match gateways.next() {
+        Some(first) if gateways.all(|other| other == first) => first,
+        _ if met.iter().all(|lease| lease.usage == Usage::Idle) => Usage::Idle,
+        _ => Usage::InUse,
+    }
 }
 
 #[cfg(test)]
@@ -139,6 +151,7 @@ mod tests {
             pinned_to: None,
             is_measured: false,
             cost_us: 0,
+            usage: Usage::Idle,
         };
         (0..count).map(lease).collect()
     }

@@ -7,7 +7,7 @@
 //! leases 20                                follows the advice while each lease costs its holder so many percent
 //! ```
 
-use cell::placement::{HeldLease, advise_leases_together, matching_ranges};
+use cell::placement::{HeldLease, Usage, advise_leases_together, matching_ranges};
 use kv::{DomicileId, Key, RangeDescriptor, RangeId, Span, StoreId, key};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -65,6 +65,7 @@ impl Leases {
                 pinned_to: None,
                 is_measured: false,
                 cost_us: 0,
+                usage: Usage::Idle,
             });
         }
         self.group.push(whole);

@@ -3,10 +3,12 @@
 //! `WORLDS=5000` tries more random clusters. `CELLS` and `RANGES_FOR_CELL` size the large one, as `make bench-placement` does.
 //! `CHANGES` stands for `--changes-max`.
 
+mod sessions;
+
 use crate::wishes::range_on;
 use cell::placement::{
-    Budget, CHANGES_MAX, CellState, HeldLease, Loads, Standing, Steering, advise_leases_together,
-    advise_relief, advise_within,
+    Budget, CHANGES_MAX, CellState, HeldLease, LeaseHistory, Loads, Standing, Steering, Usage, advise_relief,
+    advise_within,
 };
 use kv::{
     CellDescriptor, DomicileDescriptor, RangeDescriptor, RangeId, StoreId,
@@ -31,6 +33,8 @@ struct Work {
     cost_us: u64,
     follower_cost_us: u64,
     pattern: Pattern,
+    /// The share of a core that its apply task uses.
+    apply_percent: u32,
 }
 
 /// Each region is the home of one domicile.
@@ -44,6 +48,16 @@ struct World {
     matching: Vec<Vec<RangeId>>,
     /// What a cell can carry. `None`: the clients wait for their answers, so the busiest cell is always at its limit.
     capacity_us: Option<u64>,
+    /// The share of all sessions in each cell's own router. The others use separate routers.
+    session_percent: BTreeMap<StoreId, u32>,
+    /// The cost of all sessions in their routers.
+    sessions_cost_us: u64,
+    /// Requests queue in a cell that carries so much, whatever its capacity.
+    queues_from_us: Option<u64>,
+    /// The cells that may get no lease.
+    barred: Vec<StoreId>,
+    pinned_to: Option<StoreId>,
+    history: LeaseHistory,
     copies: usize,
     lease_moves: usize,
     longest_round: Duration,
@@ -89,6 +103,7 @@ impl World {
             cost_us,
             follower_cost_us,
             pattern: Pattern::Spread,
+            apply_percent: 0,
         });
     }
 
@@ -112,29 +127,42 @@ impl World {
     }
 
     fn heartbeats(&self) -> Vec<CellDescriptor> {
+        let separate = (0, 100 - self.session_percent.values().sum::<u32>());
+        let gateways =
+            self.session_percent.iter().map(|(cell, percent)| (cell.0, *percent)).chain([separate]);
+        let (gateway_store, gateway_percent) = gateways.max_by_key(|(_, percent)| *percent).unwrap();
+
         let mut warm: Vec<Vec<RangeLoad>> = vec![Vec::new(); self.cells.len()];
         for (range_id, work) in (0..).zip(&self.work).filter(|(_, work)| work.cost_us >= WARM_COST_US) {
-            let Work { holder, cost_us, follower_cost_us, pattern } = *work;
+            let Work { holder, cost_us, follower_cost_us, pattern, apply_percent } = *work;
             let load = RangeLoad {
                 range_id,
                 cost_us,
                 follower_cost_us,
                 pattern: pattern as i32,
+                apply_percent,
+                gateway_store,
+                gateway_percent,
                 ..Default::default()
             };
             warm[holder.0 as usize - 1].push(load);
         }
 
-        let costs = self.costs_us();
+        let mut costs = self.costs_us();
+        for (cell, percent) in &self.session_percent {
+            costs[cell.0 as usize - 1] += self.sessions_cost_us * u64::from(*percent) / 100;
+        }
         let capacity_us = self.capacity_us.unwrap_or_else(|| *costs.iter().max().unwrap());
         let heartbeat = |(at, mut hot): (usize, Vec<RangeLoad>)| {
             let cost_us = hot.iter().map(|load| load.cost_us).sum();
             hot.sort_by_key(|load| Reverse(load.cost_us));
             hot.truncate(HOT_MAX);
+            let cpu_queue_percent =
+                100 * u32::from(self.queues_from_us.is_some_and(|limit| costs[at] >= limit));
             CellDescriptor {
                 store_id: at as u64 + 1,
                 cpu_percent: (costs[at] * 100 / capacity_us).min(100) as u32,
-                load: Some(Box::new(CellLoad { cost_us, hot, mergeable: Vec::new() })),
+                load: Some(Box::new(CellLoad { cost_us, hot, cpu_queue_percent, ..Default::default() })),
                 ..Default::default()
             }
         };
@@ -146,10 +174,16 @@ impl World {
             range: range.id(),
             domicile: range.domicile(),
             holder: work.holder,
-            candidates: range.replicas.iter().map(|replica| replica.store()).collect(),
-            pinned_to: None,
+            candidates: range
+                .replicas
+                .iter()
+                .map(|replica| replica.store())
+                .filter(|cell| !self.barred.contains(cell))
+                .collect(),
+            pinned_to: self.pinned_to,
             is_measured: true,
             cost_us: work.cost_us,
+            usage: Usage::Idle,
         };
         self.ranges.iter().zip(&self.work).map(lease).collect()
     }
@@ -159,12 +193,11 @@ impl World {
         let (heartbeats, leases) = (self.heartbeats(), self.leases());
         let domiciles = &self.domiciles;
         let domicile = |range: &RangeDescriptor| &domiciles[(range.domicile_id - FIRST_DOMICILE) as usize];
-        let cpu_percent = heartbeats.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
 
         let began = Instant::now();
         let loads = Loads::new(heartbeats.iter(), &self.ranges, &self.matching);
         let mut relief = advise_relief(&self.cells, &self.ranges, &loads, &leases, |_| true, domicile);
-        relief.leases.extend(advise_leases_together(&leases, &self.matching, cpu_percent));
+        relief.leases = self.history.advise(heartbeats.iter(), leases, &self.matching, relief.leases);
         let steering = Steering { loads, swaps: relief.swaps, ..Default::default() };
         let budget = Budget::among(self.cells.len(), asked("CHANGES", CHANGES_MAX as u64) as usize);
         let mut advice =
@@ -194,6 +227,7 @@ impl World {
     fn cut(&mut self, at: usize) {
         self.work[at].cost_us /= 2;
         self.work[at].follower_cost_us /= 2;
+        self.work[at].apply_percent /= 2;
         self.work.push(self.work[at]);
         self.ranges.push(RangeDescriptor { range_id: self.ranges.len() as u64, ..self.ranges[at].clone() });
     }
@@ -247,6 +281,22 @@ fn a_range_is_not_cut_if_that_would_help_nobody() {
 
     for (name, mut world) in [("fits", fits), ("one key", one_key), ("all busy", all_busy)] {
         assert_eq!(world.settle(5, name), 0, "{name}");
+    }
+}
+
+#[test]
+fn a_range_whose_task_fills_a_core_is_split_within_its_calm_cell() {
+    for (apply_percent, pattern, pinned_to, ranges) in [
+        (75, Pattern::Spread, None, 2),
+        (74, Pattern::Spread, None, 1),
+        (100, Pattern::OneKey, None, 1),
+        (100, Pattern::Spread, Some(StoreId(1)), 1),
+    ] {
+        let mut world = World { pinned_to, ..World::new(1, 3, Some(32_000_000)) };
+        world.add(0, [1, 2, 3], 2_000_000, 20);
+        world.work[0] = Work { apply_percent, pattern, ..world.work[0] };
+        world.settle(5, "a busy task");
+        assert_eq!((world.ranges.len(), world.lease_moves), (ranges, 0));
     }
 }
 

@@ -15,11 +15,11 @@ use crate::view::{LocalCells, NEVER, View};
 use crate::wishes::Wishes;
 use cell::{
     node::{Cell, MergeLimits},
-    placement::{Advice, Budget, LeaseMove, Steering, advise_leases_together},
+    placement::{Advice, Budget, LeaseHistory, LeaseMove, Steering},
 };
 use futures::future::BoxFuture;
 use kv::{
-    Key, RangeDescriptor, RangeId, ReplicaChange, Request, StoreId,
+    Key, RangeDescriptor, RangeId, ReplicaChange, Request,
     request::{AdminChangeReplicas, AdminTransferLease},
 };
 use std::collections::BTreeMap;
@@ -55,7 +55,7 @@ pub fn run<'a>(
             // Cells send their heartbeats on the same tick, so this pass still reads the previous ones.
             let (sends_home, drives) = (held.look(cell), holds_root(cell));
             if !drives {
-                (since, driver.last) = (None, None);
+                (since, driver.last, driver.history) = (None, None, LeaseHistory::default());
                 observe(None);
                 if !sends_home {
                     continue;
@@ -128,6 +128,7 @@ struct Driver {
     merge_limits: Option<MergeLimits>,
     merges: Merges,
     reliever: Reliever,
+    history: LeaseHistory,
     rebalancer: Rebalancer,
     /// The last advice was given under a steering, so it may change with the same cells and ranges.
     was_steered: bool,
@@ -144,6 +145,7 @@ impl Driver {
             merge_limits: None,
             merges: Merges::default(),
             reliever: Reliever::default(),
+            history: LeaseHistory::default(),
             rebalancer: Rebalancer::default(),
             was_steered: false,
         }
@@ -199,6 +201,9 @@ impl Driver {
         let (swaps, merging) = (self.reliever.swaps.clone(), self.merges.right_ranges());
         let damage = std::mem::take(&mut view.steering.damage);
         view.steering = Steering { damage, loads: view.weigh(), swaps, merging };
+        if self.rebalancer.is_running() {
+            view.steering.loads.release_leaseholders();
+        }
 
         let matters = view.steering.matters();
         std::mem::replace(&mut self.was_steered, matters) || matters
@@ -209,11 +214,8 @@ impl Driver {
         let pins = pins::read(db).await?;
         let leases = view.held_leases(|range| pins.of(range));
         let cuts = if self.merge_limits.is_some() { Cuts::Allowed } else { Cuts::NotYet };
-        let mut moves = self.reliever.round(db, view, &leases, cuts).await;
-
-        let cpu_percent =
-            view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
-        moves.extend(advise_leases_together(&leases, &view.matching, cpu_percent));
+        let relief = self.reliever.round(db, view, &leases, cuts).await;
+        let moves = self.history.advise(view.heard(), leases, &view.matching, relief);
         move_leases(db, view, moves).await;
 
         if let Some(limits) = self.merge_limits.filter(|_| self.merges.has_work(view))

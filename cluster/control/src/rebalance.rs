@@ -40,8 +40,12 @@ impl Rebalancer {
         self.running.is_some() && self.running != before
     }
 
+    pub fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
     pub fn hurry(&self, view: &mut View) {
-        if self.running.is_some() {
+        if self.is_running() {
             view.budget.changes_max = view.budget.rebuilds_max;
         }
     }

@@ -4,7 +4,7 @@ use crate::error::ControlResult;
 use crate::registry::{self, DomicilesById, KnownDomiciles, Order};
 use cell::placement::{
     Advice, Budget, CHANGES_MAX, CellState, Damage, HeldLease, LeaseMove, Loads, Relief, Standing, Steering,
-    advise_relief, advise_within, leaders_among, voters_granted,
+    Usage, advise_relief, advise_within, leaders_among, voters_granted,
 };
 use futures::StreamExt as _;
 use kv::{
@@ -299,7 +299,15 @@ impl View {
         self.heard().filter_map(|cell| Some((cell, cell.load.as_deref()?)))
     }
 
-    fn heard(&self) -> impl Iterator<Item = &CellDescriptor> {
+    /// The cost of a cell's leases outside the system domicile.
+    pub(crate) fn lease_cost_us(&self, cell: &CellDescriptor) -> u64 {
+        let Some(load) = &cell.load else { return 0 };
+        let system = || self.ranges.iter().take_while(|range| range.domicile() == DomicileId::SYSTEM);
+        let of_system = load.hot.iter().filter(|hot| system().any(|range| range.range_id == hot.range_id));
+        load.cost_us.saturating_sub(of_system.map(|hot| hot.cost_us).sum())
+    }
+
+    pub(crate) fn heard(&self) -> impl Iterator<Item = &CellDescriptor> {
         self.descriptors.iter().filter(|cell| !registry::is_silent(cell, self.now))
     }
 
@@ -387,6 +395,7 @@ impl View {
                 pinned_to: pin_of(id),
                 is_measured: cell.load.is_some(),
                 cost_us: hot.map_or(0, |load| load.cost_us),
+                usage: Usage::Idle,
             })
         };
         self.ranges.iter().filter_map(held).collect()

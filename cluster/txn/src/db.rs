@@ -61,6 +61,7 @@ impl Db {
                 entropy,
                 resolver,
                 gateway_region,
+                gateway_store: Default::default(),
                 counts: Arc::default(),
                 block_limits: Default::default(),
                 large_buffers: Arc::new(tokio::sync::Semaphore::new(crate::flush::LARGE_BUFFERS_MAX)),
@@ -84,6 +85,11 @@ impl Db {
     /// Lets a test send few writes as blocks. The first call counts.
     pub fn set_block_limits(&self, limits: crate::BlockLimits) {
         self.services.block_limits.get_or_init(|| limits);
+    }
+
+    /// Names the cell in which this process serves SQL, so that leases can follow its sessions. The first call counts.
+    pub fn set_gateway_store(&self, store: kv::StoreId) {
+        self.services.gateway_store.get_or_init(|| store);
     }
 
     /// The region of this process; empty: not known.
@@ -197,7 +203,7 @@ impl Db {
                 txn.uncertainty_limit = to.add_ns(self.services.clock.max_offset_ns());
             }
 
-            let refresh = Request::Refresh(Refresh { span, from, presence_only: false });
+            let refresh = Request::Refresh(Refresh { span, from, presence_only: false, columns: None });
             from <= to && reader.refresh_lot(&header, vec![refresh]).await.is_ok()
         })
     }

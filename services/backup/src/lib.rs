@@ -45,4 +45,4 @@ mod listing;
 mod service;
 
 pub use placement::site_for;
-pub use service::Service;
+pub use service::{Service, SiteAccess};

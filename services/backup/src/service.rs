@@ -22,12 +22,20 @@ use schema::{
 };
 use std::sync::Arc;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 use txn::Db;
 
 /// The backups of one router.
-pub struct Service(Context);
+pub struct Service(Context, SiteAccess);
+
+/// Whether a router has the files and the identity that backup sites need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SiteAccess {
+    Available,
+    /// The router refuses backup statements and claims no backup job. Its schema changes still cooperate with continuous backups.
+    Unavailable,
+}
 
 impl Service {
     /// `region` is the router's. Give the result to its catalog and to its options.
@@ -37,8 +45,9 @@ impl Service {
         jobs: ServiceJobs,
         domiciles: Arc<dyn DomicileMaker>,
         connector: Arc<dyn Connector>,
+        access: SiteAccess,
     ) -> Arc<Service> {
-        Arc::new(Service(Context::new(db, region, jobs, domiciles, connector)))
+        Arc::new(Service(Context::new(db, region, jobs, domiciles, connector), access))
     }
 
     async fn start(
@@ -142,6 +151,15 @@ impl Backups for Service {
         as_of: Option<Timestamp>,
     ) -> BoxFuture<'a, SqlResult<DdlOutcome>> {
         Box::pin(async move {
+            if self.1 == SiteAccess::Unavailable {
+                let text =
+                    format!("{} cannot run in a cell that was started with --no-backups", statement.tag());
+                let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text);
+                return Err(error.with_hint(
+                    "Connect to a separate router. On Kubernetes, use the Service with the Database's name.",
+                ));
+            }
+
             // This router may not have heard yet that the upgrade is finished.
             if !session.catalog.snapshot.cluster_version.allows(Feature::BACKUPS) {
                 schema::cluster_version(&self.0.db).await?.require(Feature::BACKUPS)?;
@@ -164,6 +182,10 @@ impl Backups for Service {
 }
 
 impl JobService for Service {
+    fn takes_work(&self) -> bool {
+        self.1 == SiteAccess::Available
+    }
+
     fn run<'a>(&'a self, worker: &'a ServiceWorker) -> BoxFuture<'a, SqlResult<()>> {
         let cx = &self.0;
         match records::work_of(&worker.job()) {

@@ -113,6 +113,8 @@ impl AdminHandler for Node {
             replicas: view.on(StoreId(c.store_id)) as u64,
             leases: c.lease_count.into(),
             why_not_stop: view.why_not_stop(StoreId(c.store_id)).unwrap_or_default(),
+            serves_sql: !c.sql_address.is_empty(),
+            lease_cost_us: view.lease_cost_us(c),
         };
         let unavailable = view.count(Health::Unavailable) as u64;
         let voters = self.cluster().map_or(0, |c| c.voters);

@@ -45,7 +45,7 @@ impl<T: 'static> InWork<T> {
     }
 
     fn room_for_service(&mut self, cx: &Context) -> Option<&mut JoinSet<T>> {
-        self.room_for_endless().filter(|_| cx.service().is_some())
+        self.room_for_endless().filter(|_| cx.service().is_some_and(|service| service.takes_work()))
     }
 
     fn room_for_endless(&mut self) -> Option<&mut JoinSet<T>> {

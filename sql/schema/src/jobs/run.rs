@@ -96,6 +96,10 @@ impl Run {
     }
 
     async fn claim(cx: Arc<Context>, job: Job) -> SqlResult<Option<Run>> {
+        if job.service().is_some() && cx.service().is_some_and(|service| !service.takes_work()) {
+            return Ok(None);
+        }
+
         let (id, key) = (job.id, reserved::job_key(job.id));
         let is_new = job.holder() == (cx.options.router_id, job.created.add_ns(CLAIM_NS))
             && !job.is_free(cx.now().add_ns(CLAIM_NS / 2));

@@ -44,6 +44,11 @@ pub trait JobService: Send + Sync {
     /// Does one order of `ServiceWorker::ask`, and returns the answer.
     fn work<'a>(&'a self, order: Bytes, report: &'a Report) -> BoxFuture<'a, SqlResult<Bytes>>;
 
+    /// Whether this router claims the service's jobs and remote tasks. If not, it leaves them to other routers.
+    fn takes_work(&self) -> bool {
+        true
+    }
+
     /// Whether the service keeps a continuous log of this database.
     fn logs<'a>(&'a self, _database: &'a str) -> BoxFuture<'a, SqlResult<bool>> {
         Box::pin(async { Ok(false) })
