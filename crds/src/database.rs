@@ -354,6 +354,9 @@ pub struct Routers {
     /// Serves the console over TLS, on port 8443 of the Services `NAME-console-REGION`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub console: Option<bool>,
+    /// Cells also serve SQL, and the Service `NAME-leaseholder-REGION` leads to the one with most load. A change restarts the cells.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub in_cells: Option<bool>,
     /// Further labels of the pods, such as `azure.workload.identity/use`. They cannot replace the operator's own labels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_labels: Option<BTreeMap<String, String>>,
@@ -374,6 +377,7 @@ impl Default for Routers {
             require_superuser_certificate: None,
             log_connections: None,
             console: None,
+            in_cells: None,
             pod_labels: None,
         }
     }

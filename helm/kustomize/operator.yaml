@@ -699,6 +699,12 @@ spec:
                     description: Serves the console over TLS, on port 8443 of the Services `NAME-console-REGION`.
                     nullable: true
                     type: boolean
+                  inCells:
+                    description: >-
+                      Cells also serve SQL, and the Service `NAME-leaseholder-REGION` leads to the
+                      one with most load. A change restarts the cells.
+                    nullable: true
+                    type: boolean
                   lingerSeconds:
                     description: "A router that is to go gets no new clients, and waits up to so many seconds for its present ones to disconnect. Choose more than the lifetime of a connection in your pools: then none is ever cut. Without it, sessions end after their transaction."
                     format: int32

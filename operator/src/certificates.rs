@@ -81,13 +81,12 @@ pub fn issue(
     let transitional = holders.values().any(Holder::is_of_earlier_release)
         || facts.values().any(|f| f.claims.scope.is_none());
 
-    let sql_hosts = sql_hosts(names, holders);
     let mut pairs = BTreeMap::new();
     for (secret, holder) in holders {
         let scope = Scope { cluster: names.cluster(), region: holder.region.clone(), transitional };
         let claims =
             Claims { role: Some(holder.role), scope: (!holder.is_of_earlier_release()).then_some(scope) };
-        let hosts = if holder.role == Identity::Router { sql_hosts.as_slice() } else { &[] };
+        let hosts = &sql_hosts(names, holder, holders);
 
         let stays = facts.get(secret).is_some_and(|facts| match facts.issuer_key_id == issuer {
             true => serves(facts, &claims, hosts),
@@ -120,11 +119,22 @@ fn serves(facts: &Facts, claims: &Claims, hosts: &[String]) -> bool {
         && hosts.iter().all(|host| facts.names.contains(host))
 }
 
-/// The names under which SQL clients reach routers.
-fn sql_hosts(names: &Names, holders: &BTreeMap<String, Holder>) -> Vec<String> {
-    let regions: BTreeSet<&str> = holders.values().filter_map(|holder| holder.region.as_deref()).collect();
-    let services = std::iter::once(names.database.clone()).chain(regions.iter().map(|r| names.routers_of(r)));
-    let in_cluster = services.flat_map(|service| {
+/// The names under which SQL clients reach a holder. They include the leaseholder Service before `routers.inCells` is set, because
+/// a changed Secret takes a while to reach the pods.
+fn sql_hosts(names: &Names, holder: &Holder, holders: &BTreeMap<String, Holder>) -> Vec<String> {
+    let mut services = Vec::new();
+    if holder.role == Identity::Router {
+        let regions: BTreeSet<&str> =
+            holders.values().filter_map(|holder| holder.region.as_deref()).collect();
+        services.push(names.database.clone());
+        services.extend(regions.iter().map(|region| names.routers_of(region)));
+    }
+    services.extend(holder.region.iter().map(|region| names.leaseholder_of(region)));
+    if services.is_empty() {
+        return Vec::new();
+    }
+
+    let in_cluster = services.into_iter().flat_map(|service| {
         let (short, host) = (format!("{service}.{}", names.namespace), names.host_of(&service));
         [format!("{host}.cluster.local"), host, short, service]
     });
@@ -239,6 +249,15 @@ mod tests {
         last_router.pairs.remove("shop-router-tls");
         assert!(all_talk(&last_router, &done) && !all_talk(&old, &done));
         assert_eq!(claims(&done.pairs[CELL]).scope.unwrap().to_string(), "meridian://shop.default/eu");
+    }
+
+    #[test]
+    fn cells_and_routers_have_the_name_of_their_own_leaseholder_service() {
+        let made = look(&certs::ca(None).unwrap(), None, &["shop-cell-tls.us"]);
+        let host = "shop-leaseholder-eu.default.svc".to_owned();
+        let named =
+            made.pairs.iter().filter(|(_, pair)| certs::facts(&pair.cert).unwrap().names.contains(&host));
+        assert!(named.map(|(secret, _)| secret).eq([CELL, "shop-router-tls.eu"]));
     }
 
     #[test]

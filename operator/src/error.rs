@@ -31,3 +31,19 @@ pub struct Problem {
     pub reason: &'static str,
     pub message: String,
 }
+
+impl OperatorError {
+    /// Turns the refusal of one object into a problem for the status, so that the other objects are applied all the same.
+    ///
+    /// # Errors
+    /// Any other error is returned as it is.
+    pub(crate) fn into_problem(self) -> Result<Problem, OperatorError> {
+        match self {
+            OperatorError::Missing { reason, message } => Ok(Problem { reason, message }),
+            error @ OperatorError::Object { source: kube::Error::Api(_), .. } => {
+                Ok(Problem { reason: "ObjectRefused", message: error.to_string() })
+            }
+            error => Err(error),
+        }
+    }
+}

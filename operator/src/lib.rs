@@ -13,6 +13,7 @@
 //!   decide      the one next step                          (decide, pure)
 //!   build       every object as it should be               (build, pure)
 //!   apply       what differs is written                    (apply)
+//!   direct      which cell each region's Service selects   (leaseholders)
 //!   act         the step                                   (reconcile)
 //!   converge    SQL, in the background                     (converge)
 //!     roles, databases, scripts                            (sql)
@@ -53,6 +54,7 @@ mod secrets;
 mod cells;
 mod identity;
 mod decide;
+mod leaseholders;
 mod script;
 mod sql;
 mod steward;

@@ -10,6 +10,10 @@ pub const LABEL_REGION: &str = "meridiandb.dev/region";
 pub const CONSOLE_VARIABLE: &str = "MERIDIAN_LISTEN_CONSOLE";
 pub const LABEL_ZONE: &str = "meridiandb.dev/zone";
 pub const LABEL_COMPONENT: &str = "app.kubernetes.io/component";
+/// Kubernetes sets it on each pod of a StatefulSet.
+pub const LABEL_POD: &str = "statefulset.kubernetes.io/pod-name";
+/// The component of the Services that lead to one cell.
+pub const LEASEHOLDER: &str = "leaseholder";
 /// The operator's own pods, by the chart.
 pub const OPERATOR_NAME: &str = "meridian-operator";
 
@@ -47,6 +51,10 @@ impl Names {
     /// The Deployment of a region's routers, and the Service that reaches them alone.
     pub fn routers_of(&self, region: &str) -> String {
         self.with(&format!("router-{region}"))
+    }
+    /// The Service that leads to the cell with most of a region's load.
+    pub fn leaseholder_of(&self, region: &str) -> String {
+        self.with(&format!("{LEASEHOLDER}-{region}"))
     }
     /// The Service by which browsers reach a region's routers.
     pub fn console_of(&self, region: &str) -> String {

@@ -1,11 +1,11 @@
 //! What Kubernetes has of a database now.
 
 use crate::error::OperatorError;
-use crate::names::Names;
+use crate::names::{LABEL_POD, LEASEHOLDER, Names};
 use crds::DatabaseSpec;
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
-    core::v1::{ContainerStatus, PersistentVolumeClaim, Pod},
+    core::v1::{ContainerStatus, PersistentVolumeClaim, Pod, Service},
 };
 use kube::{Api, Client, ResourceExt, api::ListParams};
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,6 +54,12 @@ pub struct Observed {
     pub mounted: BTreeSet<String>,
     /// The regions whose routers are told to serve the console.
     pub consoles: BTreeSet<String>,
+    /// The leaseholder Services by name, each with the cell's pod that it selects.
+    pub leaseholders: BTreeMap<String, Option<String>>,
+}
+
+fn selected_pod(service: &Service) -> Option<String> {
+    service.spec.as_ref()?.selector.as_ref()?.get(LABEL_POD).cloned()
 }
 
 fn region_of_console(routers: &Deployment) -> Option<String> {
@@ -86,12 +92,15 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
     let routers = Api::<Deployment>::namespaced(client.clone(), &names.namespace);
     let of_routers = ListParams::default().labels(&names.selector_text("router"));
     let claims = Api::<PersistentVolumeClaim>::namespaced(client.clone(), &names.namespace);
-    let (sets, pods, router_pods, routers, claims) = futures::try_join!(
+    let services = Api::<Service>::namespaced(client.clone(), &names.namespace);
+    let of_leaseholders = ListParams::default().labels(&names.selector_text(LEASEHOLDER));
+    let (sets, pods, router_pods, routers, claims, services) = futures::try_join!(
         sets.list(&of_cells),
         pods.list(&of_cells),
         pods.list(&of_routers),
         routers.list(&of_routers),
-        claims.list(&of_cells)
+        claims.list(&of_cells),
+        services.list(&of_leaseholders)
     )?;
     let revisions: BTreeMap<String, String> = sets
         .iter()
@@ -117,6 +126,7 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
         of_pods.chain(of_sets).chain(of_deployments).flat_map(|pod| pod.volumes.iter().flatten());
     Ok(Observed {
         consoles: routers.iter().filter_map(region_of_console).collect(),
+        leaseholders: services.iter().map(|service| (service.name_any(), selected_pod(service))).collect(),
         mounted: all_volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect(),
         volumes,
         cell_images: sets.iter().filter_map(image).collect(),

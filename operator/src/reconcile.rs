@@ -13,6 +13,7 @@ use crate::error::{OperatorError, Problem};
 use crate::events::{event, publish};
 use crate::finalize;
 use crate::identity::OTHER_DATABASE;
+use crate::leaseholders::Leaseholders;
 use crate::metrics::Metrics;
 use crate::move_status;
 use crate::names::{Names, OPERATOR_NAME};
@@ -148,6 +149,13 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     // The Database with the regions that this operator runs.
     let own = Database { spec: part(&database.spec, own_cluster), ..database.clone() };
 
+    // Asking the cells takes longest just when one has died, so a Service leaves a lost pod first. Problems are reported below.
+    let mut leaseholders =
+        Leaseholders { names: &names, observed: &observed, overview: None, restarting: None };
+    if leaseholders.has_lost_pod() {
+        leaseholders.direct(client, &own).await?;
+    }
+
     let mut keys = match secrets::keys(client, &names, &own.spec, &observed.mounted).await {
         Err(OperatorError::Missing { reason, message }) => {
             return wait_for_person(database, context, Problem { reason, message }).await;
@@ -259,14 +267,16 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         let kind = || object["kind"].as_str().unwrap_or_default().to_owned();
         match span("apply").with_text("meridian.resource.kind", kind).run(apply(client, &object)).await {
             Ok(changed) => wrote |= changed,
-            Err(OperatorError::Missing { reason, message }) => problems.push(Problem { reason, message }),
-            // The others are applied all the same, and the status says what is wrong with this one.
-            Err(error @ OperatorError::Object { source: kube::Error::Api(_), .. }) => {
-                problems.push(Problem { reason: "ObjectRefused", message: error.to_string() });
-            }
-            Err(error) => return Err(error),
+            Err(error) => problems.push(error.into_problem()?),
         }
     }
+    if let Cluster::Running(overview) = &cluster {
+        leaseholders.overview = Some(overview);
+    }
+    if let Step::Restart { pod, .. } = &decision.step {
+        leaseholders.restarting = Some(pod);
+    }
+    problems.extend(leaseholders.direct(client, &own).await?);
     context.delete_unused_certificates(database, &keys).await?;
     grow_claims(&own, client, &names, &observed, &mut problems).await?;
     // A template that was just written makes pods outdated only when Kubernetes has seen it.

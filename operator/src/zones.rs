@@ -59,6 +59,11 @@ pub fn routers(spec: &DatabaseSpec) -> Vec<(&Region, i32)> {
         .collect()
 }
 
+/// Whether the voting cells of a region serve SQL. A witness holds no lease of a database.
+pub fn has_cell_routers(spec: &DatabaseSpec, region: &Region) -> bool {
+    spec.routers.in_cells == Some(true) && region.witness != Some(true)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -49,7 +49,7 @@ fn policy(input: &Input<'_>, names: &Names, name: &str, component: &str, ingress
     })
 }
 
-/// Only the database's own processes and the operator talk to cells. Those of other clusters are known by their addresses alone.
+/// Only the database's own processes and the operator reach the cells' own port. Those of other clusters are known by their addresses alone.
 pub fn cell_policy(input: &Input<'_>, names: &Names) -> Value {
     let operator = json!({
         "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": input.operator_namespace } },
@@ -61,9 +61,13 @@ pub fn cell_policy(input: &Input<'_>, names: &Names) -> Value {
         peers.extend(other.cidrs.iter().map(|cidr| json!({ "ipBlock": { "cidr": cidr } })));
     }
 
+    let mut open = vec![json!({ "port": ports::HTTP })];
+    if input.database.spec.routers.in_cells == Some(true) {
+        open.push(json!({ "port": ports::SQL }));
+    }
     let ingress = json!([
         { "from": peers, "ports": [{ "port": ports::CELL }] },
-        { "ports": [{ "port": ports::HTTP }] },
+        { "ports": open },
     ]);
     policy(input, names, &names.cells(), "cell", ingress)
 }

@@ -1,12 +1,14 @@
 //! Cells: one StatefulSet for each zone, a name for each pod, and one budget over all of them.
 
+use super::routers::{FORGET_SECONDS, client_rules};
 use super::{
     Input, container_security, nodes_of, other_clusters, owned, pod_security, probe, with_clock_source,
     with_traces,
 };
 use crate::names::{LABEL_REGION, LABEL_ZONE, Names};
 use crate::ports;
-use crate::zones::{COLUMNAR, Zone};
+use crate::zones::{COLUMNAR, Zone, has_cell_routers};
+use crds::Routers;
 use serde_json::{Value, json};
 
 const COMPONENT: &str = "cell";
@@ -112,7 +114,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
         // An older image ignores the variable, but would refuse the flag.
         variables.push(json!({ "name": "MERIDIAN_CPU_REQUEST", "value": millicores.to_string() }));
     }
-    json!({
+    let mut object = json!({
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
         "metadata": owned(input, names, &set, COMPONENT),
@@ -170,5 +172,22 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
                 "spec": claim,
             }],
         },
-    })
+    });
+    if has_cell_routers(spec, region) && zone.columnar.is_none() {
+        add_router(&mut object["spec"]["template"]["spec"]["containers"][0], &spec.routers);
+    }
+    object
+}
+
+/// Lets a cell's container serve SQL. It mounts no backup site, because each new site would then restart all cells.
+fn add_router(container: &mut Value, routers: &Routers) {
+    // An image before 0.10 ignores both variables. With the flag, its router would claim backup jobs and fail them.
+    let variables = container["env"].as_array_mut().expect("a cell has variables");
+    variables.push(json!({ "name": "MERIDIAN_CELL_LISTEN_SQL", "value": format!("0.0.0.0:{}", ports::SQL) }));
+    variables.push(json!({ "name": "MERIDIAN_NO_BACKUPS", "value": "true" }));
+    variables.extend(client_rules(routers));
+
+    let port = json!({ "name": "postgresql", "containerPort": ports::SQL });
+    container["ports"].as_array_mut().expect("a cell has ports").push(port);
+    container["lifecycle"] = json!({ "preStop": { "sleep": { "seconds": FORGET_SECONDS } } });
 }

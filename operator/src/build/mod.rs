@@ -2,9 +2,11 @@
 //!
 //! Tests keep its output for whole specs as text (`tests/scripts`).
 
-mod cells;
 mod routers;
+mod cells;
 mod access;
+
+pub use routers::leaseholder_service;
 
 use crate::clusters::part;
 use crate::names::Names;
@@ -90,6 +92,10 @@ fn other_clusters<'a>(input: &Input<'a>) -> Vec<&'a KubernetesCluster> {
 
 /// Metadata of an object that goes with its database.
 fn owned(input: &Input<'_>, names: &Names, name: &str, component: &str) -> Value {
+    owned_by(input.database, names, name, component)
+}
+
+fn owned_by(database: &Database, names: &Names, name: &str, component: &str) -> Value {
     json!({
         "name": name,
         "namespace": names.namespace,
@@ -98,7 +104,7 @@ fn owned(input: &Input<'_>, names: &Names, name: &str, component: &str) -> Value
             "apiVersion": "meridiandb.dev/v1alpha1",
             "kind": "Database",
             "name": names.database,
-            "uid": input.database.metadata.uid,
+            "uid": database.metadata.uid,
             "controller": true,
             "blockOwnerDeletion": true,
         }],

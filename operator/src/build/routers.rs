@@ -2,24 +2,28 @@
 //! that SQL clients know, and those of a region behind one of its own.
 
 use super::{
-    Input, container_security, nodes_of, owned, pod_security, probe, with_clock_source, with_traces,
+    Input, container_security, nodes_of, owned, owned_by, pod_security, probe, with_clock_source, with_traces,
 };
-use crate::names::{CONSOLE_VARIABLE, LABEL_REGION, Names};
+use crate::names::{CONSOLE_VARIABLE, LABEL_POD, LABEL_REGION, LEASEHOLDER, Names};
 use crate::{ports, sites};
-use crds::{DatabaseSpec, Region, Routers, ServiceType};
+use crds::{Database, DatabaseSpec, Region, Routers, ServiceType};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 const COMPONENT: &str = "router";
 /// Endpoints need a moment to forget a pod that ends.
-const FORGET_SECONDS: i32 = 4;
+pub const FORGET_SECONDS: i32 = 4;
 const DRAIN_SECONDS: i32 = 20;
 
 fn service_of(input: &Input<'_>, names: &Names, name: &str, kind: ServiceType, selector: &Value) -> Value {
+    sql_service(&owned(input, names, name, COMPONENT), kind, selector)
+}
+
+fn sql_service(metadata: &Value, kind: ServiceType, selector: &Value) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "Service",
-        "metadata": owned(input, names, name, COMPONENT),
+        "metadata": metadata,
         "spec": {
             "type": json!(kind),
             "selector": selector,
@@ -43,6 +47,21 @@ pub fn service(input: &Input<'_>, names: &Names) -> Value {
 pub fn region_service(input: &Input<'_>, names: &Names, region: &Region) -> Value {
     let selector = selector(names, region);
     service_of(input, names, &names.routers_of(&region.name), ServiceType::ClusterIP, &selector)
+}
+
+/// Leads to the router within the cell of `pod`, or without one to the region's routers.
+pub fn leaseholder_service(database: &Database, region: &Region, pod: Option<&str>) -> Value {
+    let names = Names::of(database);
+    let selector = match pod {
+        None => selector(&names, region),
+        Some(pod) => {
+            let mut selector = names.selector("cell");
+            selector[LABEL_POD] = pod.into();
+            selector
+        }
+    };
+    let metadata = owned_by(database, &names, &names.leaseholder_of(&region.name), LEASEHOLDER);
+    sql_service(&metadata, ServiceType::ClusterIP, &selector)
 }
 
 /// A log-in lives in one router, so a browser must stay there. SQL clients have another Service, because their pools should spread.
@@ -70,20 +89,30 @@ pub fn budget(input: &Input<'_>, names: &Names) -> Value {
     })
 }
 
-/// Options that are no arguments, because an older image does not know them.
-fn environment(routers: &Routers) -> Vec<Value> {
+/// Leaves out the variables without a value.
+fn variables<const N: usize>(all: [(&str, Option<String>); N]) -> Vec<Value> {
+    all.into_iter().filter_map(|(name, value)| Some(json!({ "name": name, "value": value? }))).collect()
+}
+
+/// The rules for SQL clients, which the routers within cells follow too.
+pub fn client_rules(routers: &Routers) -> Vec<Value> {
     let switch = |value: Option<bool>| value.map(|is_on| is_on.to_string());
-    let variables = [
-        ("MERIDIAN_POLICY_CACHE", Some("/tmp/policy-cache".to_owned())),
-        ("MERIDIAN_LINGER", routers.linger_seconds.map(|seconds| seconds.to_string())),
+    variables([
         ("MERIDIAN_MAX_CONNECTIONS", routers.max_connections.map(|count| count.to_string())),
         ("MERIDIAN_REQUIRE_TLS", switch(routers.require_tls)),
         ("MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE", switch(routers.require_superuser_certificate)),
         ("MERIDIAN_LOG_CONNECTIONS", switch(routers.log_connections)),
-        (CONSOLE_VARIABLE, (routers.console == Some(true)).then(|| format!("0.0.0.0:{}", ports::CONSOLE))),
-    ];
-    let plain =
-        variables.into_iter().filter_map(|(name, value)| Some(json!({ "name": name, "value": value? })));
+    ])
+}
+
+/// Options that are no arguments, because an older image does not know them.
+fn environment(routers: &Routers) -> Vec<Value> {
+    let own = variables([
+        ("MERIDIAN_POLICY_CACHE", Some("/tmp/policy-cache".to_owned())),
+        ("MERIDIAN_LINGER", routers.linger_seconds.map(|seconds| seconds.to_string())),
+    ]);
+    let console = (routers.console == Some(true)).then(|| format!("0.0.0.0:{}", ports::CONSOLE));
+    let plain = own.into_iter().chain(client_rules(routers)).chain(variables([(CONSOLE_VARIABLE, console)]));
 
     // A router finds its limit by itself, except in a sandbox that hides the control group. A request is no bound.
     let has_limit = routers.resources.limits.as_ref().is_some_and(|limits| limits.contains_key("memory"));

@@ -1,5 +1,6 @@
 //! Whole manifests in, every object out, as text: `tests/scripts/*.yaml` and beside each `*.objects.yaml`. `UPDATE=1` writes them.
 
+mod cell_routers;
 mod clusters;
 
 use operator::build::{Certificates, Input, objects};
