@@ -7,6 +7,7 @@ use kv::Bytes;
 use kv::program::columnar::{ColumnarRun, EncodedColumn, SegmentEncoder, Stretch, Taken};
 use kv::program::{Appetite, Program, ProgramRun, ProgramRunner};
 use kv::reply::Row;
+use kv::update::{Computed, Update};
 use parking_lot::Mutex;
 use planner::wire;
 use std::collections::BTreeMap;
@@ -23,6 +24,10 @@ const STRETCH_TIME: Duration = Duration::from_millis(500);
 pub struct Programs;
 
 impl ProgramRunner for Programs {
+    fn update(&self, update: &Update, row: &[u8]) -> Computed {
+        tables::compiled::update_runner::run(update, row)
+    }
+
     fn start(&self, program: &Program, columns: &[u32]) -> Option<Box<dyn ProgramRun>> {
         if program.version != wire::VERSION {
             return None;

@@ -70,11 +70,13 @@ class Cells(Cluster):
         self.decommissioned: list[int] = []
 
     def counters_of(self, cell: int) -> Counter[str]:
-        samples = re.findall(r"^meridian_cell_(\w+)_total\S* (\d+)$", self.http_get(cell, "/metrics"), re.MULTILINE)
+        metrics = self.http_get(cell, "/metrics")
+        samples = re.findall(r"^meridian_cell_(\w+)_total\S* (\d+)$", metrics, re.MULTILINE)
+        samples += re.findall(r'^meridian_txn_commits_total\S*protocol="(in_cell)"\S* (\d+)$', metrics, re.MULTILINE)
         return Counter({name: int(value) for name, value in samples})
 
     def counters(self) -> Counter[str]:
-        """Returns the sums of the metrics `meridian_cell_*_total` over all processes so far."""
+        """Returns the sums of the metrics `meridian_cell_*_total`, and of the commits `in_cell`, over all processes so far."""
         return sum(map(self.counters_of, self.running()), self.ended_counters)
 
     def stop(self, *cells: int, how: signal.Signals = signal.SIGKILL) -> None:

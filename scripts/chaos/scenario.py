@@ -171,6 +171,7 @@ class Scenario:
         self.reached.update({name: counters[name] for name in REQUIRED_COUNTERS})
         if self.effort.rounds:
             self.reached["leases_transferred"] = counters["leases_transferred"]
+        self.reached["updates_in_cell"] = counters["in_cell"]
         self.reached["commits"] = len(history.acknowledged_before(math.inf))
         self.say(", ".join(f"{name} {count}" for name, count in self.reached.items()))
         if missed := [name for name, count in self.reached.items() if not count]:

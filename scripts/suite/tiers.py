@@ -35,6 +35,7 @@ SHORT_SEEDS = {
     "sim_it stored_locks::a_locked_row_has_one_holder_at_a_time": 2,
     "sim_it stored_locks::prepared_transactions_commit_and_stay_serializable": 3,
     "sim_it seeds_with_programs_count_every_row_once": 2,
+    "sim_it additions::each_addition_counts_once": 1,
     "sim_it counters::values_come_once_and_in_order": 1,
     "sim_it merges::seeds_with_merges_keep_every_promise": 2,
     "sim_it regions::seeds_of_the_control_plane_lose_no_row": 1,

@@ -35,6 +35,7 @@ pub(super) fn reply_of(record: &TxnRecord) -> TxnReply {
         domiciles: record.domiciles.clone(),
         ignored: record.ignored.clone(),
         one_phase: false,
+        row: None,
     }
 }
 

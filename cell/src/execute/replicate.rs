@@ -1,6 +1,6 @@
 //! Proposes the effect of an evaluation, and holds its latches until the fate of the proposal is known.
 
-use super::{Executor, Passage, Proposal, invariants};
+use super::{Executor, Passage, Proposal, invariants, waiting_updates::Joined};
 use crate::{
     concurrency::{latches::LatchGuard, lock_table::LockTable, tracker::Tracked},
     evaluate::{Evaluation, LockChange},
@@ -21,12 +21,14 @@ pub(super) struct Effect {
     pub lease: Arc<Lease>,
     pub guard: LatchGuard,
     pub tracked: Option<Tracked>,
+    /// The updates of other transactions whose versions are among the writes.
+    pub joined: Joined,
 }
 
 impl Executor {
     /// Replicates the effect, and answers.
     pub(super) async fn replicate(&self, passage: &Passage, effect: Effect) -> Result<BatchReply, KvError> {
-        let Effect { evaluation, lease, guard, tracked } = effect;
+        let Effect { evaluation, lease, guard, tracked, mut joined } = effect;
         let Evaluation {
             writes,
             blocks,
@@ -61,6 +63,7 @@ impl Executor {
         let txn = passage.txn.clone();
         let under = lease.clone();
         let proposing = Lasting::new(async move {
+            joined.begin_proposal();
             let fate = replica.propose(&under, proposal).await;
             if fate.is_ok() {
                 apply_locks(concurrency.locks(), &locks, txn.as_ref());
@@ -71,6 +74,7 @@ impl Executor {
                     replica.assertion_failed(why);
                 }
             }
+            joined.end_proposal(&fate);
             drop(tracked);
             drop(guard);
             fate

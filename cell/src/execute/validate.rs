@@ -59,6 +59,9 @@ pub fn validate(batch: &BatchRequest) -> Result<(), KvError> {
         if let Request::Draw(draw) = request {
             validate_draw(batch, draw)?;
         }
+        if let Request::Update(_) = request {
+            validate_update(batch)?;
+        }
         if let Request::Changes(changes) = request {
             validate_changes(batch, changes)?;
         }
@@ -97,6 +100,19 @@ fn validate_changed_rows(batch: &BatchRequest, since: kv::Timestamp) -> Result<(
     let read_ts = header.txn.as_ref().map_or(header.timestamp, |txn| txn.read_ts);
     if since.is_zero() || since > read_ts {
         return Err(KvError::invalid(format!("rows that have changed since {since} are read at {read_ts}")));
+    }
+    Ok(())
+}
+
+fn validate_update(batch: &BatchRequest) -> Result<(), KvError> {
+    let header = &batch.header;
+    let commits = batch.update().is_some_and(|(update, end)| {
+        end.one_phase && end.status() == kv::TxnStatus::Committed && end.record_key == update.key
+    });
+    let is_first = header.txn.is_some() && header.can_forward_read_ts && header.lock_generation == 0;
+    let reads_row = header.shows_values() && header.wait_policy() == WaitPolicy::Block;
+    if !(commits && is_first && reads_row) {
+        return Err(KvError::invalid("an update and its one-phase commit must be the whole transaction"));
     }
     Ok(())
 }
@@ -155,6 +171,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
     let value_bytes = match request {
         Request::Put(r) => r.value.len(),
         Request::ConditionalPut(r) => r.value.len(),
+        Request::Update(r) => r.if_absent.as_ref().map_or(0, |value| value.len()),
         _ => 0,
     };
     if value_bytes > VALUE_BYTES_MAX {
@@ -174,6 +191,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::ConditionalPut(r) => (&r.key, None),
         Request::Increment(r) => (&r.key, None),
         Request::Draw(r) => (&r.key, None),
+        Request::Update(r) => (&r.key, None),
         Request::Scan(r) => (&r.span.start, Some(&r.span.end)),
         Request::Changes(r) => (&r.span.start, Some(&r.span.end)),
         Request::Refresh(r) => (&r.span.start, Some(&r.span.end)),

@@ -153,6 +153,10 @@ impl super::Executor {
                     .await;
                 continue;
             };
+            if passage.batch.update().is_some() {
+                // The sender cannot know the fate of a commit that waits, so a long wait belongs in a locking read.
+                return Err(conflict_error(place.key(), holder.txn_id, 0));
+            }
             push_at = now + PUSH_EVERY + self.crowd_delay(place, &holder, want);
             if let (Some(txn), Want::Lock(_)) = (&passage.txn, want) {
                 registered.get_or_insert_with(|| Registered {

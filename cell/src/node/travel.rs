@@ -38,6 +38,9 @@ fn shown(request: &Request, header: &Header) -> Option<Span> {
     let shows = match request {
         Request::Get(_) => header.shows_values(),
         Request::Scan(_) | Request::Changes(_) => true,
+        // The outcome of an update tells of its row, even if the row is not returned.
+        Request::Update(_) => true,
+        Request::EndTxn(end) => end.one_phase && header.returns_row,
         _ => false,
     };
     shows.then(|| request.span())

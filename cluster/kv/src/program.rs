@@ -10,6 +10,7 @@ use crate::{
     mvcc::LockStrength,
     reply::Row,
     request::{RequestUnion, Scan},
+    update::{Computed, Update},
 };
 use columnar::ColumnarRun;
 use std::sync::Arc;
@@ -31,6 +32,11 @@ pub struct Program {
 pub trait ProgramRunner: Send + Sync {
     /// Begins one answer. `None`: this binary cannot run the program, or it reads other values than those of `columns` (ids).
     fn start(&self, program: &Program, columns: &[u32]) -> Option<Box<dyn ProgramRun>>;
+
+    /// Computes the new value of an existing row. The caller holds the row's latch, so a costly program must be declined.
+    fn update(&self, _update: &Update, _row: &[u8]) -> Computed {
+        Computed::Declined
+    }
 }
 
 /// One answer in the making. It only computes, and may take milliseconds for each call.

@@ -14,6 +14,8 @@ pub(crate) enum CommitProtocol {
     TwoPhase,
     /// Intents and delegated records in several domiciles.
     Delegated,
+    /// One phase, with a row that the leaseholder has computed.
+    InCell,
 }
 
 impl CommitProtocol {
@@ -44,11 +46,12 @@ pub(crate) enum FlushCause {
     Commit,
 }
 
-const PROTOCOL_LABELS: [(CommitProtocol, &str); 4] = [
+const PROTOCOL_LABELS: [(CommitProtocol, &str); 5] = [
     (CommitProtocol::OnePhase, "one_phase"),
     (CommitProtocol::Parallel, "parallel"),
     (CommitProtocol::TwoPhase, "two_phase"),
     (CommitProtocol::Delegated, "delegated"),
+    (CommitProtocol::InCell, "in_cell"),
 ];
 
 const CAUSE_LABELS: [(FlushCause, &str); 5] = [

@@ -45,9 +45,19 @@ impl Coordinator {
         self: &Arc<Self>,
         interrupt: impl Future<Output = ()>,
     ) -> Result<CommitInfo, TxnError> {
+        self.decide_unless(self.commit(), interrupt, |info| info).await
+    }
+
+    /// Awaits `commit`, and settles it after an interruption. `settled` makes the result if it has committed all the same.
+    pub async fn decide_unless<T>(
+        &self,
+        commit: impl Future<Output = Result<T, TxnError>>,
+        interrupt: impl Future<Output = ()>,
+        settled: impl FnOnce(CommitInfo) -> T,
+    ) -> Result<T, TxnError> {
         let is_due = || self.state.lock().deadline.is_some_and(|at| at < Instant::now() + DEADLINE_SLACK);
         let ended = {
-            let mut commit = pin!(self.commit());
+            let mut commit = pin!(commit);
             tokio::select! {
                 biased;
                 () = interrupt => {
@@ -59,10 +69,10 @@ impl Coordinator {
         };
 
         match ended {
-            None => Box::pin(self.settle()).await,
+            None => Box::pin(self.settle()).await.map(settled),
             Some(Err(TxnError::Ambiguous { source })) if is_due() => match Box::pin(self.settle()).await {
                 Err(TxnError::Cancelled) => Err(TxnError::StatementTimeout { source }),
-                settled => settled,
+                outcome => outcome.map(settled),
             },
             Some(ended) => ended,
         }
@@ -75,7 +85,8 @@ impl Coordinator {
         let decision = self.state.lock().decision.clone();
         if let Some(Decision::Record { domicile, first_key, sent_at }) = decision {
             match self.forbid(domicile, first_key).await {
-                Ok(Some(record)) => {
+                Ok(Some(mut record)) => {
+                    self.state.lock().committed_row = record.row.take();
                     self.finish_commit(&record, domicile).await;
                 }
                 Ok(None) if !self.services.clock.is_within(sent_at, MISSING_PROVES_NS) => {
@@ -131,7 +142,7 @@ impl Coordinator {
         let header = {
             let state = self.state.lock();
             let header = self.header_without_deadline(&state, state.sequences.last(), WaitPolicy::Block);
-            Header { timeout_ms: SETTLE_TIMEOUT_MS, ..header }
+            Header { timeout_ms: SETTLE_TIMEOUT_MS, returns_row: state.returns_row, ..header }
         };
 
         match self.send(header, vec![Request::EndTxn(end)]).await?.replies.pop().and_then(|r| r.reply) {

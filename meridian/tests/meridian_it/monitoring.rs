@@ -64,7 +64,8 @@ async fn assert_commits_and_flushes_are_counted(demo: &Demo) {
     let (commits, flushes) = ("meridian_txn_commits_total", "meridian_txn_flushes_total");
     let flushed = "begin; explain analyze update t set v = 0 where id = 1; commit";
     for (sql, name, label) in [
-        ("update t set v = 0 where id = 1", commits, "one_phase"),
+        ("update t set v = 0 where id = 1", commits, "in_cell"),
+        ("begin; update t set v = 0 where id = 1; commit", commits, "one_phase"),
         ("update t set v = 0 where id in (1, 100)", commits, "parallel"),
         (flushed, commits, "two_phase"),
         (flushed, flushes, "statement"),

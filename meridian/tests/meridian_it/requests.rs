@@ -18,7 +18,7 @@ const SCHEMA: &str = "
 /// The name of each one's trace, and its batches.
 const STATEMENTS: [(&str, &str, usize); 5] = [
     ("select v from accounts where id = 1", "SELECT accounts", 1),
-    ("update accounts set v = v + 1 where id = 1", "UPDATE accounts", 2),
+    ("update accounts set v = v + 1 where id = 1", "UPDATE accounts", 1),
     ("update accounts set v = v + 1 where id in (1, 2)", "UPDATE accounts", 2),
     ("update accounts set v = v + 1 where id in (1, 101)", "UPDATE accounts", 4),
     (

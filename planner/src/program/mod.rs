@@ -10,6 +10,7 @@ mod key_filter;
 mod portable;
 mod chain;
 mod delivery;
+mod update;
 
 pub use chain::{Chain, Top};
 pub use delivery::{Demand, Entry, Order, Piece};
@@ -17,6 +18,7 @@ pub use key_filter::KeyFilter;
 pub use kv::program::columnar;
 pub(crate) use portable::{DEPTH_MAX, needs_no_session};
 pub use portable::{is_portable, with_values};
+pub use update::RowUpdate;
 
 use crate::plan::{AggregateCall, SortKey};
 use crate::scalar::Scalar;

@@ -9,6 +9,7 @@
 mod bytes;
 mod scalar;
 pub mod fragment;
+pub mod update;
 
 use crate::plan::{AggregateCall, AggregateFunction, SortKey};
 use crate::program::{End, KeyFilter, Program};

@@ -1,6 +1,7 @@
 //! What clients do during a run, and how it is judged at the end.
 
 use crate::{
+    additions::{self, Additions},
     client::{SimClient, cell_key},
     cluster::Cluster,
     counters::{self, Counters},
@@ -50,6 +51,8 @@ pub enum Work {
     Mutexes,
     /// The counters of sequences, and the ledger.
     Counters,
+    /// Hot rows that their leaseholders update, and the ledger.
+    Additions,
     /// Random statements that are cut off.
     Sessions(Mix),
 }
@@ -61,6 +64,7 @@ pub struct Load {
     weakest: Isolation,
     pub orphans: Orphans,
     counters: Counters,
+    additions: Additions,
     sessions: Sessions,
     bank: Bank,
     tokens: Tokens,
@@ -107,6 +111,7 @@ impl Load {
             weakest,
             orphans: Orphans::default(),
             counters: Counters::default(),
+            additions: Additions::default(),
             bank: Bank { tables: both("bank"), accounts: 6, initial: 50 },
             tokens: Tokens { tables: both("token"), count: 6 },
             lists: Lists { tables: all("list"), lists: 3 },
@@ -173,10 +178,13 @@ impl Load {
             _ if self.work == Work::Mutexes && turn < 28 => {
                 mutex::Mutex::draw(rng).step(client, rng, number.cast_unsigned(), &self.cluster.tally).await
             }
+            _ if self.work == Work::Additions && turn < 31 => {
+                self.additions.step(&client.process.db, rng, &self.cluster.tally).await
+            }
             _ if self.work == Work::Counters && turn < 28 => {
                 self.counters.step(client, rng, &self.cluster.tally).await
             }
-            _ if matches!(self.work, Work::Mutexes | Work::Counters) && turn < 34 => {
+            _ if matches!(self.work, Work::Mutexes | Work::Counters | Work::Additions) && turn < 34 => {
                 self.administer(client, rng).await;
                 Ok(())
             }
@@ -261,6 +269,7 @@ impl Load {
             Work::Families => Family::draw(rng).draw_key(rng),
             Work::Mutexes => mutex::Mutex::draw(rng).row(),
             Work::Counters => counters::draw_key(rng),
+            Work::Additions => additions::draw_key(rng),
             Work::Sessions(_) => Row::draw(rng).key(),
         }
     }
@@ -306,6 +315,9 @@ impl Load {
         retry(async || self.tokens.audit(client).await).await??;
         if self.work == Work::Families {
             retry(async || self.orphans.audit_all(client).await).await?;
+        }
+        if self.work == Work::Additions {
+            retry(async || self.additions.judge(&client.process.db).await).await??;
         }
         if self.work == Work::Mutexes {
             retry(async || mutex::judge(&client.process.db).await).await?;

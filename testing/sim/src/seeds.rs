@@ -91,7 +91,7 @@ fn line(r: &Report, options: &Options) -> String {
                 r.coverage.counts
             )
         }
-        Work::Mixed | Work::Families | Work::Mutexes | Work::Counters => workloads(r),
+        Work::Mixed | Work::Families | Work::Mutexes | Work::Counters | Work::Additions => workloads(r),
     };
     format!("strain {:?}, recovered in {} ms, {done}", options.strain, r.coverage.recovery_ms_max)
 }

@@ -58,6 +58,7 @@ fn name_of(request: &Request) -> &'static str {
         Request::ConditionalPut(_) => "ConditionalPut",
         Request::Increment(_) => "Increment",
         Request::Draw(_) => "Draw",
+        Request::Update(_) => "Update",
         Request::WriteBlock(_) => "WriteBlock",
         Request::LockRows(_) => "LockRows",
         Request::Ingest(_) => "Ingest",

@@ -11,7 +11,9 @@ use kv::{
     RangeDescriptor, Reply, Request, StoreId, Txn, TxnId, TxnStatus,
     error::{LockConflict, Message},
     key,
+    program::{Program, ProgramRun, ProgramRunner},
     request::EndTxn,
+    update::{Computed, Update},
 };
 use kv_client::{CellTransport, recover};
 use parking_lot::Mutex;
@@ -23,7 +25,7 @@ use std::{
     },
     time::Duration,
 };
-use txn::{Db, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions};
+use txn::{Db, Returns, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions, Updated};
 
 /// What becomes of a batch that is not simply sent.
 enum Fate {
@@ -143,6 +145,56 @@ async fn a_one_phase_commit_that_was_refused_is_not_done_by_a_late_copy() {
     let ends: Vec<_> = answers.map(|mut r| r.replies.pop().and_then(|r| r.reply)).collect();
     assert!(matches!(&ends[..], [Some(Reply::Txn(end))] if !end.one_phase), "{ends:?}");
     assert_eq!(db.get(row(16, 1)).await.unwrap(), Some(bytes(2)));
+}
+
+/// Appends a plus sign to a row, except to the two rows that name another outcome.
+struct Appender;
+
+impl ProgramRunner for Appender {
+    fn start(&self, _: &Program, _: &[u32]) -> Option<Box<dyn ProgramRun>> {
+        None
+    }
+
+    fn update(&self, _: &Update, row: &[u8]) -> Computed {
+        match row {
+            b"unchanged" => Computed::Unchanged,
+            b"declined" => Computed::Declined,
+            _ => Computed::Value([row, b"+"].concat().into()),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_late_copy_of_an_update_changes_nothing_whatever_its_repeat_was_told() {
+    let cells = Cells::start_configured(&[16], 0, |config| config.programs = Some(Arc::new(Appender))).await;
+    let (db, key) = (cells.db(), row(16, 1));
+    let append = async |db: &Db| {
+        let (txn, update) =
+            (db.begin(TxnOptions::default()), Update { key: key.clone(), ..Default::default() });
+        txn.commit_update(update, Returns::Row, std::future::pending()).await.unwrap()
+    };
+    let (late, locked) =
+        (|| Fate::Late(lost()), || Fate::Late(KvError::LockConflict(LockConflict::default())));
+
+    for (before, fates, expected) in [
+        ("unchanged", vec![late()], Updated::Unchanged),
+        ("declined", vec![late()], Updated::Declined),
+        ("a", vec![late(), locked()], Updated::Declined),
+        ("b", vec![late()], Updated::Committed(Some("b+".into()))),
+        ("c", vec![Fate::Unanswered, late()], Updated::Committed(Some("c+".into()))),
+        ("d", vec![Fate::Unanswered, locked()], Updated::Committed(Some("d+".into()))),
+    ] {
+        let mut fates = fates.into_iter();
+        let way = Way::new(&cells, Box::new(move |batch| batch.update().and_then(|_| fates.next())));
+        let sender = cells.db_over(way.clone());
+        sender.put(key.clone(), kv::Bytes::from(before)).await.unwrap();
+        assert_eq!(format!("{:?}", append(&sender).await), format!("{expected:?}"), "{before}");
+
+        // The copy arrives behind two other updates, so the second one is offered it for its command.
+        db.put(key.clone(), kv::Bytes::from("later")).await.unwrap();
+        futures::future::join3(append(&db), append(&db), way.deliver_late()).await;
+        assert_eq!(db.get(key.clone()).await.unwrap().unwrap(), "later++", "{before}");
+    }
 }
 
 #[tokio::test]

@@ -324,6 +324,7 @@ impl Eval<'_> {
             domiciles: record.domiciles.clone(),
             ignored: record.ignored.clone(),
             one_phase: false,
+            row: None,
         })
     }
     fn end(&mut self, r: &kv::request::EndTxn) -> Result<Reply, Stop> {
@@ -522,6 +523,7 @@ impl Eval<'_> {
             | Request::Collect(_)
             | Request::Changes(_)
             | Request::Draw(_)
+            | Request::Update(_)
             | Request::Stage(_)
             | Request::Conclude(_)
             | Request::WriteBlock(_)

@@ -158,6 +158,14 @@ impl Uses {
         }
     }
 
+    /// As `bound`, for a transaction whose only write travels with its commit.
+    pub fn bound_update(&mut self, txn: &Transaction) {
+        if let Some(registered) = &mut self.0 {
+            registered.is_in_doubt = true;
+            txn.add_commit_deadline(registered.term.deadline.clone());
+        }
+    }
+
     /// The transaction has committed, or never will.
     pub fn decided(&mut self) {
         if let Some(registered) = &mut self.0 {

@@ -29,6 +29,7 @@ pub mod row_locks;
 mod travel;
 pub mod triggers;
 pub mod unsettled;
+pub mod update_runner;
 pub mod write;
 mod write_resharded;
 pub mod fitting;

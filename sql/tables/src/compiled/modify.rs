@@ -2,10 +2,12 @@
 //! holds one batch and the transaction's write buffer.
 
 mod hosted;
+mod in_cell;
 mod leaf;
 mod route;
 mod triggered;
 
+pub use in_cell::CellUpdate;
 pub use triggered::{begin_statement, end_statement};
 
 use super::changed_rows::ChangedRows;

@@ -2,6 +2,7 @@
 
 use super::run::{Bound, Finished, Mode};
 use super::source::{Apart, Source};
+use super::update_in_cell::UpdateInCell;
 use super::write::WriteInput;
 use crate::session::Session;
 use crate::session::plans::prepared::Verb;
@@ -39,6 +40,12 @@ impl Session {
         self.check_read_only(&compiled.plan)?;
         if !matches!(shortcut.work, Work::Operators) {
             self.track_reads(&compiled.plan, &bound.params)?;
+        }
+
+        if let Some(update) = UpdateInCell::of(self, shortcut, bound, mode)
+            && let Some(finished) = Box::pin(update.run(self, wire)).await?
+        {
+            return Ok(finished);
         }
 
         let may_wait = compiled.plan.calls != Calls::None;

@@ -5,6 +5,7 @@ pub(super) mod run;
 pub(super) mod admission;
 pub(super) mod interrupt;
 pub(super) mod fast_path;
+mod update_in_cell;
 pub(super) mod control;
 mod admin_commands;
 pub(super) mod source;

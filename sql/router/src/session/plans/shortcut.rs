@@ -17,6 +17,7 @@ use prometheus::IntCounter;
 use schema::Use;
 use std::sync::Arc;
 use tables::SessionCatalog;
+use tables::compiled::modify::CellUpdate;
 use tables::compiled::pipeline::{Pipeline, SingleRow};
 use tables::compiled::{Compiled, CompiledKind, Reader};
 use tables::rights::Allowed;
@@ -25,6 +26,8 @@ use tables::rights::Allowed;
 pub(crate) struct Shortcut {
     pub compiled: Allowed<Arc<Compiled>>,
     pub work: Work,
+    /// Replaces `work` when the statement is a transaction by itself.
+    pub in_cell: Option<CellUpdate>,
     pub uses: Vec<Use>,
     /// The transaction must read at or above it.
     pub since: kv::Timestamp,
@@ -61,6 +64,27 @@ impl Work {
             _ => compiled.small.as_ref().map(|_| Work::Operators),
         }
     }
+}
+
+/// The program by which the leaseholder can run a statement for a router in `region`.
+fn cell_update(
+    compiled: &Compiled,
+    work: &Work,
+    catalog: &SessionCatalog,
+    region: &str,
+) -> Option<CellUpdate> {
+    let (Work::Row(source), Some(write)) = (work, compiled.kind.write()) else { return None };
+    let (plan, snapshot) = (&compiled.plan, &catalog.snapshot);
+    let database = snapshot.database_by_id(catalog.database_id)?;
+
+    // Between regions a declined update would add a round trip, and a lost region would leave the outcome unknown.
+    let domicile = kv::DomicileId(write.codec.descriptor().primary.domicile_id);
+    let home = database.region_of(domicile).unwrap_or(&database.primary_region);
+    let is_near = (home.is_empty() || home == region) && domicile.0 != database.global_domicile_id;
+
+    let is_allowed = snapshot.cluster_version.allows(catalog::Feature::Of0_10("updates in the cell"));
+    let needs_session = plan.fires_triggers || plan.calls != planner::calls::Calls::None;
+    if is_allowed && is_near && !needs_session { CellUpdate::of(write, source) } else { None }
 }
 
 impl Session {
@@ -141,6 +165,7 @@ impl Session {
 
         let shortcut = Shortcut {
             compiled: catalog.allow(compiled.clone()).ok()?,
+            in_cell: cell_update(compiled, &work, catalog, &self.services.options.region),
             work,
             since: uses::readable_since(&uses, snapshot),
             uses,
