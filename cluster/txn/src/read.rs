@@ -37,6 +37,8 @@ pub struct ScanOptions {
     pub lock: LockStrength,
     /// With `Skip`, only the rows that are returned and locked count as read.
     pub wait: WaitPolicy,
+    /// Replaces the transaction's lock timeout.
+    pub lock_timeout_ms: Option<u64>,
     /// With `Skip` and a lock: rows that were written after the read timestamp may be left out too.
     pub skips_newer: bool,
     /// Rows at most; 0: no limit. A locking scan may return fewer although more follow.
@@ -52,6 +54,7 @@ impl Default for ScanOptions {
             reverse: false,
             lock: LockStrength::None,
             wait: WaitPolicy::Block,
+            lock_timeout_ms: None,
             skips_newer: false,
             keys_max: 0,
             bytes_max: 0,
@@ -324,11 +327,19 @@ impl Coordinator {
         options: ScanOptions,
         view: View,
     ) -> Result<Vec<ScanPage>, TxnError> {
-        let ScanOptions { reverse, lock, wait, skips_newer, keys_max, bytes_max, values } = options;
+        let ScanOptions { reverse, lock, wait, lock_timeout_ms, skips_newer, keys_max, bytes_max, values } =
+            options;
         let lock = self.state.lock().strength(lock);
         let requests = spans.into_iter().map(|span| Request::Scan(Scan { span, reverse, lock: lock as i32 }));
         let reads_newest_row = values.are_whole() && lock.covers(LockStrength::NoKeyUpdate);
-        let limits = BatchLimits { skips_newer, keys_max, bytes_max, values, ..BatchLimits::default() };
+        let limits = BatchLimits {
+            lock_timeout_ms,
+            skips_newer,
+            keys_max,
+            bytes_max,
+            values,
+            ..BatchLimits::default()
+        };
 
         let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, view).await?;
         if reads_newest_row

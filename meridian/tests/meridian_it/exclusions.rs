@@ -45,6 +45,7 @@ async fn no_two_rows_conflict_whoever_writes_them() {
     }
     read_committed_blocks_wait_for_simultaneous_rivals(&writers).await;
     no_kind_of_rival_fails_a_read_committed_block(&writers).await;
+    two_waiters_do_not_fail_a_serializable_commit(&writers).await;
     a_check_of_two_rows_waits_for_an_open_rival(&writers).await;
     a_rival_behind_many_uncommitted_rows_is_waited_for(&writers).await;
     simultaneous_cascades_wait_for_each_other(&writers).await;
@@ -138,6 +139,26 @@ async fn no_kind_of_rival_fails_a_read_committed_block(writers: &[Client]) {
         };
         tokio::join!(writing, racing);
     }
+}
+
+async fn two_waiters_do_not_fail_a_serializable_commit(writers: &[Client]) {
+    let (holder, watcher) = (&writers[0], &writers[3]);
+    let waits = "select count(*) from pg_locks where locktype = 'tuple' and mode = 'RowShareLock'";
+    run(holder, "delete from slots").await;
+    run(holder, "begin isolation level serializable; insert into slots values (1, '[10,20)')").await;
+
+    // The second waiter pushes the holder above anything that the first has written.
+    let first = answer(&writers[1], "insert into slots values (2, '[15,25)')");
+    let second = async {
+        until(watcher, waits, "1").await;
+        answer(&writers[2], "insert into slots values (3, '[5,11)')").await
+    };
+    let committing = async {
+        until(watcher, waits, "2").await;
+        run(holder, "commit").await;
+    };
+    let (first, second, ()) = tokio::join!(first, second, committing);
+    assert_eq!([first, second], ["23P01", "23P01"]);
 }
 
 async fn a_check_of_two_rows_waits_for_an_open_rival(writers: &[Client]) {

@@ -10,9 +10,11 @@ use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use kv::{Key, Span, key::next};
 use std::collections::BTreeSet;
-use txn::{ScanOptions, Transaction, TxnError, Values};
+use txn::{ScanOptions, ScanPage, Transaction, TxnError, Values};
 
 const PAGE_KEYS: u64 = 1_000;
+/// A writer whose intent lasts this long is probably not committing. It must be less than the wait before a range pushes the writer.
+const OPEN_WRITER_AFTER_MS: u64 = 10;
 /// Harmless intents that one look into gaps passes one by one. After that it passes a page of the same writer's intents at a time.
 const INTENTS_PASSED_MAX: usize = 16;
 /// Pages that it passes. A rival behind more is noticed only by the commit.
@@ -97,7 +99,7 @@ impl Search<'_> {
             let options = ScanOptions { reverse, keys_max, values: Values::None, ..Default::default() };
             // Rivals must find the own entries as intents, and a merged scan could read past the nearest entry.
             self.txn.flush_for(std::slice::from_ref(&span)).await?;
-            let page = self.txn.scan(span.clone(), options).await?;
+            let (page, has_met_writer) = self.scan(&span, options).await?;
             let keys = || page.rows.iter().map(|row| &row.key);
             if let Some(rival) = keys().find(|key| self.is_rival(entry, key)) {
                 return Ok(Scanned::Rival(rival.clone()));
@@ -112,6 +114,12 @@ impl Search<'_> {
             unread = page.resume.clone().filter(|_| !reverse || page.rows.is_empty());
 
             if self.rivals == Rivals::AlsoSimultaneous {
+                // A waiter should have no intent in the span that its rival has read, where it could fail a serializable commit.
+                if has_met_writer
+                    && let Some(rival) = self.look_into_gaps(entry, gaps(read.clone(), keys())).await?
+                {
+                    return Ok(Scanned::Rival(rival));
+                }
                 // Only the gaps of the last page wait, which bounds their memory.
                 if unread.is_none() {
                     return Ok(Scanned::Gaps(gaps(read, keys())));
@@ -125,6 +133,17 @@ impl Search<'_> {
             }
         }
         Ok(Scanned::Gaps(Vec::new()))
+    }
+
+    /// Reads a page without locks. In a search that sends its entries, it also tells whether an open writer was in the way.
+    async fn scan(&self, span: &Span, options: ScanOptions) -> Result<(ScanPage, bool), TxnError> {
+        let lock_timeout_ms = (self.rivals == Rivals::AlsoSimultaneous).then_some(OPEN_WRITER_AFTER_MS);
+        match self.txn.scan(span.clone(), ScanOptions { lock_timeout_ms, ..options.clone() }).await {
+            Err(TxnError::LockTimeout { .. }) if lock_timeout_ms.is_some() => {
+                Ok((self.txn.scan(span.clone(), options).await?, true))
+            }
+            page => Ok((page?, false)),
+        }
     }
 
     async fn look_into_gaps(&self, entry: &Entry, spans: Vec<Span>) -> Result<Option<Key>, TxnError> {
