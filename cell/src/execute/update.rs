@@ -60,7 +60,11 @@ impl Executor {
         let (mut passage, mut again) = (self.passage(batch)?, None);
         for _ in 0..ATTEMPTS_MAX {
             let outcome = match self.await_turn(&mut passage, again.take()).await? {
-                Turn::Own(guard) => self.attempt(&mut passage, guard)?,
+                Turn::Own(guard) => {
+                    // It has read nothing yet, so it can move out of the uncertainty of earlier readers (`local_limit`).
+                    passage.forward(self.clock.now().to_timestamp());
+                    self.attempt(&mut passage, guard)?
+                }
                 Turn::Committed(version) => Outcome::Reply(self.reply_as_joined(&mut passage, version)),
             };
             let mut reply = match outcome {

@@ -198,6 +198,22 @@ async fn a_late_copy_of_an_update_changes_nothing_whatever_its_repeat_was_told()
 }
 
 #[tokio::test]
+async fn an_update_that_arrives_after_a_read_is_not_uncertain_for_its_reader() {
+    let cells =
+        Cells::start_configured(&[16], 250_000_000, |config| config.programs = Some(Arc::new(Appender)))
+            .await;
+    let (db, key) = (cells.db(), row(16, 1));
+    db.put(key.clone(), kv::Bytes::from("a")).await.unwrap();
+
+    let (reader, writer) = (db.begin(TxnOptions::default()), db.begin(TxnOptions::default()));
+    assert_eq!(reader.get(key.clone()).await.unwrap().unwrap(), "a");
+    let update = Update { key: key.clone(), ..Default::default() };
+    let updated = writer.commit_update(update, Returns::Nothing, std::future::pending()).await.unwrap();
+    assert!(matches!(updated, Updated::Committed(_)));
+    assert_eq!(reader.get(key).await.unwrap().unwrap(), "a");
+}
+
+#[tokio::test]
 async fn reads_are_proved_when_a_commit_was_forbidden_after_its_answer_was_lost() {
     let cells = Cells::start(&[16], 0).await;
     let db = cells.db();
