@@ -193,13 +193,15 @@ impl Counter<'_> {
     }
 }
 
-/// Refuses a limit that `last` has passed. `return_unused` would move the counter back to it, and values would come twice.
+/// Refuses limits that exclude `last`. `return_unused` would move the counter back to a passed limit, and values would come twice.
 fn check_limit(sequence: &SequenceDescriptor, last: i64) -> SqlResult<()> {
-    let beyond = match sequence.increment {
-        _ if sequence.cycle => return Ok(()),
-        1.. if last > sequence.max => format!("greater than MAXVALUE ({})", sequence.max),
-        ..=-1 if last < sequence.min => format!("less than MINVALUE ({})", sequence.min),
-        _ => return Ok(()),
+    if sequence.cycle || (sequence.min..=sequence.max).contains(&last) {
+        return Ok(());
+    }
+    let beyond = if last > sequence.max {
+        format!("greater than MAXVALUE ({})", sequence.max)
+    } else {
+        format!("less than MINVALUE ({})", sequence.min)
     };
 
     let text = format!("RESTART value ({last}) cannot be {beyond}");
