@@ -160,10 +160,10 @@ fn a_busy_queue_costs_an_older_transaction_only_what_has_died_since_it_began() {
                     refresh::changed_between(
                         &queue.store,
                         &whole(1),
-                        t(then),
-                        t(then),
+                        (t(then), t(then)),
                         TxnId([1; 16]),
                         &|_| None,
+                        None,
                     )
                 };
                 let steps = queue.head(then, head).max(queue.steps(|| assert_eq!(refresh().unwrap(), None)));
@@ -179,7 +179,8 @@ fn a_refresh_skips_a_dead_span_but_no_write_into_it() {
     queue.write(0..5_000, 1, ROW);
     queue.write(0..5_000, 2, None);
     let changed = |from, to| {
-        refresh::changed_between(&queue.store, &whole(1), t(from), t(to), TxnId([1; 16]), &|_| None).unwrap()
+        refresh::changed_between(&queue.store, &whole(1), (t(from), t(to)), TxnId([1; 16]), &|_| None, None)
+            .unwrap()
     };
     assert_eq!(changed(3, 4), None);
     assert_eq!(queue.steps(|| assert_eq!(changed(3, 4), None)), 0);

@@ -216,7 +216,10 @@ impl World {
         let (kind, keys_max, skips) = (self.draw(0..6), self.draw(0..4), self.one_in(2));
 
         let answer = |reader: &dyn StateReader| match kind {
-            0 => format!("{:?}", refresh::changed_between(reader, &span, from, to, TxnId([9; 16]), &ended)),
+            0 => format!(
+                "{:?}",
+                refresh::changed_between(reader, &span, (from, to), TxnId([9; 16]), &ended, None)
+            ),
             1 => {
                 let gone = presence::gone_between(reader, &span, from, to, TxnId([9; 16]), &ended);
                 format!("{gone:?}")
