@@ -21,6 +21,7 @@ const SHORT_ROWS_MAX: u64 = 128;
 /// Stores of this process.
 pub trait LocalCells: Send + Sync {
     /// The call, made at once; the batch comes back if the store is not here.
+    #[expect(clippy::result_large_err, reason = "a box would cost every remote call an allocation")]
     fn call(
         &self,
         store: StoreId,
