@@ -25,7 +25,7 @@ pub struct Programs;
 
 impl ProgramRunner for Programs {
     fn update(&self, update: &Update, row: &[u8]) -> Computed {
-        tables::compiled::update_runner::run(update, row)
+        tables::update_runner::run(update, row)
     }
 
     fn start(&self, program: &Program, columns: &[u32]) -> Option<Box<dyn ProgramRun>> {

@@ -18,6 +18,7 @@
 //! query            the seam to the executor of other queries
 //! budget           what a statement may take of memory and of its thread
 //! compiled         plans -> key-value requests of a transaction
+//! update_runner    computes a lone update in the cell that stores its row
 //! ```
 
 pub mod error;
@@ -45,6 +46,7 @@ pub mod host;
 pub mod query;
 pub mod budget;
 pub mod compiled;
+pub mod update_runner;
 
 pub use error::{SqlError, SqlResult, SqlState};
 pub use session_catalog::{SessionCatalog, SettingRow, VirtualCatalog};

@@ -48,7 +48,7 @@ impl ProgramRunner for Updates {
     }
 
     fn update(&self, update: &Update, row: &[u8]) -> Computed {
-        tables::compiled::update_runner::run(update, row)
+        tables::update_runner::run(update, row)
     }
 }
 

@@ -29,7 +29,6 @@ pub mod row_locks;
 mod travel;
 pub mod triggers;
 pub mod unsettled;
-pub mod update_runner;
 pub mod write;
 mod write_resharded;
 pub mod fitting;

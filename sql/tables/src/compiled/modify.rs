@@ -8,6 +8,7 @@ mod route;
 mod triggered;
 
 pub use in_cell::CellUpdate;
+pub(crate) use in_cell::VALUE_BYTES_MAX;
 pub use triggered::{begin_statement, end_statement};
 
 use super::changed_rows::ChangedRows;

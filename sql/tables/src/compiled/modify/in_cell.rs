@@ -7,7 +7,6 @@ use super::{Conflict, Kind, Write};
 use crate::compiled::eval::{Env, eval};
 use crate::compiled::pipeline::SingleRow;
 use crate::compiled::table::TableCodec;
-use crate::compiled::update_runner::VALUE_BYTES_MAX;
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
 use catalog::row::Layout;
@@ -18,6 +17,9 @@ use planner::plan::{Check, ConflictAction};
 use planner::program::RowUpdate;
 use planner::{Scalar, wire};
 use std::sync::Arc;
+
+/// A program runs under a latch, on a thread that serves statements. Larger rows and arguments are left to the router.
+pub(crate) const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// The program of a statement, made once for its plan.
 pub struct CellUpdate {

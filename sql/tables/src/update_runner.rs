@@ -3,8 +3,9 @@
 //! Every failure declines the update. The router then runs the statement itself and meets the error there, so no error and no value
 //! of a row has to travel.
 
-use super::eval::{Env, eval, passes};
 use crate::budget::{Standing, StatementBudget};
+use crate::compiled::eval::{Env, eval, passes};
+use crate::compiled::modify::VALUE_BYTES_MAX;
 use catalog::row::IndexCodec;
 use datum::Datum;
 use kv::update::{Computed, Update};
@@ -16,9 +17,7 @@ use std::rc::Rc;
 use std::sync::OnceLock;
 use tokio::time::{Duration, Instant};
 
-/// A program runs under a latch, on a thread that serves statements. Larger rows and arguments are left to the router.
-pub(super) const VALUE_BYTES_MAX: usize = 1 << 20;
-/// So are slower programs.
+/// A slower program is left to the router, because it holds a latch.
 const TIME_MAX: Duration = Duration::from_millis(20);
 /// A thread forgets its decoded programs when their code exceeds so many bytes.
 const CACHED_BYTES_MAX: usize = 128 << 10;
