@@ -88,6 +88,16 @@ impl Generation {
         self.points.entry(hash).and_modify(|old| *old = old.merge(mark)).or_insert(mark);
     }
     fn add_span(&mut self, start: &Key, end: &Key, mark: ReadMark) {
+        // Most scans read a new span, or repeat an earlier scan exactly.
+        match self.spans.range_mut::<Key, _>(..end).next_back() {
+            Some((last_start, (last_end, old))) if last_start == start && last_end == end => {
+                *old = old.merge(mark)
+            }
+            Some((_, (last_end, _))) if *last_end > *start => self.add_overlapping_span(start, end, mark),
+            _ => drop(self.spans.insert(start.clone(), (end.clone(), mark))),
+        }
+    }
+    fn add_overlapping_span(&mut self, start: &Key, end: &Key, mark: ReadMark) {
         // The segments that overlap: at most one begins before `start`.
         let first = match self.spans.range(..start.clone()).next_back() {
             Some((s, (e, _))) if e > start => s.clone(),
