@@ -31,7 +31,19 @@ impl Values<'_> {
         self.rest() / (self.statistics.distinct - self.statistics.common.len() as f64).max(1.0)
     }
 
+    /// Each execution of a prepared statement compares its parameters with all common values, and most of these are integers.
+    #[inline]
     fn order(&self, a: &Datum, b: &Datum) -> Ordering {
+        match (a, b) {
+            (Datum::Int4(a), Datum::Int4(b)) => a.cmp(b),
+            (Datum::Int8(a), Datum::Int8(b)) => a.cmp(b),
+            (Datum::Int4(a), Datum::Int8(b)) => i64::from(*a).cmp(b),
+            (Datum::Int8(a), Datum::Int4(b)) => a.cmp(&i64::from(*b)),
+            _ => self.order_by_type(a, b),
+        }
+    }
+
+    fn order_by_type(&self, a: &Datum, b: &Datum) -> Ordering {
         if std::mem::discriminant(a) != std::mem::discriminant(b)
             && let (Some(a), Some(b)) = (number(a), number(b))
         {
