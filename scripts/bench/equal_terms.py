@@ -171,6 +171,8 @@ WORKLOADS = {
     "triggers": Workload("triggers", pgbench({TRIGGERED_UPDATE: 1})),
     "orm": Workload("orm", pgbench(ORM_MIX)),
     "orm-text": Workload("orm", pgbench(ORM_MIX, "simple")),
+    "sysbench-points": Workload("sysbench", sysbench("select_random_points")),
+    "sysbench-ranges": Workload("sysbench", sysbench("select_random_ranges")),
     "sysbench-read-only": Workload("sysbench", sysbench("oltp_read_only")),
     "sysbench-read-write": Workload("sysbench", sysbench("oltp_read_write")),
     "tpcc": Workload("tpcc", tpcc("read-committed")),
