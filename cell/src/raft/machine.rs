@@ -18,7 +18,7 @@ use tokio_util::task::AbortOnDropHandle;
 /// The default of `CellConfig::apply_task_entries_min`.
 pub(crate) const TASK_ENTRIES_MIN: u64 = 16;
 
-/// What applies a range's log. Calls come one at a time, in log order.
+/// Applies a range's log. Calls come one at a time, in log order.
 pub trait Apply: Send + Sync {
     /// Applied log id and membership, as they are in the state store.
     fn applied(&self) -> (Option<LogId>, StoredMembership);
