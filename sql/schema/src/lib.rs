@@ -63,7 +63,7 @@ pub use explain::{ONLY_THE_CATALOG, is_explainable};
 pub use inspect::{Finding, Inspector, check_here, check_tables, recheck_widened_keys};
 pub use jobs::kinds::fill_index::fill_closed;
 pub use jobs::restoring::{Restoring, being_restored, dropped_meanwhile};
-pub use jobs::{JobService, Report, ServiceJobs, ServiceWorker, jobs_with_unverified_errors};
+pub use jobs::{JobService, Report, ServiceJobs, ServiceWorker, Throttle, jobs_with_unverified_errors};
 pub use lease::{
     Entered, Lease, Locker, PreparedChange, PreparedDetails, REPORT_EVERY, Routers, StatementWaits, Use,
     User, Uses, Waiter, Want,

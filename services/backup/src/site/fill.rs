@@ -173,6 +173,7 @@ impl Filling<'_> {
 
         let mut rows = self.stack.rows(split_at(spans, &position.next).1, self.part.moment);
         let (mut writing, mut kept) = (VecDeque::new(), Instant::now());
+        let throttle = report.throttle(db);
         loop {
             let gathered = self.gather(&mut rows).await?;
             let is_last = gathered.is_none();
@@ -184,6 +185,9 @@ impl Filling<'_> {
                     cuts.drain(..passed);
                     self.cut_before(&lot).await?;
                 }
+
+                let written: Vec<Span> = lot.blocks.iter().map(|block| block.span.clone()).collect();
+                throttle.admit(&written).await;
                 let write = write(db.clone(), lot, at, Closed::of(self.part));
                 writing.push_back((AbortOnDropHandle::new(tokio::spawn(write)), end, count));
             }

@@ -8,7 +8,9 @@
 
 use super::claim::{self, Claim, Claimable};
 use super::context::Context;
+use super::progress::Meter;
 use super::stride::Stride;
+use super::throttle::Throttle;
 use super::{failure, record, runs};
 use crate::cuts;
 use crate::lease::Waiter;
@@ -219,12 +221,13 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
     let spans = entry.spans(domicile, stored.as_ref());
     erase_values(&cx.db, entry.id, domicile, &spans).await?;
 
-    let mut erased = 0;
+    let (throttle, mut erased) = (Throttle::new(&cx.db, Meter::default()), 0);
     for whole in &spans {
         let mut unread = Some(whole.clone());
         while let Some(rest) = unread {
             let (rows, resume) = erase_block(cx, entry, domicile, rest).await?;
             (erased, unread) = (erased + rows, resume);
+            throttle.admit(unread.as_slice()).await;
         }
     }
 

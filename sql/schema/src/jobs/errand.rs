@@ -68,8 +68,10 @@ pub async fn run(
 ) -> SqlResult<()> {
     let errand = claim.seen();
     let meter = Meter::default();
-    let report =
-        |errand: &mut Errand| Count { done: errand.rows_done, left: errand.rows_left } = *meter.lock();
+    let report = |errand: &mut Errand| {
+        Count { done: errand.rows_done, left: errand.rows_left, waiting_for: errand.note } =
+            meter.lock().clone();
+    };
     meter.lock().done = errand.rows_done;
 
     // A worker may have asked for it that did not know yet that it had lost the job.

@@ -142,7 +142,8 @@ async fn await_errands(worker: &Worker, asked: &[Elsewhere], read_at: Timestamp)
         try_join_all(asked.iter().map(|one| errand_row::ask(db, &one.key, &one.errand))).await?;
     loop {
         for (one, errand) in asked.iter().zip(&errands) {
-            *one.meter.lock() = Count { done: errand.rows_done, left: errand.rows_left };
+            *one.meter.lock() =
+                Count { done: errand.rows_done, left: errand.rows_left, waiting_for: errand.note.clone() };
             if errand.done && !errand.error_code.is_empty() {
                 return Err(
                     failure::recorded(&errand.error_code, &errand.error).with_source(MessageSource::Redacted)

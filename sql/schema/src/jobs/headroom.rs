@@ -1,4 +1,4 @@
-//! Whether the cells can take a second copy of some rows: their disks have room, and their replicas keep up.
+//! Whether the cells can take a job's bulk writes: their disks have room, and their replicas keep up.
 //!
 //! It goes by addressing rows and by surveys, which name no key, so it works from any region. A cell that does not answer has no say.
 
@@ -8,22 +8,21 @@ use kv::{CellDescriptor, DomicileId, RangeDescriptor, Span, key};
 use kv_client::time::{Wanted, survey};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 use std::fmt;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, timeout};
 use txn::{Db, ScanOptions};
 
 /// What a copy leaves of a disk, besides the cell's reserve. It is room for the blocks that are under way.
 const ROOM_BYTES_MIN: u64 = 32 << 20;
 /// A replica lags if it lacks what another had applied so long ago.
-const LAG_MAX: Duration = Duration::from_secs(1);
-/// How often the cells are asked while there is an obstacle.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+pub const LAG_MAX: Duration = Duration::from_secs(1);
+/// A replica that has applied nothing for so long is ignored until it does. It is cut off or broken, and waiting would not help it.
+const STALLED_AFTER: Duration = Duration::from_secs(5);
 const READ_WAIT: Duration = Duration::from_secs(2);
 
-/// Why a copy should not go on now.
+/// Why a job should not write now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obstacle {
     Lag { store_id: u64 },
@@ -86,18 +85,10 @@ impl Holders {
         marks
     }
 
-    /// `marks` are those of an earlier survey.
-    fn obstacle(&self, marks: &Marks) -> Option<Obstacle> {
+    fn full_disk(&self) -> Option<Obstacle> {
         let is_full = |report: &CellReport| report.room_bytes.is_some_and(|room| room < ROOM_BYTES_MIN);
-        let lags = |report: &CellReport| {
-            let mut positions = report.positions.iter();
-            positions.any(|own| marks.get(&own.range_id).is_some_and(|mark| own.applied_index < *mark))
-        };
-
-        let full = self.0.iter().find(|(_, report)| is_full(report));
-        let lagging = self.0.iter().find(|(_, report)| lags(report));
-        full.map(|(store_id, _)| Obstacle::Room { store_id: *store_id })
-            .or(lagging.map(|(store_id, _)| Obstacle::Lag { store_id: *store_id }))
+        let (store_id, _) = self.0.iter().find(|(_, report)| is_full(report))?;
+        Some(Obstacle::Room { store_id: *store_id })
     }
 
     /// A copy begins beside the original, so each cell needs as much again as it holds. A range that also has other rows counts whole.
@@ -132,18 +123,54 @@ pub async fn check_room(db: &Db, spans: &[Span]) -> SqlResult<()> {
     Box::pin(Holders::of(db, spans)).await.check_room()
 }
 
-/// Keeps telling what stands in the way of writing to these keys. The first answer comes after two surveys.
-pub async fn watch(db: &Db, spans: &[Span], tell: impl Fn(Option<Obstacle>)) -> Infallible {
-    let mut marks = Box::pin(Holders::of(db, spans)).await.marks();
-    loop {
-        let holders = Box::pin(Holders::of(db, spans)).await;
-        let obstacle = holders.obstacle(&marks);
-        tell(obstacle);
+/// The obstacles that a `Monitor` reports.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Watched {
+    Lag,
+    LagAndRoom,
+}
 
-        if obstacle.is_none() {
-            marks = holders.marks();
+/// Finds obstacles by comparing each survey of the cells with earlier ones.
+pub struct Monitor {
+    watched: Watched,
+    /// The marks of the last survey that found no lag.
+    marks: Marks,
+    /// By store and range: a replica's applied index, and when it first reported that index.
+    applied: BTreeMap<(u64, u64), (u64, Instant)>,
+}
+
+impl Monitor {
+    pub fn new(watched: Watched) -> Monitor {
+        Monitor { watched, marks: Marks::new(), applied: BTreeMap::new() }
+    }
+
+    /// Returns the obstacle to writing to these keys, if any. The first survey finds no lag.
+    pub async fn survey(&mut self, db: &Db, spans: &[Span]) -> Option<Obstacle> {
+        let holders = Box::pin(Holders::of(db, spans)).await;
+        self.obstacle(&holders, Instant::now())
+    }
+
+    fn obstacle(&mut self, holders: &Holders, now: Instant) -> Option<Obstacle> {
+        let mut lag = None;
+        for (store_id, report) in &holders.0 {
+            for own in &report.positions {
+                let (index, since) =
+                    self.applied.entry((*store_id, own.range_id)).or_insert((own.applied_index, now));
+                if *index != own.applied_index {
+                    (*index, *since) = (own.applied_index, now);
+                }
+
+                let is_behind = self.marks.get(&own.range_id).is_some_and(|mark| own.applied_index < *mark);
+                if is_behind && now < *since + STALLED_AFTER {
+                    lag = lag.or(Some(Obstacle::Lag { store_id: *store_id }));
+                }
+            }
         }
-        sleep(if obstacle.is_none() { LAG_MAX } else { LOOK_AGAIN }).await;
+
+        if lag.is_none() {
+            self.marks = holders.marks();
+        }
+        holders.full_disk().filter(|_| self.watched == Watched::LagAndRoom).or(lag)
     }
 }
 
@@ -175,11 +202,26 @@ mod tests {
 
     #[test]
     fn a_replica_lags_until_it_has_what_the_foremost_had_before() {
-        let marks = holders(&[(20, u64::MAX), (10, u64::MAX)]).marks();
-        let obstacle = |second| holders(&[(30, u64::MAX), second, (0, 0)]).obstacle(&marks);
+        let (mut monitor, now) = (Monitor::new(Watched::LagAndRoom), Instant::now());
+        assert_eq!(monitor.obstacle(&holders(&[(20, u64::MAX), (10, u64::MAX)]), now), None);
+
+        let mut obstacle = |second| monitor.obstacle(&holders(&[(30, u64::MAX), second, (0, 0)]), now);
         assert_eq!(obstacle((19, u64::MAX)), Some(Obstacle::Lag { store_id: 2 }));
         assert_eq!(obstacle((20, u64::MAX)), None, "cell 3 is no member");
         assert_eq!(obstacle((19, MIB)), Some(Obstacle::Room { store_id: 2 }));
+    }
+
+    #[test]
+    fn a_stalled_replica_is_ignored_until_it_applies_again() {
+        let (mut monitor, start) = (Monitor::new(Watched::Lag), Instant::now());
+        let mut lags = |second, after: Duration| {
+            monitor.obstacle(&holders(&[(30, 0), (second, 0)]), start + after).is_some()
+        };
+        assert!(!lags(10, Duration::ZERO));
+        assert!(lags(10, LAG_MAX));
+        assert!(!lags(10, STALLED_AFTER));
+        assert!(!lags(10, STALLED_AFTER * 2));
+        assert!(lags(11, STALLED_AFTER * 3));
     }
 
     #[test]

@@ -7,6 +7,7 @@
 use super::failure;
 use super::progress::Meter;
 use super::stride::Stride;
+use super::throttle::Throttle;
 use futures::future::BoxFuture;
 use kv::{Bytes, Key, Span, Timestamp, reply::Row};
 use std::time::Duration;
@@ -29,6 +30,22 @@ pub enum Gathered {
     Enough,
 }
 
+/// How large the writes of a pass are, and when each may begin.
+pub struct Pace {
+    pub stride: Stride,
+    /// `None`: writers wait for the pass, so it runs at full speed.
+    throttle: Option<Throttle>,
+}
+
+impl Pace {
+    /// See `Throttle::admit`.
+    pub async fn admit(&self, spans: &[Span]) {
+        if let Some(throttle) = &self.throttle {
+            throttle.admit(spans).await;
+        }
+    }
+}
+
 /// What is done with each page.
 pub trait PageWork: Send + Sync + 'static {
     /// `rows` as they were at `at`. May be called again for the same page.
@@ -37,6 +54,16 @@ pub trait PageWork: Send + Sync + 'static {
     /// The bytes from which a cell makes the same work. `None`: only a router can do it.
     fn for_cell(&self) -> Option<Bytes> {
         None
+    }
+
+    /// The spans that `page` itself writes to. Each page waits while their replicas lag.
+    fn written_spans(&self) -> &[Span] {
+        &[]
+    }
+
+    /// Whether writes also wait while a disk is nearly full.
+    fn waits_for_room(&self) -> bool {
+        false
     }
 
     /// An earlier pass has done the first pages.
@@ -48,7 +75,7 @@ pub trait PageWork: Send + Sync + 'static {
     }
 
     /// Takes what is gathered at once. The future writes it, while further pages are worked on.
-    fn flush(self: Arc<Self>, _: &Db, _: Stride, _: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
+    fn flush<'a>(self: Arc<Self>, _: &'a Db, _: &'a Pace, _: Timestamp) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async { Ok(()) })
     }
 
@@ -132,9 +159,10 @@ impl Pages<'_> {
         }
 
         let mut reading = Reading { reader, unread: Some(self.left()), in_work: VecDeque::new() };
-        let begin_flush = || self.work.clone().flush(self.db, self.stride, self.at);
+        let pace = self.pace();
+        let begin_flush = || self.work.clone().flush(self.db, &pace, self.at);
 
-        let mut gathered = self.work_until_flush(&mut reading).await?;
+        let mut gathered = self.work_until_flush(&mut reading, &pace).await?;
         while let Some(reached) = gathered {
             let flush = begin_flush();
             let flush = async {
@@ -146,19 +174,31 @@ impl Pages<'_> {
                 }
                 Ok(())
             };
-            ((), gathered) = futures::future::try_join(flush, self.work_until_flush(&mut reading)).await?;
+            ((), gathered) =
+                futures::future::try_join(flush, self.work_until_flush(&mut reading, &pace)).await?;
         }
 
         begin_flush().await?;
         self.work.outcome()
     }
 
+    fn pace(&self) -> Pace {
+        let meter = self.meter.clone();
+        let throttle = if self.work.waits_for_room() {
+            Some(Throttle::with_room_check(self.db, meter, &self.left()))
+        } else {
+            (self.stride != Stride::Awaited).then(|| Throttle::new(self.db, meter))
+        };
+        Pace { stride: self.stride, throttle }
+    }
+
     /// Says up to where all pages are done; `None`: there are no more.
-    async fn work_until_flush(&self, reading: &mut Reading) -> SqlResult<Option<Reached>> {
+    async fn work_until_flush(&self, reading: &mut Reading, pace: &Pace) -> SqlResult<Option<Reached>> {
         let begun = Instant::now();
         loop {
             let pages_max = if self.stride.is_short() { 1 } else { PAGES_IN_WORK };
             while let Some(span) = reading.unread.take_if(|_| reading.in_work.len() < pages_max) {
+                pace.admit(self.work.written_spans()).await;
                 let page = self.begin_page(&reading.reader, span).await?;
                 reading.unread.clone_from(&page.rest);
                 reading.in_work.push_back(page);

@@ -12,11 +12,13 @@ const SAMPLES_MAX: usize = 10;
 const UNFINISHED_MILLIONTHS_MAX: u128 = 990_000;
 
 /// The rows of one domicile in one pass.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub struct Count {
     pub done: u64,
     /// `None`: there is no estimate yet.
     pub left: Option<u64>,
+    /// The obstacle that holds back the next write (`throttle`); empty: none.
+    pub waiting_for: String,
 }
 
 impl Count {
@@ -72,12 +74,18 @@ impl Progress {
         self.new_meter()
     }
 
+    /// Forgets the ordinary waits of work that was dropped.
+    pub fn clear_waits(&mut self) {
+        self.waiting_for.clear();
+        self.meters.iter().for_each(|meter| meter.lock().waiting_for.clear());
+    }
+
     pub fn report(&mut self, job: &mut Job) {
         if job.state().has_ended() {
             return;
         }
 
-        let counts: Vec<Count> = self.meters.iter().map(|meter| *meter.lock()).collect();
+        let counts: Vec<Count> = self.meters.iter().map(|meter| meter.lock().clone()).collect();
         job.rows_done = self.done_before + counts.iter().map(|count| count.done).sum::<u64>();
         job.rows_left =
             counts.iter().map(|count| count.left).sum::<Option<u64>>().filter(|_| !counts.is_empty());
@@ -89,7 +97,9 @@ impl Progress {
         }
 
         let trouble = self.trouble.trim_start_matches("waits for ");
-        job.waiting_for = if trouble.is_empty() { &self.waiting_for } else { trouble }.to_owned();
+        let throttled = counts.iter().map(|count| count.waiting_for.as_str());
+        let mut waits = [trouble, self.waiting_for.as_str()].into_iter().chain(throttled);
+        job.waiting_for = waits.find(|wait| !wait.is_empty()).unwrap_or_default().to_owned();
         if job.state() != JobState::Reverting {
             job.error.clone_from(&self.trouble);
         }
@@ -118,7 +128,7 @@ mod tests {
         let (here, there) = (progress.new_meter(), progress.new_meter());
 
         tokio::time::advance(Duration::from_secs(2)).await;
-        *here.lock() = Count { done: 1_000, left: Some(2_000) };
+        *here.lock() = Count { done: 1_000, left: Some(2_000), ..Default::default() };
         progress.report(&mut job);
         assert_eq!((job.rows_done, job.rows_per_second(), job.seconds_left()), (2_000, Some(500.0), None));
 

@@ -174,7 +174,7 @@ impl Run {
         let Worker { claim, job, progress, .. } = &self.worker;
         // The work that has ended the job may still have to announce its commit.
         let goes_on = |row: &Job| row.state == job.state || row.state().has_ended();
-        progress.lock().waiting_for.clear();
+        progress.lock().clear_waits();
         claim.hold(goes_on, |row| self.worker.report(row), work).await
     }
 

@@ -6,8 +6,7 @@
 //! A store keeps each run as tables that do not overlap, so runs are as long as memory allows. Entries that come in their order
 //! need no long runs, and go out at once. The pass gathers the next runs while the last ones are written.
 
-use super::pages::{self, Gathered, PageWork};
-use super::stride::Stride;
+use super::pages::{self, Gathered, Pace, PageWork};
 use datum::Datum;
 use futures::future::BoxFuture;
 use kv::block::BlockBuilder;
@@ -41,6 +40,11 @@ pub trait Build: Send + Sync + 'static {
     /// See `PageWork::for_cell`.
     fn for_cell(&self) -> Option<Bytes> {
         None
+    }
+
+    /// See `PageWork::waits_for_room`.
+    fn waits_for_room(&self) -> bool {
+        false
     }
 
     /// Two rows have this key. Unless this fails, both entries are written, in different blocks.
@@ -156,13 +160,13 @@ impl Runs {
     async fn write_run(
         &self,
         db: &Db,
-        stride: Stride,
+        pace: &Pace,
         target: usize,
         mut pages: Vec<Page>,
         at: Timestamp,
     ) -> SqlResult<()> {
         let total: usize = pages.iter().map(Page::bytes).sum();
-        let bytes = total.div_ceil(total.div_ceil(stride.block_size(block_bytes(db))).max(1));
+        let bytes = total.div_ceil(total.div_ceil(pace.stride.block_size(block_bytes(db))).max(1));
         let (mut writing, mut end) = (VecDeque::new(), Key::new());
         while !pages.is_empty() {
             let block;
@@ -174,9 +178,11 @@ impl Runs {
                 self.build.duplicate_key(target, &block.span.start)?;
             }
 
+            pace.admit(std::slice::from_ref(&block.span)).await;
             let write = self.build.clone().write(db.clone(), target, block, at);
             writing.push_back(AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(write))));
-            let writing_max = if stride.is_short() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
+            let writing_max =
+                if pace.stride.is_short() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
             while writing.len() >= writing_max
                 && let Some(oldest) = writing.pop_front()
             {
@@ -199,6 +205,10 @@ impl PageWork for Runs {
 
     fn for_cell(&self) -> Option<Bytes> {
         self.build.for_cell()
+    }
+
+    fn waits_for_room(&self) -> bool {
+        self.build.waits_for_room()
     }
 
     fn note_resumed(&self) {
@@ -227,11 +237,11 @@ impl PageWork for Runs {
         }
     }
 
-    fn flush(self: Arc<Self>, db: &Db, stride: Stride, at: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
+    fn flush<'a>(self: Arc<Self>, db: &'a Db, pace: &'a Pace, at: Timestamp) -> BoxFuture<'a, SqlResult<()>> {
         let runs = self.take_runs();
         Box::pin(async move {
             for (target, pages) in runs {
-                self.write_run(db, stride, target, pages, at).await?;
+                self.write_run(db, pace, target, pages, at).await?;
             }
             Ok(())
         })

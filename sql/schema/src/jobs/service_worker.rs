@@ -10,6 +10,7 @@
 
 use super::claim::{self, Claim, Claimable};
 use super::progress::{Count, Meter, Progress};
+use super::throttle::Throttle;
 use super::{errand_row, failure, record};
 use catalog::job::{Errand, Job, JobDetails, JobState};
 use catalog::reserved;
@@ -94,9 +95,15 @@ impl Report {
         self.note.lock().clone()
     }
 
+    /// Returns a throttle for the work's bulk writes, whose waits show in this report.
+    pub fn throttle(&self, db: &Db) -> Throttle {
+        Throttle::new(db, self.meter.clone())
+    }
+
     pub(super) fn write(&self, errand: &mut Errand) {
-        Count { done: errand.rows_done, left: errand.rows_left } = *self.meter.lock();
-        errand.note = self.note();
+        let Count { done, left, waiting_for } = self.meter.lock().clone();
+        (errand.rows_done, errand.rows_left) = (done, left);
+        errand.note = if waiting_for.is_empty() { self.note() } else { format!("waits for {waiting_for}") };
     }
 }
 
@@ -254,8 +261,11 @@ impl ServiceWorker {
         loop {
             match errand_row::look(&self.db, key, wanted).await {
                 Ok(errand) => {
-                    *report.meter.lock() =
-                        Count { done: done_before + errand.rows_done, left: errand.rows_left };
+                    *report.meter.lock() = Count {
+                        done: done_before + errand.rows_done,
+                        left: errand.rows_left,
+                        ..Default::default()
+                    };
                     let is_unattended = !errand.done && errand.is_free(self.db.clock().now().to_timestamp());
                     report.set_note(match is_unattended && begun.elapsed() > PATIENCE {
                         true => format!("waits for a router in {region}"),

@@ -77,6 +77,10 @@ impl Sender for OfCell {
     fn end_of_part(&self, key: &kv::Key) -> Option<kv::Key> {
         self.0.end_of_part(key)
     }
+
+    fn transport(&self) -> Option<&dyn kv_client::CellTransport> {
+        self.0.transport()
+    }
 }
 
 struct OfRouter(Arc<dyn Sender>);

@@ -34,6 +34,7 @@ mod races;
 mod prepared;
 mod large_tables;
 mod in_cell;
+mod replica_lag;
 mod changes_read;
 mod service_jobs;
 mod exported;

@@ -27,7 +27,8 @@ pub struct SqlInCells;
 impl CellPolicies for SqlInCells {
     fn apply(&self, config: CellConfig, db: &Db) -> CellConfig {
         let region = db.begin(Default::default()).gateway_region().to_owned();
-        let counted = with_sender(db, &region, Arc::new(crate::in_cell::OfCell(db.sender().clone())));
+        let edited = Arc::new(crate::replica_lag::EditedReports(db.sender().clone()));
+        let counted = with_sender(db, &region, Arc::new(crate::in_cell::OfCell(edited)));
         let tasks = TaskHost::new(db.clone(), Arc::new(CellTasks::new(counted, usize::MAX)));
         CellConfig {
             travel: Some(TravelPolicies::new(db.clone())),

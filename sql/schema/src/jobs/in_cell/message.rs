@@ -49,4 +49,7 @@ pub struct Report {
     pub rows: u64,
     #[prost(bool, tag = "192")]
     pub is_done: bool,
+    /// `Count::waiting_for`. Cells before release 0.10 do not wait.
+    #[prost(string, tag = "1060")]
+    pub waiting_for: String,
 }

@@ -42,6 +42,7 @@ pub async fn try_run(pages: &Pages<'_>, domicile: DomicileId, page_rows: u64) ->
         () = remote.follow() => false,
     };
 
+    pages.meter.lock().waiting_for.clear();
     if !is_done {
         tracing::info!(%store, %domicile, "this router builds an index that the cell has not taken or not finished");
         pages.meter.lock().move_to(pages.reached.borrow().rows);
@@ -114,6 +115,7 @@ impl Remote<'_> {
 
         if let Some(reached) = &report.reached {
             self.pages.meter.lock().move_to(report.rows);
+            self.pages.meter.lock().waiting_for.clone_from(&report.waiting_for);
             self.pages
                 .reached
                 .send_if_modified(|known| std::mem::replace(known, reached.clone()) != *reached);

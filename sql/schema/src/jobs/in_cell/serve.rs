@@ -41,7 +41,8 @@ struct Running {
 impl Running {
     fn report(&self) -> Report {
         let reached = self.reached.borrow().clone();
-        Report { reached: Some(reached), rows: self.meter.lock().done, is_done: false }
+        let count = self.meter.lock().clone();
+        Report { reached: Some(reached), rows: count.done, is_done: false, waiting_for: count.waiting_for }
     }
 
     async fn until_router_is_silent(&self) {

@@ -42,7 +42,7 @@ impl JobKind for BuildCopies {
                     let (done, share) = (progress.rows, progress.share());
                     let left =
                         (done > 0 && share > 0.0).then(|| (done as f64 * (1.0 - share) / share) as u64);
-                    *meter.lock() = Count { done, left };
+                    *meter.lock() = Count { done, left, ..Default::default() };
                     if progress.is_whole() {
                         worker.progress.lock().waiting_for.clear();
                         return Ok(());

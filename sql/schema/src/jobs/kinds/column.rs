@@ -46,7 +46,8 @@ impl JobKind for AdvanceColumn {
             }
 
             let source = IndexCodec::new(table_id, &table, &table.primary)?;
-            pass::run_in(cx, part, &source, Arc::new(Fill { table_id, column_id })).await
+            let span = kv::key::index_span(part.domicile, table_id, table.primary.id);
+            pass::run_in(cx, part, &source, Arc::new(Fill { table_id, column_id, span })).await
         })
     }
 

@@ -11,7 +11,7 @@ use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use kv::reply::Row;
 use kv::request::WaitPolicy;
-use kv::{Bytes, Key, Timestamp};
+use kv::{Bytes, Key, Span, Timestamp};
 use planner::TableRef;
 use std::sync::Arc;
 use tables::compiled::stored::{bound_insert, contains_nulls, enums};
@@ -24,9 +24,15 @@ const WRITTEN_TOGETHER: usize = 500;
 pub struct Fill {
     pub table_id: u32,
     pub column_id: u32,
+    /// The table's rows in the domicile of the pass.
+    pub span: Span,
 }
 
 impl PageWork for Fill {
+    fn written_spans(&self) -> &[Span] {
+        std::slice::from_ref(&self.span)
+    }
+
     fn page(self: Arc<Self>, db: Db, _: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
             // The version only rises, so it need not be read together with the rows.

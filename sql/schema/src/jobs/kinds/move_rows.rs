@@ -11,7 +11,7 @@ use datum::{Datum, DatumError, EvalContext};
 use futures::future::BoxFuture;
 use kv::reply::Row;
 use kv::request::WaitPolicy;
-use kv::{Bytes, Key, Timestamp};
+use kv::{Bytes, Key, Span, Timestamp};
 use parking_lot::Mutex;
 use planner::TableRef;
 use planner::parse::ddl::ConstraintMode;
@@ -72,7 +72,8 @@ pub async fn run_in(
     };
     let Some(rule) = Rule::new(table, new)? else { return Ok(()) };
     let source = IndexCodec::new(table.id, &table.descriptor, &table.descriptor.primary)?;
-    let work = Arc::new(Pass { snapshot, rule, version, moves, refusal: Mutex::default() });
+    let written = if moves { source.spans().collect() } else { Vec::new() };
+    let work = Arc::new(Pass { snapshot, rule, version, moves, written, refusal: Mutex::default() });
     let passed = pass::run_in(cx, part, &source, work).await;
 
     // The statistics of this region may hold values of rows that have left it.
@@ -88,6 +89,8 @@ struct Pass {
     rule: Rule,
     version: Option<Arc<PolicyModule>>,
     moves: bool,
+    /// The spans between which rows move.
+    written: Vec<Span>,
     /// While rows move: the first refusal, for the end.
     refusal: Mutex<Option<SqlError>>,
 }
@@ -115,6 +118,11 @@ impl PageWork for Pass {
             }
         })
     }
+
+    fn written_spans(&self) -> &[Span] {
+        &self.written
+    }
+
     fn outcome(&self) -> SqlResult<()> {
         self.refusal.lock().clone().map_or(Ok(()), Err)
     }

@@ -172,7 +172,7 @@ async fn build(worker: &Worker, details: &ReshardTables) -> SqlResult<()> {
         let standing = Standing::read(cx, details, job_id).await?;
         if let Some(table) = standing.next_to_fill() {
             announce_pass(worker, table.id).await?;
-            Box::pin(fill::fill_everywhere(worker, details, table)).await?;
+            Box::pin(everywhere(worker, details, table.descriptor.primary.domiciles())).await?;
             // Writers do the same in both stages.
             worker.step_without_wait(&[table.id], |all| advance(all, job_id, RewriteStage::Filled)).await?;
             continue;
