@@ -241,6 +241,22 @@ pub struct CheckedFile {
     pub damage: Option<String>,
 }
 
+/// The size of a block of versions in the LSM. They are mostly read many at a time: by scans, and for a page of the cache.
+pub(crate) const VERSIONS_BLOCK_BYTES: u32 = 8 << 10;
+
+/// Divides rows in memory into such blocks. The result takes the size of each row in turn, and says whether that row ends a block.
+pub(crate) fn block_ends() -> impl FnMut(usize) -> bool {
+    let mut filled = 0;
+    move |row_bytes: usize| {
+        filled += row_bytes;
+        let is_full = filled >= VERSIONS_BLOCK_BYTES as usize;
+        if is_full {
+            filled = 0;
+        }
+        is_full
+    }
+}
+
 /// The state of all ranges of one cell. Reads see the newest writes.
 pub trait StateStore: StateReader {
     /// A reader that later writes do not change.
@@ -275,6 +291,16 @@ pub trait StateStore: StateReader {
     /// Checks the first file of versions from number `from` on that has keys in `within`. It may take seconds. `None`: there is none.
     fn check_file(&self, _within: &kv::Span, _from: u64) -> Option<CheckedFile> {
         None
+    }
+
+    /// One stored key for each block of rows in a span, in any order. The span is neither empty nor a point, and a few keys may be
+    /// outside it. The call may wait for a flush. `None`: the store cannot tell without reading all rows.
+    fn block_boundaries(
+        &self,
+        _keyspace: Keyspace,
+        _span: &kv::Span,
+    ) -> Result<Option<Vec<kv::Key>>, StoreError> {
+        Ok(None)
     }
 
     /// Drops the files of versions that lie wholly in a span, without reading them. Versions that were deleted may come back there,

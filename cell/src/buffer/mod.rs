@@ -257,6 +257,16 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
         self.inner.store.check_file(within, from)
     }
 
+    fn block_boundaries(
+        &self,
+        keyspace: Keyspace,
+        span: &kv::Span,
+    ) -> Result<Option<Vec<kv::Key>>, StoreError> {
+        let buffered = self.inner.layers().block_boundaries(keyspace, span);
+        let stored = self.inner.store.block_boundaries(keyspace, span)?;
+        Ok(stored.map(|keys| keys.into_iter().chain(buffered).collect()))
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.store.drop_files(within)
     }

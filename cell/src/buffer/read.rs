@@ -3,7 +3,7 @@
 use super::layer::Layer;
 use crate::{
     merge,
-    seam::{Cursor, Pair, Pairs, StateReader, StoreError},
+    seam::{Cursor, Pair, Pairs, StateReader, StoreError, block_ends},
 };
 use bytes::Bytes;
 use kv::command::Keyspace;
@@ -53,6 +53,18 @@ impl Layers {
             }
         }
         rows
+    }
+
+    /// See `StateStore::block_boundaries`.
+    pub fn block_boundaries(&self, keyspace: Keyspace, span: &kv::Span) -> Vec<kv::Key> {
+        let (start, end) = (&span.start[..], &span.end[..]);
+        let mut ends_block = block_ends();
+        [&self.sealed, &self.open]
+            .into_iter()
+            .filter(|layer| layer.touches(keyspace, start, end))
+            .flat_map(|layer| layer.range(keyspace, (start, end), false))
+            .filter_map(|(key, value)| ends_block(key.len() + value?.len()).then_some(key))
+            .collect()
     }
 
     pub fn first(

@@ -219,6 +219,14 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         self.store.check_file(within, from)
     }
 
+    fn block_boundaries(
+        &self,
+        keyspace: Keyspace,
+        span: &kv::Span,
+    ) -> Result<Option<Vec<kv::Key>>, StoreError> {
+        self.store.block_boundaries(keyspace, span)
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         let dropped = self.store.drop_files(within);
         self.newest.forget_all();

@@ -182,6 +182,14 @@ impl StateStore for WatchedStore {
         self.inner.check_file(within, from)
     }
 
+    fn block_boundaries(
+        &self,
+        keyspace: Keyspace,
+        span: &kv::Span,
+    ) -> Result<Option<Vec<kv::Key>>, StoreError> {
+        self.inner.block_boundaries(keyspace, span)
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.drop_files(within)
     }

@@ -78,6 +78,7 @@ impl Inner {
         if !batch.iter().any(Request::is_admin) {
             self.check_travel(&batch).await?;
             let prefetcher = Prefetcher::take_from(&mut batch);
+            let blocks_of = batch.header.block_boundaries_of.take().filter(|_| !batch.header.is_for_client());
             let columns = batch.header.columns.clone().filter(|_| batch.header.shows_values());
             let reply = match (run, Part::of(&batch)) {
                 (Some(run), _) => Box::pin(self.clone().run_program(slot.clone(), batch, run)).await,
@@ -93,6 +94,10 @@ impl Inner {
                 Ok(mut reply) => {
                     if let Some(prefetcher) = prefetcher {
                         Box::pin(prefetcher.add_rows(&self, &mut reply)).await;
+                    }
+                    if let Some(span) = blocks_of {
+                        let (state, blocking) = (self.config.state.clone(), self.config.blocking);
+                        Box::pin(super::boundaries::add_to(&mut reply, &span, state, blocking)).await;
                     }
                     Ok(reply)
                 }

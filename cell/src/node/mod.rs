@@ -16,6 +16,7 @@
 //! reads from elsewhere  -> travel, before the executor
 //! scans with a program  -> programs, around the executor
 //! reads of an index     -> prefetch, behind the executor
+//! blocks for ANALYZE    -> boundaries, behind the executor
 //! scans of columns      -> column_reads                  columnar: builds the copies
 //! staged commits        -> tallies, behind the executor
 //! faults on request     -> injection                     rebuild, scrub, quarantine: damaged replicas
@@ -32,6 +33,7 @@ mod arrivals;
 mod audit;
 mod tallies;
 mod prefetch;
+mod boundaries;
 mod batches;
 mod births;
 mod closing;

@@ -19,6 +19,7 @@ impl Inner {
             return host.serve(&batch.header, task.clone()).await;
         }
 
+        batch.header.block_boundaries_of = None;
         let in_txn = batch.header.txn.is_some();
         for request in batch.requests.iter_mut().filter_map(|r| r.request.as_mut()) {
             if matches!(request, Request::RemoveTxnRecord(r) if !r.own) {

@@ -71,6 +71,11 @@ impl Directory {
         self.layers.iter().flat_map(|layer| layer.meeting(span)).map(|page| page.record_bytes).sum()
     }
 
+    /// The last key of each page that meets `span`.
+    pub fn last_keys(&self, span: &kv::Span) -> Vec<Key> {
+        self.layers.iter().flat_map(|layer| layer.meeting(span)).map(|page| page.last.clone()).collect()
+    }
+
     /// Whether a page of another transaction than `own` meets `span`.
     pub fn has_others(&self, span: &kv::Span, own: kv::TxnId) -> bool {
         self.layers.iter().flat_map(|layer| layer.meeting(span)).any(|page| page.txn != Some(own))

@@ -190,6 +190,15 @@ impl StateStore for PagedStore {
         self.inner.check_file(within, from)
     }
 
+    fn block_boundaries(
+        &self,
+        keyspace: Keyspace,
+        span: &kv::Span,
+    ) -> Result<Option<Vec<kv::Key>>, StoreError> {
+        let paged = self.directory(keyspace).map(|directory| directory.last_keys(span)).unwrap_or_default();
+        Ok(self.inner.block_boundaries(keyspace, span)?.map(|keys| keys.into_iter().chain(paged).collect()))
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.drop_files(within)
     }

@@ -139,6 +139,7 @@ impl RangeReplica for Replica {
             raft_leader_store: self.raft_leader_store().map_or(0, |s| s.0),
             applied_index: applied.log_id().index,
             closed: self.closed_up_to(),
+            block_boundaries: None,
         }
     }
 }

@@ -18,6 +18,7 @@ mod snapshot;
 mod drafts;
 mod tables;
 mod scrub;
+mod boundaries;
 pub(crate) mod inspect;
 
 pub use directory::{make_private_directory, room_at};
@@ -330,6 +331,14 @@ impl StateStore for FjallStore {
     }
     fn check_file(&self, within: &kv::Span, from: u64) -> Option<crate::seam::CheckedFile> {
         self.check_table(within, from)
+    }
+
+    fn block_boundaries(
+        &self,
+        keyspace: Keyspace,
+        span: &kv::Span,
+    ) -> Result<Option<Vec<kv::Key>>, StoreError> {
+        self.find_boundaries(keyspace, span)
     }
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {

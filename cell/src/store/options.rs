@@ -1,13 +1,12 @@
 //! The sizes of a store, and how fjall lays out each keyspace.
 
+use crate::seam::VERSIONS_BLOCK_BYTES;
 use fjall::{
     CompressionType, KeyspaceCreateOptions,
     config::{BlockSizePolicy, CompressionPolicy, FilterPolicy},
 };
 use kv::command::Keyspace;
 
-/// Versions are mostly read many at a time: by scans, and for a page of the cache.
-const VERSIONS_BLOCK_BYTES: u32 = 8 << 10;
 /// Half of it holds the writes of some hundred commits over several ranges. A larger buffer would make each flush longer.
 const BUFFER_BYTES_MAX: u64 = 6 << 20;
 /// The least size of a cache or a memtable.

@@ -171,7 +171,19 @@ pub struct RangeInfoReply {
     pub applied_index: u64,
     #[prost(message, required, tag = "6")]
     pub closed: Timestamp,
+    /// See `Header::block_boundaries_of`. Absent if the cell cannot tell.
+    #[prost(message, optional, boxed, tag = "1130")]
+    pub block_boundaries: Option<Box<BlockBoundaries>>,
 }
+
+/// Keys that divide a span into blocks of similar stored size. They are values of rows.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct BlockBoundaries {
+    /// Ascending, and strictly within the span.
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub keys: Vec<Key>,
+}
+
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct LookupRangeReply {
     /// In key order; the first holds the key.

@@ -160,6 +160,10 @@ pub struct Header {
     /// A reply that reports a one-phase commit carries `TxnReply::row`. Since release 0.10.
     #[prost(bool, tag = "1075")]
     pub returns_row: bool,
+    /// The batch is one `RangeInfo` of the system, whose reply carries the block boundaries of the range's part of this span.
+    /// Cells before 0.10 skip it.
+    #[prost(message, optional, boxed, tag = "1130")]
+    pub block_boundaries_of: Option<Box<Span>>,
     /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<crate::TraceParent>>,

@@ -1,6 +1,7 @@
 //! ANALYZE: what it finds, who sees that, and when plans go by it.
 
 use super::demo::Demo;
+use super::monitoring::get;
 use super::sql::{refused, rows, run};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -201,6 +202,63 @@ async fn values_are_shown_only_where_their_rows_may_go() {
 
     run(&us, "begin; truncate home; insert into home values ('FR'); analyze home; commit").await;
     assert_eq!(rows(&eu, shown).await, "guarded|{DE}\nhome|NULL\nspread|NULL");
+}
+
+fn versions_scanned(demo: &Demo) -> u64 {
+    let metrics = get(demo, "/metrics");
+    let counts = metrics.lines().filter(|line| line.starts_with("meridian_cell_versions_scanned_total"));
+    counts.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_table_is_estimated_from_a_sample_in_its_own_region() {
+    let demo = Demo::start();
+    let root = connect(&demo.url).await.unwrap();
+    run(&root, r#"create database shop primary region "eu-west" regions "us-east""#).await;
+    let at = async |region: usize| connect(&demo.urls[region].replace("/app?", "/shop?")).await.unwrap();
+    let (eu, us) = (at(0).await, at(1).await);
+    // Among 5,000 small tenants with sparse ids, one has a third of the rows under sequential names, and one under random names.
+    for sql in [
+        "alter database shop placement restricted",
+        "create table t (tenant bigint, name text, kind int, pad text, primary key (tenant, name))",
+        "alter table t split at values (100), (1000000)",
+        "insert into t select (g / 10) * (g / 10), g, g % 7, repeat('x', 150) from generate_series(1, 50000) g",
+        "insert into t select 5000, 100000 + g, g % 7, repeat('x', 100) from generate_series(1, 50000) g",
+        "insert into t select 7000000, md5(g::text), null, repeat('x', 250) from generate_series(1, 50000) g",
+    ] {
+        run(&eu, sql).await;
+    }
+    let assert_near = |found: String, expected: f64, error: f64| {
+        assert!((found.parse::<f64>().unwrap() / expected - 1.0).abs() < error, "{found} for {expected}");
+    };
+    let of = async |column: &str, figure: &str| {
+        rows(&eu, &format!("select {figure} from pg_stats where tablename = 't' and attname = '{column}'"))
+            .await
+    };
+
+    let scanned_by = async |client: &Client, sql: &str| {
+        let before = versions_scanned(&demo);
+        run(client, sql).await;
+        versions_scanned(&demo) - before
+    };
+    until("the intents are resolved", async || scanned_by(&eu, "select count(*) from t").await >= 150_000)
+        .await;
+    let scanned = scanned_by(&us, "analyze t").await;
+    assert!((10_000..75_000).contains(&scanned), "{scanned} versions");
+
+    assert_near(tuples(&us, "t").await, 150_000.0, 0.1);
+    assert_near(of("tenant", "n_distinct").await, 5_003.0, 0.25);
+    assert_near(of("tenant", "most_common_freqs[2]").await, 0.333, 0.2);
+    assert_near(of("kind", "null_frac").await, 0.333, 0.2);
+    assert_eq!((&*of("kind", "n_distinct").await, &*of("name", "n_distinct").await), ("7", "-1"));
+    assert_eq!(stats(&us, "t", "histogram_bounds").await, ["NULL"; 4].join("\n"));
+
+    run(&eu, "update t set kind = 7 where tenant < 1000000 and tenant <> 5000").await;
+    run(&eu, "begin; delete from t where tenant = 5000; analyze t").await;
+    assert_near(tuples(&eu, "t").await, 100_000.0, 0.15);
+    run(&eu, "commit").await;
+    run(&eu, "analyze t").await;
+    assert_near(tuples(&eu, "t").await, 100_000.0, 0.15);
 }
 
 #[tokio::test(flavor = "multi_thread")]

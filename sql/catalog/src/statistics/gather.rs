@@ -2,7 +2,10 @@
 //!
 //! The stored bytes of all rows go into counters and sketches. Each row draws a lot from its number, the rows with the lowest lots
 //! form the sample, and only these are decoded.
+//!
+//! The pass over a large table sees only some of its blocks, and the counts are extrapolated.
 
+use super::distinct::BlockValues;
 use super::sketch::{Sketch, scramble};
 use super::spread::Sampled;
 use super::stored::{ColumnCounts, FORMAT, PartRows, PartValues, TableCounts};
@@ -13,12 +16,12 @@ use kv::{DomicileId, Timestamp};
 use prost::Message;
 use std::collections::BinaryHeap;
 
-const SAMPLE_ROWS_MAX: usize = 30_000;
+pub const SAMPLE_ROWS_MAX: usize = 30_000;
 /// Wide rows make a smaller sample. Each counts with the memory that it takes when it is decoded.
-const SAMPLE_BYTES_MAX: usize = 48 << 20;
+pub const SAMPLE_BYTES_MAX: usize = 48 << 20;
 /// The values of a part are one stored row. Columns that do not fit keep only their counts.
 const VALUES_BYTES_MAX: usize = 1 << 20;
-/// A sketch cannot tell this share of distinct values from all.
+/// An estimate cannot tell this share of distinct values from all.
 const ALL_DISTINCT_SHARE: f64 = 0.975;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +36,8 @@ struct Tally {
     present: u64,
     bytes: u64,
     sketch: Sketch,
+    /// Replaces the sketch if only some blocks are read.
+    of_blocks: BlockValues,
 }
 
 pub struct Gatherer {
@@ -46,6 +51,8 @@ pub struct Gatherer {
     sample_bytes: usize,
     /// The lowest lot that has left the sample.
     lot_limit: u64,
+    /// The cluster of the current block. `None`: all rows are read.
+    cluster: Option<u16>,
 }
 
 impl Gatherer {
@@ -58,7 +65,13 @@ impl Gatherer {
         column_ids: &[u32],
     ) -> Result<Gatherer, CatalogError> {
         let tally = |column: &ColumnDescriptor| {
-            let new = || Tally { column: column.clone(), present: 0, bytes: 0, sketch: Sketch::default() };
+            let new = || Tally {
+                column: column.clone(),
+                present: 0,
+                bytes: 0,
+                sketch: Sketch::default(),
+                of_blocks: BlockValues::default(),
+            };
             column_ids.contains(&column.id).then(new)
         };
         Ok(Gatherer {
@@ -70,7 +83,19 @@ impl Gatherer {
             sample: BinaryHeap::new(),
             sample_bytes: 0,
             lot_limit: u64::MAX,
+            cluster: None,
         })
+    }
+
+    /// Says that the following rows are neighbours in a sampled block. Blocks that were chosen together have the same `cluster`.
+    pub fn begin_block(&mut self, cluster: u16) {
+        self.cluster = Some(cluster);
+        self.tallies.iter_mut().flatten().for_each(|tally| tally.of_blocks.begin_block());
+    }
+
+    /// The rows that were added, and their bytes.
+    pub fn added(&self) -> (u64, u64) {
+        (self.rows, self.bytes)
     }
 
     /// Takes the next entry of the primary index.
@@ -78,12 +103,15 @@ impl Gatherer {
     /// # Errors
     /// It is corrupt.
     pub fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), CatalogError> {
-        let tallies = &mut self.tallies;
+        let (tallies, cluster) = (&mut self.tallies, self.cluster);
         self.fields.each(key, value, |position, bytes| {
             if let Some(tally) = &mut tallies[position] {
                 tally.present += 1;
                 tally.bytes += bytes.len() as u64;
-                tally.sketch.add(bytes);
+                match cluster {
+                    Some(cluster) => tally.of_blocks.add(bytes, cluster),
+                    None => tally.sketch.add(bytes),
+                }
             }
         })?;
         self.rows += 1;
@@ -110,36 +138,46 @@ impl Gatherer {
         }
     }
 
-    /// The statistics of the rows, which were read as of `at`. It calls `pause` between small steps of its work.
-    pub fn finish(mut self, at: Timestamp, pause: fn()) -> (TableCounts, PartValues) {
+    /// The statistics of a part that has `scale` times the added rows, which were read as of `at`.
+    /// It calls `pause` between small steps of its work.
+    pub fn finish(mut self, at: Timestamp, scale: f64, pause: fn()) -> (TableCounts, PartValues) {
         let (sampled_rows, columns) = self.decode_sample(pause);
-        let is_whole = u64::from(sampled_rows) == self.rows;
+        let scaled = |count: u64| (count as f64 * scale).round() as u64;
+        let is_whole = u64::from(sampled_rows) == scaled(self.rows);
         let mut counts = TableCounts {
             format: FORMAT,
             primary_id: self.fields.codec().index_id(),
             at,
-            parts: vec![PartRows { domicile_id: self.domicile.0, rows: self.rows }],
-            bytes: self.bytes,
+            parts: vec![PartRows { domicile_id: self.domicile.0, rows: scaled(self.rows) }],
+            bytes: scaled(self.bytes),
             ..Default::default()
         };
 
         let (mut values, mut room) = (Vec::new(), VALUES_BYTES_MAX);
-        for (tally, sampled) in self.tallies.iter().zip(columns) {
+        for (tally, sampled) in self.tallies.into_iter().zip(columns) {
             let Some(tally) = tally else { continue };
             pause();
             let (column, sampled) = (&tally.column, Sampled::new(&tally.column, sampled));
-            let distinct =
-                if is_whole { sampled.distinct() } else { tally.distinct().max(sampled.distinct()) };
+            let present = scaled(tally.present);
+            let (estimate, common_max) = if is_whole {
+                (sampled.distinct(), usize::MAX)
+            } else if self.cluster.is_some() {
+                let estimate = tally.of_blocks.estimate(scale, present);
+                (round_distinct(estimate.distinct, present), estimate.recurring)
+            } else {
+                (round_distinct(tally.sketch.estimate(), present), usize::MAX)
+            };
+            let distinct = estimate.max(sampled.distinct());
             counts.columns.push(ColumnCounts {
                 id: column.id,
                 type_oid: column.type_oid,
                 typmod: column.typmod,
-                present: tally.present,
+                present,
                 distinct,
-                bytes: tally.bytes,
+                bytes: scaled(tally.bytes),
             });
 
-            let found = sampled.into_values((!is_whole).then_some(distinct));
+            let found = sampled.into_values((!is_whole).then_some(distinct), common_max);
             if let Some(left) = room.checked_sub(found.encoded_len()) {
                 room = left;
                 values.push(found);
@@ -169,13 +207,6 @@ impl Gatherer {
     }
 }
 
-impl Tally {
-    fn distinct(&self) -> u64 {
-        let estimate = self.sketch.estimate();
-        if estimate >= self.present as f64 * ALL_DISTINCT_SHARE {
-            self.present
-        } else {
-            estimate.round() as u64
-        }
-    }
+fn round_distinct(estimate: f64, present: u64) -> u64 {
+    if estimate >= present as f64 * ALL_DISTINCT_SHARE { present } else { estimate.round() as u64 }
 }

@@ -35,7 +35,7 @@ impl Sketch {
 
 /// The same in every process, so that the same rows give the same statistics.
 #[inline]
-fn hash(bytes: &[u8]) -> u64 {
+pub fn hash(bytes: &[u8]) -> u64 {
     let (words, rest) = bytes.as_chunks::<8>();
     let last = rest.iter().fold(1, |word, byte| word << 8 | u64::from(*byte));
     scramble(words.iter().fold(0, |hash, word| scramble(hash ^ u64::from_le_bytes(*word))) ^ last)

@@ -35,8 +35,8 @@ impl<'a> Sampled<'a> {
         self.groups.len() <= COMMON_MAX && self.groups.iter().all(|(_, rows)| *rows > 1)
     }
 
-    /// `distinct`: the values in all rows, or `None` if all rows were sampled.
-    pub fn into_values(self, distinct: Option<u64>) -> ColumnValues {
+    /// `distinct`: the values in all rows, or `None` if all rows were sampled. At most `common_max` of them count as common.
+    pub fn into_values(self, distinct: Option<u64>, common_max: usize) -> ColumnValues {
         let sampled: u32 = self.groups.iter().map(|(_, rows)| rows).sum();
         let usual = distinct.filter(|_| !self.is_closed()).map(|all| f64::from(sampled) / all.max(1) as f64);
         // Chance alone lets some values come more often. Two standard deviations tell them from the common ones.
@@ -49,7 +49,7 @@ impl<'a> Sampled<'a> {
         let mut common: Vec<usize> =
             (0..groups.len()).filter(|at| groups[*at].1 > 1 && stands_out(groups[*at].1.into())).collect();
         common.sort_by_key(|at| std::cmp::Reverse(groups[*at].1));
-        common.truncate(COMMON_MAX);
+        common.truncate(COMMON_MAX.min(common_max));
         let common_rows = common.iter().map(|at| std::mem::take(&mut groups[*at].1)).collect();
 
         let others = groups.iter().filter(|(_, rows)| *rows > 0);

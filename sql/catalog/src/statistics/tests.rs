@@ -1,6 +1,6 @@
 //! Sketches, samples and the stored form of statistics.
 
-use super::sketch::Sketch;
+use super::sketch::{Sketch, scramble};
 use super::*;
 use crate::row::IndexCodec;
 use crate::{ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor, reserved};
@@ -28,7 +28,7 @@ fn gather(
     let ids: Vec<u32> = read.columns.iter().map(|column| column.id).collect();
     let mut gatherer = Gatherer::new(TABLE, read, DomicileId(16), &ids).unwrap();
     rows.for_each(|row| gatherer.add(&codec.encode_key(&row).unwrap(), &codec.encode_value(&row)).unwrap());
-    gatherer.finish(Timestamp::new(7, 0), || ())
+    gatherer.finish(Timestamp::new(7, 0), 1.0, || ())
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -77,6 +77,33 @@ fn a_large_table_with_clustered_and_skewed_columns_is_described_well() {
     for (at, bound) in (0..).zip(&bounds) {
         assert!(bound.as_i64().unwrap().abs_diff(at * 2_000) < 2_000, "bound {at} is {bound:?}");
     }
+}
+
+#[test]
+fn a_sample_of_blocks_describes_sorted_random_and_skewed_columns() {
+    let table = table(&[TypeId::INT8; 7]);
+    let codec = IndexCodec::new(TABLE, &table, &table.primary).unwrap();
+    let mut gatherer = Gatherer::new(TABLE, &table, DomicileId(16), &[1, 2, 3, 4, 5, 6, 7]).unwrap();
+    // Of two million rows, it reads 40 neighbours in every 2,000.
+    for block in 0..1_000u16 {
+        gatherer.begin_block(block);
+        let first = u64::from(block) * 2_000 + scramble(block.into()) % 1_960;
+        for n in first..first + 40 {
+            let skewed = if n.is_multiple_of(5) { 0 } else { n };
+            let row = [n, n / 4, n / 300, n / 100_000, scramble(n) % 100_000, n % 7, skewed];
+            let row = row.map(|value| Datum::Int8(value as i64));
+            gatherer.add(&codec.encode_key(&row).unwrap(), &codec.encode_value(&row)).unwrap();
+        }
+    }
+
+    let (counts, values) = gatherer.finish(Timestamp::new(7, 0), 50.0, || ());
+    assert_eq!((counts.rows(), counts.columns[0].distinct), (2_000_000, 2_000_000));
+    for (column, distinct) in counts.columns.iter().zip([2e6, 5e5, 6_667.0, 20.0, 1e5, 7.0, 1.6e6]) {
+        assert!((column.distinct as f64 / distinct - 1.0).abs() < 0.25, "{column:?}");
+    }
+    let common = [0, 1, 3, 5, 6].map(|at| values.columns[at].common_rows.len());
+    assert_eq!(common, [0, 0, 20, 7, 1]);
+    assert!(values.columns[2].common_rows.len() < 10, "a value is not common for filling one block");
 }
 
 #[test]

@@ -2,12 +2,14 @@
 //!
 //! ```text
 //! store      reads, writes and deletes statistics
+//! blocks     chooses the sample of a large table
 //! pass       reads the rows of one domicile
 //! analyst    runs the passes of a table, each in the region where its rows live
 //! turn       lets one router at a time analyse automatically
 //! ```
 
 pub mod store;
+mod blocks;
 mod pass;
 mod analyst;
 pub mod turn;

@@ -1,6 +1,7 @@
-//! Reads the rows that a table has in one domicile, at one timestamp and without locks.
+//! Reads the rows that a table has in one domicile, at one timestamp and without locks: all of a small table, and a sample of a large one.
 
-use catalog::statistics::{Gatherer, PartValues, TableCounts};
+use super::blocks::{self, Block};
+use catalog::statistics::{Gatherer, PartValues, SAMPLE_BYTES_MAX, SAMPLE_ROWS_MAX, TableCounts};
 use catalog::{CatalogError, TableDescriptor};
 use kv::request::WaitPolicy;
 use kv::{DomicileId, Span, Timestamp, key, reply::Row};
@@ -16,7 +17,7 @@ const PAGE_BYTES_MAX: u64 = 1 << 20;
 const WRITER_WAIT_MS: u64 = 500;
 const LONG_PASSES_MAX: usize = 2;
 
-/// Bounds the passes that go beyond their first page at one time, and so the memory of their samples.
+/// Bounds the passes that choose blocks or go beyond their first page at one time, and so the memory of their samples.
 pub struct LongPasses(Semaphore);
 
 impl Default for LongPasses {
@@ -57,13 +58,55 @@ impl Pass {
     /// # Errors
     /// The rows cannot be read.
     pub async fn run(&self, db: &Db, long_passes: &LongPasses) -> SqlResult<(TableCounts, PartValues)> {
-        let (domicile, at) = (DomicileId(self.domicile_id), self.at);
         let mut pages = Pages { reader: self.reader(db), wait: WaitPolicy::Block, trigger: self.trigger() };
-        let mut page =
-            pages.read(Some(key::index_span(domicile, self.table_id, self.table.primary.id))).await?;
+        let (counts, values) = match Box::pin(self.read_sample(db, &mut pages, long_passes)).await? {
+            Some(found) => found,
+            None => self.read_all(&mut pages, long_passes).await?,
+        };
+
+        // Rows that a job is moving must leave no value behind.
+        Ok((counts, if self.table.residency_change.is_none() { values } else { PartValues::default() }))
+    }
+
+    /// `None`: the part is small, or cannot be sampled.
+    async fn read_sample(
+        &self,
+        db: &Db,
+        pages: &mut Pages,
+        long_passes: &LongPasses,
+    ) -> SqlResult<Option<(TableCounts, PartValues)>> {
+        let Some(groups) = blocks::groups_of(db, self.span()).await? else { return Ok(None) };
+        let _turn = long_passes.0.acquire().await.ok();
+        let Some(sample) = blocks::choose(db, &groups).await? else { return Ok(None) };
+
+        let (mut gatherer, mut blocks_read) = (self.gatherer()?, 0);
+        for batch in sample.batches {
+            blocks_read += batch.len();
+            gatherer = add_blocks(gatherer, batch, pages).await?;
+            let (rows, bytes) = gatherer.added();
+            let has_enough = blocks_read >= blocks::STRATA && rows >= SAMPLE_ROWS_MAX as u64;
+            if has_enough || bytes >= SAMPLE_BYTES_MAX as u64 {
+                break;
+            }
+        }
+
+        // A sample may miss a few rows among many deleted ones altogether, as in a queue.
+        let ((rows, bytes), scale) = (gatherer.added(), sample.all_blocks / blocks_read as f64);
+        if rows as f64 * scale <= SAMPLE_ROWS_MAX as f64 && bytes as f64 * scale <= SAMPLE_BYTES_MAX as f64 {
+            return Ok(None);
+        }
+        Ok(Some(self.finish(gatherer, scale).await))
+    }
+
+    async fn read_all(
+        &self,
+        pages: &mut Pages,
+        long_passes: &LongPasses,
+    ) -> SqlResult<(TableCounts, PartValues)> {
+        let mut page = pages.read(Some(self.span())).await?;
         let _turn = if page.resume.is_some() { long_passes.0.acquire().await.ok() } else { None };
 
-        let mut gatherer = Gatherer::new(self.table_id, &self.table, domicile, &self.column_ids)?;
+        let mut gatherer = self.gatherer()?;
         while !page.rows.is_empty() || page.resume.is_some() {
             // A cell of this process may answer without a wait, and a cancellation needs one.
             tokio::task::yield_now().await;
@@ -73,10 +116,20 @@ impl Pass {
             let (gathered, next) = tokio::join!(adding, pages.read(resume));
             (gatherer, page) = (gathered?, next?);
         }
-        let (counts, values) = Class::Background.run(move || gatherer.finish(at, background::step)).await;
+        Ok(self.finish(gatherer, 1.0).await)
+    }
 
-        // Rows that a job is moving must leave no value behind.
-        Ok((counts, if self.table.residency_change.is_none() { values } else { PartValues::default() }))
+    fn span(&self) -> Span {
+        key::index_span(DomicileId(self.domicile_id), self.table_id, self.table.primary.id)
+    }
+
+    fn gatherer(&self) -> Result<Gatherer, CatalogError> {
+        Gatherer::new(self.table_id, &self.table, DomicileId(self.domicile_id), &self.column_ids)
+    }
+
+    async fn finish(&self, gatherer: Gatherer, scale: f64) -> (TableCounts, PartValues) {
+        let at = self.at;
+        Class::Background.run(move || gatherer.finish(at, scale, background::step)).await
     }
 
     fn reader(&self, db: &Db) -> Transaction {
@@ -94,6 +147,32 @@ fn add(mut gatherer: Gatherer, rows: Vec<Row>) -> Result<Gatherer, CatalogError>
     Ok(gatherer)
 }
 
+async fn add_blocks(
+    mut gatherer: Gatherer,
+    mut unread: Vec<Block>,
+    pages: &mut Pages,
+) -> SqlResult<Gatherer> {
+    while !unread.is_empty() {
+        tokio::task::yield_now().await;
+        let spans: Vec<Span> = unread.iter().map(|block| block.span.clone()).collect();
+        let read = pages.read_many(&spans).await?;
+
+        let mut found = Vec::new();
+        for (Block { cluster, .. }, page) in std::mem::take(&mut unread).into_iter().zip(read) {
+            unread.extend(page.resume.map(|span| Block { span, cluster }));
+            found.push((cluster, page.rows));
+        }
+        let adding = move || {
+            found.into_iter().try_fold(gatherer, |mut gatherer, (cluster, rows)| {
+                gatherer.begin_block(cluster);
+                add(gatherer, rows)
+            })
+        };
+        gatherer = Class::Background.run(adding).await?;
+    }
+    Ok(gatherer)
+}
+
 struct Pages {
     reader: Transaction,
     wait: WaitPolicy,
@@ -102,7 +181,11 @@ struct Pages {
 
 impl Pages {
     async fn read(&mut self, unread: Option<Span>) -> SqlResult<ScanPage> {
-        let Some(span) = unread else { return Ok(ScanPage::default()) };
+        Ok(self.read_many(unread.as_slice()).await?.pop().unwrap_or_default())
+    }
+
+    /// Returns a page for each span. They share the limits of one page.
+    async fn read_many(&mut self, spans: &[Span]) -> SqlResult<Vec<ScanPage>> {
         let options = |wait| ScanOptions {
             keys_max: PAGE_ROWS_MAX,
             bytes_max: PAGE_BYTES_MAX,
@@ -110,10 +193,10 @@ impl Pages {
             ..Default::default()
         };
 
-        match self.reader.scan(span.clone(), options(self.wait)).await {
+        match self.reader.scan_many(spans, options(self.wait)).await {
             Err(TxnError::LockTimeout { .. }) if self.trigger == Trigger::Manual => {
                 self.wait = WaitPolicy::Skip;
-                Ok(self.reader.scan(span, options(self.wait)).await?)
+                Ok(self.reader.scan_many(spans, options(self.wait)).await?)
             }
             read => Ok(read?),
         }

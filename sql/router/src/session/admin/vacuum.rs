@@ -213,7 +213,7 @@ fn report(catalog: &SessionCatalog, table: &TableRef, analysis: &Analysis) -> im
     let schema = catalog.snapshot.schema_name(table.descriptor.schema_id).unwrap_or_default();
     let lines = [
         format!("analyzing \"{schema}.{name}\""),
-        format!("\"{name}\": scanned {} rows in {} bytes", counts.rows(), counts.bytes),
+        format!("\"{name}\": {} estimated total rows in {} bytes", counts.rows(), counts.bytes),
     ];
     lines.into_iter().map(|line| SqlError::notice(line).with_severity(Severity::Info))
 }
