@@ -20,6 +20,7 @@
 //!
 //! A writer that began before the reader would commit directly above the read that pushes it, which is below the reading. The reader
 //! could neither ignore that value nor move above it, so a pushed write goes above the range's latest reading as well.
+//! A writer that began while the read was on its way is not pushed at all. So a transaction's first read moves up to its reading.
 //!
 //! Source: the observed timestamps of CockroachDB, which stores a local timestamp with each version instead of `ahead`.
 

@@ -8,7 +8,7 @@ use crate::{
 };
 use kv::{
     BatchReply, BatchRequest, KvError, Lease, Request, Timestamp, mvcc::LockStrength, reply::ReplyUnion,
-    transaction::ObservedTimestamp,
+    request::WaitPolicy, transaction::ObservedTimestamp,
 };
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::time::Instant;
@@ -54,6 +54,12 @@ impl Passage {
     pub(super) fn reads_beside_locks(&self, key: &kv::Key) -> bool {
         let is_plain = |r: &Request| matches!(r, Request::Get(get) if get.key == *key) && !takes_lock(r);
         self.is_locking_read() && self.batch.iter().any(is_plain)
+    }
+
+    /// Whether the batch moves up to its first reading of the leaseholder's clock. A search for SKIP LOCKED stays, because its
+    /// sender reads the index again after any move.
+    fn moves_to_reading(&self) -> bool {
+        self.can_forward && !self.is_write && self.batch.header.wait_policy != WaitPolicy::Skip as i32
     }
 
     /// The greatest timestamp that the lease must cover.
@@ -118,12 +124,19 @@ impl Executor {
     pub(super) fn narrow_uncertainty(&self, passage: &mut Passage, lease: &Lease, span: &kv::Span) {
         let Some(txn) = passage.batch.header.txn.as_mut().filter(|txn| txn.has_uncertainty()) else { return };
         txn.observed.retain(|reading| reading.store_id == lease.store_id);
-        if txn.observed.is_empty() {
+        let is_first_visit = txn.observed.is_empty();
+        if is_first_visit {
             txn.observed
                 .push(ObservedTimestamp { store_id: lease.store_id, at: self.clock.recent().to_timestamp() });
         }
 
-        let local = self.ahead.local_limit(txn.observed[0].at, lease, span, &*self.replica, &self.faults);
+        let reading = txn.observed[0].at;
+        if is_first_visit && passage.moves_to_reading() {
+            // The lease and the latches cover only the uncertainty interval.
+            passage.forward(reading.min(passage.uncertainty_limit));
+        }
+
+        let local = self.ahead.local_limit(reading, lease, span, &*self.replica, &self.faults);
         passage.local_limit = passage.uncertainty_limit.min(local);
     }
 

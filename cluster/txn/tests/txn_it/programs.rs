@@ -177,7 +177,11 @@ async fn only_the_first_page_moves_the_read_timestamp() {
     assert_eq!(measure.so_far().values().map(|cost| cost.requests).sum::<u64>(), 1);
     assert!(reader.read_ts() > began_at);
 
+    // This reader gets its clock reading with a write, so only an uncertain row can move it.
     let reader = f.begin();
+    reader.delete(table().end).await.unwrap();
+    reader.flush().await.unwrap();
+    widen_uncertainty(&f.db, row(D, 161)).await;
     let began_at = reader.read_ts();
     f.db.put(row(D, 160), bytes(-1)).await.unwrap();
     let page = reader.scan(table(), summing()).await.unwrap();

@@ -58,6 +58,23 @@ async fn an_uncertain_value_restarts_an_open_snapshot_and_is_unseen_by_a_fixed_o
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_writer_that_begins_while_a_first_read_travels_does_not_fail_the_reader() {
+    let cells = Cells::start(&[16], 250_000_000).await;
+    let db = cells.db();
+    for (n, isolation) in [(1, Isolation::Serializable), (2, Isolation::ReadCommitted)] {
+        let key = row(16, n);
+        db.put(key.clone(), bytes(0)).await.unwrap();
+
+        let (reader, writer) = (begin(&db), begin(&db).with_isolation(isolation));
+        statement(&writer).get_for_update(key.clone(), WaitPolicy::Block).await.unwrap();
+        statement(&writer).put(key.clone(), bytes(1)).await.unwrap();
+        assert_eq!(reader.get(key.clone()).await.unwrap(), Some(bytes(0)));
+        writer.commit().await.unwrap();
+        assert_eq!(reader.get(key).await.unwrap(), Some(bytes(0)), "{isolation:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_lock_survives_a_change_of_leaseholder() {
     let (_cells, db) = with_parent().await;
     let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
