@@ -474,8 +474,16 @@ impl Scalar {
     }
     /// Direct sub-expressions in order of evaluation (not the inside of a subquery).
     pub fn children(&self) -> Vec<&Scalar> {
-        step();
         let mut out = Vec::new();
+        self.any_child(|child| {
+            out.push(child);
+            false
+        });
+        out
+    }
+    /// Whether `f` holds for one of the `children`. It allocates nothing.
+    pub fn any_child<'s>(&'s self, mut f: impl FnMut(&'s Scalar) -> bool) -> bool {
+        step();
         // `for_each_child_mut` is the one place that knows the shape; this mirrors it without a mutable borrow.
         match self {
             Scalar::Const { .. }
@@ -484,7 +492,7 @@ impl Scalar {
             | Scalar::Param { .. }
             | Scalar::Slot { .. }
             | Scalar::Operand { .. }
-            | Scalar::Placeholder { .. } => {}
+            | Scalar::Placeholder { .. } => false,
             Scalar::Call { args, .. }
             | Scalar::Routine { args, .. }
             | Scalar::Pure { args, .. }
@@ -494,7 +502,7 @@ impl Scalar {
             | Scalar::Coalesce { args, .. }
             | Scalar::MinMax { args, .. }
             | Scalar::Array { items: args, .. }
-            | Scalar::Row(args) => out.extend(args),
+            | Scalar::Row(args) => args.iter().any(f),
             Scalar::Cast { arg, .. }
             | Scalar::Relabel { arg, .. }
             | Scalar::CastViaText { arg, .. }
@@ -504,32 +512,23 @@ impl Scalar {
             | Scalar::Not(arg)
             | Scalar::IsNull { arg, .. }
             | Scalar::Field { arg, .. }
-            | Scalar::IsBool { arg, .. } => out.push(arg.as_ref()),
+            | Scalar::IsBool { arg, .. } => f(arg),
             Scalar::IsDistinct { left, right, .. }
             | Scalar::NullIf { left, right, .. }
-            | Scalar::Let { value: left, body: right } => out.extend([left.as_ref(), right.as_ref()]),
-            Scalar::WholeRow { fields, witness, .. } => out.extend(fields.iter().chain(witness.as_deref())),
+            | Scalar::Let { value: left, body: right } => f(left) || f(right),
+            Scalar::WholeRow { fields, witness, .. } => fields.iter().chain(witness.as_deref()).any(f),
             Scalar::Case { whens, otherwise, .. } => {
-                whens.iter().for_each(|(c, r)| out.extend([c, r]));
-                out.push(otherwise);
+                whens.iter().any(|(condition, result)| f(condition) || f(result)) || f(otherwise)
             }
-            Scalar::InList { arg, list, .. } => {
-                out.push(arg);
-                out.extend(list);
-            }
-            Scalar::Quantified { arg, array, .. } => out.extend([arg.as_ref(), array.as_ref()]),
-            Scalar::Subscript { array, index, .. } => out.extend([array.as_ref(), index.as_ref()]),
-            Scalar::RowCompare { left, right, .. } => {
-                out.extend(left);
-                out.extend(right);
-            }
-            Scalar::Subquery(s) => {
-                if let SubqueryKind::Quantified { left, .. } = &s.kind {
-                    out.extend(left);
-                }
-            }
+            Scalar::InList { arg, list, .. } => f(arg) || list.iter().any(f),
+            Scalar::Quantified { arg, array, .. } => f(arg) || f(array),
+            Scalar::Subscript { array, index, .. } => f(array) || f(index),
+            Scalar::RowCompare { left, right, .. } => left.iter().chain(right).any(f),
+            Scalar::Subquery(s) => match &s.kind {
+                SubqueryKind::Quantified { left, .. } => left.iter().any(f),
+                _ => false,
+            },
         }
-        out
     }
     /// Calls `f` on each direct sub-expression (not the inside of a subquery).
     pub fn for_each_child_mut(&mut self, f: &mut dyn FnMut(&mut Scalar)) {
@@ -608,7 +607,7 @@ impl Scalar {
     }
     /// Whether `f` holds for it or any sub-expression (not inside subqueries).
     pub fn any(&self, f: &mut dyn FnMut(&Scalar) -> bool) -> bool {
-        f(self) || self.children().into_iter().any(|c| c.any(f))
+        f(self) || self.any_child(|child| child.any(f))
     }
 
     pub fn has_subquery(&self) -> bool {

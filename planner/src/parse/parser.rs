@@ -131,7 +131,7 @@ impl Parser<'_> {
         words.iter().try_for_each(|w| self.expect(w))
     }
     pub fn is_punct(&self, c: char) -> bool {
-        *self.peek() == Tok::Punct(c)
+        matches!(self.peek(), Tok::Punct(sign) if *sign == c)
     }
     pub fn eat_punct(&mut self, c: char) -> bool {
         let yes = self.is_punct(c);
@@ -222,20 +222,19 @@ impl Parser<'_> {
         while self.eat_punct('.') {
             parts.push(self.label()?);
         }
-        let wrong = parts.join(".");
+        if parts.len() > 3 {
+            let what = format!("improper qualified name (too many dotted names): {}", parts.join("."));
+            return Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(at));
+        }
+
         let mut parts = parts.into_iter().rev();
-        let out = ObjectName {
+        Ok(ObjectName {
             name: parts.next().unwrap_or_default(),
             schema: parts.next(),
             database: parts.next(),
             at,
             only: false,
-        };
-        if parts.next().is_some() {
-            let what = format!("improper qualified name (too many dotted names): {wrong}");
-            return Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(at));
-        }
-        Ok(out)
+        })
     }
     pub fn object_names(&mut self) -> Result<Vec<ObjectName>> {
         self.comma_list(Self::object_name)

@@ -230,17 +230,22 @@ pub const UNRESERVED: &str = "
     vacuum valid validate validator value varying version view views volatile whitespace within without work
     wrapper write xml year yes zone";
 
+/// Searches a sorted list. Most words differ in their first byte, so a loop is quicker than a call of `memcmp`.
+fn is_listed(list: &[&str], word: &str) -> bool {
+    list.binary_search_by(|listed| listed.bytes().cmp(word.bytes())).is_ok()
+}
+
 pub fn is_reserved(word: &str) -> bool {
-    RESERVED.binary_search(&word).is_ok()
+    is_listed(RESERVED, word)
 }
 pub fn is_type_func(word: &str) -> bool {
-    TYPE_FUNC.binary_search(&word).is_ok()
+    is_listed(TYPE_FUNC, word)
 }
 pub fn is_col_name(word: &str) -> bool {
-    COL_NAME.binary_search(&word).is_ok()
+    is_listed(COL_NAME, word)
 }
 pub fn is_bare_label(word: &str) -> bool {
-    NO_BARE_LABEL.binary_search(&word).is_err()
+    !is_listed(NO_BARE_LABEL, word)
 }
 
 #[cfg(test)]

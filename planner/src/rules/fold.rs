@@ -96,7 +96,7 @@ pub fn is_foldable(s: &Scalar) -> bool {
 
 /// Evaluates an immutable operation on constants.
 fn constant_value(s: &Scalar) -> Option<Result<Datum, DatumError>> {
-    let is_constant = is_foldable(s) && s.children().iter().all(|c| c.as_const().is_some());
+    let is_constant = is_foldable(s) && !s.any_child(|child| child.as_const().is_none());
     is_constant.then(|| eval(s, &[], &[], &[], &EvalContext::default()))
 }
 
