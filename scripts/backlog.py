@@ -1,20 +1,18 @@
 """A cell gets a backlog of log that exceeds its memory. The kernel kills any cell that takes more than --memory."""
 
 import argparse
-import os
 import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import partial
-from pathlib import Path
 from threading import Event, Thread
 
 import psycopg
-from cgroups import new_group
+from cgroups import limited_from_start
 
-from cluster import BINARY, Cluster, Failure, connect, is_transient, until, work_folder
+from cluster import Cluster, Failure, connect, is_transient, until, work_folder
 
 MEMORY_BYTES = 256 << 20
 VICTIM = 3
@@ -22,23 +20,6 @@ STATEMENT_MB = 5
 SAMPLE_S = 0.05
 CATCH_UP_TIMEOUT_S = 600
 COMPARE_EVERY_S = 5
-
-
-@contextmanager
-def limited_from_start(cluster: Cluster, launcher: Path) -> Iterator[None]:
-    """Has each cell join its cgroup before it starts, because a restart is when it meets its backlog."""
-    groups = {cell: new_group(f"meridian-backlog-{os.getpid()}-{cell}", MEMORY_BYTES) for cell in cluster.cells}
-    joins = "".join(f"*'--zone zone-{cell} '*) echo $$ >'{group}/cgroup.procs' ;;\n" for cell, group in groups.items())
-    try:
-        launcher.write_text(f'#!/bin/sh -e\ncase "$*" in\n{joins}esac\nexec "{BINARY}" "$@"\n')
-        launcher.chmod(0o700)
-        os.environ["MERIDIAN"] = str(launcher)
-        yield
-    finally:
-        cluster.kill_all()
-        until("the cgroups are empty", lambda: not any((group / "cgroup.procs").read_text() for group in groups.values()))
-        for group in groups.values():
-            group.rmdir()
 
 
 @contextmanager
@@ -147,7 +128,7 @@ def main() -> None:
         for ranges in options.ranges:
             with work_folder() as work:
                 cluster = Cluster(work / "cells", cell_arguments=f"--allow-faults --memory {MEMORY_BYTES}")
-                with limited_from_start(cluster, work / "launcher"), cluster:
+                with limited_from_start(cluster, work / "launcher", MEMORY_BYTES), cluster:
                     run(cluster, options.megabytes, ranges)
     except Failure as failure:
         sys.exit(f"FAIL {failure}")

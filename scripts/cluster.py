@@ -224,11 +224,11 @@ class Cluster:
         """The first column of the first row, if there is one."""
         return next((row[0] for row in self.ask(query, database)), None)
 
-    def administer(self, *task: str) -> str:
+    def administer(self, *task: str, timeout_s: int = ANSWER_TIMEOUT_S) -> str:
         """Runs `meridian cell TASK` with the admin certificate, and returns its output."""
         command = [
             "timeout",
-            str(ANSWER_TIMEOUT_S),
+            str(timeout_s),
             BINARY,
             "cell",
             *task,
