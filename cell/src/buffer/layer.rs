@@ -174,6 +174,7 @@ impl Layer {
     /// The writes that `store` needs to show the same rows. A lock or marker that it has never seen needs no tombstone.
     pub fn to_batch(&self, store: &dyn StateReader) -> WriteBatch {
         let mut batch = WriteBatch::default();
+        batch.reserve(self.bytes());
         for (keyspace, stripes) in Keyspace::ALL.into_iter().zip(&self.keyspaces) {
             let is_short_lived = matches!(keyspace, Keyspace::Locks | Keyspace::Markers);
             for map in &stripes.maps {

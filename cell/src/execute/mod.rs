@@ -100,7 +100,7 @@ impl Executor {
             return Box::pin(self.refresh_in_steps(batch)).await;
         }
         if batch.update().is_some() {
-            return Box::pin(self.serve_update(batch)).await;
+            return runtime::boxed(|| self.serve_update(batch)).await;
         }
         self.serve(batch).await
     }
@@ -129,7 +129,7 @@ impl Executor {
             let guard = self.latch(&passage).await?;
             let reply = match self.attempt(&mut passage, guard)? {
                 Outcome::Reply(reply) => reply,
-                Outcome::Replicate(effect) => Box::pin(self.replicate(&passage, effect)).await?,
+                Outcome::Replicate(effect) => runtime::boxed(|| self.replicate(&passage, effect)).await?,
                 Outcome::Again(again) => {
                     Box::pin(self.prepare_attempt(&mut passage, again)).await?;
                     continue;

@@ -20,7 +20,7 @@ const RANGE_ID_RESERVE: u64 = 4;
 impl KvHandler for Cell {
     fn handle(&self, batch: BatchRequest) -> BoxFuture<'static, Result<BatchReply, KvError>> {
         let span = runtime::trace::serve(self.inner.config.store_id, &batch);
-        Box::pin(span.run(self.inner.clone().handle(batch)))
+        runtime::boxed(|| span.run(self.inner.clone().handle(batch)))
     }
 }
 

@@ -36,7 +36,7 @@ pub type MakeEvaluator =
 
 impl Evaluate for Executor {
     fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>> {
-        Box::pin(self.execute(batch))
+        runtime::boxed(|| self.execute(batch))
     }
 
     fn use_programs(&self, runner: Arc<dyn ProgramRunner>) {

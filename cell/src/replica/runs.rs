@@ -30,7 +30,7 @@ impl Apply for Replica {
         (Some(applying.applied.log_id()), applying.membership.clone())
     }
     fn apply(&self, through: u64) -> BoxFuture<'_, io::Result<u64>> {
-        Box::pin(async move {
+        runtime::boxed(move || async move {
             self.apply_guarded(self.apply_next_run(through)).await?;
             Ok(self.applying.lock().applied.log_id().index)
         })

@@ -51,7 +51,7 @@ impl KvCalls {
             Err(error) => Box::pin(ready(Err(error))),
         };
 
-        Box::pin(async move {
+        runtime::boxed(move || async move {
             match reply.await {
                 Ok(reply) if is_background && reply.encoded_len() > SHORT_BYTES_MAX => {
                     Class::Awaited.run(move || encoded(&reply)).await

@@ -1,7 +1,6 @@
 //! Cells over streams, or by function call where the store is in this process.
 
 use crate::CellTransport;
-use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, Bytes, CellDescriptor, KvError, RangeDescriptor, Request, StoreId,
@@ -44,18 +43,8 @@ impl RemoteCells {
     pub fn peers(&self) -> &Arc<Peers> {
         &self.peers
     }
-}
 
-#[async_trait]
-impl CellTransport for RemoteCells {
-    async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        let batch = match &self.local {
-            None => batch,
-            Some(local) => match local.call(store, batch) {
-                Ok(answer) => return answer.await,
-                Err(batch) => batch,
-            },
-        };
+    async fn send_over_stream(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
         let corrupt = |e: prost::DecodeError| {
             // The batch was carried out; what came of it cannot be read.
             KvError::Ambiguous(Text { text: format!("answer of store {store} does not decode: {e}") })
@@ -103,6 +92,26 @@ impl CellTransport for RemoteCells {
             noted.note_reply(reply);
         }
         answer
+    }
+}
+
+impl CellTransport for RemoteCells {
+    fn send<'a: 'f, 'f>(
+        &'a self,
+        store: StoreId,
+        batch: BatchRequest,
+    ) -> BoxFuture<'f, Result<BatchReply, KvError>> {
+        let batch = match &self.local {
+            None => batch,
+            Some(local) => match local.call(store, batch) {
+                Ok(answer) => return answer,
+                Err(batch) => batch,
+            },
+        };
+        runtime::boxed(|| self.send_over_stream(store, batch))
+    }
+    fn is_outside(&self, store: StoreId, region: &str) -> bool {
+        self.peers.is_outside(store, region)
     }
     fn cells(&self) -> Vec<CellDescriptor> {
         self.peers.cells()

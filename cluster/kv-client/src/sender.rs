@@ -78,6 +78,10 @@ pub trait CellTransport: Send + Sync {
     async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError>;
     /// Cells known now (from the join addresses or the registry).
     fn cells(&self) -> Vec<CellDescriptor>;
+    /// Whether the store is known to be in another region than `region`. Each locking read asks this.
+    fn is_outside(&self, store: StoreId, region: &str) -> bool {
+        self.cells().iter().any(|cell| cell.store_id == store.0 && cell.region != region)
+    }
     /// The newest known descriptor of the system domicile's first range: where every look-up starts.
     fn root_range(&self) -> Option<RangeDescriptor>;
 }

@@ -142,6 +142,10 @@ impl Peers {
     pub fn cell(&self, store: StoreId) -> Option<CellDescriptor> {
         self.cells.read().get(&store).cloned()
     }
+    /// Whether the store is known to be in another region than `region`.
+    pub fn is_outside(&self, store: StoreId, region: &str) -> bool {
+        self.cells.read().get(&store).is_some_and(|cell| cell.region != region)
+    }
     /// The border on the way to a store, if there is one.
     pub fn border_to(&self, store: StoreId) -> Option<Arc<Border>> {
         self.dialer.border_to(&self.cells.read().get(&store)?.region)

@@ -86,6 +86,7 @@ impl Thread {
 }
 
 /// Notes that this thread allocates and frees so many bytes. Now and then it returns by how much the thread has grown, else 0.
+#[inline]
 pub fn note(allocated: usize, freed: usize) -> usize {
     THREAD.with(|thread| {
         let old = thread.counts.get();

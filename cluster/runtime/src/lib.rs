@@ -11,10 +11,12 @@ pub mod watch;
 pub mod trace;
 pub mod entropy;
 pub mod clock;
+mod boxed;
 mod driven;
 pub mod admission;
 pub mod background;
 
+pub use boxed::boxed;
 pub use clock::{Clock, ClockError, PhysicalClock, SystemClock};
 pub use driven::{attended, driven};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};

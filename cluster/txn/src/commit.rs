@@ -71,19 +71,21 @@ impl State {
 impl Coordinator {
     /// Ends the transaction, whatever the outcome: after an error it is rolled back (or, if `Ambiguous`, left to its record).
     pub fn commit(self: &Arc<Self>) -> BoxFuture<'_, Result<CommitInfo, TxnError>> {
-        Box::pin(runtime::trace::span("commit").run(async move {
-            match self.try_commit().await {
-                Ok(info) => {
-                    self.await_acknowledgement(info.commit_ts).await;
-                    self.await_release().await;
-                    Ok(info)
+        runtime::boxed(move || {
+            runtime::trace::span("commit").run(async move {
+                match self.try_commit().await {
+                    Ok(info) => {
+                        self.await_acknowledgement(info.commit_ts).await;
+                        self.await_release().await;
+                        Ok(info)
+                    }
+                    Err(error) => {
+                        self.rollback().await;
+                        Err(error)
+                    }
                 }
-                Err(error) => {
-                    self.rollback().await;
-                    Err(error)
-                }
-            }
-        }))
+            })
+        })
     }
     pub fn rollback(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
@@ -143,7 +145,7 @@ impl Coordinator {
         if all_buffered {
             let committed = match limit {
                 None => self.commit_in_one_batch().await?,
-                Some(limit) => Box::pin(self.commit_in_one_batch_below(limit)).await?,
+                Some(limit) => runtime::boxed(|| self.commit_in_one_batch_below(limit)).await?,
             };
             if let Some(info) = committed {
                 return Ok(info);

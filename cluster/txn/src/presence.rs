@@ -171,7 +171,7 @@ impl Coordinator {
         let Some(newest) = open.last().map(|r| r.sequence) else { return Ok(()) };
 
         let keys: Vec<Key> = open.iter().map(|r| r.key.clone()).collect();
-        let found = self.are_present(&keys, PresenceKind::Await, Basis::Serial).await?;
+        let found = Box::pin(self.are_present(&keys, PresenceKind::Await, Basis::Serial)).await?;
         if let Some((missing, _)) = open.iter().zip(found).find(|(_, is_present)| !is_present) {
             return Err(missing.failure());
         }

@@ -158,7 +158,7 @@ impl Coordinator {
         mut view: View,
         values: Values,
     ) -> BoxFuture<'a, Result<Vec<GetReply>, TxnError>> {
-        Box::pin(async move {
+        runtime::boxed(move || async move {
             if lock != LockStrength::None && self.is_read_only() {
                 return Err(TxnError::ReadOnly);
             }
@@ -381,7 +381,7 @@ impl Coordinator {
 
         if let Basis::Snapshot(snapshot) = view.basis {
             let reads = Reads { requests: &requests, limits: &limits, wait, view };
-            return Box::pin(self.read_snapshot(reads, snapshot)).await;
+            return runtime::boxed(|| self.read_snapshot(reads, snapshot)).await;
         }
 
         for _ in 0..REFRESHES_MAX {

@@ -280,7 +280,7 @@ impl Transaction {
 
     /// One page of a span of one domicile. Without limits all of it comes in one page (if the server agrees).
     pub fn scan(&self, span: Span, options: ScanOptions) -> BoxFuture<'_, Result<ScanPage, TxnError>> {
-        Box::pin(async move { self.inner.scan(span, options, self.view).await })
+        runtime::boxed(move || async move { self.inner.scan(span, options, self.view).await })
     }
 
     /// One page for each of many disjoint spans, in their order; in one round trip for each range if they are sorted and not in reverse.
@@ -290,7 +290,7 @@ impl Transaction {
         spans: &'a [Span],
         options: ScanOptions,
     ) -> BoxFuture<'a, Result<Vec<ScanPage>, TxnError>> {
-        Box::pin(async move { self.inner.scan_many(spans, options, self.view).await })
+        runtime::boxed(move || async move { self.inner.scan_many(spans, options, self.view).await })
     }
 
     /// Flushes if a scan of the spans without locks might. Such scans may then be dropped without harm to the transaction.

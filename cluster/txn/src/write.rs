@@ -175,7 +175,9 @@ impl Coordinator {
         if must_flush {
             self.flush(FlushCause::Size).await?;
         } else {
-            let (locked, checked) = futures::join!(self.lock_given_up(given_up), self.check_conditions(None));
+            let locking = std::pin::pin!(self.lock_given_up(given_up));
+            let checking = std::pin::pin!(self.check_conditions(None));
+            let (locked, checked) = futures::join!(locking, checking);
             checked.and(locked)?;
         }
         self.check_required().await

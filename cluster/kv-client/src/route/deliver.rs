@@ -497,7 +497,7 @@ impl Distributor {
     /// Whether a store is known to lie in another region than this process.
     fn is_abroad(&self, store: StoreId) -> bool {
         let own = &self.options.region;
-        !own.is_empty() && self.transport.cells().iter().any(|c| c.store_id == store.0 && c.region != *own)
+        !own.is_empty() && self.transport.is_outside(store, own)
     }
 
     /// Reads that any replica may serve go past `store` for a while: it did not answer, and each would wait for it anew.

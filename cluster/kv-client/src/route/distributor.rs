@@ -219,14 +219,12 @@ impl Distributor {
         }
         Ok(groups)
     }
-}
 
-#[async_trait]
-impl Sender for Distributor {
-    async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+    /// Sends a batch straight to the cached range that holds all of it, or else distributes it.
+    async fn route(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
         let call = Call::new(&batch.header);
         let Some(range) = self.only_range(&batch) else {
-            return Box::pin(self.distribute(call, batch)).await;
+            return runtime::boxed(|| self.distribute(call, batch)).await;
         };
 
         let BatchRequest { header, requests } = batch;
@@ -241,9 +239,16 @@ impl Sender for Distributor {
             }
             Sent::Reroute => {
                 let batch = BatchRequest::new(header, pieces.into_iter().map(|piece| piece.request));
-                Box::pin(self.distribute(call, batch)).await
+                runtime::boxed(|| self.distribute(call, batch)).await
             }
         }
+    }
+}
+
+#[async_trait]
+impl Sender for Distributor {
+    fn send<'a: 'f, 'f>(&'a self, batch: BatchRequest) -> BoxFuture<'f, Result<BatchReply, KvError>> {
+        runtime::boxed(|| self.route(batch))
     }
 
     fn end_of_part(&self, key: &kv::Key) -> Option<kv::Key> {

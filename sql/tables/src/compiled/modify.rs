@@ -331,7 +331,7 @@ impl Write {
         progress: &'a mut Progress,
         returned: &'a mut RowBatch,
     ) -> BoxFuture<'a, SqlResult<()>> {
-        Box::pin(async move {
+        runtime::boxed(move || async move {
             if self.codec.descriptor().is_plain_view() {
                 return Box::pin(self.run_instead(cx, batch, progress, returned)).await;
             }

@@ -66,7 +66,7 @@ impl Session {
         if changes.has_queued()
             || scope.as_ref().is_some_and(|scope| changes.may_act_on_triggers(&scope.links))
         {
-            let ended = Box::pin(self.end_fired_write(statement, scope, changes, mode)).await;
+            let ended = runtime::boxed(|| self.end_fired_write(statement, scope, changes, mode)).await;
             return ended.map_err(|error| self.name_conflict(error));
         }
 
@@ -79,9 +79,9 @@ impl Session {
         let ended = match (scope, mode.autocommit) {
             (None, true) => self.commit().await,
             (None, false) => self.transaction().end_statement().await.map_err(SqlError::from),
-            (Some(scope), true) => Box::pin(self.commit_with_references(&scope, changes)).await,
+            (Some(scope), true) => runtime::boxed(|| self.commit_with_references(&scope, changes)).await,
             (Some(scope), false) => {
-                Box::pin(foreign_key::end_statement(&scope, changes, &mut self.txn.deferred)).await
+                runtime::boxed(|| foreign_key::end_statement(&scope, changes, &mut self.txn.deferred)).await
             }
         };
         ended.map_err(|error| self.name_conflict(error))

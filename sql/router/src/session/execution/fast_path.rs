@@ -43,7 +43,7 @@ impl Session {
         }
 
         if let Some(update) = UpdateInCell::of(self, shortcut, bound, mode)
-            && let Some(finished) = Box::pin(update.run(self, wire)).await?
+            && let Some(finished) = runtime::boxed(|| update.run(self, wire)).await?
         {
             return Ok(finished);
         }
@@ -67,7 +67,7 @@ impl Session {
             }
             Work::Row(single) => self.open_pipeline(shortcut, single.pipeline(), bound).await?,
             Work::Rows(pipeline) => self.open_pipeline(shortcut, pipeline, bound).await?,
-            Work::Operators => Box::pin(self.open_operators(shortcut, bound)).await?,
+            Work::Operators => runtime::boxed(|| self.open_operators(shortcut, bound)).await?,
         };
 
         match &compiled.kind {

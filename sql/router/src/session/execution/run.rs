@@ -376,7 +376,7 @@ impl Session {
         bound: &'a Bound,
         mode: Mode,
     ) -> BoxFuture<'a, SqlResult<Finished>> {
-        Box::pin(async move {
+        runtime::boxed(move || async move {
             let token = CancellationToken::new();
             let guard = token.clone().drop_guard();
             let mut finished = self.attempt(wire, bound, mode, &token).await?;

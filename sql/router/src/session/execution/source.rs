@@ -35,7 +35,7 @@ pub struct Apart {
 
 impl Apart {
     fn next(&mut self) -> BoxFuture<'_, SqlResult<Option<RowBatch>>> {
-        Box::pin(async move {
+        runtime::boxed(move || async move {
             self.host.iter().for_each(|host| host.set_paused(false));
             let rows = self.source.next().await;
             self.host.iter().for_each(|host| host.set_paused(true));

@@ -160,7 +160,9 @@ impl Session {
     ) -> SqlResult<Started> {
         self.loading.is_confirmed = false;
         let finished = match self.shortcut(&bound.prepared, Some(&bound.params)) {
-            Some((shortcut, _)) => Box::pin(self.attempt_short(output, bound, NESTED, &shortcut)).await,
+            Some((shortcut, _)) => {
+                runtime::boxed(|| self.attempt_short(output, bound, NESTED, &shortcut)).await
+            }
             None => self.attempt_in_full(output, bound, NESTED).await,
         };
         self.loading.is_confirmed = false;

@@ -70,7 +70,7 @@ impl Session {
         }
 
         match want {
-            Want::Run(run) => return Box::pin(self.run_for_machine(run)).await,
+            Want::Run(run) => return runtime::boxed(|| self.run_for_machine(run)).await,
             Want::Open(open) => return Box::pin(self.open_for_machine(open)).await.map(Answer::Opened),
             Want::Fetch { cursor, count, is_move } => {
                 return Box::pin(self.fetch_for_machine(&cursor, count, is_move)).await.map(Answer::Rows);

@@ -92,8 +92,9 @@ impl Checks {
         }
 
         // Two batches take one round trip together. As in PostgreSQL, a duplicate key is reported first.
-        let (unique, foreign) =
-            tokio::join!(scope.txn.end_statement(), verify(scope, immediate, *written, Hold::Lock));
+        let unique = runtime::boxed(|| scope.txn.end_statement());
+        let foreign = runtime::boxed(|| verify(scope, immediate, *written, Hold::Lock));
+        let (unique, foreign) = tokio::join!(unique, foreign);
         unique?;
         foreign
     }

@@ -106,7 +106,7 @@ impl SmallQuery {
         txn: &'a Transaction,
         rows_max: usize,
     ) -> BoxFuture<'a, SqlResult<Option<RowBatch>>> {
-        Box::pin(async move {
+        runtime::boxed(move || async move {
             match self.rows(Execution::new(query, txn, rows_max)).await {
                 Ok(rows) => Ok(Some(rows)),
                 Err(Stop::Failed(error)) => Err(error),
