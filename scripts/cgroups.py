@@ -1,21 +1,27 @@
-"""Memory limits that the kernel enforces. They need root."""
+"""Limits of memory and disk reads that the kernel enforces. They need root."""
 
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from cluster import BINARY, Cluster, Failure, until
 
 CGROUPS = Path("/sys/fs/cgroup")
+IS_V2 = (CGROUPS / "cgroup.controllers").exists()
+
+
+def group_of(pid: int, controller: str) -> Path:
+    """The cgroup of a process. Version 2 has one hierarchy for all controllers."""
+    hierarchy = "" if IS_V2 else controller
+    return CGROUPS / hierarchy / Path(f"/proc/{pid}/cgroup").read_text().partition(f":{hierarchy}:/")[2].partition("\n")[0]
 
 
 def new_group(name: str, limit_bytes: int) -> Path:
-    if (CGROUPS / "cgroup.controllers").exists():
+    if IS_V2:
         parent, limit, swap = CGROUPS, "memory.max", "memory.swap.max"
     else:
-        own = Path("/proc/self/cgroup").read_text().partition(":memory:/")[2].partition("\n")[0]
-        parent, limit, swap = CGROUPS / "memory" / own, "memory.limit_in_bytes", "memory.swappiness"
+        parent, limit, swap = group_of(os.getpid(), "memory"), "memory.limit_in_bytes", "memory.swappiness"
 
     group = parent / name
     group.mkdir()
@@ -45,3 +51,29 @@ def limited_from_start(cluster: Cluster, launcher: Path, limit_bytes: int) -> It
         until("the cgroups are empty", lambda: not any((group / "cgroup.procs").read_text() for group in groups.values()))
         for group in groups.values():
             group.rmdir()
+
+
+@contextmanager
+def throttled_reads(cluster: Cluster, per_second: int) -> Iterator[None]:
+    """Limits the reads that the running cells together send to the disk of their stores."""
+    number = cluster.home.stat().st_dev
+    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
+    disk = device.parent if (device / "partition").exists() else device
+    group = (CGROUPS if IS_V2 else group_of(os.getpid(), "blkio")) / f"meridian-{os.getpid()}-reads"
+    limit, value = ("io.max", f"riops={per_second}") if IS_V2 else ("blkio.throttle.read_iops_device", per_second)
+
+    def move(pid: int, to: Path) -> None:
+        with suppress(ProcessLookupError):
+            (to / "cgroup.procs").write_text(str(pid))
+
+    with ExitStack() as undo:
+        try:
+            group.mkdir()
+            undo.callback(group.rmdir)
+            (group / limit).write_text(f"{(disk / 'dev').read_text().strip()} {value}")
+            for pid in cluster.running().values():
+                undo.callback(move, pid, group_of(pid, "blkio"))
+                move(pid, group)
+        except OSError as error:
+            raise Failure(f"reads cannot be throttled: it needs root, an I/O cgroup, and TMPDIR on a disk\n{error}") from error
+        yield

@@ -107,6 +107,7 @@ LONG = {
     "coming-from": f"{PAGE_TEST} docs/start/coming-from.md",
     "upgrade": 'for release in ${*:-459148ed d11b12e e9ab9c8}; do scripts/test-upgrade.sh "$release"; done',
     "backlog": 'scripts/test-backlog.sh "$@"',
+    "cold-reads": 'scripts/test-cold-reads.sh "$@"',
     "root": "scripts/test-root.sh",
     "starvation": 'scripts/test-starvation.sh "$@"',
     "kubernetes": "env -u KUBECONFIG E2E_NODES=3 E2E_SMALL=1 E2E_PREBUILT=1 e2e-kind/run ${*:-1 6 7}",

@@ -131,7 +131,10 @@ impl LiveKeys {
 
     /// Follows a deletion that the store has done.
     pub fn remove(&self, key: &[u8]) {
-        let mut shard = self.shard(key).write();
+        self.take_out(&mut self.shard(key).write(), key);
+    }
+
+    fn take_out(&self, shard: &mut Shard, key: &[u8]) {
         if shard.keys.remove(key) {
             shard.bytes -= ENTRY_BYTES + key.len();
             self.bytes.fetch_sub(ENTRY_BYTES + key.len(), Relaxed);
@@ -177,17 +180,25 @@ impl LiveKeys {
             && let Some((key, _)) = rows.next().transpose()?
         {
             if is_loading(self.shard(&key)) {
-                // The row may have gone since the iterator began. A later deletion waits for the shard, and finds the key.
-                let mut shard = self.shard(&key).write();
-                if store.get(self.keyspace, &key)?.is_some() {
-                    self.add(&mut shard, &key);
-                }
-                drop(shard);
-                self.keep_bound();
+                self.load_key(store, &key)?;
             } else if let Some(next) =
                 key.get(..INDEX_PREFIX_LEN).map(key::prefix_end).filter(|next| *next > key)
             {
                 rows = store.range(self.keyspace, &next, &[], false);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a key unless its row has gone since the iterator began. A later deletion finds the key.
+    fn load_key(&self, store: &dyn StateReader, key: &[u8]) -> Result<(), StoreError> {
+        self.insert(key);
+
+        // Only the first read may wait for the disk. The second keeps a key that was written again meanwhile.
+        if store.get(self.keyspace, key)?.is_none() {
+            let mut shard = self.shard(key).write();
+            if store.get(self.keyspace, key)?.is_none() {
+                self.take_out(&mut shard, key);
             }
         }
         Ok(())

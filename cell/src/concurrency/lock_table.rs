@@ -150,6 +150,10 @@ pub struct LockTable {
     finished: RwLock<Finished>,
     /// The sequence of the lease under which the stored locks were read; 0: they must be read again.
     restored_for: AtomicU64,
+    /// Held by the request that reads the stored locks.
+    restoring: Mutex<()>,
+    /// Counts the calls of `with_packed`, under its mutex.
+    packed_uses: AtomicU64,
 }
 
 /// A place in the queue of one key; dropping it lets the next one go.
@@ -172,6 +176,7 @@ impl LockTable {
 
     fn with_packed<R>(&self, change: impl FnOnce(&mut Packed) -> R) -> R {
         let mut packed = self.packed.lock();
+        self.packed_uses.fetch_add(1, Ordering::Relaxed);
         let result = change(&mut packed);
         self.count_packed(&packed);
         result
@@ -516,22 +521,33 @@ impl LockTable {
     pub fn restore(
         &self,
         lease_sequence: u64,
-        read: impl FnOnce() -> Result<Vec<StoredLock>, MvccError>,
+        read: impl Fn() -> Result<Vec<StoredLock>, MvccError>,
     ) -> Result<(), MvccError> {
         let is_restored = || self.restored_for.load(Ordering::Acquire) >= lease_sequence;
         if is_restored() {
             return Ok(());
         }
 
-        // The mutex is held during the read, so a command that it misses tells of its changes afterwards.
-        let mut packed = self.packed.lock();
-        if !is_restored() {
-            let mut stored = StoredLocks::default();
-            read()?.into_iter().try_for_each(|lock| stored.put(lock))?;
-            packed.stored = stored;
-            self.count_packed(&packed);
-            self.restored_for.store(lease_sequence, Ordering::Release);
+        let _alone =
+            self.restoring.try_lock().unwrap_or_else(|| runtime::disk::wait(|| self.restoring.lock()));
+        if is_restored() {
+            return Ok(());
         }
+
+        // The read may wait for the disk, so it leaves `packed` to others.
+        let uses = self.with_packed(|_| self.packed_uses.load(Ordering::Relaxed));
+        let mut locks = read()?;
+        let mut packed = self.packed.lock();
+        if self.packed_uses.load(Ordering::Relaxed) != uses {
+            // The blocks are cached now. A command that this read misses reports its changes afterwards.
+            locks = read()?;
+        }
+
+        let mut stored = StoredLocks::default();
+        locks.into_iter().try_for_each(|lock| stored.put(lock))?;
+        packed.stored = stored;
+        self.count_packed(&packed);
+        self.restored_for.store(lease_sequence, Ordering::Release);
         Ok(())
     }
 
@@ -715,6 +731,23 @@ mod tests {
     }
     fn key() -> Key {
         Key::from_static(b"k")
+    }
+
+    #[test]
+    fn a_lock_that_is_stored_during_the_restore_neither_waits_nor_is_lost() {
+        let (table, is_stored) = (LockTable::default(), std::cell::Cell::new(false));
+        let lock = StoredLock { span: Span::point(key()), txn_id: vec![1; 16].into(), ..Default::default() };
+        let read = || {
+            if is_stored.replace(true) {
+                return Ok(vec![lock.clone()]);
+            }
+            assert!(!table.packed.is_locked());
+            table.note_stored(&lock);
+            Ok(Vec::new())
+        };
+
+        table.restore(1, read).unwrap();
+        assert_eq!(table.stored_counts(), (1, 0));
     }
     fn wait(table: &Arc<LockTable>, asker: Asker) -> Place {
         let conflict = table.conflict(&key(), asker, WRITE).expect("locked");

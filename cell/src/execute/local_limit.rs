@@ -27,7 +27,7 @@
 use super::replica::RangeReplica;
 use crate::{faults::Faults, seam::StateReader};
 use kv::{Key, Lease, Span, Timestamp, command::Keyspace, mvcc::LockRecord};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 /// The number of inherited intents that a new leaseholder examines. With more, it assumes the worst.
 const INTENTS_EXAMINED_MAX: usize = 1_024;
@@ -73,10 +73,14 @@ impl Ahead {
         let mut state = self.0.lock();
         let is_covered = state.lease_sequence == lease.sequence && span.end <= state.end;
         if !is_covered && !faults.ignore_inherited_writes() {
-            // Intents come first, so that one that is resolved meanwhile is found as a version.
-            let reader = replica.reader();
-            let intents = newest_intent(reader, span).unwrap_or(Timestamp::MAX);
-            state.bound.forward(intents.max(replica.newest_version(reader)).min(lease.writes_below()));
+            // The reads may wait for the disk. A batch that arrives meanwhile does them too.
+            let inherited = MutexGuard::unlocked(&mut state, || {
+                // Intents come first, so that one that is resolved meanwhile is found as a version.
+                let reader = replica.reader();
+                let intents = newest_intent(reader, span).unwrap_or(Timestamp::MAX);
+                intents.max(replica.newest_version(reader))
+            });
+            state.bound.forward(inherited.min(lease.writes_below()));
             (state.lease_sequence, state.end) = (lease.sequence, span.end.clone());
         }
         state.latest_reading.forward(reading);

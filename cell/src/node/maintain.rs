@@ -2,6 +2,7 @@
 
 use super::{
     Inner,
+    idle::RowProbes,
     large_ranges::Splits,
     quiet::{self, Quiet},
 };
@@ -49,6 +50,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
     // Ranges led at the last look, with the generation that was to be published.
     let mut led: BTreeMap<kv::RangeId, u64> = BTreeMap::new();
     let (splits, mut quiet) = (Splits::default(), Quiet::default());
+    let mut probes = RowProbes::default();
     loop {
         quiet::pause(&cell, EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
@@ -58,6 +60,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         looks.advance(if inner.is_quiet() { quiet::EVERY } else { EVERY });
         let (awake, led_before) = (inner.awake_slots(), std::mem::take(&mut led));
         quiet.look(&inner, &awake);
+        probes.begin_round();
 
         for slot in &awake {
             let (range, leads) = (slot.replica.range_id(), slot.replica.is_raft_leader());
@@ -74,7 +77,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
                 slot.replica.note_need();
             }
 
-            let is_idle = leads && inner.is_idle(&slot.replica);
+            let is_idle = leads && inner.is_idle(&slot.replica, &mut probes);
             inner.close_future_if_global(slot, leads && !is_idle);
             if is_idle {
                 begin(slot.replica.clone().put_group_to_sleep());
@@ -117,6 +120,7 @@ async fn tend(replica: &Replica) {
     if let Ok(_one) = replica.tending.try_lock() {
         replica.elect_if_missed().await;
         replica.elect_if_silent().await;
+        replica.succeed_if_due();
         replica.extend_if_due().await;
         replica.follow_lease().await;
         replica.yield_if_stalled().await;

@@ -2,23 +2,30 @@
 //!
 //! The connection's task handles all frames that have arrived and then writes their answers together. It polls the calls itself, also
 //! those that wait and also while the peer does not read, because a call may hold a latch. Long work goes to a task by `in_task`.
+//!
+//! A call that waits for the disk keeps the task, and the connection moves to a new one (`runtime::disk`). The old task then sends
+//! the rest of the call after it.
 
 use super::running::Running;
 use bytes::Bytes;
-use futures::{FutureExt, future::BoxFuture};
+use futures::{
+    FutureExt,
+    future::{BoxFuture, lazy},
+};
 use proto::{
     KEEP_ALIVE_TIMEOUT,
     frames::{Connection, Frame, Interest, Kind, wake_last},
 };
+use runtime::disk::{self, SharedTask};
 use std::{
     future::{pending, poll_fn, ready},
     io,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
-    pin::{Pin, pin},
+    pin::pin,
     sync::Arc,
-    task::{Context, Poll, ready},
+    task::{Context, Poll, Waker},
 };
-use tokio::task::unconstrained;
+use tokio::{sync::oneshot, task::unconstrained};
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 /// Calls of one connection that are being carried out. One more is refused, not held: it may be the one that lets the others
@@ -71,7 +78,7 @@ pub(super) trait Handle: Send + Sync + 'static {
     /// Called in order; the future is dropped if the caller abandons the call or the connection ends. Neither may compute for long.
     fn handle(self: Arc<Self>, payload: Bytes) -> BoxFuture<'static, Answer>;
 
-    /// Whether the futures must also get their first poll in order.
+    /// Whether the futures must also get their first poll in order. Later calls still overtake one that waits for the disk.
     fn needs_order(&self) -> bool {
         true
     }
@@ -105,55 +112,130 @@ pub(super) async fn run(
 ) {
     let workers = tokio::runtime::Handle::current().metrics().num_workers();
     let in_place_max = if workers < MANY_WORKERS { IN_PLACE_MAX } else { IN_PLACE_AMONG_MANY_MAX };
-    let mut dispatcher =
-        Dispatcher { handler: &handler, connection, calls: Running::new(), held_turns: 0, in_place_max };
-    let broken = poll_fn(|cx| match dispatcher.turn(cx) {
-        Ok(()) => Poll::Pending,
-        Err(error) => Poll::Ready(error),
-    });
-    tokio::select! {
-        biased;
-        () = closing.cancelled() => {}
-        error = broken => return tracing::debug!(%error, "a connection has ended"),
-    }
-
-    // An answer that still arrives spares its caller an ambiguous result.
-    let Dispatcher { mut connection, calls, .. } = dispatcher;
-    drop(calls);
-    drop(tokio::time::timeout(KEEP_ALIVE_TIMEOUT, poll_fn(|cx| connection.poll_flush(cx))).await);
+    let (alive, ended) = oneshot::channel();
+    let dispatcher = Dispatcher {
+        handler,
+        connection,
+        closing,
+        calls: Running::new(),
+        has_answered: false,
+        held_turns: 0,
+        in_place_max,
+        polled_sequence: 0,
+        stalled_call: None,
+        alive,
+    };
+    Box::new(dispatcher).serve().await;
+    let _ = ended.await;
 }
 
 /// A call that is being carried out.
-struct Call<'a> {
-    handler: &'a Arc<dyn Handle>,
-    sequence: u64,
-    work: BoxFuture<'static, Answer>,
+type Call = BoxFuture<'static, Answer>;
+
+/// Why a task stops serving its connection.
+enum Stop {
+    Broken(io::Error),
+    /// Another task has taken over while this call waited for the disk.
+    Moved(Call),
 }
 
-impl Future for Call<'_> {
-    type Output = Frame;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Frame> {
-        let answer = match catch_unwind(AssertUnwindSafe(|| self.work.poll_unpin(cx))) {
-            Ok(polled) => ready!(polled),
-            Err(_) => self.handler.not_handled(Failure::Panicked),
-        };
-        Poll::Ready(answer.frame(self.sequence))
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Stop {
+        Stop::Broken(error)
     }
 }
 
-struct Dispatcher<'a> {
-    handler: &'a Arc<dyn Handle>,
+struct Dispatcher {
+    handler: Arc<dyn Handle>,
     connection: Box<dyn Connection>,
-    calls: Running<Call<'a>>,
+    closing: CancellationToken,
+    calls: Running<Call>,
+    /// Whether a call has ended with an answer in this turn.
+    has_answered: bool,
     held_turns: usize,
     in_place_max: usize,
+    /// The number of the call that is being polled.
+    polled_sequence: u64,
+    /// Receives that call from the present task, after a move to another.
+    stalled_call: Option<oneshot::Receiver<Call>>,
+    /// `run` returns when this is dropped, in whichever task.
+    alive: oneshot::Sender<()>,
 }
 
-impl Dispatcher<'_> {
-    fn turn(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let has_answered = self.resume_calls();
-        let frames = self.read(cx)?;
+impl SharedTask for Dispatcher {
+    /// Leaves a placeholder for the stalled call, which therefore still counts and can be abandoned.
+    fn move_to_new_task(mut self: Box<Self>) {
+        let (stalled, handler) =
+            (self.stalled_call.take().expect("`serve` has set it"), self.handler.clone());
+        let placeholder = async move {
+            match stalled.await {
+                Ok(call) => call.await,
+                Err(_) => handler.not_handled(Failure::Panicked),
+            }
+        };
+
+        let waker = self.calls.new_waker(self.polled_sequence);
+        waker.wake_by_ref();
+        self.calls.keep(self.polled_sequence, Box::pin(placeholder), waker);
+        tokio::spawn(self.serve());
+    }
+}
+
+impl Dispatcher {
+    /// Serves the connection until it ends or moves to another task.
+    async fn serve(mut self: Box<Self>) {
+        let (to_next_task, stalled_call) = oneshot::channel();
+        self.stalled_call = Some(stalled_call);
+        let closing = self.closing.clone();
+
+        let mut between_turns = Some(self);
+        let stopped = poll_fn(|cx| match between_turns.take().expect("it has not stopped").turn(cx) {
+            Ok(dispatcher) => {
+                between_turns = Some(dispatcher);
+                Poll::Pending
+            }
+            Err(stop) => Poll::Ready(stop),
+        });
+        tokio::select! {
+            biased;
+            () = closing.cancelled() => {}
+            stop = stopped => match stop {
+                Stop::Broken(error) => tracing::debug!(%error, "a connection has ended"),
+                Stop::Moved(call) => drop(to_next_task.send(call)),
+            },
+        }
+        let Some(dispatcher) = between_turns else { return };
+
+        // An answer that still arrives spares its caller an ambiguous result.
+        let Dispatcher { mut connection, calls, alive: _alive, .. } = *dispatcher;
+        drop(calls);
+        drop(tokio::time::timeout(KEEP_ALIVE_TIMEOUT, poll_fn(|cx| connection.poll_flush(cx))).await);
+    }
+
+    /// Polls the calls that were woken, starts those that have arrived, and writes the answers.
+    fn turn(mut self: Box<Self>, cx: &mut Context<'_>) -> Result<Box<Self>, Stop> {
+        self.has_answered = false;
+        self.calls.collect_woken();
+        while let Some((sequence, (call, waker))) = self.calls.take_woken() {
+            self = self.poll_call(sequence, waker, || call)?;
+        }
+        let has_answered = self.has_answered;
+
+        // A peer that does not read its answers gets no new calls in.
+        let mut frames = 0;
+        while frames < TURN_FRAMES_MAX
+            && self.connection.has_room()
+            && let Poll::Ready(frame) = without_budget(cx, |cx| self.connection.poll_frame(cx))?
+        {
+            match frame.kind {
+                Kind::Data => self = self.start(frame, frames)?,
+                Kind::Abandon => self.calls.cancel(frame.sequence),
+                other => {
+                    return Err(io::Error::other(format!("a client sent a frame of kind {other:?}")).into());
+                }
+            }
+            frames += 1;
+        }
         self.calls.park(cx.waker());
 
         let interest = if self.calls.count() == 0 { Interest::Idle } else { Interest::Waiting };
@@ -163,7 +245,7 @@ impl Dispatcher<'_> {
         if has_answered && interest == Interest::Waiting && self.held_turns < HELD_TURNS_MAX {
             self.held_turns += 1;
             wake_last(cx.waker());
-            return Ok(());
+            return Ok(self);
         }
         self.held_turns = 0;
 
@@ -172,53 +254,56 @@ impl Dispatcher<'_> {
         if has_stopped_reading && self.connection.has_room() {
             wake_last(cx.waker());
         }
-        Ok(())
+        Ok(self)
     }
 
-    /// Says whether a call has ended with an answer.
-    fn resume_calls(&mut self) -> bool {
-        let mut has_answered = false;
-        self.calls.poll_woken(|answer| {
-            self.connection.push(answer);
-            has_answered = true;
+    fn start(mut self: Box<Self>, frame: Frame, place_in_turn: usize) -> Result<Box<Self>, Stop> {
+        let Frame { sequence, payload, .. } = frame;
+        if self.calls.count() >= CALLS_MAX {
+            self.connection.push(self.handler.not_handled(Failure::Overloaded).frame(sequence));
+            return Ok(self);
+        }
+
+        let (handler, waker) = (self.handler.clone(), self.calls.new_waker(sequence));
+        let is_in_place = place_in_turn < self.in_place_max || handler.needs_order();
+        self.poll_call(sequence, waker, move || {
+            let call = handler.handle(payload);
+            if is_in_place { call } else { in_task(call) }
+        })
+    }
+
+    /// Polls the call that `make` returns once, and answers or keeps it. `make` may wait for the disk too.
+    fn poll_call(
+        mut self: Box<Self>,
+        sequence: u64,
+        waker: Waker,
+        make: impl FnOnce() -> Call,
+    ) -> Result<Box<Self>, Stop> {
+        self.polled_sequence = sequence;
+        let poll = AssertUnwindSafe(|| {
+            let mut call = make();
+            (call.poll_unpin(&mut Context::from_waker(&waker)), call)
         });
-        has_answered
-    }
+        let (dispatcher, polled) = disk::lend(self, || catch_unwind(poll));
 
-    /// Handles the frames that have arrived, and counts them. A peer that does not read its answers gets no new calls in.
-    fn read(&mut self, cx: &mut Context<'_>) -> io::Result<usize> {
-        let mut frames = 0;
-        while frames < TURN_FRAMES_MAX
-            && self.connection.has_room()
-            && let Poll::Ready(frame) = without_budget(cx, |cx| self.connection.poll_frame(cx))?
-        {
-            match frame.kind {
-                Kind::Data => self.start(frame, frames),
-                Kind::Abandon => self.calls.cancel(frame.sequence),
-                other => return Err(io::Error::other(format!("a client sent a frame of kind {other:?}"))),
+        let Some(mut dispatcher) = dispatcher else {
+            return Err(Stop::Moved(match polled {
+                Ok((Poll::Pending, call)) => call,
+                Ok((Poll::Ready(answer), _)) => ready(answer).boxed(),
+                Err(panic) => lazy(move |_| -> Answer { resume_unwind(panic) }).boxed(),
+            }));
+        };
+        let answer = match polled {
+            Ok((Poll::Pending, call)) => {
+                dispatcher.calls.keep(sequence, call, waker);
+                return Ok(dispatcher);
             }
-            frames += 1;
-        }
-        Ok(frames)
-    }
-
-    fn start(&mut self, Frame { sequence, payload, .. }: Frame, place_in_turn: usize) {
-        let handler = self.handler;
-        let made = if self.calls.count() < CALLS_MAX {
-            catch_unwind(AssertUnwindSafe(|| handler.clone().handle(payload))).map_err(|_| Failure::Panicked)
-        } else {
-            Err(Failure::Overloaded)
+            Ok((Poll::Ready(answer), _)) => answer,
+            Err(_) => dispatcher.handler.not_handled(Failure::Panicked),
         };
-        let work = match made {
-            Ok(work) if place_in_turn < self.in_place_max || handler.needs_order() => work,
-            Ok(work) => in_task(work),
-            Err(failure) => Box::pin(ready(handler.not_handled(failure))),
-        };
-
-        let call = Call { handler, sequence, work };
-        if let Poll::Ready(answer) = self.calls.start(sequence, call) {
-            self.connection.push(answer);
-        }
+        dispatcher.connection.push(answer.frame(sequence));
+        dispatcher.has_answered = true;
+        Ok(dispatcher)
     }
 }
 

@@ -3,13 +3,13 @@
 //! A task for each would often wake another thread, which costs more than a short call. `FuturesUnordered` does the same when it
 //! yields, and cannot drop one future by its number.
 
-use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::frames::wake_last;
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     sync::Arc,
-    task::{Context, Poll, Wake, Waker},
+    task::{Wake, Waker},
 };
 
 #[derive(Default)]
@@ -35,49 +35,48 @@ impl Wake for FutureWaker {
     }
 }
 
-/// Futures by number. Each poll of the task begins with `poll_woken` and ends with `park`.
+/// Futures by number. Each poll of the task begins with `collect_woken` and ends with `park`.
+///
+/// The task takes a future out to poll it, so that the others can move to another task meanwhile.
 pub(super) struct Running<F> {
     futures: BTreeMap<u64, (F, Waker)>,
     woken: Arc<Mutex<Woken>>,
+    /// The collected futures that have not been taken yet, the oldest last.
+    due: Vec<u64>,
 }
 
-impl<F: Future + Unpin> Running<F> {
+impl<F> Running<F> {
     pub(super) fn new() -> Running<F> {
-        Running { futures: BTreeMap::new(), woken: Arc::default() }
+        Running { futures: BTreeMap::new(), woken: Arc::default(), due: Vec::new() }
     }
 
     pub(super) fn count(&self) -> usize {
         self.futures.len()
     }
 
-    /// Polls `future` once, and keeps it if it must wait.
-    pub(super) fn start(&mut self, id: u64, mut future: F) -> Poll<F::Output> {
-        let waker = Waker::from(Arc::new(FutureWaker { id, woken: self.woken.clone() }));
-        let polled = future.poll_unpin(&mut Context::from_waker(&waker));
-        if polled.is_pending() {
-            self.futures.insert(id, (future, waker));
-        }
-        polled
+    pub(super) fn new_waker(&self, id: u64) -> Waker {
+        Waker::from(Arc::new(FutureWaker { id, woken: self.woken.clone() }))
+    }
+
+    /// Keeps a future until its waker is woken.
+    pub(super) fn keep(&mut self, id: u64, future: F, waker: Waker) {
+        self.futures.insert(id, (future, waker));
     }
 
     pub(super) fn cancel(&mut self, id: u64) {
         self.futures.remove(&id);
     }
 
-    /// Polls the futures that were woken, oldest first, and passes on the results of those that end.
-    pub(super) fn poll_woken(&mut self, mut ended: impl FnMut(F::Output)) {
-        let mut ids = std::mem::take(&mut *self.woken.lock()).ids;
-        ids.sort_unstable();
-        ids.dedup();
+    pub(super) fn collect_woken(&mut self) {
+        let ids = std::mem::take(&mut *self.woken.lock()).ids;
+        self.due.extend(ids);
+        self.due.sort_unstable_by_key(|id| Reverse(*id));
+        self.due.dedup();
+    }
 
-        for id in ids {
-            if let Some((future, waker)) = self.futures.get_mut(&id)
-                && let Poll::Ready(output) = future.poll_unpin(&mut Context::from_waker(waker))
-            {
-                self.futures.remove(&id);
-                ended(output);
-            }
-        }
+    /// Takes out the oldest of the collected futures.
+    pub(super) fn take_woken(&mut self) -> Option<(u64, (F, Waker))> {
+        std::iter::from_fn(|| self.due.pop()).find_map(|id| self.futures.remove_entry(&id))
     }
 
     /// Has `task` woken as soon as one of the futures is.

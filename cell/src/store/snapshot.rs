@@ -33,7 +33,7 @@ impl FjallStore {
             self.whole_below.fetch_max(snapshot.seqno(), SeqCst);
         }
 
-        let view = Arc::new(RwLock::new(View::Attached(snapshot)));
+        let view = Arc::new(RwLock::new(View::Attached(Arc::new(snapshot))));
         self.snapshots.add(&view);
         FjallSnapshot { view, keyspaces: self.keyspaces.clone() }
     }
@@ -43,8 +43,8 @@ impl FjallStore {
 type ReadVersion = Box<dyn Fn(&[u8], &[u8], bool) -> Pairs<'static> + Send + Sync>;
 
 enum View {
-    Attached(fjall::Snapshot),
-    Detached([ReadVersion; 5]),
+    Attached(Arc<fjall::Snapshot>),
+    Detached([ReadVersion; Keyspace::ALL.len()]),
 }
 
 /// The snapshots of a store that are still attached.
@@ -64,7 +64,7 @@ impl AttachedSnapshots {
         views.push(Arc::downgrade(view));
     }
 
-    pub fn before_write(&self, bytes: usize, keyspaces: &[fjall::Keyspace; 5]) {
+    pub fn before_write(&self, bytes: usize, keyspaces: &[fjall::Keyspace; Keyspace::ALL.len()]) {
         if self.written_bytes.fetch_add(bytes, SeqCst) % DETACH_EVERY_BYTES + bytes < DETACH_EVERY_BYTES {
             return;
         }
@@ -99,12 +99,17 @@ fn pin(keyspace: Keyspace, stored: &fjall::Keyspace, seqno: SeqNo) -> ReadVersio
 
 pub(super) struct FjallSnapshot {
     view: Arc<RwLock<View>>,
-    keyspaces: [fjall::Keyspace; 5],
+    keyspaces: [fjall::Keyspace; Keyspace::ALL.len()],
 }
 
 impl StateReader for FjallSnapshot {
     fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        if let View::Attached(snapshot) = &*self.view.read() {
+        // A writer must be able to detach the view while this read waits for the disk.
+        let attached = match &*self.view.read() {
+            View::Attached(snapshot) => Some(snapshot.clone()),
+            View::Detached(_) => None,
+        };
+        if let Some(snapshot) = attached {
             let found = snapshot.get(&self.keyspaces[keyspace as usize], key);
             return Ok(found.map_err(|e| read_error(keyspace, e))?.map(bytes));
         }

@@ -23,11 +23,18 @@ pub enum Call {
 struct HookedStore<H> {
     store: Arc<dyn StateStore>,
     hook: H,
+    read_hook: Box<dyn Fn(&[u8]) + Send + Sync>,
 }
 
 /// Puts `hook` in front of the cell's state store.
 pub fn hook(config: &mut CellConfig, hook: impl Fn(Call) + Send + Sync + 'static) {
-    config.state = Arc::new(HookedStore { store: config.state.clone(), hook });
+    config.state = Arc::new(HookedStore { store: config.state.clone(), hook, read_hook: Box::new(|_| {}) });
+}
+
+/// Calls `read_hook` with the start of each span that the cell reads outside a snapshot.
+pub fn hook_reads(config: &mut CellConfig, read_hook: impl Fn(&[u8]) + Send + Sync + 'static) {
+    let store = config.state.clone();
+    config.state = Arc::new(HookedStore { store, hook: |_: Call| {}, read_hook: Box::new(read_hook) });
 }
 
 impl<H: Send + Sync> StateReader for HookedStore<H> {
@@ -36,6 +43,7 @@ impl<H: Send + Sync> StateReader for HookedStore<H> {
     }
 
     fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
+        (self.read_hook)(start);
         self.store.range(keyspace, start, end, reverse)
     }
 }

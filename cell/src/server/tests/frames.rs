@@ -222,3 +222,78 @@ async fn a_process_with_many_workers_spreads_its_batches_over_connections() {
     }
     assert_eq!(tasks.0.lock().len(), 2);
 }
+
+/// Echoes calls after one step for each of their bytes: `d` waits for the disk, `y` yields, `p` panics and `n` never ends.
+struct Scripted {
+    disk: tokio::sync::RwLock<()>,
+    /// Gets a permit for each wait for the disk.
+    waits: Semaphore,
+    /// Each call holds it shared.
+    calls: tokio::sync::RwLock<()>,
+}
+
+impl dispatch::Handle for Scripted {
+    fn handle(self: Arc<Self>, steps: Bytes) -> BoxFuture<'static, dispatch::Answer> {
+        Box::pin(async move {
+            let _running = self.calls.read().await;
+            for step in steps.clone() {
+                match step {
+                    b'd' => {
+                        self.waits.add_permits(1);
+                        runtime::disk::wait(|| drop(self.disk.blocking_read()));
+                    }
+                    b'y' => tokio::task::yield_now().await,
+                    b'p' => panic!("planted"),
+                    _ => std::future::pending().await,
+                }
+            }
+            dispatch::Answer::ok(steps)
+        })
+    }
+}
+
+async fn next_answers(client: &mut dyn Connection, count: usize) -> Vec<(u64, Kind)> {
+    let mut answers = Vec::new();
+    while answers.len() < count {
+        let answer = poll_fn(|cx| {
+            client.check_peer(cx, Interest::Waiting)?;
+            let _ = client.poll_flush(cx)?;
+            client.poll_frame(cx)
+        });
+        let answer = soon("an answer", answer).await.unwrap();
+        answers.push((answer.sequence, answer.kind));
+    }
+    answers.sort_by_key(|(sequence, _)| *sequence);
+    answers
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_connection_goes_on_while_its_calls_wait_for_the_disk() {
+    let handler = Arc::new(Scripted { disk: ().into(), waits: Semaphore::new(0), calls: ().into() });
+    let [mut client, far] = <[_; 2]>::from(tokio::io::duplex(64 << 10))
+        .map(|end| SocketConnection::new(Box::new(buffered(Box::new(end) as Socket))));
+    let closing = CancellationToken::new();
+    let server = tokio::spawn(dispatch::run(handler.clone(), Box::new(far), closing.clone()));
+    let call =
+        |sequence: u64, steps: &'static str| Frame { kind: Kind::Data, sequence, payload: steps.into() };
+
+    let stalled = handler.disk.write().await;
+    for (sequence, steps) in (1..).zip(["", "d", "yd", "y", "dydy", "dp", "dn", ""]) {
+        client.push(call(sequence, steps));
+    }
+    assert_eq!(next_answers(&mut client, 3).await, [1, 4, 8].map(|sequence| (sequence, Kind::Data)));
+    soon("five waits at once", handler.waits.acquire_many(5)).await.unwrap().forget();
+
+    client.push(Frame::empty(Kind::Abandon, 7));
+    client.push(call(9, "y"));
+    assert_eq!(next_answers(&mut client, 1).await, [(9, Kind::Data)]);
+
+    drop(stalled);
+    let expected = [(2, Kind::Data), (3, Kind::Data), (5, Kind::Data), (6, Kind::Refused)];
+    assert_eq!(next_answers(&mut client, 4).await, expected);
+    drop(soon("the end of the abandoned call", handler.calls.write()).await);
+
+    assert!(!server.is_finished(), "the peer stays listed while its connection lives");
+    closing.cancel();
+    soon("the end of the connection", server).await.unwrap();
+}
