@@ -42,9 +42,10 @@ impl Evaluator<'_> {
             steps_max: changed::STEPS_MAX,
             ignores_intents: false,
         };
-        let found =
+        let mut found =
             changed::changed(self.input.reader, &r.span, since, &self.read_at(false), &window, self.limits)
                 .map_err(|e| self.stop(e, LockStrength::None))?;
+        self.fill_page(r, &mut found)?;
 
         self.out.reads.push(scan::scanned_part(&r.span, found.resume.as_ref(), false));
         Ok(Reply::Scan(ScanReply { rows: found.rows, resume: found.resume, ..Default::default() }))

@@ -19,7 +19,7 @@ use super::{
     Evaluator, LockChange, Mode, Stop,
     record::{aborted, record_at, reply_of, status_of},
 };
-use crate::mvcc::read;
+use crate::{large::read::ValueReader, mvcc::read};
 use kv::{
     BatchRequest, KvError, Reply, Request, Timestamp, TxnId, TxnStatus,
     command::Keyspace,
@@ -157,6 +157,8 @@ fn repeated_reply(input: &super::Input<'_>, end: &EndTxn, at: Timestamp, epoch: 
     if input.header.returns_row {
         let version = read::version_at(input.reader, &end.record_key, at).map_err(Evaluator::bad_row)?;
         reply.row = version.and_then(|(_, value)| value);
+        let values = ValueReader::uncounted(input.reader);
+        values.make_whole(&end.record_key, &mut reply.row).map_err(Evaluator::bad_row)?;
     }
     Ok(Reply::Txn(reply))
 }

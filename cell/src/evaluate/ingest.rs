@@ -18,6 +18,7 @@ use crate::{concurrency::lock_table::Want, mvcc::Walk};
 use kv::{
     KvError, Reply, Span,
     block::{Block, BlockBuilder},
+    command::Keyspace,
     mvcc::{self, LockStrength::Exclusive},
     reply::{Contested, IngestReply},
     request::Ingest,
@@ -30,9 +31,19 @@ impl Evaluator<'_> {
         self.out.adds_data = block.iter().any(|(_, version)| mvcc::is_tombstone(version) != Ok(true));
         runtime::background::offer_core();
 
+        // The first byte of a version is its tag.
+        let has_large_rows = block.iter().any(|(key, version)| {
+            version.split_first().is_some_and(|(_, row)| kv::large::may_have_large_values(key, row))
+        });
         let mut contested = Vec::new();
         if !r.is_uncontested && !block.entries.is_empty() {
             block = self.missing_versions(block, &r.span, &mut contested)?;
+        } else if has_large_rows {
+            // A repetition must not store a version again in another form.
+            block = self.missing_versions(block, &r.span, &mut Vec::new())?;
+        }
+        if has_large_rows {
+            block = self.separate_block(&block)?;
         }
 
         if r.block.is_some() {
@@ -42,6 +53,25 @@ impl Evaluator<'_> {
             self.workspace.put_versions(flat.as_bytes(), flat.len());
         }
         Ok(Reply::Ingest(IngestReply { contested }))
+    }
+
+    /// Returns the rows without large values. The others become single writes, because a block is not stored atomically with the
+    /// values, and followers may already read at its timestamp.
+    fn separate_block(&mut self, block: &Block) -> Result<Block, Stop> {
+        let mut rest = BlockBuilder::default();
+        for (key, version) in block.iter() {
+            let row = mvcc::into_value(block.entries.slice_ref(version))
+                .map_err(|e| KvError::invalid(e.to_string()))?;
+            match self.separate(key, row.as_deref())? {
+                Some(row) => {
+                    let version = mvcc::encode_version(Some(&row[..]));
+                    self.workspace.put(Keyspace::Versions, &mvcc::version_key(key, block.at), &version);
+                }
+                None => rest.push_version(key, version),
+            }
+            runtime::background::step();
+        }
+        Ok(rest.finish(block.at))
     }
 
     /// Merges the block with what is stored. Returns the versions that are not there yet.
@@ -76,8 +106,9 @@ impl Evaluator<'_> {
                     .version(&block.entries.slice_ref(key), block.at)
                     .map_err(|e| self.stop(e, Exclusive))?;
             }
-            if there.is_none() {
-                missing.push_version(key, version);
+            match &mut there {
+                Some(row) => self.value_reader().make_whole(key, row).map_err(Self::bad_row)?,
+                None => missing.push_version(key, version),
             }
 
             let other = there.filter(|value| mvcc::encode_version(value.as_deref()) != version);

@@ -9,6 +9,7 @@
 //! ```
 
 pub mod end_txn;
+mod large;
 mod ingest;
 pub mod collect;
 mod lookup;
@@ -35,6 +36,7 @@ use crate::{
         waits::Waits,
     },
     faults::Faults,
+    large::{LargeValues, write::AddedValues},
     mvcc::{
         Conflict, MvccError, ReadAt, TxnView, Workspace, refresh::REFRESHED_MAX, resolve::RESOLVED_MAX,
         scan::Limits, write::KeyState,
@@ -45,6 +47,7 @@ use kv::{
     BatchRequest, Header, Key, KvError, Reply, Request, Span, Timestamp, TxnId, TxnStatus,
     command::WriteBatch,
     error::{Message, TxnRetry, UncertainRead, WriteTooOld},
+    large::UnusedColumns,
     mvcc::LockStrength,
     reply::{RangeInfoReply, ReplyUnion, TxnReply},
     request::WaitPolicy,
@@ -84,6 +87,7 @@ pub struct Input<'a> {
     pub reserves: &'a Reserves,
     /// See `RangeReplica::row_format`.
     pub row_format: Option<&'a dyn kv::travel::TravelPolicy>,
+    pub large_values: Option<&'a LargeValues>,
     pub faults: &'a Faults,
     pub info: &'a dyn Fn() -> RangeInfoReply,
     /// No version that `reader` has in the range lies above it.
@@ -187,6 +191,8 @@ struct Evaluator<'a> {
     resolves_left: usize,
     /// Versions that it may still look at to refresh spans.
     refreshes_left: usize,
+    unused_columns: UnusedColumns,
+    added_values: AddedValues,
 }
 
 /// Bytes of one command: an intent with two values of the greatest size fits, and the command fits into a frame.
@@ -282,6 +288,8 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         ahead,
         resolves_left: resolved_max(batch, input.now),
         unmet: None,
+        unused_columns: UnusedColumns(batch.header.unused_columns),
+        added_values: AddedValues::default(),
         refreshes_left: REFRESHED_MAX
             + blocks().map(|block| block.writes.len() / BLOCK_BYTES_PER_REFRESHED).sum::<usize>(),
         one_phase_key: end_txn::commit_of(batch).filter(|end| end.one_phase).map(|end| &end.record_key),
@@ -342,7 +350,10 @@ fn check_got_bytes(bytes_max: u64, got_bytes: u64, batch: &BatchRequest) -> Resu
 impl<'a> Evaluator<'a> {
     fn request(&mut self, index: usize, request: &Request) -> Result<Reply, Stop> {
         match request {
-            Request::Get(r) => self.get(r),
+            Request::Get(r) => match &self.input.header.row_to_fill {
+                Some(row) => self.fill_given_row(&r.key, row),
+                None => self.get(r),
+            },
             Request::Scan(r) => match self.input.header.changed_since {
                 Some(since) => self.scan_changed(r, since),
                 None => self.scan(r),
@@ -374,6 +385,7 @@ impl<'a> Evaluator<'a> {
             Request::RangeInfo(_) => Ok(Reply::RangeInfo((self.input.info)())),
             Request::LookupRange(r) => self.lookup_range(r),
             Request::Ingest(r) => self.ingest(r),
+            Request::Collect(r) if !r.large_values.is_empty() => self.collect_large_values(r),
             Request::Collect(r) => self.collect(r),
             Request::Task(_) => Err(KvError::invalid("a task is for a cell, not for a range").into()),
             Request::AdminSplit(_)

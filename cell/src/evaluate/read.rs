@@ -7,8 +7,8 @@ use crate::{
         lock_table::Want,
     },
     mvcc::{
-        Conflict, MvccError, ReadAt, Times, presence, read, refresh,
-        scan::{self, Held, ScanLocks},
+        Conflict, MvccError, ReadAt, Times, packed, presence, read, refresh,
+        scan::{self, Held, Limits, ScanLocks, Scanned},
         used_columns::UsedColumns,
     },
 };
@@ -16,7 +16,7 @@ use kv::{
     Bytes, Key, KvError, Reply,
     error::TxnRetry,
     mvcc::LockStrength,
-    reply::{DoneReply, GetReply, ScanReply},
+    reply::{DoneReply, GetReply, Row, ScanReply},
     request::{Get, Refresh, Scan},
 };
 use std::cell::RefCell;
@@ -82,7 +82,7 @@ impl<'a> Evaluator<'a> {
                 found => found,
             },
         });
-        let value = match found {
+        let mut value = match found {
             Ok(value) => value,
             Err(MvccError::Conflict(met)) if met.iter().all(|c| self.leaves_out(c, strength)) => {
                 met.iter().for_each(|conflict| note_skipped(&mut self.out.skipped, conflict));
@@ -95,7 +95,8 @@ impl<'a> Evaluator<'a> {
         if strength != LockStrength::None && !(self.input.header.locks_only_absent && value.is_some()) {
             self.out.locks.push(LockChange::Locked(r.key.clone(), strength));
         }
-        if let Some(value) = &value {
+        if let Some(value) = &mut value {
+            self.fill_row(&r.key, value)?;
             self.limits.admit(r.key.len() + value.len());
         }
         let header = self.input.header;
@@ -108,6 +109,12 @@ impl<'a> Evaluator<'a> {
     pub(super) fn scan(&mut self, r: &Scan) -> Result<Reply, Stop> {
         let strength = self.strength(r.lock);
         let mut limits = self.limits;
+        // The rows of the batch's limit that are kept back for its later scans.
+        let reserved = match self.input.header.span_keys_max {
+            0 => 0,
+            span_keys_max => limits.keys.unwrap_or(0).saturating_sub(span_keys_max),
+        };
+        limits.keys = limits.keys.map(|keys| keys - reserved);
         let skipped = RefCell::new(std::mem::take(&mut self.out.skipped));
         let skip = |conflict: &Conflict| {
             let is_left_out = self.leaves_out(conflict, strength);
@@ -125,10 +132,10 @@ impl<'a> Evaluator<'a> {
         let ended = |id| self.ended(id);
         let skips_newer = self.skips() && self.input.header.skips_newer;
         let locks = ScanLocks { skip: &skip, skips_newer, held, ended: &ended };
-        let mut scanned =
-            scan::scan(&self.workspace, &r.span, r.reverse, &self.read_under(strength), &mut limits, &locks)
-                .map_err(|e| self.stop(e, strength))?;
-        self.limits = limits;
+        let (mut scanned, output) =
+            self.read_page(r, &mut limits, &locks).map_err(|e| self.stop(e, strength))?;
+        limits.keys = limits.keys.map(|keys| keys + reserved);
+        self.limits = self.fill_page(r, &mut scanned)?.unwrap_or(limits);
         self.out.skipped = skipped.into_inner();
 
         let read = scan::scanned_part(&r.span, scanned.resume.as_ref(), r.reverse);
@@ -146,7 +153,36 @@ impl<'a> Evaluator<'a> {
         if !self.input.header.shows_values() {
             scanned.rows.iter_mut().for_each(|row| row.value = Bytes::new());
         }
-        Ok(Reply::Scan(ScanReply { rows: scanned.rows, resume: scanned.resume, ..Default::default() }))
+        Ok(Reply::Scan(ScanReply {
+            rows: scanned.rows,
+            resume: scanned.resume,
+            output,
+            ..Default::default()
+        }))
+    }
+
+    /// Reads the rows of a scan. For a program (`node::programs`) it returns a packed page in their place, unless a row refers to
+    /// large values, which must be filled in.
+    fn read_page(
+        &self,
+        r: &Scan,
+        limits: &mut Limits,
+        locks: &ScanLocks<'_>,
+    ) -> Result<(Scanned, Option<Bytes>), MvccError> {
+        let (header, strength) = (self.input.header, self.strength(r.lock));
+        let at = self.read_under(strength);
+        if header.program.is_none() || strength != LockStrength::None || !header.shows_values() {
+            return Ok((scan::scan(&self.workspace, &r.span, r.reverse, &at, limits, locks)?, None));
+        }
+
+        let (page, resume) = scan::scan_packed(&self.workspace, &r.span, r.reverse, &at, limits, locks)?;
+        if !packed::rows(&page).any(|row| kv::large::has_references(row.key, row.value)) {
+            return Ok((Scanned { rows: Vec::new(), resume }, Some(page)));
+        }
+        let rows = packed::rows(&page)
+            .map(|row| Row { key: page.slice_ref(row.key), value: page.slice_ref(row.value) })
+            .collect();
+        Ok((Scanned { rows, resume }, None))
     }
 
     /// Stops short in a long span; `execute::refresh` goes on from there.

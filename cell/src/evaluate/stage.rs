@@ -107,18 +107,21 @@ impl Evaluator<'_> {
             value = stored.as_ref();
         }
         for write in writes {
-            if write.expected.is_some_and(|expected| expected.as_ref() != value) {
+            if let Some(expected) = write.expected
+                && !self.are_equal(key, expected.as_deref(), value.map(|row| &row[..]))?
+            {
                 return Ok(false);
             }
             value = write.value;
         }
 
+        let separated = self.separate(key, value.map(|row| &row[..]))?;
         let lock = LockRecord {
             txn_id: Bytes::copy_from_slice(&txn.id.twin().0),
             epoch: 0,
             timestamp: self.write_ts,
             strength: LockStrength::Intent as i32,
-            history: vec![IntentValue { sequence: 1, value: value.cloned() }],
+            history: vec![IntentValue { sequence: 1, value: separated.or_else(|| value.cloned()) }],
             txn_start: stage.sent_at,
             vote_key: Some(stage.key.clone()),
         };

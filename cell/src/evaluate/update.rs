@@ -28,7 +28,8 @@ pub fn evaluate(
     };
 
     let lock = Get { key: update.key.clone(), lock: LockStrength::NoKeyUpdate as i32 };
-    let mut read = super::evaluate(input, &BatchRequest::new(Header::default(), [Request::Get(lock)]))?;
+    let header = Header { unused_columns: update.unused_columns, ..Header::default() };
+    let mut read = super::evaluate(input, &BatchRequest::new(header, [Request::Get(lock)]))?;
     assert!(read.writes.is_empty(), "an update stores no lock");
     let Some(Reply::Get(found)) = read.replies.pop().and_then(|union| union.reply) else {
         return Err(KvError::bug("the read of an update has no reply").into());
@@ -60,5 +61,6 @@ pub fn evaluate(
 
 /// Runs the program. A panic only declines it, because a program shares no state with the replica.
 pub(crate) fn compute(runner: &dyn ProgramRunner, update: &Update, row: &[u8]) -> Computed {
-    panics::catch(|| runner.update(update, row)).unwrap_or(Computed::Declined)
+    let columns = kv::large::RowView::of(&update.key, row).columns;
+    panics::catch(|| runner.update(update, columns)).unwrap_or(Computed::Declined)
 }

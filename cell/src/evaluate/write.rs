@@ -44,6 +44,20 @@ impl Evaluator<'_> {
         Ok(written)
     }
 
+    /// The row that a write stores. A repeated write keeps the form of the first, whose leaseholder may not have separated values yet.
+    fn stored_form(&mut self, key: &Key, state: &KeyState, row: Bytes, sequence: u32) -> Result<Bytes, Stop> {
+        if !kv::large::may_have_large_values(key, &row) {
+            return Ok(row);
+        }
+        let first = state.written_by(self.input.txn, sequence).map_err(|e| self.stop(e, NoKeyUpdate))?;
+        if let Some(first) = first.flatten()
+            && self.are_equal(key, Some(&first[..]), Some(&row[..]))?
+        {
+            return Ok(first);
+        }
+        Ok(self.separate(key, Some(&row[..]))?.unwrap_or(row))
+    }
+
     pub(super) fn store(
         &mut self,
         key: &Key,
@@ -51,6 +65,7 @@ impl Evaluator<'_> {
         value: Option<Bytes>,
         sequence: u32,
     ) -> Result<(), Stop> {
+        let value = value.map(|row| self.stored_form(key, &state, row, sequence)).transpose()?;
         self.out.adds_data |= value.is_some();
         let strength = LockStrength::of_write(value.as_ref());
         match (self.input.mode, self.input.txn) {
@@ -106,12 +121,13 @@ impl Evaluator<'_> {
     }
 
     pub(super) fn store_if(&mut self, index: usize, r: &ConditionalPut, state: KeyState) -> Result<(), Stop> {
-        if self.repeated(&state, r.sequence)? == Some(Some(r.value.clone())) {
+        let first = self.repeated(&state, r.sequence)?.flatten();
+        if self.are_equal(&r.key, first.as_deref(), Some(&r.value[..]))? {
             return Ok(());
         }
         let actual =
             state.value_before(&self.read_at(true), r.sequence).map_err(|e| self.stop(e, NoKeyUpdate))?;
-        if actual != r.expected {
+        if !self.are_equal(&r.key, actual.as_deref(), r.expected.as_deref())? {
             let failed = ConditionFailed { index: index as u32, key: r.key.clone() };
             return Err(Stop::Failed {
                 error: KvError::ConditionFailed(failed),

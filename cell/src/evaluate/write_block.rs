@@ -82,7 +82,7 @@ impl Evaluator<'_> {
             };
             match found.lock {
                 Some(lock) => self.write_locked(&mut pass, &of_key, lock, found.newest.as_ref())?,
-                None => self.write_unlocked(&mut pass, &of_key, found.newest.as_ref()),
+                None => self.write_unlocked(&mut pass, &of_key, found.newest.as_ref())?,
             }
             of_key.clear();
         }
@@ -131,21 +131,28 @@ impl Evaluator<'_> {
     }
 
     /// Evaluates the writes of one key that has no intent.
-    fn write_unlocked(&mut self, pass: &mut Pass<'_>, writes: &[BlockWrite<'_>], newest: Option<&Version>) {
+    fn write_unlocked(
+        &mut self,
+        pass: &mut Pass<'_>,
+        writes: &[BlockWrite<'_>],
+        newest: Option<&Version>,
+    ) -> Result<(), Stop> {
         let (input, key) = (self.input, writes[0].key);
         let mut value = None;
         if let Some((ts, stored)) = newest.filter(|_| !input.faults.write_blocks_blindly()) {
             let is_unseen = matches!(writes[0].action, Action::Conditional { .. }) && *ts > input.read_ts;
             if is_unseen || (input.mode == Mode::Version && *ts >= input.write_ts) {
                 pass.too_new = pass.too_new.take().max(Some((*ts, Key::copy_from_slice(key))));
-                return;
+                return Ok(());
             }
             self.write_ts.forward(ts.next());
             value = stored.as_deref();
         }
 
         for write in writes {
-            if matches!(write.action, Action::Conditional { expected, .. } if expected != value) {
+            if let Action::Conditional { expected, .. } = write.action
+                && !self.are_equal(key, expected, value)?
+            {
                 self.note_unmet(pass, write);
             }
             value = write.value();
@@ -153,16 +160,28 @@ impl Evaluator<'_> {
         }
 
         if input.mode == Mode::Intent {
-            writes.iter().for_each(|write| write.encode(&mut pass.page));
+            for write in writes {
+                match self.separate(key, write.value())? {
+                    Some(row) => BlockWrite { key, sequence: write.sequence, action: Action::Put(&row) }
+                        .encode(&mut pass.page),
+                    None => write.encode(&mut pass.page),
+                }
+            }
             if pass.page.len() >= PAGE_BYTES {
                 self.end_page(pass);
             }
-        } else if let Some(first) = self.one_phase_key.filter(|first| first[..] == *key) {
+            return Ok(());
+        }
+
+        let separated = self.separate(key, value)?;
+        let value = separated.as_deref().or(value);
+        if let Some(first) = self.one_phase_key.filter(|first| first[..] == *key) {
             pass.versions.push_version(key, &mvcc::encode_one_phase_version(value, pass.txn.id));
             self.written.insert(first.clone());
         } else {
             pass.versions.push(key, value);
         }
+        Ok(())
     }
 
     fn end_page(&mut self, pass: &mut Pass<'_>) {

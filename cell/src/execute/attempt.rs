@@ -99,6 +99,10 @@ impl Executor {
                 Ok(Outcome::Again(Again::AskSkipped(evaluation.skipped)))
             }
             Ok(mut evaluation) => {
+                if !passage.is_write {
+                    // Clearing a span takes no latch, so its rows may have gone during the evaluation.
+                    self.check_collected(passage)?;
+                }
                 report_released(&passage.batch, &range.span, &mut evaluation.replies);
                 self.note_reads(&evaluation.reads, passage);
                 self.note_presences(&evaluation.presences, passage);
@@ -182,6 +186,7 @@ impl Executor {
             waits: self.concurrency.waits(),
             reserves: self.concurrency.reserves(),
             row_format: self.replica.row_format(),
+            large_values: self.replica.large_values(),
             faults: &self.faults,
             info: &|| self.replica.range_info(),
             newest: &|| self.replica.newest_version(reader),

@@ -54,7 +54,7 @@ impl Executor {
                     mvcc::split_version_key(write.key).is_ok_and(|(_, ts)| ts >= at)
                 }
                 (Keyspace::Locks, Some(_)) => is_staged,
-                (Keyspace::Markers, _) => true,
+                (Keyspace::Markers, _) | (Keyspace::Values, Some(_)) => true,
                 _ => false,
             });
         if only_adds {

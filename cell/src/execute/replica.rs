@@ -108,6 +108,10 @@ pub trait RangeReplica: Send + Sync {
     fn newest_version(&self, _reader: &dyn StateReader) -> Timestamp {
         Timestamp::MAX
     }
+    /// `None`: writes leave large values in their rows.
+    fn large_values(&self) -> Option<&crate::large::LargeValues> {
+        None
+    }
     /// Extracts columns from rows. Without it, a refresh fails on any write.
     fn row_format(&self) -> Option<&dyn kv::travel::TravelPolicy> {
         None

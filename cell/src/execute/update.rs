@@ -26,6 +26,7 @@ use kv::{
     BatchReply, BatchRequest, KvError, Lease, Reply,
     command::Keyspace,
     error::Message,
+    large::{self, RowView, UnusedColumns},
     mvcc,
     program::ProgramRunner,
     reply::{DoneReply, ReplyUnion, TxnReply},
@@ -179,10 +180,25 @@ impl Executor {
             return None;
         }
 
+        // Only an evaluation reads and separates large values.
+        let unused = UnusedColumns(update.unused_columns);
+        let references = RowView::of(&update.key, &newest.row).references;
+        if !references.iter().all(|(_, reference)| unused.contains(reference.column)) {
+            return None;
+        }
         match compute(self.programs()?, update, &newest.row) {
-            Computed::Value(row) => Some(Version { at, row }),
+            Computed::Value(row) => self.is_stored_as_it_is(&update.key, &row).then_some(Version { at, row }),
             Computed::Unchanged | Computed::Declined => None,
         }
+    }
+
+    fn is_stored_as_it_is(&self, key: &[u8], row: &[u8]) -> bool {
+        if !large::may_have_large_values(key, row) {
+            return true;
+        }
+        let row = RowView::of(key, row);
+        row.whole_len() <= kv::VALUE_BYTES_MAX
+            && self.replica.row_format().is_none_or(|format| format.large_columns(row.columns).is_empty())
     }
 
     fn reply_as_joined(&self, passage: &mut Passage, Version { at, row }: Version) -> BatchReply {

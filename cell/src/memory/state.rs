@@ -18,7 +18,7 @@ type Versions = Vec<(u64, Option<Bytes>)>;
 
 #[derive(Default)]
 struct State {
-    keyspaces: [BTreeMap<Bytes, Versions>; 5],
+    keyspaces: [BTreeMap<Bytes, Versions>; Keyspace::ALL.len()],
     /// Number of the newest write.
     written: u64,
     /// Number of the newest durable write.

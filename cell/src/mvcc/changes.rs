@@ -6,6 +6,7 @@
 
 use super::{Ended, MvccError, read, scan::Limits};
 use crate::{
+    large::read::ValueReader,
     prefixes,
     seam::{Pair, Pairs, StateReader, StoreError},
     trail::Trail,
@@ -15,6 +16,7 @@ use kv::{
     changes::{Changes, ChangesReply, Undecided, Version},
     command::Keyspace,
     key,
+    large::RowView,
     mvcc::{self, LockRecord, LockStrength},
 };
 use std::collections::BTreeMap;
@@ -57,10 +59,17 @@ pub fn changes(
     limits: Limits,
 ) -> Result<ChangesReply, MvccError> {
     let limits = within_page(limits);
-    page_below(Intents::read(reader, ask, window, limits)?, reader, ask, window, limits)
+    let mut page = page_below(Intents::read(reader, ask, window, limits)?, reader, ask, window, limits)?;
+
+    let values = ValueReader::uncounted(reader);
+    for Version { key, value, previous, .. } in &mut page.versions {
+        values.make_whole(key, value)?;
+        values.make_whole(key, previous)?;
+    }
+    Ok(page)
 }
 
-/// As [`changes`], for a caller that looks at the intents itself.
+/// As [`changes`], for a caller that looks at the intents and fills in large values itself.
 pub(super) fn stored_changes(
     reader: &dyn StateReader,
     ask: &Changes,
@@ -115,7 +124,7 @@ fn page_below(
 }
 
 fn size(version: &Version) -> usize {
-    version.key.len() + version.value.as_ref().map_or(0, Bytes::len)
+    version.key.len() + version.value.as_ref().map_or(0, |row| RowView::of(&version.key, row).whole_len())
 }
 
 /// What the intents of a span say.
@@ -413,7 +422,10 @@ impl<'a> Page<'a> {
         for of_key in self.versions.chunk_by_mut(|a, b| a.key == b.key) {
             let at_from = read::version_at(self.reader, &of_key[0].key, self.ask.from)?;
             let mut previous = at_from.and_then(|(_, value)| value);
-            if previous.as_ref().is_some_and(|value| !left.admit(value.len())) {
+            if previous
+                .as_ref()
+                .is_some_and(|value| !left.admit(RowView::of(&of_key[0].key, value).whole_len()))
+            {
                 return Ok(Some(of_key[0].key.clone()));
             }
             for version in of_key {

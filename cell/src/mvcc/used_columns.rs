@@ -8,7 +8,7 @@
 
 use super::{MvccError, read};
 use crate::seam::StateReader;
-use kv::{Bytes, Key, Timestamp, TxnId, travel::TravelPolicy};
+use kv::{Bytes, Key, Timestamp, TxnId, large::RowView, travel::TravelPolicy};
 
 /// The columns that a read has used.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ impl UsedColumns<'_> {
     ) -> Result<bool, MvccError> {
         let row_at = |at| read::version_at(reader, key, at).map(|version| version.and_then(|(_, row)| row));
         let before = row_at(from)?;
-        if !self.agree(before.as_ref(), row_at(to)?.as_ref()) {
+        if !self.agree(key, before.as_ref(), row_at(to)?.as_ref()) {
             return Ok(false);
         }
 
@@ -38,13 +38,14 @@ impl UsedColumns<'_> {
         let intent =
             read::lock_of(reader, key)?.filter(|lock| lock.txn_id[..] != own.0[..] && lock.timestamp <= to);
         Ok(intent.is_none_or(|lock| {
-            lock.history.iter().all(|write| self.agree(before.as_ref(), write.value.as_ref()))
+            lock.history.iter().all(|write| self.agree(key, before.as_ref(), write.value.as_ref()))
         }))
     }
 
     /// Compares stored bytes, so 1.0 differs from 1.00. A value that is not a row differs from every value.
-    fn agree(&self, before: Option<&Bytes>, after: Option<&Bytes>) -> bool {
-        let used = |row: &Bytes| self.row_format.keep_columns(row, self.ids);
+    /// Equal references within one row have equal values.
+    fn agree(&self, key: &Key, before: Option<&Bytes>, after: Option<&Bytes>) -> bool {
+        let used = |row: &Bytes| self.row_format.keep_columns(RowView::of(key, row).columns, self.ids);
         match (before, after) {
             (Some(before), Some(after)) => used(before).is_some_and(|before| Some(before) == used(after)),
             (None, None) => true,

@@ -30,12 +30,17 @@ pub(super) async fn add_to(
     }
 }
 
+/// The boundaries of a keyspace that is usually empty.
+fn if_any(state: &dyn StateStore, keyspace: Keyspace, span: &Span) -> Result<Option<Vec<Key>>, StoreError> {
+    match state.first(keyspace, &span.start, &span.end)? {
+        Some(_) => state.block_boundaries(keyspace, span),
+        None => Ok(Some(Vec::new())),
+    }
+}
+
 fn find(state: &dyn StateStore, span: &Span) -> Result<Option<Vec<Key>>, StoreError> {
     // The rows of a recent load may still be intents. These come first, because they turn into versions meanwhile.
-    let of_locks = match state.first(Keyspace::Locks, &span.start, &span.end)? {
-        Some(_) => state.block_boundaries(Keyspace::Locks, span)?,
-        None => Some(Vec::new()),
-    };
+    let of_locks = if_any(state, Keyspace::Locks, span)?;
     let Some((mut keys, of_versions)) = of_locks.zip(state.block_boundaries(Keyspace::Versions, span)?)
     else {
         return Ok(None);
@@ -45,6 +50,10 @@ fn find(state: &dyn StateStore, span: &Span) -> Result<Option<Vec<Key>>, StoreEr
         key.truncate(len);
         keys.push(key);
     }
+
+    // A sample reads whole rows, so their large values count in the size of a block.
+    let of_values = if_any(state, Keyspace::Values, span)?.unwrap_or_default();
+    keys.extend(of_values.iter().map(|key| key.slice_ref(kv::large::row_key(key))));
 
     keys.retain(|key| span.start < *key && *key < span.end);
     keys.sort();

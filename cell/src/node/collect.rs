@@ -138,7 +138,10 @@ impl Inner {
             if let Some(span) = found.span {
                 let (range_id, range_generation) = (range.range_id, range.generation);
                 let header = Header { range_id, range_generation, is_background: true, ..self.header() };
-                let batch = BatchRequest::new(header, [Request::Collect(Collect { span, below })]);
+                let batch = BatchRequest::new(
+                    header,
+                    [Request::Collect(Collect { span, below, ..Collect::default() })],
+                );
                 slot.evaluate(batch).await?;
                 removed += found.deletes.len();
             }
@@ -149,10 +152,34 @@ impl Inner {
         if removed > 0 {
             tracing::debug!(range = %range.id(), removed, "old versions were collected");
         }
+        self.collect_large_values(slot).await?;
         let looked = Looked { lease_index, at: tokio::time::Instant::now(), has_more_later };
         self.collected.lock().insert(range.id(), looked);
         Ok(())
     }
+
+    async fn collect_large_values(&self, slot: &Slot) -> Result<(), KvError> {
+        if !self.shared.large_values.is_enabled.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+
+        let range = slot.replica.descriptor();
+        let mut from = Some(range.span.start.clone());
+        while let Some(start) = from {
+            let (replica, span) = (slot.replica.clone(), range.span.clone());
+            let search = move || crate::large::sweep::search(replica.reader(), &span, &start);
+            let found = self.config.blocking.run_in_background(Class::Background, search).await;
+            let (collect, resume) = found.map_err(|error| corrupt(error.into()))?;
+            if let Some(collect) = collect {
+                let (range_id, range_generation) = (range.range_id, range.generation);
+                let header = Header { range_id, range_generation, is_background: true, ..self.header() };
+                slot.evaluate(BatchRequest::new(header, [Request::Collect(collect)])).await?;
+            }
+            from = resume;
+        }
+        Ok(())
+    }
+
     async fn collect(&self, slot: &Slot, next_record: &mut Key) -> Result<(), KvError> {
         self.config.clock.check()?;
         let replica: &dyn RangeReplica = &*slot.replica;

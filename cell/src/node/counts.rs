@@ -1,7 +1,10 @@
 //! Every counter of a cell by name, for the metrics.
 
 use super::Cell;
-use crate::{dead::ScanCounters, raft::network::NetworkCounters, replica::Counters, trail::TrailCounters};
+use crate::{
+    dead::ScanCounters, large::LargeValueCounters, raft::network::NetworkCounters, replica::Counters,
+    trail::TrailCounters,
+};
 use std::sync::atomic::Ordering;
 
 /// A total since the cell started.
@@ -31,7 +34,8 @@ impl Cell {
             runs_applied: "batches in which log entries were applied",
             leases_acquired: "leases acquired",
             leases_taken_over: "leases in use that another store had and did not hand over",
-            leases_extended: "leases extended",
+            leases_extended: "leases extended by a command",
+            leases_renewed: "leases renewed without a command",
             leases_transferred: "leases given to another store",
             early_elections: "elections called because a majority missed the leader",
             splits: "ranges split",
@@ -62,16 +66,22 @@ impl Cell {
         });
         let network = read_all!(self.network_counters() => NetworkCounters {
             messages_sent: "Raft messages sent",
+            messages_bundled: "heartbeats and lease messages that were sent as parts of a bundle",
             snapshots_sent: "snapshots sent",
         });
         let scans = read_all!(self.scan_counters() => ScanCounters {
             versions_scanned: "versions that scans and refreshes have read",
             dead_spans_skipped: "spans of deleted rows that scans and refreshes have skipped",
         });
+        let large = read_all!(&self.inner.shared.large_values.counters => LargeValueCounters {
+            large_values_read: "large values that reads and writes of rows have read",
+            large_values_written: "large values that leaseholders have added to commands",
+            large_values_collected: "large values removed by garbage collection",
+        });
         let changes = read_all!(&self.inner.shared.trails.counters => TrailCounters {
             changes_from_trail: "pages of followed changes that were found by the keys that a range has noted",
             changes_scanned: "pages of followed changes that were found by a scan",
         });
-        replicas.into_iter().chain(network).chain(scans).chain(changes)
+        replicas.into_iter().chain(network).chain(scans).chain(changes).chain(large)
     }
 }

@@ -39,6 +39,11 @@ impl Cell {
         self.inner.shared.may_hand_over_locks.store(true, Ordering::Relaxed);
     }
 
+    /// Lets writes store large values separately from now on. Every process of the cluster must be of release 0.10.
+    pub fn allow_large_values(&self) {
+        self.inner.shared.large_values.is_enabled.store(true, Ordering::Relaxed);
+    }
+
     /// `None`: reshaping is not allowed yet.
     pub fn merge_limits(&self) -> Option<MergeLimits> {
         let config = &self.inner.config;
@@ -55,6 +60,7 @@ impl Cell {
             leased.filter_map(|replica| Some((replica, replica.load.rates(replica.range_id())?))).collect();
         warm.sort_by_key(|(_, rates)| Reverse(rates.cost_us));
 
+        let is_upgraded = self.inner.shared.may_hand_over_locks.load(Ordering::Relaxed);
         let load = CellLoad {
             cost_us: warm.iter().map(|(_, rates)| rates.cost_us).sum(),
             hot: warm
@@ -64,6 +70,7 @@ impl Cell {
                 .collect(),
             mergeable: self.inner.mergeable(),
             is_machine_full: runtime::cores::is_machine_full(),
+            has_own_cpu: is_upgraded && runtime::cores::uses_most_of_share(),
             ..self.inner.queueing.lock().report()
         };
         (load != CellLoad::default()).then_some(load)

@@ -59,6 +59,7 @@ impl Prefetcher {
         let header = Header {
             columns: asked.is_trimmed.then(|| ColumnIds { ids: std::mem::take(&mut asked.column_ids) }),
             timeout_ms: if timeout_ms == 0 { WAIT_MS } else { timeout_ms.min(WAIT_MS) },
+            unused_columns: asked.unused_columns,
             can_forward_read_ts: false,
             keys_max: 0,
             txn: None,

@@ -2,6 +2,7 @@
 
 use super::Cell;
 use crate::{
+    large::read::ValueReader,
     replica::state,
     seam::{StateReader, StoreError},
 };
@@ -90,7 +91,17 @@ fn read_page(
                 return Ok((rows, [&[position][..], &stored_key[..]].concat().into()));
             }
             bytes += stored_key.len() + stored.len();
-            rows.extend(decode(keyspace, stored_key, stored)?);
+            let Some(mut row) = decode(keyspace, stored_key, stored)? else { continue };
+
+            // A row that has lost a large value is exported as it is stored.
+            if let Some(value) = &mut row.value
+                && let Some(whole) =
+                    ValueReader::uncounted(reader).try_fill(&row.key, value.clone(), |_| true)?
+            {
+                bytes += whole.len().saturating_sub(value.len());
+                *value = whole;
+            }
+            rows.push(row);
         }
     }
     Ok((rows, Bytes::new()))

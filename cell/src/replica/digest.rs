@@ -7,9 +7,9 @@
 //! A replica hashes only for a comparison that was announced to this process before its command was proposed. A command that is replayed
 //! after a crash would give a false alarm, because the store may already hold the blocks of later entries (`blocks`).
 
-use super::{Replica, install::DATA, propose::Taken};
+use super::{Replica, propose::Taken};
 use crate::{
-    panics,
+    cleared, panics,
     seam::{StateReader, StoreError},
 };
 use kv::{
@@ -168,8 +168,8 @@ fn hash(
     may_go_on: impl Fn() -> bool,
 ) -> Result<Option<Sections>, StoreError> {
     let (mut sections, mut unchecked_bytes) = (Sections::new(), 0);
-    for keyspace in DATA {
-        for entry in state.range(keyspace, &span.start, &span.end, false) {
+    for (keyspace, part) in cleared::data_of(state, span)? {
+        for entry in state.range(keyspace, &part.start, &part.end, false) {
             let (stored_key, value) = entry?;
             unchecked_bytes += stored_key.len() + value.len();
             if unchecked_bytes >= CHECK_EVERY_BYTES {
@@ -201,6 +201,7 @@ fn is_compared(keyspace: Keyspace, stored_key: &[u8], value: &Bytes, span: &Span
         Keyspace::Versions => {
             !mvcc::split_version_key(stored_key).is_ok_and(|(key, _)| key < &span.start[..])
         }
+        Keyspace::Values => span.contains(kv::large::row_key(stored_key)),
         Keyspace::Markers => match (StoredLock::from_marker(value), Vote::from_marker(value)) {
             (Ok(Some(lock)), _) => lock.span.start >= span.start,
             // Expired refusals are deleted without latches, so the deletion may follow a split in the log of the left half.

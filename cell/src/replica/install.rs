@@ -23,7 +23,8 @@ pub(crate) const STAGED: &[u8] = b"staged/";
 /// Rows that are deleted in one write.
 const CLEAR_ROWS: usize = 1_000;
 /// What a range's data lies in.
-pub(crate) const DATA: [Keyspace; 3] = [Keyspace::Versions, Keyspace::Locks, Keyspace::Markers];
+pub(crate) const DATA: [Keyspace; 4] =
+    [Keyspace::Versions, Keyspace::Locks, Keyspace::Markers, Keyspace::Values];
 
 /// From here on the staged parts are the truth.
 #[derive(Clone, PartialEq, Message)]
@@ -216,12 +217,13 @@ pub fn recover(store: &dyn StateStore) -> Result<Vec<RangeId>, StoreError> {
     Ok(removed)
 }
 
-/// Deletes the versions of a span that no replica holds.
+/// Deletes the versions and large values of a span that no replica holds.
 ///
 /// # Errors
 /// The store failed.
 pub fn clear_versions(store: &dyn StateStore, span: &Span) -> Result<(), StoreError> {
     delete(store, Keyspace::Versions, span.start.clone(), &span.end)?;
+    delete(store, Keyspace::Values, span.start.clone(), &span.end)?;
     store.persist()
 }
 
@@ -230,19 +232,31 @@ fn clear(store: &dyn StateStore, span: &Span) -> Result<(), StoreError> {
 }
 fn delete(store: &dyn StateStore, keyspace: Keyspace, start: Bytes, end: &[u8]) -> Result<(), StoreError> {
     let mut from = start;
-    loop {
-        let mut batch = WriteBatch::default();
-        for pair in store.range(keyspace, &from, end, false).take(CLEAR_ROWS) {
-            let (found, _) = pair?;
-            batch.delete(keyspace, &found);
-            from = key::next(&found);
-        }
-        if batch.is_empty() {
-            return Ok(());
-        }
-        store.wait_for_flushes();
-        store.write(&[&batch])?;
+    while let Some((next, _)) = delete_page(store, keyspace, &from, end)? {
+        from = next;
     }
+    Ok(())
+}
+
+/// Deletes the first rows of `[start, end)`. Returns the key at which to continue and their size, or `None` if there were none.
+pub(crate) fn delete_page(
+    store: &dyn StateStore,
+    keyspace: Keyspace,
+    start: &[u8],
+    end: &[u8],
+) -> Result<Option<(Bytes, u64)>, StoreError> {
+    let (mut batch, mut last, mut bytes) = (WriteBatch::default(), None, 0);
+    for pair in store.range(keyspace, start, end, false).take(CLEAR_ROWS) {
+        let (found, value) = pair?;
+        batch.delete(keyspace, &found);
+        bytes += (found.len() + value.len()) as u64;
+        last = Some(found);
+    }
+    let Some(last) = last else { return Ok(None) };
+
+    store.wait_for_flushes();
+    store.write(&[&batch])?;
+    Ok(Some((key::next(&last), bytes)))
 }
 
 #[cfg(test)]

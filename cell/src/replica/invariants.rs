@@ -60,7 +60,7 @@ pub(super) fn before_propose(
             keeps_closed(&proposed.lease, applied).and(merge(proposed, range, lease))
         }
         Some(Change::Thaw(_) | Change::Compare(_)) => Ok(()),
-        Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) | None => {
+        Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_) | Change::Clear(_)) | None => {
             let (index, last) = (proposed.lease_index, applied.lease_index);
             require!(index > last, "lease index {index} is given out after {last} was applied");
             command(proposed, range)
@@ -140,6 +140,12 @@ pub(super) fn command(command: &Command, range: &RangeDescriptor) -> Result<(), 
             );
             require!(new.next_replica_id >= range.next_replica_id, "replica ids would be used again");
         }
+        Some(Change::Clear(span)) => {
+            require!(
+                span.start < span.end && range.span.contains_span(span),
+                "a cleared span is outside the range"
+            );
+        }
         Some(Change::Descriptor(_) | Change::Lease(_) | Change::Repair(_)) | None => {}
         Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_) | Change::Compare(_)) => {}
     }
@@ -153,6 +159,7 @@ fn writes(flat: &Bytes, span: &Span) -> Result<(), Violation> {
         let key = match write.keyspace {
             Keyspace::Versions => mvcc::split_version_key(write.key)?.0,
             Keyspace::Locks => write.key,
+            Keyspace::Values => kv::large::row_key(write.key),
             // Expired markers are deleted without latches, so a split may come first.
             Keyspace::Markers => continue,
             keyspace @ (Keyspace::Local | Keyspace::Store) => {
@@ -252,7 +259,7 @@ mod tests {
                 lease,
                 read_summary: Some(Timestamp::new(summary, 0)),
                 transfer: true,
-                locks: None,
+                ..Default::default()
             })
         };
         assert!(may_propose(transfer(50)) && !may_propose(transfer(49)));

@@ -11,6 +11,7 @@
 pub mod apply;
 mod backlog;
 mod blocks;
+mod clear;
 mod closed;
 pub mod control;
 pub(crate) mod digest;
@@ -31,6 +32,7 @@ pub mod proposals;
 pub mod propose;
 mod quarantine;
 pub mod range_replica;
+mod renewal;
 mod repair;
 pub(crate) mod skip;
 mod runs;
@@ -51,6 +53,7 @@ use crate::{
     load::{Meter, TaskLoads},
     raft::{
         self, Raft, WatchReceiver,
+        bundles::Outbox,
         log::GroupLog,
         machine::Alive,
         memory::LogMemory,
@@ -92,8 +95,8 @@ pub struct Shared {
     pub state: Arc<dyn StateStore>,
     pub log: Arc<dyn LogStore>,
     pub clock: Arc<runtime::Clock>,
-    pub transport: Arc<dyn PeerTransport>,
     pub network_counters: Arc<NetworkCounters>,
+    pub(crate) outbox: Arc<Outbox>,
     pub counters: Counters,
     /// Leases that start up to the greatest clock offset after it may be from before this process: they are not used.
     pub process_start: runtime::clock::Moment,
@@ -107,6 +110,8 @@ pub struct Shared {
     pub(crate) may_hand_over_locks: AtomicBool,
     /// Whether all cells can compare the data and the histories of replicas.
     pub(crate) may_verify_replicas: AtomicBool,
+    /// See `Cell::allow_shared_heartbeats`.
+    pub(crate) may_share_heartbeats: AtomicBool,
     /// Set when the cell stops.
     pub stopping: watch::Sender<bool>,
     /// Snapshots are sent one at a time.
@@ -118,6 +123,7 @@ pub struct Shared {
     pub faults: OnceLock<Arc<crate::faults::Faults>>,
     /// See `RangeReplica::row_format`.
     pub(crate) row_format: Option<Arc<dyn kv::travel::TravelPolicy>>,
+    pub(crate) large_values: crate::large::LargeValues,
     pub(crate) injected: Option<Arc<InjectedFaults>>,
     pub(crate) skipped: skip::SkippedCommands,
     /// A replica has fallen asleep since the last roll call.
@@ -135,7 +141,7 @@ pub struct Shared {
     pub(crate) trails: Arc<Trails>,
     pub(crate) log_memory: Arc<LogMemory>,
     hash_turns: Arc<tokio::sync::Semaphore>,
-    slow_cells: Arc<missed::SlowCells>,
+    probes: Arc<missed::Probes>,
     seeds: AtomicU64,
     /// Runs the Raft groups. A request may come from another runtime, whose threads compute for long.
     runtime: tokio::runtime::Handle,
@@ -166,6 +172,7 @@ pub struct Counters {
     pub leases_acquired: AtomicU64,
     pub leases_taken_over: AtomicU64,
     pub leases_extended: AtomicU64,
+    pub leases_renewed: AtomicU64,
     pub leases_transferred: AtomicU64,
     pub early_elections: AtomicU64,
     pub splits: AtomicU64,
@@ -257,6 +264,7 @@ impl Shared {
         blocking: Blocking,
     ) -> Result<Shared, StoreError> {
         let process_start = clock.moment();
+        let network_counters = Arc::<NetworkCounters>::default();
         Ok(Shared {
             blocking,
             quarantine: quarantine::Quarantine::new(state.clone(), blocking),
@@ -266,8 +274,8 @@ impl Shared {
             state,
             log,
             clock,
-            transport,
-            network_counters: Arc::default(),
+            outbox: Arc::new(Outbox::new(transport, network_counters.clone())),
+            network_counters,
             counters: Counters::default(),
             process_start,
             full: RwLock::default(),
@@ -275,6 +283,7 @@ impl Shared {
             leaving: AtomicBool::new(false),
             may_hand_over_locks: AtomicBool::new(false),
             may_verify_replicas: AtomicBool::new(false),
+            may_share_heartbeats: AtomicBool::new(false),
             stopping: watch::Sender::new(false),
             sending: tokio::sync::Mutex::default(),
             snapshot_bytes_per_second: snapshot::BYTES_PER_SECOND,
@@ -282,6 +291,7 @@ impl Shared {
             host: OnceLock::new(),
             faults: OnceLock::new(),
             row_format: None,
+            large_values: Default::default(),
             injected: None,
             skipped: skip::SkippedCommands::default(),
             has_new_sleepers: AtomicBool::new(false),
@@ -292,7 +302,7 @@ impl Shared {
             trails: Arc::default(),
             log_memory: Arc::default(),
             hash_turns: Arc::new(tokio::sync::Semaphore::new(digest::HASHES_MAX)),
-            slow_cells: Arc::default(),
+            probes: Arc::default(),
             seeds: AtomicU64::new(seed),
             runtime: tokio::runtime::Handle::current(),
             pace: Arc::default(),
@@ -372,6 +382,7 @@ pub struct Replica {
     /// The lease was asked for since the maintenance last looked.
     used: AtomicBool,
     tenure: Mutex<tenure::Tenure>,
+    renewals: Mutex<renewal::Renewals>,
     /// When somebody last read the past here, without a lease or in vain.
     past_read: Mutex<Option<tokio::time::Instant>>,
     /// When closed changes were last read here.
@@ -442,7 +453,7 @@ impl Replica {
             range_id,
             from_store: shared.store_id,
             from_replica: replica_id,
-            transport: shared.transport.clone(),
+            outbox: shared.outbox.clone(),
             counters: shared.network_counters.clone(),
             pace: Arc::new(Pace::new(shared.pace.clone())),
             log: log.clone(),
@@ -481,6 +492,7 @@ impl Replica {
             creating_voter: tokio::sync::Mutex::default(),
             used: AtomicBool::new(false),
             tenure: Mutex::default(),
+            renewals: Mutex::new(renewal::Renewals::new(*local.membership.log_id())),
             past_read: Mutex::default(),
             changes_read: Mutex::default(),
             trail: Trail::new(shared.trails.clone(), local.applied.newest_under(&local.lease.lease)),
@@ -582,6 +594,7 @@ impl Replica {
         self.shown.read().descriptor.clone()
     }
     /// The current lease by the applied state, whoever holds it and whether or not it has expired. Sequence 0: none yet.
+    /// Its expiration includes the renewals that this replica knows of.
     pub fn lease(&self) -> Arc<Lease> {
         self.shown.read().lease.clone()
     }

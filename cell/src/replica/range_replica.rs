@@ -53,6 +53,9 @@ impl RangeReplica for Replica {
     fn newest_version(&self, reader: &dyn StateReader) -> Timestamp {
         super::state::newest_version(reader, self.range_id).unwrap_or(Timestamp::MAX)
     }
+    fn large_values(&self) -> Option<&crate::large::LargeValues> {
+        Some(&self.shared.large_values)
+    }
     fn row_format(&self) -> Option<&dyn kv::travel::TravelPolicy> {
         self.shared.row_format.as_deref()
     }

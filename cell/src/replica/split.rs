@@ -58,6 +58,8 @@ fn measure(
     Ok((version_bytes + measure_locks(snapshot, &passed)?, stop))
 }
 
+/// Counts versions and their large values.
+///
 /// Leaves out the versions that have come since `snapshot` was taken. Their timestamp alone does not tell: a transaction that writes
 /// a GLOBAL table commits in the future, also in its other ranges.
 fn measure_versions(
@@ -66,11 +68,19 @@ fn measure_versions(
     (snapshot, taken_at): (&dyn StateReader, Timestamp),
     stop_at: u64,
 ) -> Result<(u64, Option<kv::Key>), StoreError> {
+    let mut values = snapshot.range(Keyspace::Values, &span.start, &span.end, false).peekable();
+    let mut value_bytes_before = |end: &[u8]| -> Result<u64, StoreError> {
+        std::iter::from_fn(|| values.next_if(|pair| !matches!(pair, Ok((key, _)) if key[..] >= *end)))
+            .map(|pair| pair.map(|(key, value)| (key.len() + value.len()) as u64))
+            .sum()
+    };
+
     let (mut bytes, mut previous) = (0, Vec::new());
     for pair in reader.range(Keyspace::Versions, &span.start, &span.end, false) {
         let (stored_key, version) = pair?;
         let (key, at) =
             mvcc::split_version_key(&stored_key).map_err(|e| StoreError::Corrupt(e.to_string()))?;
+        bytes += value_bytes_before(key)?;
         if bytes >= stop_at && previous != key && !previous.is_empty() {
             let border = if mvcc::is_tombstone(&version)? { unique_key(reader, key)? } else { key };
             return Ok((bytes, Some(kv::Key::copy_from_slice(border))));
@@ -81,7 +91,7 @@ fn measure_versions(
             bytes += (stored_key.len() + version.len()) as u64;
         }
     }
-    Ok((bytes, None))
+    Ok((bytes + value_bytes_before(&span.end)?, None))
 }
 
 /// The key whose distinct key `key` is, or else `key`. A border between the two would part the former from its versions (`prefixes`).
@@ -282,6 +292,11 @@ impl Replica {
             frozen: None,
         };
         right.edit_wishes(|wishes| wishes.kept_until = kept_until.filter(|_| !range.is_first()));
+
+        // The right half inherits the expiration in the log, which should last until it has a leader.
+        if lease.is_renewable() {
+            self.extend(lease, super::LEASE).await;
+        }
         let read_summary = self.concurrency.read_summary();
         let split = Split { left, right, read_summary, right_leader, right_bytes };
         self.propose_command(lease, locks, Some(Change::Split(split))).await?;

@@ -11,13 +11,17 @@ mod options;
 mod journal;
 mod backlog;
 mod compactions;
-mod source;
-mod ascending;
 mod rows;
+mod blocks;
+mod data_block;
+mod memtable;
+mod source;
+mod merged;
 mod snapshot;
 mod drafts;
 mod tables;
 mod scrub;
+mod reclaim;
 mod boundaries;
 pub(crate) mod inspect;
 
@@ -25,12 +29,12 @@ pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
 
 use crate::seam::{self, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
-use ascending::Ascending;
 use bytes::Bytes;
 use compactions::Compactions;
 use directory::Directory;
 use fjall::{AbstractTree, Database, OwnedWriteBatch, PersistMode, SeqNo, Slice};
 use kv::command::{Keyspace, WriteBatch};
+use merged::Merged;
 use runtime::watch::{self, Kind};
 use std::{
     ops::Bound,
@@ -52,7 +56,7 @@ const OPEN_RETRIES: u32 = 50;
 /// The product's state store.
 pub struct FjallStore {
     // Dropped in this order: keyspaces and database before the directory's lock.
-    keyspaces: [fjall::Keyspace; 5],
+    keyspaces: [fjall::Keyspace; Keyspace::ALL.len()],
     database: Option<Database>,
     poisoned: OnceLock<String>,
     /// Keeps batches out while a table enters a tree.
@@ -77,6 +81,7 @@ fn name(keyspace: Keyspace) -> &'static str {
         Keyspace::Markers => "markers",
         Keyspace::Local => "local",
         Keyspace::Store => "store",
+        Keyspace::Values => "values",
     }
 }
 
@@ -139,8 +144,8 @@ impl FjallStore {
         let open = |keyspace| {
             database.keyspace(name(keyspace), || options.of_keyspace(keyspace)).map_err(store_error)
         };
-        let [versions, locks, markers, local, store] = Keyspace::ALL.map(open);
-        let keyspaces = [versions?, locks?, markers?, local?, store?];
+        let [versions, locks, markers, local, store, values] = Keyspace::ALL.map(open);
+        let keyspaces = [versions?, locks?, markers?, local?, store?, values?];
         of_versions.watch(standard(&keyspaces[Keyspace::Versions as usize]));
 
         Ok(FjallStore {
@@ -265,8 +270,8 @@ impl StateReader for FjallStore {
         }
 
         let stored = self.keyspace(keyspace);
-        if keyspace == Keyspace::Versions && !reverse && !is_empty_range(start, end) {
-            match Ascending::open(standard(stored), start, end) {
+        if keyspace == Keyspace::Versions && !is_empty_range(start, end) {
+            match Merged::open(standard(stored), start, end, reverse) {
                 Ok(Some(rows)) => return Box::new(rows),
                 Ok(None) => {}
                 Err(e) => return Box::new(std::iter::once(Err(read_error(keyspace, e.into())))),
@@ -275,15 +280,16 @@ impl StateReader for FjallStore {
         rows::range((keyspace, stored), (start, end), SeqNo::MAX, reverse)
     }
 
-    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'a> {
         if self.check().is_ok()
             && !is_empty_range(start, end)
-            && let Ok(Some(rows)) = Ascending::open(standard(self.keyspace(Keyspace::Versions)), start, end)
+            && let Ok(Some(rows)) =
+                Merged::open(standard(self.keyspace(Keyspace::Versions)), start, end, reverse)
         {
             return Box::new(rows);
         }
         // This calls `range`, which reports the errors.
-        seam::reopening_cursor(self, start, end)
+        seam::reopening_cursor(self, start, end, reverse)
     }
 
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
@@ -343,6 +349,14 @@ impl StateStore for FjallStore {
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.drop_tables(within)
+    }
+
+    fn drop_cleared(&self, keyspace: Keyspace, span: &kv::Span) -> Result<bool, StoreError> {
+        self.drop_cleared_tables(keyspace, span)
+    }
+
+    fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {
+        self.compact_if_worthwhile(keyspace, bytes)
     }
 
     fn used_bytes(&self) -> u64 {

@@ -21,7 +21,7 @@ pub struct StoreOptions {
     pub cache_bytes: u64,
     /// For the `CachedStore` in front of this store.
     pub row_cache_bytes: u64,
-    /// Memtable of the keyspace of versions; the others get a quarter.
+    /// Memtable of the keyspace of versions; that of large values gets a half, and the others a quarter.
     pub memtable_bytes: u64,
     /// Threads that flush and compact; at least 1. The first of several only flushes, and spins while a compaction waits for
     /// one of the others. So there must be one thread, or more than compactions run at a time.
@@ -107,6 +107,10 @@ impl StoreOptions {
                 .max_memtable_size(self.memtable_bytes)
                 .data_block_size_policy(BlockSizePolicy::all(VERSIONS_BLOCK_BYTES))
                 .filter_policy(FilterPolicy::disabled()),
+            // Large values arrive compressed.
+            Keyspace::Values => options
+                .max_memtable_size(self.memtable_bytes / 2)
+                .data_block_compression_policy(CompressionPolicy::all(CompressionType::None)),
             _ => options.max_memtable_size(self.memtable_bytes / 4),
         }
     }

@@ -1,4 +1,4 @@
-//! Holds the tables of versions against the checksums that their writers have left in the tree's manifest, and drops damaged ones.
+//! Verifies the tables of versions and large values against the checksums in the tree's manifest, and drops damaged ones.
 //!
 //! It reads the files themselves, so the cache of blocks neither hides damage nor is emptied by the scrub.
 
@@ -13,17 +13,20 @@ use xxhash_rust::xxh3::Xxh3;
 const READ_BYTES: usize = 256 << 10;
 /// What Linux answers for a sector that cannot be read.
 const EIO: i32 = 5;
+/// Each keyspace numbers its tables from zero, so an offset makes the numbers of their files distinct.
+const SCRUBBED: [(Keyspace, u64); 2] = [(Keyspace::Versions, 0), (Keyspace::Values, 1 << 62)];
 
 impl FjallStore {
     /// See `StateStore::check_file`.
     pub(super) fn check_table(&self, within: &Span, from: u64) -> Option<CheckedFile> {
         // The clone keeps the file, also if a compaction replaces it meanwhile.
-        let table = {
-            let version = self.keyspace(Keyspace::Versions).tree.current_version();
-            let due =
-                version.iter_tables().filter(|table| table.id() >= from && span_of(table).overlaps(within));
-            due.min_by_key(|table| table.id())?.clone()
-        };
+        let (number, table) = SCRUBBED.into_iter().find_map(|(keyspace, offset)| {
+            let version = self.keyspace(keyspace).tree.current_version();
+            let due = version
+                .iter_tables()
+                .filter(|table| offset + table.id() >= from && span_of(table).overlaps(within));
+            due.min_by_key(|table| table.id()).map(|table| (offset + table.id(), table.clone()))
+        })?;
 
         let name = table.path.display();
         let (bytes, damage) = match checksum(&table.path) {
@@ -38,15 +41,17 @@ impl FjallStore {
                 (0, None)
             }
         };
-        Some(CheckedFile { number: table.id(), bytes, span: span_of(&table), damage })
+        Some(CheckedFile { number, bytes, span: span_of(&table), damage })
     }
 
     /// See `StateStore::drop_files`. It waits for the compactions that run.
     pub(super) fn drop_tables(&self, within: &Span) -> Result<(), StoreError> {
         self.check()?;
-        let tree = &self.keyspace(Keyspace::Versions).tree;
-        tree.drop_range::<&[u8], _>(&within.start[..]..&within.end[..])
-            .map_err(|error| store_error(error.into()))
+        SCRUBBED.into_iter().try_for_each(|(keyspace, _)| {
+            let tree = &self.keyspace(keyspace).tree;
+            tree.drop_range::<&[u8], _>(&within.start[..]..&within.end[..])
+                .map_err(|error| store_error(error.into()))
+        })
     }
 }
 

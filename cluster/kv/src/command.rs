@@ -23,11 +23,19 @@ pub enum Keyspace {
     Local = 3,
     /// Identity of the store.
     Store = 4,
+    /// `key ++ reference` -> a large column value (`large`). Since release 0.10.
+    Values = 5,
 }
 
 impl Keyspace {
-    pub const ALL: [Keyspace; 5] =
-        [Keyspace::Versions, Keyspace::Locks, Keyspace::Markers, Keyspace::Local, Keyspace::Store];
+    pub const ALL: [Keyspace; 6] = [
+        Keyspace::Versions,
+        Keyspace::Locks,
+        Keyspace::Markers,
+        Keyspace::Local,
+        Keyspace::Store,
+        Keyspace::Values,
+    ];
 
     pub fn from_u8(v: u8) -> Option<Keyspace> {
         Keyspace::ALL.get(usize::from(v)).copied()
@@ -176,7 +184,7 @@ pub struct Command {
     /// Flat form of [`WriteBatch`].
     #[prost(bytes = "bytes", tag = "6")]
     pub writes: Bytes,
-    #[prost(oneof = "Change", tags = "7,8,9,720,840,841,842,1010")]
+    #[prost(oneof = "Change", tags = "7,8,9,720,840,841,842,1010,1150")]
     pub change: Option<Change>,
     /// Bytes that the range gained (negative: lost), an estimate for splits.
     #[prost(sint64, tag = "10")]
@@ -221,6 +229,9 @@ pub enum Change {
     /// Has each replica hash its data for the comparison with this id. It changes nothing and needs no lease. Since release 0.10.
     #[prost(uint64, tag = "1010")]
     Compare(u64),
+    /// Removes all versions of a span that is never written again (`crate::clear`). Since release 0.10.
+    #[prost(message, tag = "1150")]
+    Clear(crate::Span),
 }
 
 /// Stops a range for its merge. Until it thaws, apply drops every command but a repair, so its rows and its lease stay as they are.
@@ -301,6 +312,9 @@ pub struct LeaseChange {
     /// The former holder's in-memory locks. Without them, the new lease starts with a grace period. Since release 0.10.
     #[prost(message, optional, tag = "4")]
     pub locks: Option<crate::lock_handover::LockHandover>,
+    /// The Raft term in which the proposer has asked how far the previous lease was renewed, or 0. Since release 0.10.
+    #[prost(uint64, tag = "5")]
+    pub inquiry_term: u64,
 }
 
 /// Cuts a range in two. The right half's replicas are born on the same stores, by apply.

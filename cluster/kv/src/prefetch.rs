@@ -20,6 +20,9 @@ pub struct Prefetch {
     pub is_trimmed: bool,
     #[prost(uint32, repeated, tag = "3")]
     pub column_ids: Vec<u32>,
+    /// `Header::unused_columns` for the rows.
+    #[prost(fixed64, tag = "4")]
+    pub unused_columns: u64,
 }
 
 /// Computes the primary keys of index entries for a cell, which knows no tables. Returns `None` if the mapping does not fit them.

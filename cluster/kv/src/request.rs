@@ -58,6 +58,9 @@ pub struct Header {
     /// Rows to return at most; 0: no limit. What is left comes as a resume span.
     #[prost(uint64, tag = "10")]
     pub keys_max: u64,
+    /// Rows that each scan returns at most from one range; 0: no limit. Cells before 0.10 ignore it.
+    #[prost(uint64, tag = "1390")]
+    pub span_keys_max: u64,
     /// Bytes to return at most (the first row always comes); 0: no limit.
     #[prost(uint64, tag = "11")]
     pub bytes_max: u64,
@@ -164,6 +167,12 @@ pub struct Header {
     /// Cells before 0.10 skip it.
     #[prost(message, optional, boxed, tag = "1130")]
     pub block_boundaries_of: Option<Box<Span>>,
+    /// The bits of a `large::UnusedColumns`. Rows may keep references in these columns. Cells before 0.10 have none, and skip it.
+    #[prost(fixed64, tag = "1176")]
+    pub unused_columns: u64,
+    /// The batch is one `Get` of this row's key, and returns this row with its large values filled in. Since release 0.10.
+    #[prost(message, optional, boxed, tag = "1177")]
+    pub row_to_fill: Option<Box<crate::reply::Row>>,
     /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<crate::TraceParent>>,
@@ -537,6 +546,9 @@ pub struct Collect {
     pub span: Span,
     #[prost(message, required, tag = "2")]
     pub below: Timestamp,
+    /// If not empty, the request removes no versions, but those of these large values to which nothing refers. Since release 0.10.
+    #[prost(bytes = "bytes", repeated, tag = "1176")]
+    pub large_values: Vec<Key>,
 }
 /// Cuts the range at `key`, which becomes the first key of the right half. No merge undoes that, also if the cut was there before.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

@@ -2,7 +2,7 @@
 //! leaves out of them what is not wanted.
 
 use crate::{Bytes, DomicileId, KvError, Timestamp, key::IndexId, key::TableId};
-use std::{future::Future, pin::Pin};
+use std::{future::Future, ops::Range, pin::Pin};
 
 /// Entries of an index that a gateway elsewhere wants to read for a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,4 +35,8 @@ pub trait TravelPolicy: Send + Sync {
     fn check(&self, journey: Journey) -> Answer<'_>;
     /// A row's value with no other columns than these (ids, ascending); `None`: it is no row.
     fn keep_columns(&self, value: &[u8], columns: &[u32]) -> Option<Bytes>;
+    /// The id and the position of each column in a row's value that has at least `large::VALUE_BYTES_MIN` bytes, ascending.
+    fn large_columns(&self, _value: &[u8]) -> Vec<(u32, Range<usize>)> {
+        Vec::new()
+    }
 }

@@ -23,6 +23,9 @@ pub struct Update {
     /// The value that an upsert writes if the key has none.
     #[prost(bytes = "bytes", optional, tag = "4")]
     pub if_absent: Option<Bytes>,
+    /// `Header::unused_columns` for the program and for the returned row.
+    #[prost(fixed64, tag = "5")]
+    pub unused_columns: u64,
 }
 
 /// The result of an update's program for an existing row.

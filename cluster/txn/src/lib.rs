@@ -71,6 +71,7 @@ mod footprint;
 mod given_up;
 mod heartbeat;
 pub mod history;
+mod large;
 mod merge;
 mod nested;
 mod nesting;

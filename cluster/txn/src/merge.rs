@@ -15,9 +15,9 @@
 
 use crate::{
     Isolation, ScanOptions, ScanPage, TxnError, Values, buffer::OwnWrite, coordinator::Coordinator,
-    counts::FlushCause, state::State, view::View,
+    counts::FlushCause, read::with_references, state::State, view::View,
 };
-use kv::{Bytes, Key, Span, key, mvcc::LockStrength, reply::Row, request::WaitPolicy};
+use kv::{Bytes, Key, Span, key, large::RowView, mvcc::LockStrength, reply::Row, request::WaitPolicy};
 use std::sync::Arc;
 
 /// Buffered keys that a scan with a program merges. Each may cost two round trips.
@@ -75,10 +75,19 @@ impl Coordinator {
         options: ScanOptions,
         mut view: View,
     ) -> Result<Vec<ScanPage>, TxnError> {
-        match self.copy_writes_or_flush(&spans, &options, &mut view).await? {
-            None => self.scan_at_ranges(spans, options, view).await,
-            Some(writes) => Box::pin(MergedScan::new(spans, writes, options).run(self, view)).await,
+        let values = options.values.clone();
+        let mut pages = match self.copy_writes_or_flush(&spans, &options, &mut view).await? {
+            None => self.scan_at_ranges(spans, options, view).await?,
+            Some(writes) => Box::pin(MergedScan::new(spans, writes, options).run(self, view)).await?,
+        };
+
+        let rows = with_references(
+            pages.iter_mut().flat_map(|page| &mut page.rows).map(|row| (&row.key, Some(&mut row.value))),
+        );
+        if !rows.is_empty() {
+            Box::pin(self.fill_rows(rows, &values, view)).await?;
         }
+        Ok(pages)
     }
 
     /// See `Transaction::prepare_scans`.
@@ -174,6 +183,8 @@ impl MergedScan {
             writes.iter_mut().for_each(|writes| writes.reverse());
         }
         let pages = spans.into_iter().map(|span| ScanPage { resume: Some(span), ..ScanPage::default() });
+        // The first unfinished span ends the result, so a limit for each span would cost a batch for each.
+        let options = ScanOptions { span_keys_max: 0, ..options };
         MergedScan { options, direction, pages: pages.collect(), writes, last_key: None }
     }
 
@@ -308,7 +319,9 @@ impl MergedScan {
                     row.value = Bytes::new();
                 }
                 rows_left -= 1;
-                bytes_left = bytes_left.saturating_sub((row.key.len() + row.value.len()) as u64);
+                let len =
+                    RowView::of(&row.key, &row.value).len_with(|column| self.options.values.needs(column));
+                bytes_left = bytes_left.saturating_sub((row.key.len() + len) as u64);
                 page.rows.push(row);
             }
             if page.resume.is_some() {

@@ -79,6 +79,7 @@ impl Prefetched {
         plain_reader(batch).is_some_and(|txn| txn.read_ts == *read_ts && txn.uncertainty_limit <= *uncertainty_limit)
             // The missing rows must not be read at a later timestamp.
             && !header.can_forward_read_ts
+            && header.row_to_fill.is_none()
             && header.columns.as_ref().map(|columns| &columns.ids) == column_ids.as_ref()
             && batch.iter().all(|request| matches!(request, Request::Get(_)))
     }

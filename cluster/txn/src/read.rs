@@ -11,6 +11,7 @@ use crate::{
 use futures::future::BoxFuture;
 use kv::{
     BatchReply, Bytes, Header, Key, KvError, Reply, Request, Span,
+    large::{self, UnusedColumns},
     mvcc::LockStrength,
     prefetch::Prefetch,
     program::Program,
@@ -25,7 +26,7 @@ pub(crate) const READS_MAX: usize = 50_000;
 const GET_BYTES_MAX: u64 = 16 << 20;
 
 /// What such reads may bring together: an eighth of the process's memory, within bounds.
-fn get_parts_bytes_max() -> usize {
+pub(crate) fn get_parts_bytes_max() -> usize {
     (runtime::heap::limit_bytes() / 8).clamp(128 << 20, 1 << 30)
 }
 
@@ -43,6 +44,8 @@ pub struct ScanOptions {
     pub skips_newer: bool,
     /// Rows at most; 0: no limit. A locking scan may return fewer although more follow.
     pub keys_max: u64,
+    /// With `keys_max`, a hint that so many rows of each span are enough; 0: all are wanted. A page may have more.
+    pub span_keys_max: u64,
     /// Bytes at most, about; the first row always comes. 0: no limit.
     pub bytes_max: u64,
     pub values: Values,
@@ -57,6 +60,7 @@ impl Default for ScanOptions {
             lock_timeout_ms: None,
             skips_newer: false,
             keys_max: 0,
+            span_keys_max: 0,
             bytes_max: 0,
             values: Values::All,
         }
@@ -78,7 +82,8 @@ pub struct ScanPage {
 pub enum Values {
     #[default]
     All,
-    /// They are rows of a table and arrive whole, but the caller must use only these columns. A refresh compares no others.
+    /// They are rows of a table, and the caller must use only these columns. A refresh compares no others, and their large values
+    /// are not read.
     Using(Arc<ColumnIds>),
     /// They stay where they are, and empty ones say that there are some.
     None,
@@ -88,20 +93,40 @@ pub enum Values {
     Program(ColumnIds, Program),
     /// They are index entries, whose rows are read next. See [`Values::prefetching`].
     Prefetching(Arc<(Values, Prefetch)>),
+    /// As `Using`, or as `Columns` if `is_trimmed`. But the caller only writes the `unused` columns back under the same key, so it
+    /// gets references instead of their large values.
+    Carrying { columns: Arc<ColumnIds>, unused: UnusedColumns, is_trimmed: bool },
 }
 
 impl Values {
     /// Whether the range answers with all columns.
     fn are_whole(&self) -> bool {
-        matches!(self, Values::All | Values::Using(_))
+        matches!(self, Values::All | Values::Using(_) | Values::Carrying { is_trimmed: false, .. })
+    }
+
+    /// Whether the caller needs a large value in this column, and not just its reference.
+    pub(crate) fn needs(&self, column: u32) -> bool {
+        match self {
+            Values::All => true,
+            Values::None => false,
+            Values::Using(columns) => columns.ids.contains(&column),
+            Values::Columns(columns) | Values::Program(columns, _) => columns.ids.contains(&column),
+            Values::Prefetching(both) => both.0.needs(column),
+            Values::Carrying { unused, .. } => !unused.contains(column),
+        }
     }
 
     /// Lets the cells return the rows of these index entries too. A following read of those rows without locks, which wants `of_rows`,
     /// may then need no call.
     pub fn prefetching(self, key_mapping: Bytes, of_rows: Values) -> Values {
-        let prefetch = match of_rows {
-            Values::Columns(columns) => Prefetch { key_mapping, is_trimmed: true, column_ids: columns.ids },
-            _ => Prefetch { key_mapping, ..Prefetch::default() },
+        let mut asked = Header::default();
+        of_rows.ask(&mut asked);
+        let prefetch = match asked.columns {
+            // A trimmed row must have all its values, because another read may take it and cannot find its references.
+            Some(columns) => {
+                Prefetch { key_mapping, is_trimmed: true, column_ids: columns.ids, unused_columns: 0 }
+            }
+            None => Prefetch { key_mapping, unused_columns: asked.unused_columns, ..Prefetch::default() },
         };
         Values::Prefetching(Arc::new((self, prefetch)))
     }
@@ -110,7 +135,7 @@ impl Values {
     pub(crate) fn used_columns(&self) -> Option<Arc<ColumnIds>> {
         match self {
             Values::All | Values::None | Values::Prefetching(_) => None,
-            Values::Using(columns) => Some(columns.clone()),
+            Values::Using(columns) | Values::Carrying { columns, .. } => Some(columns.clone()),
             Values::Columns(columns) | Values::Program(columns, _) => Some(Arc::new(columns.clone())),
         }
     }
@@ -118,7 +143,12 @@ impl Values {
     /// Has them asked for by a request.
     pub(crate) fn ask(&self, header: &mut Header) {
         match self {
-            Values::All | Values::Using(_) => {}
+            Values::All => {}
+            Values::Using(columns) => header.unused_columns = UnusedColumns::all_except(&columns.ids).0,
+            Values::Carrying { columns, unused, is_trimmed } => {
+                header.unused_columns = unused.0;
+                header.columns = is_trimmed.then(|| ColumnIds::clone(columns));
+            }
             Values::None => header.without_values = true,
             Values::Columns(columns) => header.columns = Some(columns.clone()),
             Values::Program(columns, program) => {
@@ -139,6 +169,7 @@ impl Values {
 pub(crate) struct BatchLimits {
     pub skips_newer: bool,
     pub keys_max: u64,
+    pub span_keys_max: u64,
     pub bytes_max: u64,
     pub values: Values,
     /// So many requests at its end only lock, and do not count as reads.
@@ -155,47 +186,61 @@ impl Coordinator {
         keys: &'a [Key],
         lock: LockStrength,
         wait: WaitPolicy,
-        mut view: View,
+        view: View,
         values: Values,
     ) -> BoxFuture<'a, Result<Vec<GetReply>, TxnError>> {
         runtime::boxed(move || async move {
-            if lock != LockStrength::None && self.is_read_only() {
-                return Err(TxnError::ReadOnly);
-            }
-            // What this transaction has written and not sent yet is nobody else's business.
-            let own = {
-                let state = self.state.lock();
-                state.usable()?;
-                let sequence = view.fix(&state);
-                if let Some(value) = state.value_of_locked_row(keys, lock, view) {
-                    return Ok(vec![GetReply { value: Some(value), ..Default::default() }]);
-                }
-                keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>()
-            };
-            if own.iter().all(Option::is_none) {
-                return self.get_at_ranges(keys, lock, wait, view, values).await;
-            }
-
-            let asked: Vec<usize> = {
-                let state = self.state.lock();
-                (0..keys.len())
-                    .filter(|at| own[*at].is_none() || state.needs_upgrade(&keys[*at], lock))
-                    .collect()
-            };
-            let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
-            let read = self.get_at_ranges(&asked_keys, lock, wait, view, values).await?;
-
-            let mut replies: Vec<_> = own
-                .iter()
-                .map(|own| GetReply { value: own.clone().flatten(), skipped: false, deferral: None })
-                .collect();
-            for (at, reply) in asked.into_iter().zip(read) {
-                if own[at].is_none() || reply.skipped {
-                    replies[at] = reply;
-                }
+            let mut replies = self.get_with_buffer(keys, lock, wait, view, values.clone()).await?;
+            let rows = with_references(keys.iter().zip(replies.iter_mut().map(|reply| reply.value.as_mut())));
+            if !rows.is_empty() {
+                Box::pin(self.fill_rows(rows, &values, view)).await?;
             }
             Ok(replies)
         })
+    }
+
+    async fn get_with_buffer(
+        self: &Arc<Self>,
+        keys: &[Key],
+        lock: LockStrength,
+        wait: WaitPolicy,
+        mut view: View,
+        values: Values,
+    ) -> Result<Vec<GetReply>, TxnError> {
+        if lock != LockStrength::None && self.is_read_only() {
+            return Err(TxnError::ReadOnly);
+        }
+        // What this transaction has written and not sent yet is nobody else's business.
+        let own = {
+            let state = self.state.lock();
+            state.usable()?;
+            let sequence = view.fix(&state);
+            if let Some(value) = state.value_of_locked_row(keys, lock, view) {
+                return Ok(vec![GetReply { value: Some(value), ..Default::default() }]);
+            }
+            keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>()
+        };
+        if own.iter().all(Option::is_none) {
+            return self.get_at_ranges(keys, lock, wait, view, values).await;
+        }
+
+        let asked: Vec<usize> = {
+            let state = self.state.lock();
+            (0..keys.len()).filter(|at| own[*at].is_none() || state.needs_upgrade(&keys[*at], lock)).collect()
+        };
+        let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
+        let read = self.get_at_ranges(&asked_keys, lock, wait, view, values).await?;
+
+        let mut replies: Vec<_> = own
+            .iter()
+            .map(|own| GetReply { value: own.clone().flatten(), skipped: false, deferral: None })
+            .collect();
+        for (at, reply) in asked.into_iter().zip(read) {
+            if own[at].is_none() || reply.skipped {
+                replies[at] = reply;
+            }
+        }
+        Ok(replies)
     }
 
     /// Reads keys at their ranges, past the buffer.
@@ -327,8 +372,17 @@ impl Coordinator {
         options: ScanOptions,
         view: View,
     ) -> Result<Vec<ScanPage>, TxnError> {
-        let ScanOptions { reverse, lock, wait, lock_timeout_ms, skips_newer, keys_max, bytes_max, values } =
-            options;
+        let ScanOptions {
+            reverse,
+            lock,
+            wait,
+            lock_timeout_ms,
+            skips_newer,
+            keys_max,
+            span_keys_max,
+            bytes_max,
+            values,
+        } = options;
         let lock = self.state.lock().strength(lock);
         let requests = spans.into_iter().map(|span| Request::Scan(Scan { span, reverse, lock: lock as i32 }));
         let reads_newest_row = values.are_whole() && lock.covers(LockStrength::NoKeyUpdate);
@@ -336,6 +390,7 @@ impl Coordinator {
             lock_timeout_ms,
             skips_newer,
             keys_max,
+            span_keys_max,
             bytes_max,
             values,
             ..BatchLimits::default()
@@ -466,6 +521,7 @@ impl Coordinator {
         header.lock_timeout_ms = limits.lock_timeout_ms.unwrap_or(header.lock_timeout_ms);
         header.skips_newer = limits.skips_newer;
         header.keys_max = limits.keys_max;
+        header.span_keys_max = limits.span_keys_max;
         header.bytes_max = limits.bytes_max;
         limits.values.ask(&mut header);
         Ok(header)
@@ -521,6 +577,13 @@ impl Coordinator {
             }
         }
     }
+}
+
+/// Selects the rows that must pass through `Coordinator::fill_rows`.
+pub(crate) fn with_references<'r>(
+    rows: impl Iterator<Item = (&'r Key, Option<&'r mut Bytes>)>,
+) -> Vec<(&'r Key, &'r mut Bytes)> {
+    rows.filter_map(|(key, row)| Some((key, row.filter(|row| large::has_references(key, row))?))).collect()
 }
 
 fn start_keys(requests: &[Request]) -> Vec<Key> {

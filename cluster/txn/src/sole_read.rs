@@ -4,13 +4,18 @@ use crate::{TxnError, Values, coordinator::Coordinator, state::Phase, view::View
 use kv::{
     Bytes, Key, KvError, Reply, Request,
     error::Message,
+    large::{self, UnusedColumns},
     mvcc::LockStrength,
     request::{Get, WaitPolicy},
 };
 use std::sync::Arc;
 
 impl Coordinator {
-    pub async fn get_sole(self: &Arc<Self>, key: &Key) -> Result<Option<Bytes>, TxnError> {
+    pub async fn get_sole(
+        self: &Arc<Self>,
+        key: &Key,
+        unused: UnusedColumns,
+    ) -> Result<Option<Bytes>, TxnError> {
         let mut header = {
             let state = self.state.lock();
             state.usable()?;
@@ -18,11 +23,12 @@ impl Coordinator {
             self.header(&state, 0, WaitPolicy::Block)?
         };
         header.can_forward_read_ts = self.options.start.is_none();
+        header.unused_columns = unused.0;
 
         let get = Request::Get(Get { key: key.clone(), ..Default::default() });
         let error = match self.send(header, vec![get]).await {
             Ok(mut reply) => match reply.replies.pop().and_then(|union| union.reply) {
-                Some(Reply::Get(got)) => return Ok(got.value),
+                Some(Reply::Get(got)) => return Ok(got.value.map(|row| large::without_prefix(key, row))),
                 _ => KvError::bug("no reply to a read"),
             },
             Err(error) => error,

@@ -162,8 +162,18 @@ impl Transaction {
     ///
     /// # Panics
     /// If it has read or written before.
-    pub async fn get_sole(&self, key: &Key) -> Result<Option<Bytes>, TxnError> {
-        self.inner.get_sole(key).await
+    pub async fn get_sole(
+        &self,
+        key: &Key,
+        unused: kv::large::UnusedColumns,
+    ) -> Result<Option<Bytes>, TxnError> {
+        self.inner.get_sole(key, unused).await
+    }
+
+    /// Replaces the references in a row by their values. This transaction must have read them at `key`.
+    pub async fn fill_large_values(&self, key: &Key, mut row: Bytes) -> Result<Bytes, TxnError> {
+        self.inner.fill_rows(vec![(key, &mut row)], &Values::All, self.view).await?;
+        Ok(row)
     }
 
     /// A cheaper `commit` after `get_sole`. It sends nothing, and may be dropped.

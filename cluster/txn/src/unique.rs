@@ -83,6 +83,11 @@ impl Coordinator {
                 found[*at] = got.value;
             }
         }
+
+        let rows = crate::read::with_references(keys.iter().zip(found.iter_mut().map(Option::as_mut)));
+        if !rows.is_empty() {
+            Box::pin(self.fill_rows(rows, &values, view)).await?;
+        }
         Ok(found)
     }
 }

@@ -76,9 +76,12 @@ async fn its_range_holds_no_other_tenant(client: &Client) {
     becomes(client, TENANTS, "items 7 met, orders 7 met").await;
     refused(client, isolate, "55000", "already been isolated").await;
 
-    // Its neighbours get 200 kB, and then it gets 10.
-    run(client, "insert into orders select t, 0, repeat('x', 100000) from unnest(array[6, 8]) t").await;
-    run(client, "insert into orders values (7, 0, repeat('x', 10000))").await;
+    // Its neighbours get 200 kB, and then it gets 12. The values must not compress.
+    let noise =
+        |bytes: u32| format!("(select string_agg(md5(i::text), '') from generate_series(1, {bytes} / 32) i)");
+    run(client, &format!("insert into orders select t, 0, {} from unnest(array[6, 8]) t", noise(100_000)))
+        .await;
+    run(client, &format!("insert into orders values (7, 0, {})", noise(12_000))).await;
     becomes(
         client,
         &format!("select bytes / 10000 from meridian_catalog.ranges where range_id = {range}"),

@@ -42,7 +42,7 @@ use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use bucket::Bucketing;
 use datum::{Datum, EnumType, TypeId, key, value_format};
 use kv::{Bytes, DomicileId, Key, Span};
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 /// Format of row values that this build writes.
 const ROW_FORMAT: u8 = 1;
@@ -486,6 +486,7 @@ impl IndexCodec {
 
     /// Appends what [`IndexCodec::encode_value`] returns.
     pub fn encode_value_into(&self, row: &[Datum], out: &mut Vec<u8>) {
+        let (start, mut references) = (out.len(), Vec::new());
         out.push(ROW_FORMAT);
         let mut last = 0;
         for &(id, position, keeps_null) in &self.value_columns {
@@ -495,7 +496,13 @@ impl IndexCodec {
             }
             put_varint(out, id - last);
             last = id;
+            if value_format::is_reference(datum) {
+                references.push(out.len() - start);
+            }
             value_format::encode(out, datum);
+        }
+        if !references.is_empty() {
+            drop(out.splice(start..start, kv::large::prefix(&references)));
         }
     }
 
@@ -619,23 +626,38 @@ impl IndexCodec {
 
 /// A row's value with no other columns than these (ids, ascending); `None`: it is no row.
 pub fn keep_columns(value: &[u8], ids: &[u32]) -> Option<Bytes> {
-    let (&format, mut rest) = value.split_first()?;
-    if format != ROW_FORMAT {
-        return None;
-    }
-    let mut out = vec![ROW_FORMAT];
-    let (mut id, mut last) = (0u32, 0);
-    while !rest.is_empty() {
-        id = id.checked_add(take_varint(&mut rest)?)?;
-        let column = rest;
-        value_format::skip(&mut rest).ok()?;
+    let (mut out, mut last) = (vec![ROW_FORMAT], 0);
+    visit_columns(value, |id, at| {
         if ids.binary_search(&id).is_ok() {
             put_varint(&mut out, id - last);
             last = id;
-            out.extend_from_slice(&column[..column.len() - rest.len()]);
+            out.extend_from_slice(&value[at]);
         }
-    }
+    })?;
     Some(out.into())
+}
+
+/// Implements `TravelPolicy::large_columns`.
+pub fn large_columns(value: &[u8]) -> Vec<(u32, Range<usize>)> {
+    let mut large = Vec::new();
+    let visited = visit_columns(value, |id, at| {
+        if at.len() >= kv::large::VALUE_BYTES_MIN {
+            large.push((id, at));
+        }
+    });
+    if visited.is_some() { large } else { Vec::new() }
+}
+
+/// Calls `visit` with the id and the position of each column in a row's value. `None`: it is no row.
+fn visit_columns(value: &[u8], mut visit: impl FnMut(u32, Range<usize>)) -> Option<()> {
+    let (mut rest, mut id) = (value.strip_prefix(&[ROW_FORMAT])?, 0u32);
+    while !rest.is_empty() {
+        id = id.checked_add(take_varint(&mut rest)?)?;
+        let start = value.len() - rest.len();
+        value_format::skip(&mut rest).ok()?;
+        visit(id, start..value.len() - rest.len());
+    }
+    Some(())
 }
 
 fn put_varint(out: &mut Vec<u8>, mut v: u32) {

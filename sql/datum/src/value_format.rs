@@ -80,6 +80,15 @@ const PACKED: u8 = 0x67;
 /// How deep records and arrays may nest in stored bytes.
 const DEPTH_MAX: u32 = 64;
 
+/// No SQL type has this id.
+const REFERENCE_TYPE: TypeId = TypeId(1);
+
+/// Whether a datum stands for a large value that is stored separately. It can only be written back to its row.
+#[inline]
+pub fn is_reference(datum: &Datum) -> bool {
+    matches!(datum, Datum::Packed(REFERENCE_TYPE, _))
+}
+
 /// Appends a value. Of an enum value the label is left out: the reader has it in the catalog (`EnumType::name`).
 pub fn encode(out: &mut Vec<u8>, datum: &Datum) {
     write(out, datum, false);
@@ -440,8 +449,12 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         VARBIT => Datum::Varbit(take_bits(input)?),
         MONEY => Datum::Money(take_signed(input)?),
         PG_LSN => Datum::PgLsn(take_varint(input)?),
-        PACKED => crate::packed::receive(TypeId(take_u32(input)?), take_bytes(input)?)
-            .map_err(|_| corrupt("malformed packed value"))?,
+        PACKED => match (TypeId(take_u32(input)?), take_bytes(input)?) {
+            (REFERENCE_TYPE, reference) => Datum::Packed(REFERENCE_TYPE, reference.into()),
+            (ty, packed) => {
+                crate::packed::receive(ty, packed).map_err(|_| corrupt("malformed packed value"))?
+            }
+        },
         INTERVAL => {
             let (months, days) = (take_i32(input)?, take_i32(input)?);
             Datum::Interval(Interval { months, days, micros: take_signed(input)? })

@@ -297,6 +297,8 @@ impl Node {
                 self.until_allowed(Feature::Of0_10("the handover of locks")).await;
                 cell.allow_lock_handover();
                 cell.allow_comparison();
+                cell.allow_large_values();
+                cell.allow_shared_heartbeats();
             };
             let users = self.catalog.domicile_users();
             let remover = Remover { cells: std::slice::from_ref(cell), db: &self.db, users, grace };

@@ -16,12 +16,12 @@ async fn a_sole_read_sees_what_a_faster_clock_has_committed() {
 
     let (reader, late) = (slow.begin(TxnOptions::default()), slow.begin(TxnOptions::default()));
     assert!(late.read_ts() < written);
-    assert_eq!(reader.get_sole(&row(16, 1)).await.unwrap(), Some(bytes(7)));
+    assert_eq!(reader.get_sole(&row(16, 1), Default::default()).await.unwrap(), Some(bytes(7)));
     reader.commit_sole().await.unwrap();
     assert!(slow.clock().now().to_timestamp() >= written);
 
     // The value moves this read past the end of its lease on the catalog.
     late.set_read_below(written);
-    assert_eq!(late.get_sole(&row(16, 1)).await.unwrap(), Some(bytes(7)));
+    assert_eq!(late.get_sole(&row(16, 1), Default::default()).await.unwrap(), Some(bytes(7)));
     assert!(late.commit_sole().await.is_err());
 }

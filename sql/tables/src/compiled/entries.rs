@@ -17,6 +17,7 @@ use super::span::{Sieve, Target};
 use crate::error::SqlResult;
 use catalog::row::IndexCodec;
 use kv::key::INDEX_PREFIX_LEN;
+use kv::large::UnusedColumns;
 use kv::mvcc::LockStrength;
 use kv::reply::GetReply;
 use kv::request::ColumnIds;
@@ -93,6 +94,7 @@ pub struct Entries {
     guard: Option<Guard>,
     /// Some lie in another region than whoever asks.
     are_far: bool,
+    carried: Option<UnusedColumns>,
     /// The next page of spans comes from the nearest region alone.
     near_first: bool,
     /// Pages that have moved the read timestamp; `None`: the reader may stop early.
@@ -182,6 +184,7 @@ impl Entries {
             page_rows,
             guard,
             are_far,
+            carried: None,
             near_first: false,
             overtaken: None,
             values,
@@ -224,6 +227,11 @@ impl Entries {
         self
     }
 
+    /// See `Values::Carrying`. Call it before `with_columns`.
+    pub fn carrying(self, carried: Option<UnusedColumns>) -> Entries {
+        Entries { carried, ..self }
+    }
+
     /// Promises that the reader uses no other columns than these.
     pub fn with_columns(mut self, columns: &Arc<ColumnIds>) -> Entries {
         self.values = self.values_of(columns);
@@ -231,7 +239,11 @@ impl Entries {
     }
     /// What to ask for of rows that live where these entries lie. Columns are left out only where something crosses a border.
     pub fn values_of(&self, columns: &Arc<ColumnIds>) -> Values {
-        if self.are_far { Values::Columns(ColumnIds::clone(columns)) } else { Values::Using(columns.clone()) }
+        match self.carried {
+            Some(unused) => Values::Carrying { columns: columns.clone(), unused, is_trimmed: self.are_far },
+            None if self.are_far => Values::Columns(ColumnIds::clone(columns)),
+            None => Values::Using(columns.clone()),
+        }
     }
 
     /// Asks for the rows together with their entries, unless a search, a sieve or a merge may discard many of the entries.

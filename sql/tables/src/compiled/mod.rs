@@ -123,7 +123,7 @@ impl CompiledKind {
     }
 
     fn new(plan: &Plan, kind: &PlanKind, tables: &mut Tables) -> SqlResult<CompiledKind> {
-        Ok(match kind {
+        let mut compiled = match kind {
             PlanKind::Query(rel) => CompiledKind::Query(reader(plan, rel, tables)?),
             PlanKind::Insert(p) => CompiledKind::Write {
                 write: Write::insert(p, tables)?.routed(plan, kind)?,
@@ -148,7 +148,14 @@ impl CompiledKind {
             }
             PlanKind::CopyTo(p) => CompiledKind::CopyTo(reader(plan, &p.source, tables)?),
             _ => CompiledKind::Other,
-        })
+        };
+
+        if let CompiledKind::Write { write, source: Reader::Pipeline(source) } = &mut compiled
+            && let Some(source) = Arc::get_mut(source)
+        {
+            write.skip_large_values(source);
+        }
+        Ok(compiled)
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod hosted;
 mod in_cell;
+mod large;
 mod leaf;
 mod route;
 mod triggered;
@@ -456,7 +457,12 @@ impl Write {
             self.judge(cx, CheckedRow::Updated, &new).await?;
         }
         let (old_full, new_full) = (self.spread(cx, old), self.spread(cx, &new));
-        self.check(cx, checks, &new[..self.positions.len()], &new_full).await?;
+        let checked = &new[..self.positions.len()];
+        if new_full.iter().any(datum::value_format::is_reference) {
+            Box::pin(self.check_with_references(cx, checks, checked, &new_full)).await?;
+        } else {
+            self.check(cx, checks, checked, &new_full).await?;
+        }
         self.check_views(cx, &new, &new_full).await?;
 
         let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));

@@ -1,6 +1,7 @@
 //! Reads of the compiled road: one table by its indexes (or no table), then filters, projections and limits, row by row.
 
 mod append;
+mod carry;
 mod function;
 mod hosted;
 pub mod lookup;
@@ -22,6 +23,7 @@ use catalog::row::key_mapping;
 use datum::table_functions::{Rows, TableFunction};
 use datum::value::row_bytes;
 use datum::{Datum, EvalContext};
+use kv::large::UnusedColumns;
 use kv::request::ColumnIds;
 use kv::{Bytes, Key};
 use planner::Scalar;
@@ -76,6 +78,8 @@ struct ScanOp {
     /// What is needed of the values of the index's entries, and of the rows themselves.
     entry_columns: Arc<ColumnIds>,
     row_columns: Arc<ColumnIds>,
+    /// Present in the source of a write that takes references instead of these large values.
+    carried: Option<UnusedColumns>,
     /// Position in the descriptor of each fetched column.
     fetch: Vec<usize>,
     filter: Option<Scalar>,
@@ -206,6 +210,7 @@ impl ScanOp {
             travel: Travel::of(&codec, if index_join { &reads } else { &reads[..1] }),
             entry_columns: Arc::new(entry_columns),
             row_columns: Arc::new(row_columns),
+            carried: None,
             index,
             index_join,
             spans: scan.spans.clone(),
@@ -524,6 +529,7 @@ impl Cursor {
             .across_buckets(&index.codec)
             .beginning_with(self.first_page_rows(op))
             .read_by(&self.txn)
+            .carrying(op.carried)
             .with_columns(&op.entry_columns)
             .guarded(op.travel.clone().map(|travel| travel.guard(home, &self.ctx)));
         let entries = match &op.key_mapping {

@@ -356,7 +356,7 @@ impl TableCodec {
     pub(super) fn name_table(&self, error: SqlError) -> SqlError {
         super::stored::of_table(self.descriptor(), error)
     }
-    fn show_row(&self, error: SqlError, row: &[Datum], ctx: &EvalContext) -> SqlError {
+    pub(super) fn show_row(&self, error: SqlError, row: &[Datum], ctx: &EvalContext) -> SqlError {
         // A row without a key has no place to live.
         let Ok(key) = self.primary().encode_key(row) else { return error };
 
@@ -398,7 +398,11 @@ pub(super) const OUT_OF_BOUND: &str = "violates partition constraint";
 const SHOWN_CHARS_MAX: usize = 64;
 
 pub(super) fn show(value: &Datum, ty: TypeId, ctx: &EvalContext) -> String {
-    if value.is_null() { "null".to_owned() } else { text_format::output(value, ty, ctx) }
+    match value {
+        Datum::Null => "null".to_owned(),
+        _ if datum::value_format::is_reference(value) => "...".to_owned(),
+        _ => text_format::output(value, ty, ctx),
+    }
 }
 
 /// Codecs of the tables of one plan.

@@ -249,6 +249,9 @@ impl TravelPolicy for TravelPolicies {
     fn keep_columns(&self, value: &[u8], columns: &[u32]) -> Option<Bytes> {
         row::keep_columns(value, columns)
     }
+    fn large_columns(&self, value: &[u8]) -> Vec<(u32, std::ops::Range<usize>)> {
+        row::large_columns(value)
+    }
 }
 
 impl Guarded {

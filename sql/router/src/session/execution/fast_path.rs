@@ -177,7 +177,7 @@ impl Session {
 
         let Some(key) = single.key(env)? else { return single.row(None, env) };
         let txn = self.transaction();
-        let value = attended(pin!(txn.get_sole(&key))).await?;
+        let value = attended(pin!(txn.get_sole(&key, single.unused_columns()))).await?;
         single.row(value.map(|value| (key, value)), env)
     }
 

@@ -3,6 +3,8 @@
 //! A statement qualifies if the row's own entry is all that it reads and writes, whatever the values are. It must also be free of
 //! side effects, because the router runs it from the start when the cell declines.
 
+use super::large::unused_columns;
+use super::leaf::reads_any;
 use super::{Conflict, Kind, Write};
 use crate::compiled::eval::{Env, eval};
 use crate::compiled::pipeline::SingleRow;
@@ -11,6 +13,7 @@ use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
 use catalog::row::Layout;
 use datum::{Datum, TypeId};
+use kv::large::{RowView, UnusedColumns};
 use kv::update::Update;
 use kv::{Bytes, Key};
 use planner::plan::{Check, ConflictAction};
@@ -30,6 +33,7 @@ pub struct CellUpdate {
     /// The constraints of the proposed row. Only an upsert has one.
     proposed_checks: Option<Vec<Check>>,
     returning: Vec<Scalar>,
+    unused: UnusedColumns,
 }
 
 impl CellUpdate {
@@ -76,10 +80,15 @@ impl CellUpdate {
                 .cloned()
                 .collect(),
         };
+        let unused = unused_columns(codec, |position| {
+            let assigned = program.assignments.iter().map(|(_, value)| value);
+            let mut exprs = assigned.chain(&program.filter).chain(&program.checks).chain(&returning);
+            exprs.any(|expr| reads_any(expr, &[position]))
+        });
         let arguments = program.extract_arguments()?;
         let code = wire::update::encode(&program)?.into();
         let proposed_checks = matches!(write.kind, Kind::Insert { .. }).then(|| checks.clone());
-        Some(CellUpdate { codec: codec.clone(), code, arguments, proposed_checks, returning })
+        Some(CellUpdate { codec: codec.clone(), code, arguments, proposed_checks, returning, unused })
     }
 
     /// The request of one execution. `None`: something fails, and the ordinary path must decide whether the client hears of it.
@@ -101,7 +110,13 @@ impl CellUpdate {
         let values = self.arguments.iter().map(|argument| eval(argument, &row, env).ok().filter(is_small));
         let arguments = Bytes::from(wire::update::encode_arguments(values, env.ctx)?);
         let bytes = arguments.len() + if_absent.as_ref().map_or(0, Bytes::len);
-        (bytes <= VALUE_BYTES_MAX).then(|| Update { key, code: self.code.clone(), arguments, if_absent })
+        (bytes <= VALUE_BYTES_MAX).then(|| Update {
+            key,
+            code: self.code.clone(),
+            arguments,
+            if_absent,
+            unused_columns: self.unused.0,
+        })
     }
 
     /// Computes RETURNING from the entry that the cell has written.
@@ -110,7 +125,12 @@ impl CellUpdate {
     /// The entry is malformed.
     pub fn returned_for(&self, key: &Key, value: &[u8], env: Env<'_>) -> SqlResult<Vec<Datum>> {
         let mut row = vec![Datum::Null; self.codec.columns_len()];
-        self.codec.primary().decode(key, value, &vec![true; row.len()], &mut row)?;
+        self.codec.primary().decode(
+            key,
+            RowView::of(key, value).columns,
+            &vec![true; row.len()],
+            &mut row,
+        )?;
         self.returned(&row, env)
     }
 

@@ -5,7 +5,7 @@ use crate::compiled::eval::{Env, eval, passes};
 use crate::error::{SqlResult, SqlState};
 use catalog::row::INDEX_KEY_BYTES_MAX;
 use datum::Datum;
-use kv::{Bytes, Key};
+use kv::{Bytes, Key, large::UnusedColumns};
 use planner::Scalar;
 use planner::plan::ColumnConstraint;
 use std::sync::Arc;
@@ -108,11 +108,21 @@ impl SingleRow {
 
         let keys = std::slice::from_ref(&key);
         let mut found = match op.lock {
-            Some(lock) => txn.lock_many(keys, Values::All, lock.strength, lock.wait).await?,
+            Some(lock) => {
+                let (columns, unused) = (op.entry_columns.clone(), self.unused_columns());
+                let values = Values::Carrying { columns, unused, is_trimmed: false };
+                txn.lock_many(keys, values, lock.strength, lock.wait).await?
+            }
             None => txn.read_many(keys, Values::Using(op.entry_columns.clone()), None).await?,
         };
         let value = found.pop().filter(|reply| !reply.skipped).and_then(|reply| reply.value);
         self.row(value.map(|value| (key, value)), env)
+    }
+
+    /// The columns whose large values the entry may lack.
+    pub fn unused_columns(&self) -> UnusedColumns {
+        let Source::Scan(op) = &self.pipeline.source else { return UnusedColumns::default() };
+        op.carried.unwrap_or_else(|| UnusedColumns::all_except(&op.entry_columns.ids))
     }
 
     pub fn pipeline(&self) -> &Arc<Pipeline> {

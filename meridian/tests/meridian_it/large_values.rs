@@ -1,0 +1,108 @@
+//! Rows with large values in the features that need whole rows, and in queries that run in the cells.
+
+use crate::backends::session;
+use crate::backups::{add_site, job};
+use crate::cut_off::until;
+use crate::demo::Demo;
+use crate::monitoring::get;
+use crate::sql::{refused, rows, run};
+use tokio_postgres::Client;
+
+const COLUMNS: &str = "id int primary key, country text, views int check (views >= 0), body text";
+const INSERT: &str =
+    "insert into docs select id, 'DE', 0, repeat(md5(id::text), 300) from generate_series(1, 100) id";
+const IS_INTACT: &str = "body = repeat(md5(id::text), 300)";
+
+fn large_values(demo: &Demo, verb: &str) -> u64 {
+    let (metrics, name) = (get(demo, "/metrics"), format!("meridian_cell_large_values_{verb}_total"));
+    let counts = metrics.lines().filter(|line| line.starts_with(&name));
+    counts.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+}
+
+async fn assert_intact(client: &Client, table: &str) {
+    assert_eq!(
+        rows(client, &format!("select count(*) from {table} where {IS_INTACT}")).await,
+        "100",
+        "{table}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn triggers_jobs_backups_and_columnar_replicas_get_whole_rows() {
+    let (demo, folder) = (Demo::start(), tempfile::tempdir().unwrap());
+    let admin = &session(&demo, 0, "app").await.0;
+    run(admin, "create database library").await;
+    add_site(admin, "", folder.path()).await;
+    let client = &session(&demo, 0, "library").await.0;
+    run(client, &format!("create table docs ({COLUMNS}); create table seen (id int, body text)")).await;
+    run(client, INSERT).await;
+    job(admin, "backup database library into location vault").await;
+
+    let error = client.batch_execute("update docs set views = -1 where id = 1").await.unwrap_err();
+    let detail = error.as_db_error().and_then(|error| error.detail()).unwrap();
+    assert!(detail.starts_with("Failing row contains (1, DE, -1, c4ca4238"), "{detail}");
+
+    for sql in [
+        "create function see() returns trigger language plpgsql as $$ begin insert into seen values (old.id, old.body); return new; end $$",
+        "create trigger see before update on docs for each row execute function see()",
+        "update docs set views = 1",
+        "drop trigger see on docs",
+    ] {
+        run(client, sql).await;
+    }
+    assert_intact(client, "seen").await;
+    let past = rows(client, "select clock_timestamp()").await;
+    run(client, "update seen set body = upper(body)").await;
+    assert_intact(client, &format!("seen as of system time '{past}'")).await;
+
+    run(client, "update docs set views = 2").await;
+    job(admin, "backup database library into location vault with incremental").await;
+    let written = large_values(&demo, "written");
+    job(admin, "restore database library from location vault with new_db_name = 'again'").await;
+    assert!(large_values(&demo, "written") >= written + 200, "a restore separates the values too");
+    assert_intact(&session(&demo, 0, "again").await.0, "docs").await;
+
+    for sql in [
+        "create unique index on docs (md5(body))",
+        "alter table docs alter views type numeric",
+        "create policy module spread from builtin 'hash-buckets' with (buckets = 4)",
+        "alter table docs set shard by spread(id) rest before switch",
+        "alter table docs reshard complete",
+        "alter table docs set columnar replica 1",
+    ] {
+        run(client, sql).await;
+        run(client, "update docs set views = views + 1 where id <= 5").await;
+        assert_intact(client, "docs").await;
+    }
+    until(client, "select bool_and(progress = 1 and available) from meridian_catalog.columnar_replicas", "t")
+        .await;
+    run(client, "update docs set views = 0 where id = 9").await;
+    run(client, "set meridian.read_from = 'columns'").await;
+    assert_intact(client, "docs").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_document_that_must_stay_is_not_read_for_another_region_and_moves_with_its_row() {
+    let demo = Demo::start();
+    let create = r#"create database library primary region "eu-west" regions "us-east", "ap-south""#;
+    run(&session(&demo, 0, "app").await.0, create).await;
+    let (eu, us) = (&session(&demo, 0, "library").await.0, &session(&demo, 1, "library").await.0);
+    run(eu, "create policy module home from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'body')").await;
+    run(eu, &format!("create table docs ({COLUMNS}) residency home (country)")).await;
+    run(eu, INSERT).await;
+    run(eu, "analyze docs").await;
+
+    let before = ["read", "written"].map(|verb| large_values(&demo, verb));
+    run(eu, "update docs set views = id where country = 'DE'").await;
+    assert_eq!(rows(us, "select sum(views) from docs").await, "5050");
+    assert_eq!(rows(us, "select id, country from docs order by views desc limit 1").await, "100|DE");
+    refused(us, "select body from docs where id = 1", "42501", "body").await;
+    assert_eq!(["read", "written"].map(|verb| large_values(&demo, verb)), before);
+
+    run(eu, &format!("create table spread ({COLUMNS}) locality regional by row")).await;
+    run(eu, &INSERT.replace("docs", "spread")).await;
+    run(us, "begin; update spread set views = 1").await;
+    assert_intact(us, "spread").await;
+    run(us, "update spread set meridian_region = 'us-east' where id <= 10; commit").await;
+    assert_intact(eu, "spread").await;
+}

@@ -1,0 +1,133 @@
+//! Decides which large values an UPDATE or DELETE need not read (`kv::large`).
+//!
+//! Such a column arrives as an opaque reference, which an UPDATE writes back unchanged. No expression, trigger or index may see a
+//! reference, and it is valid only under its row's key. A statement that cannot guarantee this reads whole rows.
+
+use super::leaf::reads_any;
+use super::{Kind, Write, WriteContext};
+use crate::compiled::pipeline::Pipeline;
+use crate::compiled::table::{IndexEntry, TableCodec};
+use crate::error::SqlResult;
+use catalog::descriptor::ElementState;
+use datum::{Datum, TypeId};
+use kv::large::UnusedColumns;
+use planner::Scalar;
+use planner::plan::Check;
+
+impl Write {
+    /// Lets the source skip the large values that neither it nor this write uses.
+    pub(crate) fn skip_large_values(&self, source: &mut Pipeline) {
+        let Some((mut used, filtered)) =
+            self.used_positions().zip(source.filtered_positions(&self.codec, &self.positions))
+        else {
+            return;
+        };
+        used.extend(filtered);
+        source.carry(unused_columns(&self.codec, |position| used.contains(&position)));
+    }
+
+    /// The positions in the descriptor of the columns whose values the write uses. `None`: it needs whole rows.
+    fn used_positions(&self) -> Option<Vec<usize>> {
+        let (codec, table) = (&self.codec, self.codec.descriptor());
+        let (assignments, checks, returning): (&[(usize, Scalar)], &[Check], _) = match &self.kind {
+            Kind::Update { assignments, checks, returning } => {
+                (assignments.as_slice(), checks.as_slice(), returning)
+            }
+            Kind::Delete { returning } => (Default::default(), Default::default(), returning),
+            Kind::Insert { .. } => return None,
+        };
+        let passes_rows_on = !table.triggers.is_empty()
+            || table.watched_residency.is_some()
+            || !codec.mirrors.is_empty()
+            || codec.resharded.is_some()
+            || self.routes.is_some()
+            || !self.row_checks.is_empty()
+            || self.is_through_view()
+            || self.asks_queries();
+        if passes_rows_on {
+            return None;
+        }
+
+        let assigned =
+            assignments.iter().map(|(at, _)| *at).chain(self.generated.iter().map(|own| own.column));
+        let assigned: Vec<usize> =
+            assigned.map(|at| self.positions.get(at).copied()).collect::<Option<_>>()?;
+        if assigned.iter().any(|position| codec.primary().carries(*position, Some(&[]))) {
+            return None;
+        }
+
+        let exprs: Vec<&Scalar> = (assignments.iter().map(|(_, value)| value))
+            .chain(self.generated.iter().map(|own| &own.value))
+            .chain(checks.iter().map(|check| &check.condition))
+            .chain(returning.iter().flat_map(|returning| &returning.exprs))
+            .collect();
+        // An update does not compute the entries of an index whose inputs stay the same.
+        let is_skipped = |index: &IndexEntry| {
+            matches!(self.kind, Kind::Update { .. })
+                && index.is_computed()
+                && index.state == ElementState::Public
+                && !assigned.iter().any(|position| index.codec.depends_on(*position))
+        };
+        let is_used = |&(at, position): &(usize, usize)| {
+            exprs.iter().any(|expr| reads_any(expr, &[at]))
+                || table.foreign_keys.iter().any(|key| key.column_ids.contains(&table.columns[position].id))
+                || codec.indexes[1..].iter().any(|index| {
+                    index.codec.covers(position) || (index.codec.depends_on(position) && !is_skipped(index))
+                })
+        };
+        Some(
+            self.positions
+                .iter()
+                .copied()
+                .enumerate()
+                .filter(is_used)
+                .map(|(_, position)| position)
+                .collect(),
+        )
+    }
+
+    /// As `check`, for a row with references. The check of its origin and the detail of an error need the values.
+    pub(super) async fn check_with_references(
+        &self,
+        cx: &WriteContext,
+        checks: &[Check],
+        row: &[Datum],
+        full: &[Datum],
+    ) -> SqlResult<()> {
+        if cx.confined.is_some() {
+            return self.check(cx, checks, row, &self.whole_row(cx, full).await?).await;
+        }
+        match self.check(cx, checks, row, full).await {
+            Err(error)
+                if !error.0.failing_row.is_empty()
+                    && error.0.table.as_ref() == Some(&self.codec.descriptor().name) =>
+            {
+                let whole = self.whole_row(cx, full).await?;
+                Err(self.codec.show_row(error, &whole, &cx.eval))
+            }
+            checked => checked,
+        }
+    }
+
+    async fn whole_row(&self, cx: &WriteContext, full: &[Datum]) -> SqlResult<Vec<Datum>> {
+        let primary = self.codec.primary();
+        let key = primary.encode_key(full)?;
+        let value = cx.txn.fill_large_values(&key, primary.encode_value(full)).await?;
+
+        let wanted: Vec<bool> = full.iter().map(datum::value_format::is_reference).collect();
+        let mut whole = full.to_vec();
+        primary.decode(&key, &value, &wanted, &mut whole)?;
+        Ok(whole)
+    }
+}
+
+/// The columns that may stay references. The row codec itself uses the key's columns and the values of user-defined types.
+pub(super) fn unused_columns(codec: &TableCodec, is_used: impl Fn(usize) -> bool) -> UnusedColumns {
+    let used = codec.descriptor().columns.iter().enumerate().filter(|(position, column)| {
+        is_used(*position)
+            || codec.primary().carries(*position, Some(&[]))
+            || column.enum_id().is_some()
+            || TypeId(column.type_oid).catalog_type().is_some()
+    });
+    UnusedColumns::all_except(&used.map(|(_, column)| column.id).collect::<Vec<_>>())
+}
