@@ -227,3 +227,32 @@ async fn the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_
     job(&admin, &format!("drop backup series '{}' in location vault", events[0][6])).await;
     assert_eq!(data_files(home.path()).len(), 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_restores_either_side_of_a_large_truncate() {
+    let (demo, home) = (Demo::start(), tempfile::tempdir().unwrap());
+    let admin = session(&demo, 0, "app").await.0;
+    run(&admin, "create database shop").await;
+    run(&admin, &format!("create backup location vault at 'file://{}'", home.path().display())).await;
+    let shop = session(&demo, 0, "shop").await.0;
+    run(&shop, "create table t (id int primary key, v int unique)").await;
+    run(&admin, &format!("create backup schedule s for database shop into location vault with {QUICK_LOG}"))
+        .await;
+    until_status(&admin, "last_full is not null").await;
+
+    run(&shop, "insert into t select i, i from generate_series(1, 1001) i").await;
+    run(&shop, "insert into t values (0, 0); truncate t; insert into t values (1, 2)").await;
+    run(&shop, "insert into t values (2, 1)").await;
+    let after = now(&shop).await;
+    until_status(&admin, &format!("last_restorable > '{after}'")).await;
+    run(&admin, "drop backup schedule s").await;
+
+    let events = table(&admin, EVENTS).await;
+    let listed: Vec<String> = events.iter().map(|row| row[2..5].join("|")).collect();
+    assert_eq!(listed, ["truncate|public.t|NULL"]);
+    for (name, moment, count) in [("early", &events[0][5], "1001"), ("late", &after, "2")] {
+        let options = format!("as of system time '{moment}' with new_db_name = '{name}'");
+        job(&admin, &format!("restore database shop from location vault {options}")).await;
+        assert_eq!(rows(&session(&demo, 0, name).await.0, "select count(*) from t").await, count);
+    }
+}

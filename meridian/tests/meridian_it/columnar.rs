@@ -138,6 +138,13 @@ async fn changes_of_the_table_reach_its_copy(demo: &Demo, client: &Client) {
 
     run(client, "truncate plain").await;
     assert_eq!(both_ways(client, "plain").await, "");
+
+    // A large table gets a new index instead.
+    run(client, "insert into plain (id) select generate_series(1, 1001)").await;
+    run(client, "truncate plain; insert into plain values (7, 1, 'new')").await;
+    assert_eq!(both_ways(client, "plain").await, "7|1.00|new");
+    until_built(client).await;
+    assert_read_from_copies(demo, client, "plain").await;
 }
 
 /// The rows lie in three voters and in a replica of each other region.

@@ -48,7 +48,6 @@ async fn truncate_waits_for_writers(scene: &Scene) {
         assert_eq!(rows(&scene.one, "table log").await, "2", "{first}");
     }
 
-    // The first attempt has scanned `log` when it waits for the row, so only a second one can commit.
     in_turn(scene, "insert into log values (3); delete from leaf", "truncate log, leaf").await;
     assert_eq!(rows(&scene.one, "select count(*) from log").await, "0");
 }

@@ -154,8 +154,8 @@ async fn a_notice_names_a_writer_that_outlasts_a_lease(demo: &Demo) {
 }
 
 async fn a_notice_names_the_writer_that_truncate_waits_for(demo: &Demo) {
-    let s =
-        until_notice(demo, "emptied", [UPDATE, "truncate t", "commit"], r#"holds a row of table "t""#).await;
+    let steps = ["select * from t for update", "truncate t", "commit"];
+    let s = until_notice(demo, "emptied", steps, r#"holds a row of table "t""#).await;
     assert_eq!(rows(&s.watcher, "select count(*) from t").await, "0");
 }
 

@@ -1,8 +1,8 @@
 //! Finds the commits that have destroyed data, so that an administrator can choose the moment to restore.
 //!
-//! Drops follow from the history of the catalog. Deletions are counted while a site writes its layers, as the tombstones that one
-//! timestamp has in a primary index. TRUNCATE writes the same tombstones, so it appears as a deletion. The worker adds up the counts
-//! of all sites, and stores the events in every site's root, where they last as long as the backup.
+//! Drops and truncations follow from the history of the catalog. Deletions are counted while a site writes its layers, as the tombstones
+//! that one timestamp has in a primary index. TRUNCATE of a small table writes the same tombstones, so it appears as a deletion. The worker
+//! adds up the counts of all sites, and stores the events in every site's root, where they last as long as the backup.
 
 use crate::history::{History, is_open};
 use crate::order::{Deletion, Event};
@@ -13,7 +13,7 @@ use kv::{Timestamp, key};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// A root records this many drops, and as many deletions.
+/// A root records this many drops, as many truncations, and as many deletions.
 const EVENTS_MAX: usize = 500;
 /// A root records this many deletions of one table, so that a busy queue does not displace those of other tables.
 const TABLE_DELETIONS_MAX: usize = 20;
@@ -92,6 +92,23 @@ pub fn drops(history: &History) -> Vec<Event> {
     events.sort();
     events.truncate(EVENTS_MAX);
     events
+}
+
+/// Lists the tables whose indexes TRUNCATE has replaced within a history. If there are too many, each table's earliest come first.
+pub fn truncations(history: &History) -> Vec<Event> {
+    let (mut ranked, mut counts) = (Vec::new(), BTreeMap::<(String, String), usize>::new());
+    for (at, old, new) in history.changes() {
+        if let (DescriptorKind::Table(before), Some(DescriptorKind::Table(after))) = (old, new)
+            && before.truncations != after.truncations
+            && let Some(event) = describe(history, old, at)
+        {
+            let count = counts.entry((event.database.clone(), event.object.clone())).or_default();
+            *count += 1;
+            ranked.push((*count, Event { kind: "truncate".to_owned(), ..event }));
+        }
+    }
+    ranked.sort();
+    ranked.into_iter().take(EVENTS_MAX).map(|(_, event)| event).collect()
 }
 
 fn is_live(object: &DescriptorKind) -> bool {

@@ -42,7 +42,7 @@ pub struct Event {
     pub kind: String,
     #[prost(string, tag = "4")]
     pub object: String,
-    /// The number of deleted rows; 0 for a drop.
+    /// The number of deleted rows; 0 for a drop or a truncation.
     #[prost(uint64, tag = "5")]
     pub rows: u64,
 }

@@ -60,7 +60,7 @@ pub async fn plan(
             None => return Ok(None),
         }
     }
-    step.about.events = events::drops(&history);
+    step.about.events = [events::drops(&history), events::truncations(&history)].concat();
     Ok(Some(step))
 }
 

@@ -9,12 +9,13 @@ use crate::lease::Use;
 use crate::proposal::{self, Pretence};
 use crate::publish::{Publisher, Users};
 use crate::rows::locks::Lock;
-use crate::seam::{Forecast, Obstacle};
+use crate::seam::{DdlSession, Forecast, Obstacle};
 use crate::statement::Statement;
 use crate::transaction::SchemaTransaction;
 use catalog::Feature;
 use catalog::job::JobDetails;
 use kv::{TxnId, request::WaitPolicy};
+use planner::TableRef;
 use planner::parse::ddl::Ddl;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -47,8 +48,11 @@ pub async fn forecast(
     publisher: &Publisher,
 ) -> SqlResult<Forecast> {
     let emptied = truncate::tables_of(statement.session, statement.ddl, &mut Vec::new())?;
+    let pinned_table_ids = emptied_row_by_row(statement, &emptied).await?;
+    let session = &DdlSession { pinned_table_ids, ..statement.session.clone() };
     let domiciles = Pretence::over(statement.desk.domiciles);
-    let statement = &Statement { desk: Desk { domiciles: &domiciles, ..statement.desk }, ..*statement };
+    let statement =
+        &Statement { desk: Desk { domiciles: &domiciles, ..statement.desk }, session, ..*statement };
     let (edit, ran) = statement.dry_run(schema).await?;
     let mut obstacles: BTreeSet<Obstacle> = edit.run.jobs_ahead.iter().copied().map(Obstacle::Job).collect();
     if ran.is_err() && !obstacles.is_empty() {
@@ -69,7 +73,8 @@ pub async fn forecast(
     let (row_work, mut uses) = of_jobs(&edit, schema);
     let mut work = Vec::new();
     for table in emptied {
-        work.push(rows_line(statement, "Deletes", table.id).await?);
+        let verb = if session.pinned_table_ids.contains(&table.id) { "Deletes" } else { "Discards" };
+        work.push(rows_line(statement, verb, table.id).await?);
         uses.push(Use::write(table.id));
     }
     for (id, kind) in row_work {
@@ -100,6 +105,20 @@ pub async fn forecast(
     obstacles.extend(transactions_ahead(&edit, uses, publisher).await?);
     let proposal = if has_plan { Some(Box::pin(proposal::of(&edit, schema)).await?) } else { None };
     Ok(Forecast { work, obstacles, proposal })
+}
+
+/// Predicts which of its tables a TRUNCATE would not give new indexes.
+async fn emptied_row_by_row(statement: &Statement<'_>, tables: &[TableRef]) -> SqlResult<BTreeSet<u32>> {
+    let (desk, catalog) = (statement.desk, &*statement.session.catalog);
+    let mut ids = BTreeSet::new();
+    for table in tables {
+        let parts = Inspector { db: desk.db, catalog }.estimate(table.id, &table.descriptor.primary).await?;
+        let is_small = parts.iter().sum::<u64>() <= desk.small_table_rows_max;
+        if is_small || !truncate::can_replace_indexes(&catalog.snapshot, table.id) {
+            ids.insert(table.id);
+        }
+    }
+    Ok(ids)
 }
 
 /// The heaviest work on each table, and the uses that the steps of the statement's jobs wait for.

@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use planner::calls::Wait;
 use planner::parse::ddl::Ddl;
 use planner::parse::ddl::backup::BackupStatement;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
@@ -32,6 +33,8 @@ pub struct DdlSession {
     /// The session can still run the whole transaction again, as `DeferredLocks` needs.
     pub may_defer_locks: bool,
     pub checked_by: CheckedBy,
+    /// TRUNCATE keeps the indexes of these tables, and deletes their rows instead.
+    pub pinned_table_ids: BTreeSet<u32>,
     pub catalog: Arc<SessionCatalog>,
     pub eval: EvalContext,
     /// Passes the wait of a suspended expression to the session, which replies when it is over. `None` if no session serves them.
@@ -65,7 +68,7 @@ pub struct DdlOutcome {
 pub struct Forecast {
     /// One line for each table whose rows it touches, or that there is none.
     pub work: Vec<String>,
-    pub obstacles: std::collections::BTreeSet<Obstacle>,
+    pub obstacles: BTreeSet<Obstacle>,
     /// Of a statement that says where rows lie.
     pub proposal: Option<catalog::moves::Proposal>,
 }

@@ -1,6 +1,6 @@
 //! Runs one schema change until it has run on the newest catalog under its locks.
 
-use crate::ddl;
+use crate::ddl::{self, truncate};
 use crate::editor::{Desk, Editor, Run};
 use crate::publish::DeferredLocks;
 use crate::rows::locks::Lock;
@@ -31,8 +31,43 @@ impl Statement<'_> {
     /// For the client.
     pub async fn execute(&self, schema: &mut SchemaTransaction) -> SqlResult<DdlOutcome> {
         let start = self.txn.savepoint();
-        let outcome = self.run_until_current(schema, start).await;
+        let outcome = match self.ddl {
+            Ddl::Truncate { .. } => Box::pin(self.truncate(schema, start)).await,
+            _ => self.run_until_current(schema, start).await,
+        };
         self.txn.release(start);
+        outcome
+    }
+
+    /// A retry locks the tables and waits for their writers, so a failed attempt must not go on blocking them.
+    async fn truncate(&self, schema: &mut SchemaTransaction, start: Savepoint) -> SqlResult<DdlOutcome> {
+        let outcome = self.delete_or_replace(schema).await;
+        if matches!(&outcome, Err(error) if error.retry() != Retry::Never) {
+            schema.take_back_abandoned(self.desk.db).await?;
+            self.txn.rollback_to(start)?;
+        }
+        outcome
+    }
+
+    /// Deletes the rows of small tables, and edits the catalog only if large tables or sequences remain.
+    async fn delete_or_replace(&self, schema: &mut SchemaTransaction) -> SqlResult<DdlOutcome> {
+        let (mut notices, rows_max) = (Vec::new(), self.desk.small_table_rows_max);
+        let tables = truncate::tables_of(self.session, self.ddl, &mut notices)?;
+        let emptied_ids = truncate::empty_small_tables(self.txn, self.session, &tables, rows_max).await?;
+        if tables.iter().all(|table| emptied_ids.contains(&table.id))
+            && truncate::restarted_sequences(&self.session.catalog.snapshot, self.ddl, &tables).is_empty()
+        {
+            return Ok(DdlOutcome { tag: truncate::TAG.to_owned(), notices, ..Default::default() });
+        }
+
+        // A trigger may have put restricted values into the statement's text, and all regions store the description of a job.
+        let names: Vec<&str> = tables.iter().map(|table| table.descriptor.name.as_str()).collect();
+        let statement = format!("TRUNCATE {}", names.join(", ")).into();
+        let session = &DdlSession { statement, pinned_table_ids: emptied_ids, ..self.session.clone() };
+
+        let after_deletions = self.txn.savepoint();
+        let outcome = Statement { session, ..*self }.run_until_current(schema, after_deletions).await;
+        self.txn.release(after_deletions);
         outcome
     }
 

@@ -152,10 +152,6 @@ impl CatalogStore for KvCatalogStore {
         statement: &'a Ddl,
     ) -> BoxFuture<'a, SqlResult<DdlOutcome>> {
         Box::pin(async move {
-            let mut notices = Vec::new();
-            if let Some(tag) = ddl::truncate::run(txn, session, statement, &mut notices).await? {
-                return Ok(DdlOutcome { tag: tag.to_owned(), notices, ..Default::default() });
-            }
             let desk = self.desk();
             Statement { desk, txn, session, ddl: statement }.execute(schema).await
         })

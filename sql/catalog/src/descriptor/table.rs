@@ -57,6 +57,9 @@ pub struct TableDescriptor {
     /// The first index id of the current epoch; 0: no repair has skipped any.
     #[prost(uint32, tag = "1031")]
     pub index_id_min: u32,
+    /// How often TRUNCATE has replaced its indexes. Backups use it to tell a truncation from a rewrite.
+    #[prost(uint32, tag = "1076")]
+    pub truncations: u32,
     #[prost(message, repeated, tag = "11")]
     pub grants: Vec<Grant>,
     /// REGIONAL BY TABLE: the domicile of its rows.

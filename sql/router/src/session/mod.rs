@@ -394,6 +394,7 @@ impl Session {
             in_block: self.in_block(),
             is_repeated: self.attempt > 1,
             checked_by: schema::CheckedBy::Editor,
+            pinned_table_ids: Default::default(),
             may_defer_locks: self.txn.may_defer_locks && self.attempt == 1,
             catalog: catalog.clone(),
             eval: self.eval_context(),

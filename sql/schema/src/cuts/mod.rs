@@ -27,6 +27,6 @@ pub use by_size::GroupSplits;
 pub(crate) use committed::NewCuts;
 pub use keys::{CUTS_MAX, Cut, convert_key_value, cuts_at, too_many_cuts};
 pub use lasting::must_last;
-pub use release::{release, release_within};
+pub use release::{permanent_split_points, release, release_within};
 pub use send::{split, split_until};
 pub use shard_key::with_shard_key;

@@ -7,6 +7,7 @@ use kv::request::LookupRange;
 use kv::reshape::{Order, Release, Reshape};
 use kv::{Key, RangeDescriptor, Reply, Request, Span, Timestamp, key, outline};
 use prost::Message;
+use std::collections::BTreeSet;
 use tables::error::SqlResult;
 use txn::{Db, ScanOptions, TxnError};
 
@@ -35,6 +36,17 @@ pub async fn release_within(db: &Db, within: &Span, bytes_min: usize) -> SqlResu
         }
     }
     send(db, orders).await
+}
+
+/// The split points without an expiration inside the index with this prefix. A domicile that hides its keys shows none.
+///
+/// # Errors
+/// The domicile does not answer.
+pub async fn permanent_split_points(db: &Db, prefix: &[u8]) -> SqlResult<BTreeSet<Key>> {
+    let ranges = ranges_in(db, &Span::prefix(prefix)).await?;
+    let starts =
+        ranges.into_iter().filter(|range| range.kept_until().is_none()).map(|range| range.span.start);
+    Ok(starts.filter(|key| key.len() > prefix.len() && key.starts_with(prefix)).collect())
 }
 
 /// The ranges that end within a span or with it, and the one that holds its end.

@@ -39,6 +39,12 @@ pub async fn execute(
     let ddl = &*settled;
 
     let tag = edits(edit, domiciles, modules, ddl)?.await?;
+    edit.outcome.tag = tag.to_owned();
+    // TRUNCATE changes no definition, so no rule may refuse it.
+    if matches!(ddl, Ddl::Truncate { .. }) {
+        return Ok(());
+    }
+
     Box::pin(types::literals::settle_names(edit, &missing)).await?;
     Box::pin(types::follow(edit, &before)).await?;
     Box::pin(routines::follow(edit, &before)).await?;
@@ -47,7 +53,6 @@ pub async fn execute(
     attached::run_declared(edit, Effects::of(ddl)).await?;
 
     cascades::gather_notices(edit);
-    edit.outcome.tag = tag.to_owned();
     Ok(())
 }
 
@@ -121,10 +126,7 @@ fn edits<'a>(
             tagged("ALTER TABLE", alter_statement::alter(edit, name, *if_exists, actions)),
         Ddl::AlterPartition(statement) => Box::pin(partitions::alter_partition(edit, statement)),
         Ddl::Reshard(statement) => Box::pin(reshard::execute(edit, statement)),
-        // The session deletes the rows: see `truncate`.
-        Ddl::Truncate { restart_identity: false, .. } => tagged("TRUNCATE TABLE", async { Ok(()) }),
-        Ddl::Truncate { names, cascade, .. } =>
-            tagged("TRUNCATE TABLE", truncate::restart_identities(edit, names, Dependents::of(*cascade))),
+        Ddl::Truncate { .. } => tagged(truncate::TAG, truncate::edit_catalog(edit, ddl)),
         Ddl::DropTable { names, if_exists, cascade } =>
             tagged("DROP TABLE", table::drop_all(edit, names, *if_exists, Dependents::of(*cascade))),
         Ddl::View(statement) => Box::pin(views::execute(edit, statement)),

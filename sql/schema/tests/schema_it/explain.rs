@@ -136,7 +136,7 @@ fn big_tables_are_estimated_whatever_their_keys() {
 
             let line = client.lines(&format!("EXPLAIN TRUNCATE {name}")).await.remove(0);
             let rows =
-                line.strip_prefix("Deletes about ").and_then(|rest| rest.split(' ').next()?.parse().ok());
+                line.strip_prefix("Discards about ").and_then(|rest| rest.split(' ').next()?.parse().ok());
             assert!(rows.is_some_and(|rows: u64| (12_500..50_000).contains(&rows)), "{line}");
         }
     });

@@ -191,7 +191,7 @@ fn truncate_goes_on_waiting_for_a_locked_row_when_its_lease_moves() {
         let (id, table) = world.tables().await.remove(0);
         let key = kv::key::index_span(OPEN, id, table.primary.id).start;
 
-        holder.lines("BEGIN; UPDATE t SET v = 7 WHERE id = 2").await;
+        holder.lines("BEGIN; SELECT v FROM t WHERE id = 2 FOR UPDATE").await;
         let move_leases_and_commit = async {
             let mut moves = 0;
             for store in world.cluster.stores() {
@@ -204,7 +204,7 @@ fn truncate_goes_on_waiting_for_a_locked_row_when_its_lease_moves() {
             assert!(moves >= 2, "{moves}");
 
             sleep(2 * SETTLE).await;
-            holder.lines("COMMIT").await;
+            holder.lines("UPDATE t SET v = 7 WHERE id = 2; COMMIT").await;
         };
         tokio::join!(emptier.lines("TRUNCATE t"), move_leases_and_commit);
         assert_eq!(holder.lines("SELECT v FROM t WHERE id = 2").await, [""; 0]);

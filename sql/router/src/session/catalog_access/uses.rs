@@ -2,13 +2,10 @@
 
 use crate::session::Session;
 use crate::session::ddl::rewrite::reach;
-use planner::parse::ddl::Ddl;
 use planner::plan::AccessObject;
-use planner::{CatalogView, Plan, PlanKind, Relation, policy};
-use schema::{Entered, Publisher, Use};
-use std::collections::BTreeSet;
+use planner::{Plan, PlanKind, policy};
+use schema::{Entered, Use};
 use std::sync::Arc;
-use tables::SessionCatalog;
 use tables::error::SqlResult;
 use tables::snapshot::{CatalogSnapshot, Object};
 
@@ -23,56 +20,6 @@ impl Session {
         }
 
         self.use_objects(named_by(plan, snapshot), snapshot).await
-    }
-
-    /// Other schema changes lock their objects, but TRUNCATE writes rows as a DELETE does. Returns the tables that it empties.
-    ///
-    /// # Errors
-    /// As `use_objects`.
-    pub(crate) async fn use_ddl(&mut self, ddl: &Ddl, catalog: &SessionCatalog) -> SqlResult<BTreeSet<u32>> {
-        let mut found = Vec::new();
-        if let Ddl::Truncate { names, .. } = ddl {
-            for name in names {
-                if let Some(Relation::Table(table)) = catalog.relation(name.schema.as_deref(), &name.name) {
-                    found.push(table.id);
-                }
-            }
-        }
-
-        let (mut emptied, mut above) = (BTreeSet::new(), BTreeSet::<u32>::new());
-        while let Some(id) = found.pop() {
-            if emptied.insert(id) {
-                found.extend(catalog.snapshot.references_to_rows(id).iter().map(|(child, _)| child.id));
-                if let Some(table) = catalog.snapshot.table(id) {
-                    found.extend(table.descriptor.members().iter().map(|member| member.table_id));
-                    above.extend(table.descriptor.referenced_above());
-                }
-            }
-        }
-
-        Box::pin(self.let_prepared_end(&emptied, &catalog.snapshot)).await?;
-        Box::pin(self.hold_altered_among(emptied.iter().copied().collect(), &catalog.snapshot)).await?;
-        let uses = emptied.union(&above).flat_map(|id| [Use::read(*id), Use::write(*id)]).collect();
-        self.use_objects(uses, &catalog.snapshot).await?;
-        Ok(emptied)
-    }
-
-    /// Waits for the prepared transactions that use tables which are to be emptied. A scan would push their rows past the TRUNCATE.
-    async fn let_prepared_end(&mut self, ids: &BTreeSet<u32>, snapshot: &CatalogSnapshot) -> SqlResult<()> {
-        let is_shared = |id: &u32| {
-            !self.txn.schema.has_made(*id)
-                && snapshot.table(*id).is_some_and(|table| !snapshot.is_temporary(table.descriptor.schema_id))
-        };
-        let uses: Vec<Use> = ids.iter().copied().filter(is_shared).map(Use::read).collect();
-        let Some(lease) = self.services.catalog.lease().filter(|_| !uses.is_empty()).cloned() else {
-            return Ok(());
-        };
-
-        let waiter = self.waiter();
-        if Publisher::new(lease).wait_for_prepared(uses, &waiter).await? {
-            self.transaction().refresh("a prepared transaction has changed what this one has read").await?;
-        }
-        Ok(())
     }
 
     /// For a statement that needs no objects besides those that its transaction has.

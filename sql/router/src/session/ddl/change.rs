@@ -9,18 +9,15 @@ use crate::session::execution::run::{Bound, Mode};
 use crate::session::plans::planning;
 use crate::statistics::Retyped;
 use crate::wire::Wire;
-use catalog::Feature;
-use catalog::locks::LockMode;
 use datum::SqlType;
-use datum::functions::advisory::Patience;
 use planner::Plan;
 use planner::parse::ddl::Ddl;
 use planner::parse::distribute::ReshardAction;
-use schema::{CheckedBy, DdlSession, Use};
+use schema::{CheckedBy, DdlSession};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use txn::Isolation;
 
 impl Session {
     /// Gives the statement's tag.
@@ -55,10 +52,12 @@ impl Session {
         self.check_read_only_change(ddl)?;
         let _eviction = Box::pin(evict_sessions(&self.services, catalog, ddl)).await?;
 
-        if matches!(ddl, Ddl::Truncate { .. }) {
-            Box::pin(self.lock_truncated(catalog, &bound.prepared.statement.text, ddl, mode)).await?;
-        }
-        let emptied = Box::pin(self.use_ddl(ddl, catalog)).await?;
+        let emptied = if matches!(ddl, Ddl::Truncate { .. }) {
+            Box::pin(self.use_truncated(catalog, ddl, mode)).await?
+        } else {
+            Box::pin(self.use_catalog(&catalog.snapshot)).await?;
+            BTreeSet::new()
+        };
         check_truncate(&self.portals, catalog, ddl, &emptied)?;
         let truncated = self.truncated_with_triggers(catalog, ddl, &emptied)?;
         let mut fired = None;
@@ -84,46 +83,6 @@ impl Session {
             Box::pin(self.commit()).await?;
         }
         Ok(tag)
-    }
-
-    /// Makes the writers of the tables that TRUNCATE empties wait, since any new row would fail its commit. A standalone statement
-    /// pays for these locks only after a failed attempt, and a block only if its client does not expect 40001.
-    async fn lock_truncated(
-        &mut self,
-        catalog: &Arc<SessionCatalog>,
-        text: &Arc<str>,
-        ddl: &Ddl,
-        mode: Mode,
-    ) -> SqlResult<()> {
-        let snapshot = &catalog.snapshot;
-        let needs_locks =
-            if mode.autocommit { self.attempt > 1 } else { self.isolation() == Isolation::ReadCommitted };
-        // The transaction may still be prepared, together with its locks.
-        if !needs_locks || !snapshot.cluster_version.allows(Feature::PreparedChanges) {
-            return Ok(());
-        }
-
-        let mut tables = schema::truncated_tables(&self.ddl_session(catalog, text), ddl, &mut Vec::new())?;
-        snapshot.check_answered()?;
-        tables.retain(|table| {
-            !self.txn.schema.has_made(table.id) && !snapshot.is_temporary(table.descriptor.schema_id)
-        });
-        if tables.is_empty() {
-            return Ok(());
-        }
-
-        // Waiting for the locks would deadlock with writers behind the last attempt's row locks, or with a table's holder.
-        if mode.autocommit {
-            self.begin_anew(kv::Timestamp::ZERO).await;
-        }
-        let writes: Vec<Use> = tables.iter().map(|table| Use::write(table.id)).collect();
-        self.wait_for_holders(&writes, snapshot).await?;
-
-        for table in tables {
-            self.lock_table(catalog, table.id, LockMode::Exclusive, Patience::Wait).await?;
-        }
-        self.read_present().await;
-        Ok(())
     }
 
     async fn carry_out(
@@ -214,6 +173,7 @@ impl Session {
         txn.begin_statement();
         let session = DdlSession {
             checked_by,
+            pinned_table_ids: self.pinned_table_ids(catalog, ddl),
             ..self.ddl_session(catalog, &crate::session::admin::distribute::description(ddl, text))
         };
         let outcome = Box::pin(Editing::begin(self).execute(&txn, &session, ddl)).await?;

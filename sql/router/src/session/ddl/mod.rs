@@ -3,6 +3,7 @@
 pub(super) mod copies;
 mod force_drop;
 mod editing;
+mod truncate;
 pub(super) mod change;
 pub(super) mod deferred_locks;
 pub(super) mod waits;

@@ -223,7 +223,7 @@ impl Session {
     async fn change_tables(&mut self, changes: &[Ddl], text: &Arc<str>) -> SqlResult<()> {
         for ddl in changes {
             let (catalog, ()) = self.look_up(None, |catalog| schema::look_ahead(ddl, catalog)).await?;
-            self.use_ddl(ddl, &catalog).await?;
+            self.use_catalog(&catalog.snapshot).await?;
             self.ddl(&catalog, text, ddl).await?;
         }
         Ok(())

@@ -122,6 +122,12 @@ impl Session {
         callers.chain(loops.chain(cursors).map(|rest| &*rest.compiled.plan))
     }
 
+    /// The objects that unfinished statements use, also through foreign keys. They go on by the descriptors that they have.
+    pub(crate) fn ids_in_active_use(&self, catalog: &SessionCatalog) -> Vec<u32> {
+        let uses = self.active_plans().flat_map(|plan| uses::named_by(plan, &catalog.snapshot));
+        uses.map(|used| used.id).collect()
+    }
+
     /// Call it before a nested schema change.
     ///
     /// # Errors
