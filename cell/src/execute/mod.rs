@@ -21,6 +21,8 @@ mod released;
 mod wait;
 mod skipped;
 mod waiting_updates;
+mod parked;
+mod piggyback;
 mod replicate;
 mod attempt;
 mod update;
@@ -62,6 +64,7 @@ pub struct Executor {
     /// Runs the programs of updates, which are declined without it.
     programs: std::sync::OnceLock<Arc<dyn kv::program::ProgramRunner>>,
     waiting_updates: waiting_updates::WaitingUpdates,
+    parked: parked::Parked,
 }
 
 impl Executor {
@@ -84,6 +87,7 @@ impl Executor {
             asking_skipped: Arc::default(),
             programs: Default::default(),
             waiting_updates: Default::default(),
+            parked: Default::default(),
         })
     }
 
@@ -124,6 +128,9 @@ impl Executor {
             return reply;
         }
 
+        if self.may_park(&passage) {
+            Box::pin(self.park(&passage.batch)).await;
+        }
         self.skip_replaced_intents(&mut passage);
         for _ in 0..ATTEMPTS_MAX {
             let guard = self.latch(&passage).await?;

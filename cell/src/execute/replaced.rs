@@ -34,7 +34,7 @@ impl Executor {
     }
 
     /// A failure of the store is left to the evaluation.
-    fn resolves_nothing(&self, request: &Request) -> bool {
+    pub(super) fn resolves_nothing(&self, request: &Request) -> bool {
         let Request::Conclude(r) = request else { return false };
         let is_gone = |lock: Option<LockRecord>| lock.is_none_or(|lock| lock.txn_id != r.staged_id);
         r.step() == Step::Resolve

@@ -28,7 +28,8 @@ pub(super) struct Effect {
 impl Executor {
     /// Replicates the effect, and answers.
     pub(super) async fn replicate(&self, passage: &Passage, effect: Effect) -> Result<BatchReply, KvError> {
-        let Effect { evaluation, lease, guard, tracked, mut joined } = effect;
+        let Effect { mut evaluation, lease, guard, tracked, mut joined } = effect;
+        let carried = self.piggyback(&passage.batch, &lease, &mut evaluation);
         let Evaluation {
             writes,
             blocks,
@@ -77,6 +78,7 @@ impl Executor {
             joined.end_proposal(&fate);
             drop(tracked);
             drop(guard);
+            drop(carried);
             fate
         });
         let proposing = panics::catch_async(proposing);

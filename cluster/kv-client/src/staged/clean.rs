@@ -4,7 +4,8 @@
 //! ```text
 //! commits --> a lot of intents --resolved--> a lot of votes --> removed
 //! ```
-//! A lot costs a command in each of its ranges. So it grows with their number, and votes, which are in nobody's way, gather for longer.
+//! A lot costs a call to each of its ranges, and a command unless the range is busy. So it grows with their number, and votes, which are
+//! in nobody's way, gather for longer.
 
 use super::votes::{Staged, take_step};
 use crate::Sender;

@@ -125,6 +125,10 @@ impl Cells {
     pub fn allow_lock_handover(&self) {
         self.cells.iter().for_each(Cell::allow_lock_handover);
     }
+    /// The Raft commands that all leaseholders have proposed for batches.
+    pub fn commands(&self) -> u64 {
+        self.cells.iter().map(|cell| cell.counters().proposals.load(Ordering::Relaxed)).sum()
+    }
     pub fn db(&self) -> Db {
         self.db_over(self.transport())
     }

@@ -151,6 +151,26 @@ async fn update_hot_rows(world: World) {
 }
 
 #[tokio::test(start_paused = true)]
+async fn under_load_a_commit_and_its_clean_up_cost_one_command_in_each_range() {
+    const COMMITS: u64 = 250;
+    for leases in [Leases::Together, Leases::Apart] {
+        let world = World::start(leases).await;
+        let db = world.db().await;
+        let before = world.cells.commands();
+        for n in 0..COMMITS {
+            updater(&db, &[row(16, 1), row(16, 100 + n)]).await.commit().await.unwrap();
+            sleep(Duration::from_millis(30)).await;
+        }
+        assert_eq!(world.cells.commands() - before, 2 * COMMITS, "{leases:?}");
+
+        // A commit leaves two votes and the intent of its cold row in three stores. Only those of the last seconds remain.
+        assert!((world.leftovers() as u64) < 9 * COMMITS / 2, "{} are left", world.leftovers());
+        crate::wait_for("the clean-up of idle ranges", || world.leftovers() == 0).await;
+        assert_eq!(world.values(&pair(1)).await, [COMMITS as i64, 1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_commit_stays_whole_and_is_collected_wherever_its_coordinator_stops() {
     for leases in [Leases::Together, Leases::Apart] {
         stop_at_each_step(World::start(leases).await).await;
