@@ -13,6 +13,10 @@ pub const TICK: Duration = Duration::from_millis(10);
 const LOOK_WEIGHT: f64 = 0.25;
 /// A machine with fewer idle cores is full.
 const IDLE_CORES_MIN: f64 = 0.5;
+/// A process that is throttled for this part of the time, although it uses little of its limit, shares that limit with others.
+const SHARED_THROTTLING_MIN: f64 = 0.25;
+/// A machine counts as full for so many looks, because its cells report queueing for some seconds after the load has ended.
+const FULL_LOOKS: u32 = 12;
 
 static USAGE: Mutex<Usage> = Mutex::new(Usage { load: 0.0, throttled: 0.0 });
 static REQUESTED_CORES: OnceLock<f64> = OnceLock::new();
@@ -71,21 +75,56 @@ impl Reading {
     }
 }
 
+/// Tells whether the process competes with others for its processors.
+#[derive(Default)]
+struct Contention {
+    /// Moving averages of the machine's idle cores, and of the part of its share that the process uses.
+    idle_cores: Option<f64>,
+    used: f64,
+    full_looks_left: u32,
+}
+
+impl Contention {
+    /// The figures describe the time since the last look.
+    fn look(&mut self, idle_cores: Option<f64>, used: f64, throttled: f64) {
+        let average = |before: f64, now: f64| before + (now - before) * LOOK_WEIGHT;
+        self.idle_cores = idle_cores.map(|now| average(self.idle_cores.unwrap_or(now), now));
+        self.used = average(self.used, used);
+
+        let shares_limit = throttled >= SHARED_THROTTLING_MIN && !self.uses_most_of_share();
+        let is_full = shares_limit || self.idle_cores.is_some_and(|idle| idle < IDLE_CORES_MIN);
+        self.full_looks_left = if is_full { FULL_LOOKS } else { self.full_looks_left.saturating_sub(1) };
+    }
+
+    fn is_machine_full(&self) -> bool {
+        self.full_looks_left > 0
+    }
+
+    fn uses_most_of_share(&self) -> bool {
+        self.used > 0.5
+    }
+}
+
 /// Follows the limit and the load of the process.
 pub struct CpuMeter {
     last: Reading,
     /// The number of threads that serve requests, which is fixed at the start.
     workers: usize,
-    /// The machine's idle time at the last look, and the moving average of its idle cores.
+    /// The machine's idle time at the last look.
     idle_time: Option<Duration>,
-    idle_cores: f64,
+    contention: Contention,
 }
 
 impl CpuMeter {
     /// Call it before anything is sized by `runtime::cores`.
     pub fn start() -> CpuMeter {
         let last = Reading::take(&Groups::of_process());
-        CpuMeter { last, workers: crate::workers_for(cores::count()), idle_time: None, idle_cores: 0.0 }
+        CpuMeter {
+            last,
+            workers: crate::workers_for(cores::count()),
+            idle_time: None,
+            contention: Contention::default(),
+        }
     }
 
     /// For about every second.
@@ -106,21 +145,27 @@ impl CpuMeter {
             }
         }
 
-        self.look_at_machine(now.at - earlier.at);
-
         let requested = REQUESTED_CORES.get().copied().unwrap_or(f64::INFINITY);
         let Usage { load, throttled } = now.usage_since(earlier, requested.min(self.workers as f64));
+        self.look_at_machine(earlier, now, throttled);
+
         let mut usage = USAGE.lock();
         *usage = Usage { load: usage.load + (load - usage.load) * LOOK_WEIGHT, throttled };
     }
 
-    fn look_at_machine(&mut self, elapsed: Duration) {
-        let now = std::fs::read_to_string("/proc/stat").ok().and_then(|stat| idle_time(&stat));
-        let Some((before, now)) = std::mem::replace(&mut self.idle_time, now).zip(now) else { return };
+    fn look_at_machine(&mut self, earlier: Reading, now: Reading, throttled: f64) {
+        let in_cores = |time: Duration| time.div_duration_f64((now.at - earlier.at).max(TICK));
+        let idle = std::fs::read_to_string("/proc/stat").ok().and_then(|stat| idle_time(&stat));
+        let idle_times = std::mem::replace(&mut self.idle_time, idle).zip(idle);
+        let idle_cores = idle_times.map(|(before, after)| in_cores(after.saturating_sub(before)));
 
-        let idle_cores = now.saturating_sub(before).div_duration_f64(elapsed.max(TICK));
-        self.idle_cores += (idle_cores - self.idle_cores) * LOOK_WEIGHT;
-        cores::set_machine_full(self.idle_cores < IDLE_CORES_MIN);
+        self.contention.look(
+            idle_cores,
+            in_cores(now.used.saturating_sub(earlier.used)) / now.share,
+            throttled,
+        );
+        cores::set_machine_full(self.contention.is_machine_full());
+        cores::set_uses_most_of_share(self.contention.uses_most_of_share());
     }
 }
 
@@ -178,6 +223,25 @@ mod tests {
         // Brief stops in every period, and one stop on many processors.
         assert_eq!(usage_of(1.0, 250, 1_000, 125), Usage { load: 0.25, throttled: 0.125 });
         assert_eq!(usage_of(1.0, 250, 125, 5_000), Usage { load: 0.25, throttled: 0.125 });
+    }
+
+    #[test]
+    fn a_process_tells_its_own_limit_from_one_that_it_shares() {
+        let mut contention = Contention::default();
+        let mut after = |looks: u32, idle_cores: f64, used: f64, throttled: f64| {
+            (0..looks).for_each(|_| contention.look(Some(idle_cores), used, throttled));
+            (contention.is_machine_full(), contention.uses_most_of_share())
+        };
+        assert_eq!(after(30, 1.5, 0.07, 0.0), (false, false), "a hidden limit");
+        assert_eq!(after(30, 1.5, 0.97, 0.8), (false, true), "its own limit");
+        assert_eq!(after(30, 1.5, 0.33, 0.8), (true, false), "a limit for three");
+        assert_eq!(after(30, 0.1, 0.33, 0.0), (true, false), "a machine for three");
+        assert_eq!(
+            after(10, 2.0, 0.0, 0.0),
+            (true, false),
+            "a pause, in which the cell still reports queueing"
+        );
+        assert_eq!(after(10, 2.0, 0.0, 0.0), (false, false));
     }
 
     #[test]

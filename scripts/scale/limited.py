@@ -1,5 +1,6 @@
 """A cluster on loopback whose cells can be limited to a share of a core."""
 
+import os
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
@@ -7,7 +8,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from cluster import Cluster, Failure, work_folder
+from cluster import BINARY, Cluster, Failure, work_folder
 
 # Up to nine cells take turns in three zones.
 ZONES = ["zone-0", "zone-1", "zone-2"] * 3
@@ -74,6 +75,21 @@ class LimitedCluster(Cluster):
                     group.rmdir()
                 except OSError:
                     time.sleep(0.1)
+
+
+@contextmanager
+def hidden_limits() -> Iterator[None]:
+    """Starts the cells in mount namespaces without the cgroup files, so that they cannot read their limits."""
+    with work_folder() as folder:
+        launcher = folder / "meridian"
+        hide = f'mount -t tmpfs none {CGROUPS} && exec "$0" "$@"'
+        launcher.write_text(f"""#!/bin/sh\nexec unshare --mount sh -c '{hide}' "{BINARY}" "$@"\n""")
+        launcher.chmod(0o700)
+        os.environ["MERIDIAN"] = str(launcher)
+        try:
+            yield
+        finally:
+            os.environ["MERIDIAN"] = BINARY
 
 
 @contextmanager

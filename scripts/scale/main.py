@@ -1,10 +1,13 @@
 """What more cells carry.
 
 grow     one cluster grows under reads and updates, and is measured at each size, with nothing done by hand
-hand     the same on the largest size, with even cuts and pinned leases
+spread   a new cluster of each size gets that load on one range; every cell must hold a lease after two minutes
+hidden   the same with cells that cannot see their limits; the machine needs half an idle core beside them
+hand     the same load on the largest size, with even cuts and pinned leases
 tpcc     one cluster grows, and is measured with order entry at each size
 ranges   the processor time of an update in 1, 32 and 256 ranges, without limits
 tenant   that of a transaction of one tenant over three distributed tables, and over three in one range
+failover how long reads and updates wait when a leaseholder is killed, by the number of busy ranges
 """
 
 import argparse
@@ -16,9 +19,10 @@ from pathlib import Path
 
 import cases
 import costs
+import failover
 import loads
 import plot
-from limited import LimitedCluster, running
+from limited import LimitedCluster, hidden_limits, running
 
 from cluster import Failure, until
 
@@ -26,6 +30,7 @@ STATEMENTS = {"read": loads.READ, "update": loads.UPDATE}
 SHORT_DEFAULTS = {"settle": 35, "grow": 65, "grow_max": 110, "seconds": 7, "rows": 50_000, "shrink": 50}
 RANGES_FOR_CELL = 2
 LOOK_S = 10
+SPREAD_S = 120
 # Longer than the driver takes for two looks.
 STILL_S = 7
 PLACED_S_MAX = 60
@@ -104,6 +109,17 @@ def add_cells(cluster: LimitedCluster, script: str, cells: int, options: argpars
     return bool(shared_s) and not failures
 
 
+def measure(rates: Rates, prefix: str, cluster: LimitedCluster, options: argparse.Namespace) -> bool:
+    """Measures each statement alone, and says whether none has failed."""
+    holds = True
+    for name, statement in STATEMENTS.items():
+        rate, failures = rate_of(cluster, statement, options)
+        note(rates, prefix + name, len(cluster.urls), rate, options)
+        holds &= not failures
+    show_leases(cluster)
+    return holds
+
+
 def grow(rates: Rates, options: argparse.Namespace) -> bool:
     both, holds = loads.on_random_row("\n".join(STATEMENTS.values()), options.rows), True
     with running(options.cells[0]) as cluster:
@@ -115,12 +131,37 @@ def grow(rates: Rates, options: argparse.Namespace) -> bool:
         for cells in options.cells:
             if cells > len(cluster.urls):
                 holds &= add_cells(cluster, both, cells, options)
-            for name, statement in STATEMENTS.items():
-                rate, failures = rate_of(cluster, statement, options)
-                note(rates, name, cells, rate, options)
-                holds &= not failures
-            show_leases(cluster)
+            holds &= measure(rates, "", cluster, options)
     return holds
+
+
+def await_spread(cluster: LimitedCluster, options: argparse.Namespace) -> bool:
+    """Runs both statements for two minutes. Says whether every cell then holds a lease, and no statement has failed."""
+    leading: set[str] = set()
+    with loads.clients(cluster, loads.on_random_row("\n".join(STATEMENTS.values()), options.rows)) as clients:
+        began = time.monotonic()
+        while (left_s := began + SPREAD_S - time.monotonic()) > 0:
+            show_use(cluster, min(LOOK_S, left_s), options.percent)
+            ranges = holders(cluster)
+            leading = set(ranges.values()) - {""}
+            print(f"  after {time.monotonic() - began:3.0f} s {len(leading)} of {len(cluster.urls)} cells lead {len(ranges)} ranges")
+        return not clients.failures() and len(leading) == len(cluster.urls)
+
+
+def spread(rates: Rates, prefix: str, options: argparse.Namespace) -> bool:
+    holds = True
+    for cells in options.cells:
+        with running(cells) as cluster:
+            loads.fill(cluster, options.rows)
+            cluster.limit(options.percent)
+            holds &= await_spread(cluster, options)
+            holds &= measure(rates, prefix, cluster, options)
+    return holds
+
+
+def hidden(rates: Rates, options: argparse.Namespace) -> bool:
+    with hidden_limits():
+        return spread(rates, "hidden ", options)
 
 
 def await_replicas(cluster: LimitedCluster) -> dict[str, list[str]]:
@@ -202,10 +243,13 @@ def main() -> None:
     rates: Rates = {}
     known = {
         "grow": partial(grow, rates),
+        "spread": partial(spread, rates, "spread "),
+        "hidden": partial(hidden, rates),
         "hand": partial(hand, rates),
         "tpcc": partial(tpcc, rates),
         "ranges": partial(costs.ranges),
         "tenant": partial(costs.tenant),
+        "failover": partial(failover.run),
     }
 
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -220,6 +264,7 @@ def main() -> None:
     option("--seconds", type=int, default=30, help="of a measurement; at least 3")
     option("--rows", type=int, default=loads.ROWS, help="of the table that is read and updated")
     option("--shrink", type=int, default=20, help="divides the sizes of the tables of order entry")
+    option("--busy-ranges", type=int, nargs="+", default=[1, 1_000], help="of the case `failover`")
     option("--plot", type=Path, default="scale.svg")
     if parser.parse_args().short:
         parser.set_defaults(**SHORT_DEFAULTS)

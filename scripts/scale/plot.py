@@ -2,7 +2,7 @@
 
 import math
 
-COLOURS = ["#1f6fb2", "#b2521f", "#2e8540"]
+COLOURS = ["#1f6fb2", "#b2521f", "#2e8540", "#7b3fa0", "#b21f5e", "#14808a", "#8a7414"]
 LEFT, RIGHT, TOP, BOTTOM = 60, 520, 20, 280
 
 

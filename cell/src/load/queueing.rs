@@ -13,8 +13,9 @@ use tokio::time::Instant;
 const SAMPLES: u32 = 120;
 /// A smaller delay of tasks may come from the timers alone.
 const LATENESS_MIN: Duration = Duration::from_millis(3);
-/// Fewer waiting requests are no queue: a few clients on a noisy machine gain nothing from more cells.
-const WAITING_REQUESTS_MIN: u128 = 4;
+/// Fewer waiting requests are no queue: a lone client on a noisy machine gains nothing from more cells. The estimate is low,
+/// because it counts one delay for each request, and a write is delayed at each step of its replication.
+const WAITING_REQUESTS_MIN: u128 = 1;
 
 /// One bit for each sample, the newest lowest.
 #[derive(Clone, Copy, Default)]

@@ -4,7 +4,10 @@
 //! with each move, and a steady load comes to rest. Processor time only says *whether* a cell gives or takes, because it includes
 //! sessions, which do not move with a lease.
 
-use super::{busy::busy_percents, leases::BUSY_PERCENT};
+use super::{
+    busy::{busy_percents, has_separate_cpu},
+    leases::BUSY_PERCENT,
+};
 use kv::{
     CellDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId,
     load::{Pattern, RangeLoad},
@@ -13,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A busy cell gives only to one that uses so much less of its processors.
 const GAP_PERCENT: u32 = 15;
+/// A cell is saturated from this share of its processors. Its figure then no longer shows how much more is asked of it.
+const SATURATED_PERCENT: u32 = 90;
 /// A move must gain this part of the giver's cost, because the figures swing.
 const MARGIN_DIVISOR: u64 = 10;
 /// While no cell of a range uses this share of its processors, its followers may move for the balance of counts.
@@ -61,6 +66,10 @@ pub struct Loads {
     /// See `busy_percents`.
     cpu_percent: BTreeMap<StoreId, u32>,
     costs_us: BTreeMap<StoreId, u64>,
+    /// The part of `costs_us` that comes from the ranges that each cell leads.
+    led_costs_us: BTreeMap<StoreId, u64>,
+    /// See `has_separate_cpu`.
+    separate: BTreeSet<StoreId>,
     /// By their first ranges.
     pub(super) units: BTreeMap<RangeId, Unit>,
     /// The units whose leaseholders keep their replicas however calm the cells are, because clients use them.
@@ -81,6 +90,8 @@ impl Loads {
             let store = StoreId(cell.store_id);
             if let Some(load) = &cell.load {
                 loads.add(store, load.cost_us);
+                loads.led_costs_us.insert(store, load.cost_us);
+                loads.separate.extend(has_separate_cpu(cell).then_some(store));
                 hot.extend(load.hot.iter().map(|range| (RangeId(range.range_id), (store, range))));
             }
         }
@@ -121,6 +132,14 @@ impl Loads {
         self.cpu(cell) >= BUSY_PERCENT
     }
 
+    pub(super) fn is_saturated(&self, cell: StoreId) -> bool {
+        self.cpu(cell) >= SATURATED_PERCENT
+    }
+
+    pub(super) fn led_cost_us(&self, cell: StoreId) -> u64 {
+        self.led_costs_us.get(&cell).copied().unwrap_or(0)
+    }
+
     /// Whether `lets_even` may say no.
     pub(super) fn matters(&self) -> bool {
         let is_working = self.cpu_percent.values().any(|cpu| *cpu >= WORKING_PERCENT);
@@ -141,6 +160,13 @@ impl Loads {
         self.add(to, cost_us);
     }
 
+    /// Counts the move of a unit's leases as done.
+    pub(super) fn shift_leases(&mut self, unit: &Unit, to: StoreId) {
+        self.shift(unit.holder, to, unit.lease_cost_us());
+        self.led_costs_us.insert(unit.holder, self.led_cost_us(unit.holder).saturating_sub(unit.cost_us));
+        *self.led_costs_us.entry(to).or_default() += unit.cost_us;
+    }
+
     pub(super) fn margin_us(&self, cell: StoreId) -> u64 {
         self.cost_us(cell) / MARGIN_DIVISOR
     }
@@ -149,8 +175,20 @@ impl Loads {
     pub(super) fn relieves(&self, from: StoreId, to: StoreId, cost_us: u64) -> bool {
         cost_us > 0
             && self.is_busy(from)
-            && self.cpu(to) + GAP_PERCENT <= self.cpu(from)
+            && self.is_calmer(to, from)
             && self.cost_us(to) + cost_us + self.margin_us(from) < self.cost_us(from)
+    }
+
+    /// Sessions that send requests as fast as they are answered fill a cell even if it leads nothing. So among saturated cells the
+    /// leases decide, unless the cells share their processors, where a move would gain nothing.
+    fn is_calmer(&self, cell: StoreId, than: StoreId) -> bool {
+        let leads_far_less = || {
+            self.is_saturated(than)
+                && self.separate.contains(&cell)
+                && self.separate.contains(&than)
+                && 2 * self.led_cost_us(cell) < self.led_cost_us(than)
+        };
+        self.cpu(cell) + GAP_PERCENT <= self.cpu(than) || leads_far_less()
     }
 
     /// Whether the balance of counts may move a replica from `old` to `new` without undoing a move by load, or delaying one.

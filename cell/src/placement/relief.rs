@@ -8,6 +8,9 @@
 //! A cut comes last, because a commit over two ranges costs more than within one. But it comes before the copies of ranges that
 //! cost little beside the one to be cut. `loads` says why this comes to rest.
 //!
+//! Halving one range at a time would take three rounds for each further cell. So while cells lead next to nothing, a saturated cell
+//! splits all its ranges that exceed an even share in the same round, and their parts then move side by side.
+//!
 //! A range whose own task fills a core is split however calm its cell is, because each half gets its own tasks.
 
 use super::{
@@ -25,6 +28,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const SWAPS_MAX: usize = 4;
 /// A cell that could cut a range copies no replica away that relieves it of less than this part of that range's cost.
 const WORTH_DIVISOR: u64 = 8;
+/// A range below this part of its cell's leases is small enough to move, however many cells wait for a share.
+const OVERSIZED_DIVISOR: u64 = 6;
 
 /// A voter that is to take the place of another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,9 +78,10 @@ pub fn advise_relief<'a>(
         piece.voters.iter().for_each(|voter| by_voter.entry(*voter).or_default().push(piece));
     }
 
-    for cell in busy {
-        round.relieve(cell, by_voter.get(&cell.store).map(Vec::as_slice).unwrap_or_default(), &may_cut);
-    }
+    let pieces_in = |cell: StoreId| by_voter.get(&cell).map(Vec::as_slice).unwrap_or_default();
+    let mut donors: Vec<Donor<'_>> =
+        busy.into_iter().map(|cell| Donor::new(cell, pieces_in(cell.store))).collect();
+    round.relieve(&mut donors, &may_cut);
     for piece in &pieces {
         round.split_saturated(piece, &may_cut);
     }
@@ -132,13 +138,43 @@ impl<'a> Piece<'a> {
     }
 }
 
+/// A busy cell, and its relief so far in this round.
+struct Donor<'a> {
+    cell: &'a CellState,
+    /// The pieces with a voter in the cell, the costliest first.
+    pieces: &'a [&'a Piece<'a>],
+    /// The cell gives nothing more once its cost has fallen to this.
+    enough_us: u64,
+    /// A replica that costs less is not worth its copy.
+    worth_us: u64,
+    swaps: usize,
+    is_relieved: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Leaseholder,
+    Follower,
+}
+
+impl<'a> Donor<'a> {
+    fn new(cell: &'a CellState, pieces: &'a [&'a Piece<'a>]) -> Donor<'a> {
+        Donor { cell, pieces, enough_us: 0, worth_us: 0, swaps: 0, is_relieved: false }
+    }
+
+    fn pieces_as(&self, role: Role) -> Vec<&'a Piece<'a>> {
+        let leads = role == Role::Leaseholder;
+        self.pieces.iter().copied().filter(|piece| (piece.unit.holder == self.cell.store) == leads).collect()
+    }
+}
+
 struct Round<'a> {
     map: Map<'a>,
     /// The live cells of each region.
     takers: BTreeMap<&'a str, Vec<&'a CellState>>,
     /// After the moves so far.
     loads: Loads,
-    /// The first ranges of the units that have moved.
+    /// The first ranges of the units that have moved, or that are split instead.
     moved: BTreeSet<RangeId>,
     relief: Relief,
 }
@@ -165,47 +201,106 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// `pieces`: those with a voter in the cell, the costliest first.
-    fn relieve(&mut self, cell: &CellState, pieces: &[&Piece<'_>], may_cut: &impl Fn(RangeId) -> bool) {
-        let (from, moved_before) = (cell.store, self.moved.len());
-        let (held, followed): (Vec<&Piece<'_>>, Vec<&Piece<'_>>) =
-            pieces.iter().copied().partition(|piece| piece.unit.holder == from);
+    /// Each means is tried for all cells before the next, because a range whose follower moves can neither split nor lose its lease.
+    fn relieve(&mut self, donors: &mut [Donor<'_>], may_cut: &impl Fn(RangeId) -> bool) {
+        for donor in donors.iter_mut() {
+            self.give_leases(donor);
+        }
 
-        // Half is enough for one round: what is written together stays together while it fits.
-        let enough_us = self.loads.cost_us(from) / 2;
-        for piece in &held {
-            if self.loads.cost_us(from) > enough_us {
-                self.move_lease(piece);
+        // If the only busy cell has given leases away, that may be enough.
+        if !matches!(&*donors, [only] if only.is_relieved) {
+            for donor in donors.iter_mut() {
+                self.split_oversized(donor, may_cut);
             }
         }
 
-        let (mut takers, swaps_max) = (self.takers_for(cell), self.relief.swaps.len() + SWAPS_MAX);
-        let mut worth_us: u64 = 0;
-        for piece in held.iter().chain(&followed) {
-            let is_due = self.loads.cost_us(from) > enough_us && self.relief.swaps.len() < swaps_max;
-            if !is_due || piece.cost_us_at(from) < worth_us {
+        for donor in donors.iter_mut() {
+            self.give_replicas(donor, Role::Leaseholder, may_cut);
+        }
+        for donor in donors {
+            self.give_replicas(donor, Role::Follower, may_cut);
+            self.split_if_stuck(donor, may_cut);
+        }
+    }
+
+    fn give_leases(&mut self, donor: &mut Donor<'_>) {
+        let (from, moved_before) = (donor.cell.store, self.moved.len());
+
+        // Half is enough for one round: what is written together stays together while it fits.
+        donor.enough_us = self.loads.cost_us(from) / 2;
+        for piece in donor.pieces_as(Role::Leaseholder) {
+            if self.loads.cost_us(from) > donor.enough_us {
+                self.move_lease(piece);
+            }
+        }
+        donor.is_relieved = self.moved.len() > moved_before;
+    }
+
+    /// Splits a saturated cell's ranges that exceed an even share of the leases, if another cell has less than half of that share.
+    fn split_oversized(&mut self, donor: &mut Donor<'_>, may_cut: &impl Fn(RangeId) -> bool) {
+        let (from, peers) = (donor.cell.store, self.peers_of(donor.cell));
+        let total_us: u64 = peers.iter().map(|peer| self.loads.led_cost_us(*peer)).sum();
+        let even_us = total_us / peers.len().max(1) as u64;
+
+        let mut takers = self.takers_for(donor.cell);
+        takers.retain(|to| 2 * self.loads.led_cost_us(*to) < even_us);
+        if takers.is_empty() || !self.loads.is_saturated(from) {
+            return;
+        }
+
+        let cost_us_max = even_us.max(self.loads.led_cost_us(from) / OVERSIZED_DIVISOR);
+        for piece in donor.pieces_as(Role::Leaseholder) {
+            if piece.unit.cost_us > cost_us_max
+                && let Some(range) = self.cut_of(piece, &takers).filter(|range| may_cut(*range))
+            {
+                self.relief.cuts.push(range);
+                self.moved.insert(piece.first.id());
+                donor.worth_us = donor.worth_us.max(piece.unit.cost_us / WORTH_DIVISOR);
+                donor.is_relieved = true;
+            }
+        }
+    }
+
+    fn give_replicas(&mut self, donor: &mut Donor<'_>, role: Role, may_cut: &impl Fn(RangeId) -> bool) {
+        let (from, mut takers) = (donor.cell.store, self.takers_for(donor.cell));
+        for piece in donor.pieces_as(role) {
+            let is_due = self.loads.cost_us(from) > donor.enough_us && donor.swaps < SWAPS_MAX;
+            if !is_due || piece.cost_us_at(from) < donor.worth_us {
                 continue;
             }
 
             if self.move_replica(piece, from, &takers) {
                 takers.sort_by_key(|to| self.loads.cost_us(*to));
-            } else if piece.unit.holder == from && self.cut_of(piece, &takers).is_some_and(may_cut) {
-                worth_us = worth_us.max(piece.unit.cost_us / WORTH_DIVISOR);
+                donor.swaps += 1;
+                donor.is_relieved = true;
+            } else if role == Role::Leaseholder && self.cut_of(piece, &takers).is_some_and(may_cut) {
+                donor.worth_us = donor.worth_us.max(piece.unit.cost_us / WORTH_DIVISOR);
             }
         }
+    }
 
-        if self.moved.len() == moved_before && held.iter().all(|piece| !piece.first.is_changing()) {
-            let cut =
-                held.iter().find_map(|piece| self.cut_of(piece, &takers).filter(|range| may_cut(*range)));
-            self.relief.cuts.extend(cut);
+    /// Splits one range of a cell that could give nothing away.
+    fn split_if_stuck(&mut self, donor: &Donor<'_>, may_cut: &impl Fn(RangeId) -> bool) {
+        let held = donor.pieces_as(Role::Leaseholder);
+        if donor.is_relieved || held.iter().any(|piece| piece.first.is_changing()) {
+            return;
         }
+
+        let takers = self.takers_for(donor.cell);
+        let cut = held.iter().find_map(|piece| self.cut_of(piece, &takers).filter(|range| may_cut(*range)));
+        self.relief.cuts.extend(cut);
+    }
+
+    /// The live cells of the same region and class.
+    fn peers_of(&self, cell: &CellState) -> Vec<StoreId> {
+        let near = self.takers.get(cell.region.as_str()).into_iter().flatten();
+        near.filter(|peer| peer.class == cell.class).map(|peer| peer.store).collect()
     }
 
     /// The cells like `cell` in its region that could take anything from it, the calmest first.
     fn takers_for(&self, cell: &CellState) -> Vec<StoreId> {
-        let near = self.takers.get(cell.region.as_str()).into_iter().flatten();
-        let able = near.filter(|to| to.class == cell.class && self.loads.relieves(cell.store, to.store, 1));
-        let mut takers: Vec<StoreId> = able.map(|to| to.store).collect();
+        let mut takers = self.peers_of(cell);
+        takers.retain(|to| self.loads.relieves(cell.store, *to, 1));
         takers.sort_by_key(|to| self.loads.cost_us(*to));
         takers
     }
@@ -223,7 +318,7 @@ impl<'a> Round<'a> {
                 to,
                 why,
             }));
-            self.loads.shift(from, to, cost_us);
+            self.loads.shift_leases(piece.unit, to);
         }
     }
 
@@ -246,7 +341,7 @@ impl<'a> Round<'a> {
 
         self.loads.shift(swap.old, swap.new, piece.unit.follower_cost_us);
         if is_holder {
-            self.loads.shift(from, swap.new, piece.unit.lease_cost_us());
+            self.loads.shift_leases(piece.unit, swap.new);
         }
         self.moved.insert(piece.first.id());
         self.relief.swaps.insert(piece.first.id(), swap);

@@ -3,6 +3,7 @@
 //! `WORLDS=5000` tries more random clusters. `CELLS` and `RANGES_FOR_CELL` size the large one, as `make bench-placement` does.
 //! `CHANGES` stands for `--changes-max`.
 
+mod saturation;
 mod sessions;
 
 use crate::wishes::range_on;
@@ -54,6 +55,8 @@ struct World {
     sessions_cost_us: u64,
     /// Requests queue in a cell that carries so much, whatever its capacity.
     queues_from_us: Option<u64>,
+    /// Changes what each cell reports of its processors.
+    report: Option<fn(&mut CellDescriptor)>,
     /// The cells that may get no lease.
     barred: Vec<StoreId>,
     pinned_to: Option<StoreId>,
@@ -166,7 +169,11 @@ impl World {
                 ..Default::default()
             }
         };
-        warm.into_iter().enumerate().map(heartbeat).collect()
+        let mut heartbeats: Vec<CellDescriptor> = warm.into_iter().enumerate().map(heartbeat).collect();
+        if let Some(report) = self.report {
+            heartbeats.iter_mut().for_each(report);
+        }
+        heartbeats
     }
 
     fn leases(&self) -> Vec<HeldLease> {

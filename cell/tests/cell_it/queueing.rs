@@ -19,6 +19,12 @@ async fn read(client: &Client, sessions: u64, rounds: u32, pause: impl AsyncFn()
     }
 }
 
+/// Makes the admission controller's timer 5 ms late, and lets it notice that before the next stall.
+async fn short_stall() {
+    advance(Duration::from_millis(15)).await;
+    tokio::task::yield_now().await;
+}
+
 fn heartbeats(cells: &Cluster) -> Vec<CellDescriptor> {
     let heartbeat = |store_id| CellDescriptor {
         store_id,
@@ -66,8 +72,10 @@ async fn a_cell_with_a_low_cpu_share_is_relieved_once_its_requests_keep_queueing
     let queue_percent = || cells.cell(1).load().unwrap().queue_percent();
     read(&client, 10, 30, async || sleep(ROUND).await).await;
     assert_eq!(queue_percent(), 0, "sessions that wait for something else");
-    read(&client, 1, 200, async || advance(Duration::from_millis(15)).await).await;
+    read(&client, 1, 200, short_stall).await;
     assert_eq!(queue_percent(), 0, "one session on a noisy machine");
+    read(&client, 5, 100, short_stall).await;
+    assert!(queue_percent() > 0, "a few sessions that wait for the processor");
 
     read(&client, 10, 100, async || advance(ROUND).await).await;
     assert!(queue_percent() > 0 && !is_relieved(&heartbeats(&cells)), "a short overload");

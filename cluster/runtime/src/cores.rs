@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 /// The bits of an `f64`. Zero: nobody has reported a share.
 static SHARE: AtomicU64 = AtomicU64::new(0);
 static IS_MACHINE_FULL: AtomicBool = AtomicBool::new(false);
+static USES_MOST_OF_SHARE: AtomicBool = AtomicBool::new(false);
 
 /// In cores, and so possibly a fraction. It changes with the limit.
 pub fn share() -> f64 {
@@ -27,13 +28,22 @@ pub fn set_limit(limit: Option<f64>) {
     SHARE.store(share_of(processors, limit).to_bits(), Relaxed);
 }
 
-/// Whether this and other processes leave no processor of the machine idle.
+/// Whether this and other processes leave no processor of the machine, or of a limit that they share, idle.
 pub fn is_machine_full() -> bool {
     IS_MACHINE_FULL.load(Relaxed)
 }
 
 pub fn set_machine_full(is_full: bool) {
     IS_MACHINE_FULL.store(is_full, Relaxed);
+}
+
+/// Whether this process alone uses more than half of its share.
+pub fn uses_most_of_share() -> bool {
+    USES_MOST_OF_SHARE.load(Relaxed)
+}
+
+pub fn set_uses_most_of_share(uses_most: bool) {
+    USES_MOST_OF_SHARE.store(uses_most, Relaxed);
 }
 
 /// The number by which libraries size themselves: the limit at the first call, rounded down.

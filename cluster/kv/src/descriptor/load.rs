@@ -34,9 +34,12 @@ pub struct CellLoad {
     pub cpu_queue_percent: u32,
     #[prost(uint32, tag = "1091")]
     pub disk_queue_percent: u32,
-    /// The cell's machine has no idle processor, whichever processes use them.
+    /// The cell's machine, or a CPU limit that it shares, has lately had no idle processor, whichever processes use them.
     #[prost(bool, tag = "1092")]
     pub is_machine_full: bool,
+    /// The cell uses more than half of the processors that it may use. Two such cells cannot be competing for the same ones.
+    #[prost(bool, tag = "1093")]
+    pub has_own_cpu: bool,
 }
 
 /// All figures are for one second.
