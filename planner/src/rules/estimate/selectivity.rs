@@ -3,7 +3,7 @@
 use super::profile::{ColumnProfile, DISTINCT, Origin, Profile};
 use crate::eval::eval;
 use crate::scalar::{RowComparison, Scalar};
-use datum::{Datum, EvalContext};
+use datum::{Datum, EvalContext, TypeId};
 
 /// Guesses for values that are not known when the plan is made.
 const OPEN_RANGE: f64 = 1.0 / 3.0;
@@ -63,17 +63,33 @@ impl ColumnProfile {
     }
 
     pub fn range(&self, low: Bound<'_>, high: Bound<'_>) -> f64 {
-        fn known(bound: Bound<'_>) -> Option<Option<(&Datum, bool)>> {
-            bound.map_or(Some(None), |(value, is_inclusive)| Some(Some((value.as_const()?, is_inclusive))))
-        }
+        let known = |bound: Bound<'_>| match bound {
+            Some((value, is_inclusive)) => Some(Some((approximate_value(value)?, is_inclusive))),
+            None => Some(None),
+        };
         let guess = match (low, high) {
             (None, None) => return self.not_null(),
             (Some(_), Some(_)) => CLOSED_RANGE.max(1.0 / self.domain),
             _ if matches!(self.origin, Origin::Aggregate) => AGGREGATE_RANGE,
             _ => OPEN_RANGE,
         };
-        self.values().and_then(|values| values.range(known(low)?, known(high)?)).unwrap_or(guess)
+        let share = self.values().and_then(|values| {
+            let bounds = [known(low)?, known(high)?];
+            let [low, high] = bounds.each_ref().map(|bound| bound.as_ref().map(|bound| (&bound.0, bound.1)));
+            values.range(low, high)
+        });
+        share.unwrap_or(guess)
     }
+}
+
+/// A constant, or a date or timestamp literal that is read at execution although only the session's time zone can change it.
+fn approximate_value(value: &Scalar) -> Option<Datum> {
+    let Scalar::CastViaText { arg, ty } = value else { return value.as_const().cloned() };
+    let text = arg.as_const()?.as_str()?.trim().to_ascii_lowercase();
+    let starts_with_year = text.bytes().take_while(u8::is_ascii_digit).count() >= 4;
+    let is_fixed = matches!(ty.id, TypeId::DATE | TypeId::TIMESTAMP | TypeId::TIMESTAMPTZ)
+        && (starts_with_year || text.ends_with("infinity"));
+    is_fixed.then(|| eval(value, &[], &[], &[], &EvalContext::default()).ok())?
 }
 
 /// The length of an array value.

@@ -59,6 +59,11 @@ impl Values<'_> {
 
     /// `None`: the values are not known.
     pub fn range(&self, low: Bound<'_>, high: Bound<'_>) -> Option<f64> {
+        // A value beyond the column's type also becomes NULL.
+        if [low, high].iter().flatten().any(|(value, _)| value.is_null()) {
+            return Some(0.0);
+        }
+
         let ColumnStatistics { common, histogram, .. } = self.statistics;
         let admits = |value: &Datum, bound: Bound<'_>, inside: Ordering| {
             bound.is_none_or(|(bound, is_inclusive)| match self.order(value, bound) {
