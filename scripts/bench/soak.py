@@ -1,6 +1,7 @@
 """Runs TPC-B on three cells until garbage collection has set in, to show whether rate, memory and disk level off.
 
-Each interval prints the rate, the peak memory of the largest cell, and the disk space and collected versions of all cells.
+Each interval prints the rate, the peak memory of the largest cell, and the CPU time, disk space and collected versions of all cells.
+The LSM tables are shown separately, because the Raft log and the journals grow to their fixed limits whatever the data.
 The end compares the last quarter of the run with the quarter before. Some disk growth remains, since each transaction adds a history row.
 The run fails if a transaction fails, the balances are wrong, replicas differ, or a cell ends.
 """
@@ -34,17 +35,19 @@ TOTALS = """select count(*), sum(delta), (select sum(abalance) from pgbench_acco
 @dataclass(frozen=True)
 class Interval:
     rate: float
+    cpu_us_per_txn: float
     memory_mib: int
     disk_mib: int
-    disk_growth_mib: int
+    tables_mib: int
     collected: int
 
 
 FIGURES: dict[str, Callable[[Interval], float]] = {
     "txn_per_s": lambda interval: interval.rate,
+    "cpu_us_per_txn": lambda interval: interval.cpu_us_per_txn,
     "peak_memory_mib": lambda interval: interval.memory_mib,
     "disk_mib": lambda interval: interval.disk_mib,
-    "disk_growth_mib": lambda interval: interval.disk_growth_mib,
+    "lsm_tables_mib": lambda interval: interval.tables_mib,
     "versions_collected": lambda interval: interval.collected,
 }
 HEADING = "".join(f"{name:>20}" for name in FIGURES)
@@ -82,15 +85,17 @@ def await_rate(pgbench: subprocess.Popen[bytes], log: Path, number: int, interva
 def watch(cluster: Cluster, pgbench: subprocess.Popen[bytes], log: Path, options: argparse.Namespace) -> list[Interval]:
     print(f"\n{'minute':20}{HEADING}")
     intervals = []
-    disk_before, collected_before = disk_mib(cluster.home), cluster.counter(COLLECTED)
+    cpu_before, collected_before = sum(cluster.cpu_s()), cluster.counter(COLLECTED)
     for number in range(options.intervals):
         with peak_memory_mib(cluster) as peaks:
             rate = await_rate(pgbench, log, number, options.interval)
         cluster.check_health()
 
-        disk, collected = disk_mib(cluster.home), cluster.counter(COLLECTED)
-        intervals.append(Interval(rate, max(peaks), disk, disk - disk_before, collected - collected_before))
-        disk_before, collected_before = disk, collected
+        cpu, collected = sum(cluster.cpu_s()), cluster.counter(COLLECTED)
+        cpu_us_per_txn = 1e6 * (cpu - cpu_before) / max(rate * options.interval, 1)
+        tables = sum(map(disk_mib, cluster.home.glob("*/state/data/keyspaces")))
+        intervals.append(Interval(rate, cpu_us_per_txn, max(peaks), disk_mib(cluster.home), tables, collected - collected_before))
+        cpu_before, collected_before = cpu, collected
         print_row(f"{(number + 1) * options.interval / 60:.1f}", means(intervals[-1:]))
     return intervals
 
