@@ -18,12 +18,19 @@ use kv::{
 struct Limits {
     keys: u64,
     bytes: u64,
+    /// The limit of each scan, which is never used up.
+    span_keys: u64,
     met: bool,
 }
 
 impl Limits {
     fn header(&self, header: &Header) -> Header {
         Header { keys_max: self.keys, bytes_max: self.bytes, ..header.clone() }
+    }
+
+    /// Whether a scan has rows left, and has not reached its own limit.
+    fn wants_more(&self, page: &ScanReply) -> bool {
+        page.resume.is_some() && (self.span_keys == 0 || (page.rows.len() as u64) < self.span_keys)
     }
 
     fn take(&mut self, rows: &[kv::reply::Row]) {
@@ -55,7 +62,12 @@ impl Distributor {
 
         // Several ranges would move the read timestamp to different times.
         let header = &Header { can_forward_read_ts: false, ..header.clone() };
-        let mut left = Limits { keys: header.keys_max, bytes: header.bytes_max, met: false };
+        let mut left = Limits {
+            keys: header.keys_max,
+            bytes: header.bytes_max,
+            span_keys: header.span_keys_max,
+            met: false,
+        };
         if requests.len() > 1 && requests.iter().all(|r| matches!(r, Request::Scan(s) if !s.reverse)) {
             return self.send_scans(call, header, requests, left, gathered).await;
         }
@@ -183,9 +195,9 @@ impl Distributor {
         let unread = |scan: &Request| ScanReply { resume: Some(scan.span()), ..Default::default() };
         let mut pages: Vec<ScanReply> = scans.iter().map(unread).collect();
 
-        while !left.met && pages.iter().any(|page| page.resume.is_some()) {
+        while !left.met && pages.iter().any(|page| left.wants_more(page)) {
             let (targets, groups): (Vec<Target>, _) =
-                self.group(call, rest_of(scans, &pages)).await?.into_iter().unzip();
+                self.group(call, rest_of(scans, &pages, &left)).await?.into_iter().unzip();
             for (group, pieces) in runs(groups) {
                 let Sent::Reply(mut reply) =
                     self.send_to(call, &targets[group], &left.header(header), &pieces).await?
@@ -226,8 +238,9 @@ fn runs(groups: Vec<Vec<Piece>>) -> Vec<(usize, Vec<Piece>)> {
 }
 
 /// What is still to be read.
-fn rest_of(scans: &[Request], pages: &[ScanReply]) -> Vec<Piece> {
-    let rest = scans.iter().zip(pages).enumerate().filter_map(|(index, (scan, page))| {
+fn rest_of(scans: &[Request], pages: &[ScanReply], left: &Limits) -> Vec<Piece> {
+    let wanted = scans.iter().zip(pages).enumerate().filter(|(_, (_, page))| left.wants_more(page));
+    let rest = wanted.filter_map(|(index, (scan, page))| {
         Some(Piece { index, request: split::with_span(scan, page.resume.clone()?) })
     });
     rest.collect()
@@ -251,7 +264,7 @@ fn add_rows(
         let Some(rest) = page.resume.take_if(|rest| rest.start == part.start) else { continue };
 
         left.take(&found.rows);
-        left.met |= found.resume.is_some();
+        left.met |= left.wants_more(&found);
         page.resume = split::resume_of(&rest, false, found.resume.as_ref(), &part);
         page.rows.extend(found.rows);
         page.deferrals.extend(found.deferrals);

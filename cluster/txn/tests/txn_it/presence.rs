@@ -258,3 +258,30 @@ async fn many_spans_are_scanned_with_one_request_for_each_range() {
     };
     assert_eq!(fewest(scan).await, 2);
 }
+
+#[tokio::test]
+async fn a_limit_for_each_span_leaves_room_for_the_later_spans() {
+    let (_cells, db) = with_parent().await;
+    split(&db, row(17, 105)).await;
+    let txn = begin(&db);
+    // The span that crosses the split has rows only in the second range.
+    let numbers = (0..100).chain(105..200);
+    for n in numbers.clone() {
+        txn.put(row(17, n), bytes(0)).await.unwrap();
+    }
+    txn.commit().await.unwrap();
+
+    let spans: Vec<Span> = (0..20).map(|n| Span::new(row(17, 10 * n), row(17, 10 * n + 10))).collect();
+    let firsts: Vec<Key> = numbers.filter(|n| n % 10 == 0 || *n == 105).map(|n| row(17, n)).collect();
+    let scan = async || {
+        let reader = begin(&db);
+        let measure = reader.measure();
+        let options = ScanOptions { keys_max: 30, span_keys_max: 1, ..Default::default() };
+        let pages = reader.scan_many(&spans, options).await.unwrap();
+        let found: Vec<Key> = pages.iter().flat_map(|page| &page.rows).map(|row| row.key.clone()).collect();
+        assert_eq!(found, firsts);
+        assert!(pages.iter().all(|page| page.resume.is_some()));
+        requests(&measure)
+    };
+    assert_eq!(fewest(scan).await, 2);
+}

@@ -215,14 +215,20 @@ impl Block<'_> {
         if self.are_far { Values::Columns(ColumnIds::clone(columns)) } else { Values::Using(columns.clone()) }
     }
 
+    fn has_sieve(&self) -> bool {
+        self.targets.iter().flatten().any(|target| target.sieve.is_some())
+    }
+
+    /// The entries of one span that are sure to fill the limit of its probe.
+    fn entries_needed(&self) -> Option<usize> {
+        Some(self.lookup.entries_max()).filter(|entries| *entries < usize::MAX && !self.has_sieve())
+    }
+
     /// Asks for the rows together with their entries, unless a limit or a sieve may discard many of the entries.
     fn entry_values(&self) -> Values {
         let op = &self.lookup.op;
         let values = self.values(&op.entry_columns);
-        let joins_all = || {
-            self.lookup.entries_max() == usize::MAX
-                && self.targets.iter().flatten().all(|target| target.sieve.is_none())
-        };
+        let joins_all = || self.lookup.entries_max() == usize::MAX && !self.has_sieve();
         match &op.key_mapping {
             Some(key_mapping) if joins_all() => {
                 values.prefetching(key_mapping.clone(), self.values(&op.row_columns))
@@ -304,9 +310,11 @@ impl Block<'_> {
     ) -> SqlResult<Vec<Found>> {
         let mut found: Vec<Found> = self.targets.iter().map(|_| Found::default()).collect();
         let (mut bytes, mut crowded_pages) = (0, 0);
+        let span_keys_max = self.entries_needed().map_or(0, |entries| entries as u64);
         while !spans.is_empty() && bytes <= bytes_max && crowded_pages < CROWDED_PAGES_MAX {
             let options = ScanOptions {
                 keys_max: spans.len().saturating_mul(self.key_rows_max).min(PAGE_ROWS_MAX) as u64,
+                span_keys_max,
                 bytes_max: bytes_max.clamp(1, PAGE_BYTES_MAX) as u64,
                 values: self.entry_values(),
                 ..ScanOptions::default()
