@@ -1,6 +1,6 @@
 //! Lays writes that a store has not seen over its rows.
 
-use crate::seam::{Cursor, Pair, Pairs, Seek, StoreError};
+use crate::seam::{Borrower, Cursor, Pair, Pairs, Seek, StoreError};
 use bytes::Bytes;
 use std::cmp::Ordering;
 
@@ -21,8 +21,9 @@ pub(crate) fn overlay<'a>(
 pub(crate) fn overlay_cursor<'a>(
     rows: Cursor<'a>,
     writes: impl Seek<Item = Write> + Send + 'a,
+    reverse: bool,
 ) -> Cursor<'a> {
-    Box::new(Merge { rows: Peeking::new(rows), writes: Peeking::new(writes), reverse: false })
+    Box::new(Merge { rows: Peeking::new(rows), writes: Peeking::new(writes), reverse })
 }
 
 /// Like `Peekable`, which does not let its iterator seek.
@@ -44,7 +45,7 @@ impl<I: Iterator> Peeking<I> {
         self.peeked.take().unwrap_or_else(|| self.rest.next())
     }
 
-    /// Drops a peeked item that is before a seek's target. Returns the iterator, unless it is known to have reached the target.
+    /// Drops a peeked item that is before the caller's target. Returns the iterator, unless it is known to have reached the target.
     fn lagging(&mut self, is_before: impl FnOnce(&I::Item) -> bool) -> Option<&mut I> {
         self.peeked.take_if(|item| item.as_ref().is_some_and(is_before));
         self.peeked.is_none().then_some(&mut self.rest)
@@ -55,6 +56,12 @@ impl Peeking<Cursor<'_>> {
     /// See `Seek::seek`.
     pub fn seek(&mut self, to: &[u8]) -> Result<(), StoreError> {
         self.lagging(|row| matches!(row, Ok((key, _)) if key[..] < *to)).map_or(Ok(()), |rows| rows.seek(to))
+    }
+
+    /// See `Seek::lend`.
+    fn lend(&mut self, borrower: &mut Borrower<'_>) -> Result<(), StoreError> {
+        let rest = self.lagging(|row| row.as_ref().is_ok_and(|(key, value)| borrower(key, value)));
+        rest.map_or(Ok(()), |rows| rows.lend(borrower))
     }
 }
 
@@ -68,6 +75,13 @@ impl<W: Seek<Item = Write>> Seek for Merge<Cursor<'_>, W> {
     fn seek(&mut self, to: &[u8]) -> Result<(), StoreError> {
         self.rows.seek(to)?;
         self.writes.lagging(|(key, _)| key[..] < *to).map_or(Ok(()), |writes| writes.seek(to))
+    }
+
+    /// Lends the stored rows up to the next write.
+    fn lend(&mut self, borrower: &mut Borrower<'_>) -> Result<(), StoreError> {
+        let Some((written, _)) = self.writes.peek() else { return self.rows.lend(borrower) };
+        let earlier = if self.reverse { Ordering::Greater } else { Ordering::Less };
+        self.rows.lend(&mut |key, value| key.cmp(&written[..]) == earlier && borrower(key, value))
     }
 }
 

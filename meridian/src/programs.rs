@@ -5,7 +5,7 @@ use exec::ExecError;
 use exec::program::{Output, Prepared, Run};
 use kv::Bytes;
 use kv::program::columnar::{ColumnarRun, EncodedColumn, SegmentEncoder, Stretch, Taken};
-use kv::program::{Appetite, Program, ProgramRun, ProgramRunner};
+use kv::program::{Appetite, Program, ProgramRun, ProgramRunner, RowRef};
 use kv::reply::Row;
 use kv::update::{Computed, Update};
 use parking_lot::Mutex;
@@ -49,7 +49,7 @@ struct Answer {
 }
 
 impl ProgramRun for Answer {
-    fn feed(&mut self, rows: &[Row]) -> Appetite {
+    fn feed(&mut self, rows: &[RowRef<'_>]) -> Appetite {
         self.run.take_if(|run| within_budget(|| run.feed(rows)).is_err());
         if self.run.as_ref().is_none_or(Run::has_enough) { Appetite::Enough } else { Appetite::More }
     }

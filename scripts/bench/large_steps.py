@@ -22,6 +22,7 @@ SCHEMA = [
     "create table events (id uuid primary key, account int, at timestamptz, kind int, body text)",
     "create index on events (account, at)",
     "create table documents (id int primary key, title text, views int, body text)",
+    "create table balances (id int primary key, branch int, amount int, filler char(84))",
     "create table bystander (id int primary key, n int)",
     "insert into bystander values (1, 0)",
 ]
@@ -83,6 +84,20 @@ def event_steps(rows: int) -> list[Step]:
     ]
 
 
+def scan_steps(rows: int) -> list[Step]:
+    """The keys ascend, because random ones would make PostgreSQL's backward scan jump between pages. No row passes the filter."""
+    inserts = [
+        f"insert into balances select n, n % 10, 0, '' from generate_series({done + 1}, {min(done + BATCH_ROWS, rows)}) n"
+        for done in range(0, rows, BATCH_ROWS)
+    ]
+    scan = "select id from balances where amount + branch < 0"
+    return [
+        Step("balances", "load a tenth as many rows with ascending keys", [*inserts, "analyze balances"], needs=()),
+        Step("scan", "filter them five times", [scan] * 5, needs=["balances"]),
+        Step("scan-back", "the same by descending key", [f"{scan} order by id desc limit 1"] * 5, needs=["balances"]),
+    ]
+
+
 def document_steps() -> list[Step]:
     inserts = [
         f"""insert into documents
@@ -102,6 +117,7 @@ def document_steps() -> list[Step]:
 def all_steps(rows: int) -> list[Step]:
     return [
         *event_steps(rows),
+        *scan_steps(rows // 10),
         *document_steps(),
         REPLACE,
         Step("backup", "back up into a folder", [f"backup database app into location {LOCATION}"], meridian_only=True),

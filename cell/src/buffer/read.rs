@@ -45,11 +45,18 @@ impl Layers {
         rows
     }
 
-    pub fn cursor<'a>(&self, store: &'a dyn StateReader, start: &[u8], end: &[u8]) -> Cursor<'a> {
-        let mut rows = store.cursor(start, end);
+    pub fn cursor<'a>(
+        &self,
+        store: &'a dyn StateReader,
+        start: &[u8],
+        end: &[u8],
+        reverse: bool,
+    ) -> Cursor<'a> {
+        let mut rows = store.cursor(start, end, reverse);
         for layer in [&self.sealed, &self.open] {
             if layer.touches(Keyspace::Versions, start, end) {
-                rows = merge::overlay_cursor(rows, layer.range(Keyspace::Versions, (start, end), false));
+                let writes = layer.range(Keyspace::Versions, (start, end), reverse);
+                rows = merge::overlay_cursor(rows, writes, reverse);
             }
         }
         rows
@@ -90,8 +97,8 @@ impl StateReader for Snapshot {
         self.layers.get(&*self.store, keyspace, key)
     }
 
-    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
-        self.layers.cursor(&*self.store, start, end)
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'a> {
+        self.layers.cursor(&*self.store, start, end, reverse)
     }
 
     fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {

@@ -79,7 +79,7 @@ pub(super) struct Page {
 impl Page {
     /// Reads the page's keys from the store, as far as that is cheap.
     pub fn load(store: &dyn StateReader, first: &PageKey) -> Result<Page, StoreError> {
-        let mut stored = store.cursor(first, &following(first).unwrap_or_default());
+        let mut stored = store.cursor(first, &following(first).unwrap_or_default(), false);
         let mut page =
             Page { rows: Vec::with_capacity(LOAD_BYTES_MAX), is_scannable: true, ..Page::default() };
         let (mut passed, mut rows_read, mut bytes, mut unused) = (0u64, 0, 0, 0);

@@ -7,23 +7,26 @@
 use super::{
     Conflict, Holder, MvccError, ReadAt,
     ahead::Ahead,
-    read,
-    versions::{Stored, Times, Versions},
+    packed, read,
+    versions::{Stored, StoredRef, Times, Versions},
 };
 use crate::prefixes;
 use crate::seam::{Pairs, StateReader};
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use kv::{
     Key, Span, Timestamp, TxnId, TxnStatus,
     command::Keyspace,
     key,
     mvcc::{self, LockRecord},
+    program::{AsRow, RowRef},
     reply::{Row, TxnReply},
 };
 use std::iter::Peekable;
 
 /// Conflicts that one scan gathers at most, so that many abandoned intents are met in few rounds.
 pub const CONFLICTS_MAX: usize = 256;
+/// A packed page reserves room for its limits, up to this size.
+const RESERVED_BYTES_MAX: u64 = 2 << 20;
 
 /// What a batch may still return; shared by its scans.
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,6 +117,12 @@ pub struct Scanned {
     pub resume: Option<Span>,
 }
 
+/// Collects the rows of a scan.
+enum Sink<'a> {
+    Rows(&'a mut Vec<Row>),
+    Packed(&'a mut Vec<u8>),
+}
+
 struct Scan<'a, 'b> {
     reader: &'a dyn StateReader,
     span: &'b Span,
@@ -143,7 +152,7 @@ impl<'a, 'b> Scan<'a, 'b> {
     /// Parts what is left of the span behind the last version that was read ahead.
     fn part(&self, left: Span) -> Result<(Span, Option<Span>), MvccError> {
         let Some(last) = self.versions.last() else { return Ok((left, None)) };
-        let at = if self.reverse { last.key.clone() } else { key::next(&last.key) };
+        let at = if self.reverse { Key::copy_from_slice(last.key) } else { key::next(last.key) };
         if at <= left.start || at >= left.end {
             return Ok((left, None));
         }
@@ -165,30 +174,55 @@ impl<'a, 'b> Scan<'a, 'b> {
             self.locks = self.reader.range(Keyspace::Locks, &soon.start, &soon.end, self.reverse).peekable();
         }
     }
-    /// Takes the rows ahead that need no decision: no lock is near, the key has one version, the read sees it, and it does not
-    /// meet a limit. Bounds and locks are looked at once for all of them.
+    /// Whether a row is in the span, at a place where locks have been looked for.
+    fn is_clear(&self, row: Option<StoredRef<'_>>) -> bool {
+        row.is_some_and(|row| {
+            self.span.contains(row.key) && self.unlooked.as_ref().is_none_or(|left| !left.contains(row.key))
+        })
+    }
+    /// Takes the rows ahead that need no decision: no lock is near, the version is certain, and it does not meet a limit.
+    /// Bounds and locks are looked at once for all of them.
     fn take_plain(
         &mut self,
-        read_ts: Timestamp,
+        at: &ReadAt<'_>,
         limits: &mut Limits,
-        rows: &mut Vec<Row>,
+        sink: &mut Sink<'_>,
     ) -> Result<(), MvccError> {
-        let is_clear = |row: &Stored| {
-            self.span.contains(&row.key) && self.unlooked.as_ref().is_none_or(|left| !left.contains(&row.key))
-        };
         if self.locks.peek().is_some()
-            || !self.versions.ends().is_some_and(|ends| ends.into_iter().all(is_clear))
+            || !self.is_clear(self.versions.front())
+            || !self.is_clear(self.versions.back())
         {
             return Ok(());
         }
 
-        while let Some(Stored { key, version, .. }) = self.versions.next_single(|next| {
-            next.at <= read_ts && limits.has_room_after(next.key.len() + next.version.len())
-        }) {
-            if let Some(value) = mvcc::into_value(version)? {
-                limits.admit(key.len() + value.len());
-                rows.push(Row { key, value });
+        let limit = at.limit();
+        while let Some((next, following)) = self.versions.visible(limit, self.reverse)
+            && next.at <= at.read_ts
+            && limits.has_room_after(next.key.len() + next.version.len())
+        {
+            let Some(value_start) = mvcc::value_start(next.version)? else {
+                self.versions.discard(1 + following);
+                // The deletion of a distinct key precedes its unique key, which may be outside the span (`prefixes`).
+                if self.is_clear(self.versions.front()) {
+                    continue;
+                }
+                break;
+            };
+
+            let row = RowRef { key: next.key, value: &next.version[value_start..] };
+            limits.admit(row.size_bytes());
+            match sink {
+                Sink::Packed(page) => {
+                    packed::push(page, row);
+                    self.versions.discard(1);
+                }
+                Sink::Rows(rows) => {
+                    let Stored { key, version: mut value, .. } = self.versions.next().expect("it was read");
+                    value.advance(value_start);
+                    rows.push(Row { key, value });
+                }
             }
+            self.versions.discard(following);
         }
         Ok(())
     }
@@ -197,14 +231,13 @@ impl<'a, 'b> Scan<'a, 'b> {
         &mut self,
         limit: Timestamp,
     ) -> Result<Option<(Key, Option<LockRecord>, Option<read::Version>)>, MvccError> {
-        // Most keys have one version, and lie where no lock was found.
-        let is_plain = |next: &Stored| {
-            self.locks.peek().is_none()
-                && next.at <= limit
-                && self.span.contains(&next.key)
-                && self.unlooked.as_ref().is_none_or(|left| !left.contains(&next.key))
-        };
-        if let Some(Stored { key, at, version }) = self.versions.next_single(is_plain) {
+        // Most keys lie where no lock was found.
+        if self.locks.peek().is_none()
+            && self.is_clear(self.versions.front())
+            && let Some((_, following)) = self.versions.visible(limit, self.reverse)
+            && let Some(Stored { key, at, version }) = self.versions.next()
+        {
+            self.versions.discard(following);
             return Ok(Some((key, None, Some((at, mvcc::into_value(version)?)))));
         }
 
@@ -218,10 +251,10 @@ impl<'a, 'b> Scan<'a, 'b> {
     /// Moves past the deletions that lie between the lock of `key` and its versions (`prefixes`).
     fn pass_distinct_keys(&mut self, key: &Key) -> Result<(), MvccError> {
         while let Some(next) = self.versions.peek()?
-            && prefixes::is_distinct_key(&next.key, key)
-            && mvcc::is_tombstone(&next.version)?
+            && prefixes::is_distinct_key(next.key, key)
+            && mvcc::is_tombstone(next.version)?
         {
-            self.versions.next();
+            self.versions.discard(1);
         }
         Ok(())
     }
@@ -230,10 +263,8 @@ impl<'a, 'b> Scan<'a, 'b> {
         let version = loop {
             match self.versions.peek()? {
                 // A bound may lie between a key and its versions.
-                Some(next) if !self.span.contains(&next.key) => {
-                    self.versions.next();
-                }
-                other => break other.map(|next| next.key.clone()),
+                Some(next) if !self.span.contains(next.key) => self.versions.discard(1),
+                other => break other.map(|next| Key::copy_from_slice(next.key)),
             }
         };
         let lock = self.peek_lock(version.as_ref())?;
@@ -257,7 +288,7 @@ impl<'a, 'b> Scan<'a, 'b> {
     /// The newest version of `key` at or below `limit`, moving past all of the key's versions.
     fn version(&mut self, key: &Key, limit: Timestamp) -> Result<Option<read::Version>, MvccError> {
         let mut found: Option<(Timestamp, Bytes)> = None;
-        while self.versions.peek()?.is_some_and(|next| next.key == *key) {
+        while self.versions.peek()?.is_some_and(|next| *next.key == key[..]) {
             let Some(Stored { at: ts, version: value, .. }) = self.versions.next() else { break };
             // In reverse the last one that fits is the newest, forward the first.
             if ts <= limit && (self.reverse || found.is_none()) {
@@ -320,23 +351,55 @@ pub fn scan(
     limits: &mut Limits,
     locks: &ScanLocks<'_>,
 ) -> Result<Scanned, MvccError> {
-    let mut out = Scanned::default();
+    let mut rows = Vec::new();
+    let resume = scan_into(&mut Sink::Rows(&mut rows), reader, (span, reverse), at, limits, locks)?;
+    Ok(Scanned { rows, resume })
+}
+
+/// Like [`scan`]. Returns a page for [`packed::rows`], and the resume span.
+///
+/// # Errors
+/// As [`scan`].
+pub fn scan_packed(
+    reader: &dyn StateReader,
+    span: &Span,
+    reverse: bool,
+    at: &ReadAt<'_>,
+    limits: &mut Limits,
+    locks: &ScanLocks<'_>,
+) -> Result<(Bytes, Option<Span>), MvccError> {
+    let headers = limits.keys.unwrap_or(0).saturating_mul(packed::HEADER_BYTES as u64);
+    let expected_bytes = limits.bytes.unwrap_or(0).saturating_add(headers);
+    let mut page = Vec::with_capacity(expected_bytes.min(RESERVED_BYTES_MAX) as usize);
+    let resume = scan_into(&mut Sink::Packed(&mut page), reader, (span, reverse), at, limits, locks)?;
+    Ok((page.into(), resume))
+}
+
+/// Returns the resume span.
+fn scan_into(
+    sink: &mut Sink<'_>,
+    reader: &dyn StateReader,
+    (span, reverse): (&Span, bool),
+    at: &ReadAt<'_>,
+    limits: &mut Limits,
+    locks: &ScanLocks<'_>,
+) -> Result<Option<Span>, MvccError> {
     let span = &Span { start: span.start.clone(), end: span.end_key() };
     if span.start >= span.end {
-        return Ok(out);
+        return Ok(None);
     }
     if limits.is_spent() {
-        out.resume = Some(span.clone());
-        return Ok(out);
+        return Ok(Some(span.clone()));
     }
+
     let mut scan = Scan::new(reader, span, reverse, Times { dead_at: at.read_ts, limit: at.limit() }, limits);
     // Intents of one transaction lie together: it is asked about once.
     let mut asked: Option<(Bytes, Option<TxnReply>)> = None;
     loop {
         if locks.held.is_none() {
-            scan.take_plain(at.read_ts, limits, &mut out.rows)?;
+            scan.take_plain(at, limits, sink)?;
         }
-        let Some((key, lock, version)) = scan.next(at.limit())? else { break };
+        let Some((key, lock, version)) = scan.next(at.limit())? else { return Ok(None) };
 
         let mut own = None;
         let mut conflict = None;
@@ -399,26 +462,27 @@ pub fn scan(
         }
         let Some(value) = value else { continue };
         if !limits.admit(key.len() + value.len()) {
-            out.resume = Some(if reverse {
+            return Ok(Some(if reverse {
                 Span::new(span.start.clone(), key::next(&key))
             } else {
                 Span::new(key, span.end.clone())
-            });
-            break;
+            }));
         }
         let last = limits.is_spent().then(|| key.clone());
-        out.rows.push(Row { key, value });
+        let row = Row { key, value };
+        match sink {
+            Sink::Rows(rows) => rows.push(row),
+            Sink::Packed(page) => packed::push(page, row.as_row()),
+        }
         if let Some(key) = last {
             let rest = if reverse {
                 Span::new(span.start.clone(), key)
             } else {
                 Span::new(key::next(&key), span.end.clone())
             };
-            out.resume = (rest.start < rest.end).then_some(rest);
-            break;
+            return Ok((rest.start < rest.end).then_some(rest));
         }
     }
-    Ok(out)
 }
 
 /// The part of `span` that a scan with this `resume` has read.
@@ -510,6 +574,31 @@ mod tests {
         let span = Span::new(unique(0), unique(2));
         let page = scan(&reader, &span, false, &at, &mut Limits::new(0, 0), &locks).unwrap();
         assert_eq!(page.rows, [Row { key: unique(1), value: Bytes::from_static(b"new") }]);
+    }
+
+    #[test]
+    fn a_scan_that_resumes_behind_a_unique_key_does_not_repeat_it() {
+        use crate::prefixes::tests::{distinct, unique};
+        let (store, mut batch, ts) = (MemoryStore::default(), WriteBatch::default(), Timestamp::new(5, 0));
+        for n in 1..4 {
+            batch.put(
+                Keyspace::Versions,
+                &mvcc::version_key(&distinct(1, n), ts),
+                &mvcc::encode_version(None),
+            );
+            batch.put(
+                Keyspace::Versions,
+                &mvcc::version_key(&unique(n), ts),
+                &mvcc::encode_version(Some(b"row")),
+            );
+        }
+        store.write(&[&batch]).unwrap();
+
+        let at = ReadAt { read_ts: ts, uncertainty_limit: ts, commit_limit: ts, txn: None, newest: false };
+        let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
+        let span = Span::new(kv::key::next(&unique(1)), unique(9));
+        let page = scan(&store, &span, false, &at, &mut Limits::new(0, 0), &locks).unwrap();
+        assert!(page.rows.into_iter().map(|row| row.key).eq([unique(2), unique(3)]));
     }
 
     proptest! {

@@ -12,11 +12,9 @@
 use super::{MvccError, read};
 use crate::{
     prefixes,
-    seam::{
-        CachedRows, Cursor, DeadSpan, DeadSpans, Pair, Pairs, STEPS_BEFORE_REOPEN, StateReader, WriteMark,
-    },
+    seam::{CachedRows, Cursor, DeadSpan, DeadSpans, Pair, STEPS_BEFORE_REOPEN, StateReader, WriteMark},
 };
-use kv::{Bytes, Key, Span, Timestamp, command::Keyspace, key, mvcc};
+use kv::{Bytes, Key, Span, Timestamp, key, mvcc};
 
 /// Versions of one key that an ascending scan steps over before a seek passes the others.
 const STEPS_BEFORE_SEEK: usize = 3;
@@ -28,6 +26,14 @@ pub(super) struct Stored {
     pub key: Key,
     pub at: Timestamp,
     pub version: Bytes,
+}
+
+/// A borrowed `Stored`.
+#[derive(Clone, Copy)]
+pub(super) struct StoredRef<'a> {
+    pub key: &'a [u8],
+    pub at: Timestamp,
+    pub version: &'a [u8],
 }
 
 /// Which versions matter to a reader.
@@ -75,9 +81,8 @@ enum Rows<'a> {
     Ended,
     /// One page of the cache, and the place where the scan continues after it.
     Cached(std::vec::IntoIter<Pair>, Key),
-    Ascending(Cursor<'a>),
-    /// It cannot seek, and is built again instead.
-    Descending(Pairs<'a>),
+    /// In reverse it cannot seek, and is built again instead.
+    Store(Cursor<'a>),
 }
 
 pub(super) struct Versions<'a> {
@@ -187,11 +192,42 @@ impl<'a> Versions<'a> {
             assert!(advances, "a cached page covers the place where the scan stands");
             self.cached_pages_left -= 1;
             Rows::Cached(rows.into_iter(), border)
-        } else if self.reverse {
-            Rows::Descending(self.reader.range(Keyspace::Versions, &rest.start, &rest.end, true))
         } else {
-            Rows::Ascending(self.reader.cursor(&rest.start, &rest.end))
+            Rows::Store(self.reader.cursor(&rest.start, &rest.end, self.reverse))
         };
+    }
+
+    /// Offers the next versions as `Seek::lend` does, and says of each whether it is the first of its key. It leaves to `next` every
+    /// version that is near a deletion, causes a seek, or is malformed.
+    ///
+    /// # Errors
+    /// The store's.
+    pub fn lend(&mut self, mut borrower: impl FnMut(StoredRef<'_>, bool) -> bool) -> Result<(), MvccError> {
+        let (Rows::Store(rows), current) = (&mut self.rows, &mut self.current) else { return Ok(()) };
+        if current.key.is_empty() || current.deleted_at.is_some() || self.stretch.is_some() {
+            return Ok(());
+        }
+
+        let steps_max = if self.reverse { STEPS_BEFORE_REOPEN } else { STEPS_BEFORE_SEEK };
+        let lent = rows.lend(&mut |stored_key, version| {
+            let Ok((key, at)) = mvcc::split_version_key(stored_key) else { return false };
+            let is_first = *key != current.key[..];
+            let steps = if is_first { 1 } else { current.steps + 1 };
+            let is_plain = steps < steps_max && matches!(mvcc::is_tombstone(version), Ok(false));
+            if !is_plain || !borrower(StoredRef { key, at, version }, is_first) {
+                return false;
+            }
+
+            if is_first {
+                current.is_mingled = are_mingled(key, &current.key);
+                current.key.clear();
+                current.key.extend_from_slice(key);
+            }
+            current.steps = steps;
+            self.steps += 1;
+            true
+        });
+        Ok(lent.inspect_err(|_| self.dead = None)?)
     }
 
     #[inline]
@@ -200,8 +236,7 @@ impl<'a> Versions<'a> {
             let row = match &mut self.rows {
                 Rows::Ended => None,
                 Rows::Cached(rows, _) => rows.next().map(Ok),
-                Rows::Ascending(rows) => rows.next(),
-                Rows::Descending(rows) => rows.next(),
+                Rows::Store(rows) => rows.next(),
             };
             let Some(row) = row else {
                 if let Rows::Cached(_, border) = std::mem::replace(&mut self.rows, Rows::Ended) {
@@ -246,7 +281,9 @@ impl<'a> Versions<'a> {
     /// Passes the versions of `key` that follow the one `at`, up to the newest that the reader sees or to the next key.
     fn seek_within(&mut self, key: &[u8], at: Timestamp) -> Result<(), MvccError> {
         let limit = self.times.limit;
-        if let Rows::Ascending(rows) = &mut self.rows {
+        if !self.reverse
+            && let Rows::Store(rows) = &mut self.rows
+        {
             let to = if at <= limit { mvcc::after_versions(key) } else { mvcc::version_key(key, limit) };
             return Ok(rows.seek(&to)?);
         }

@@ -36,7 +36,7 @@ struct Versions<'a> {
 impl Versions<'_> {
     /// The first row at or above `start`, which never goes back.
     fn at(&mut self, start: &[u8]) -> Result<Option<&Pair>, MvccError> {
-        let rows = self.rows.get_or_insert_with(|| Peeking::new(self.reader.cursor(start, &self.end)));
+        let rows = self.rows.get_or_insert_with(|| Peeking::new(self.reader.cursor(start, &self.end, false)));
         // Steps, unlike seeks, let the store read ever larger batches while the keys are close together.
         for _ in 0..VERSIONS_BEFORE_SEEK {
             if !matches!(rows.peek(), Some(Ok((key, _))) if key[..] < *start) {

@@ -12,11 +12,11 @@
 //! meets the obstacle on a first page.
 
 use super::{Inner, Slot, admit::txn_of};
-use crate::panics;
+use crate::{mvcc::packed, panics};
 use kv::{
     BatchReply, BatchRequest, Header, KvError, Reply, Request, Span, key,
-    program::{self, Appetite, ProgramRun},
-    reply::{Row, ScanReply},
+    program::{self, Appetite, AsRow, Program, ProgramRun, RowRef},
+    reply::ScanReply,
     request::Scan,
 };
 use runtime::background;
@@ -252,7 +252,9 @@ impl Answer {
     async fn read_page(&mut self, rows_max: u64, bytes_max: u64) -> Result<ScanReply, KvError> {
         let span = self.rest.clone().expect("a complete answer reads no page");
         let keys_max = rows_max.min(self.rows_max - self.rows);
-        let header = Header { keys_max, bytes_max, ..self.header.clone() };
+        // The empty program asks the evaluator for a packed page. No sender can do so, because `start_program` takes its program.
+        let program = Some(Program::default());
+        let header = Header { keys_max, bytes_max, program, ..self.header.clone() };
         let scan = Request::Scan(Scan { span, reverse: self.reverse, lock: 0 });
 
         let mut reply = self.slot.evaluate(BatchRequest::new(header, [scan])).await?;
@@ -269,13 +271,18 @@ impl Answer {
 
     /// Feeds `rows_max` rows at a time. What is left when `ends_at` has come is read again by the next page.
     fn feed(&mut self, page: ScanReply, rows_max: usize, ends_at: Instant) -> Result<(), KvError> {
-        let mut unfed = &page.rows[..];
+        let all: Vec<RowRef<'_>> = match &page.output {
+            Some(output) => packed::rows(output).collect(),
+            None => page.rows.iter().map(AsRow::as_row).collect(),
+        };
+
+        let mut unfed = &all[..];
         while !unfed.is_empty() && !self.is_cut_short {
             let rows;
             (rows, unfed) = unfed.split_at(unfed.len().min(rows_max));
             self.is_cut_short = contained(|| self.run.feed(rows))? == Appetite::Enough;
             self.rows += rows.len() as u64;
-            self.bytes += rows.iter().map(|row| (row.key.len() + row.value.len()) as u64).sum::<u64>();
+            self.bytes += rows.iter().map(|row| row.size_bytes() as u64).sum::<u64>();
 
             background::offer_core();
             if Instant::now() >= ends_at {
@@ -298,8 +305,8 @@ impl Answer {
 }
 
 /// What a scan of `span` has left when `row` is its next one.
-fn from_row(span: Span, row: &Row, reverse: bool) -> Span {
-    if reverse { Span::new(span.start, key::next(&row.key)) } else { Span::new(row.key.clone(), span.end) }
+fn from_row(span: Span, row: &RowRef<'_>, reverse: bool) -> Span {
+    if reverse { Span::new(span.start, key::next(row.key)) } else { Span::new(row.key.to_vec(), span.end) }
 }
 
 /// Lets a panic fail only the request: a run shares no state with the replica. Its message may show a row, so it does not travel.

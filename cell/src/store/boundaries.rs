@@ -2,15 +2,15 @@
 //!
 //! A memtable has no index, so its keys in the span are walked. Its size does not depend on the size of the span.
 
-use super::{FjallStore, read_error, standard};
+use super::{
+    FjallStore,
+    blocks::{Blocks, Bounds},
+    memtable, read_error, standard,
+};
 use crate::seam::{StateReader, StoreError, block_ends};
 use kv::{Key, Span, command::Keyspace};
-use lsm_tree::{
-    AbstractTree, InternalValue, Memtable, SeqNo, Slice, Table, Tree, ValueType,
-    file_accessor::FileAccessor,
-    table::{BlockHandle, IndexBlock, block::BlockType, util::load_block},
-};
-use std::time::Duration;
+use lsm_tree::{AbstractTree, Tree};
+use std::{ops::ControlFlow, time::Duration};
 
 /// lsm-tree hides a memtable while it is flushed. A span with more blocks than this waits for the flush, and a smaller one is read.
 const SMALL_SPAN_BLOCKS_MAX: usize = 128;
@@ -26,11 +26,10 @@ impl FjallStore {
     ) -> Result<Option<Vec<Key>>, StoreError> {
         self.check()?;
         let tree = standard(self.keyspace(keyspace));
-        let Some(files) = tree.config.descriptor_table.clone() else { return Ok(None) };
-        let search = Search { tree, files: FileAccessor::DescriptorTable(files), span };
+        let Some(blocks) = Blocks::of(tree) else { return Ok(None) };
 
         for polls in 0..FLUSH_POLLS_MAX {
-            if let Some(keys) = search.in_tree().map_err(|e| read_error(keyspace, e.into()))? {
+            if let Some(keys) = in_tree(tree, &blocks, span).map_err(|e| read_error(keyspace, e.into()))? {
                 return Ok(Some(keys));
             }
             if polls == 0
@@ -58,87 +57,32 @@ impl FjallStore {
     }
 }
 
-struct Search<'a> {
-    tree: &'a Tree,
-    files: FileAccessor,
-    span: &'a Span,
-}
-
-impl Search<'_> {
-    /// `None`: a flush is in progress.
-    fn in_tree(&self) -> lsm_tree::Result<Option<Vec<Key>>> {
-        let memtable = self.tree.active_memtable();
-        if self.tree.sealed_memtable_count() > 0 {
-            return Ok(None);
-        }
-        let version = self.tree.current_version();
-
-        let mut keys = self.in_memtable(&memtable);
-        for table in version.iter_tables() {
-            let stored = &table.metadata.key_range;
-            if stored.min()[..] < self.span.end[..] && stored.max()[..] >= self.span.start[..] {
-                let levels_below = usize::from(table.regions.index.is_some());
-                self.in_index(table, &table.regions.tli, levels_below, &mut keys)?;
-            }
-        }
-        Ok(Some(keys))
+/// `None`: a flush is in progress.
+fn in_tree(tree: &Tree, blocks: &Blocks, span: &Span) -> lsm_tree::Result<Option<Vec<Key>>> {
+    let active = tree.active_memtable();
+    if tree.sealed_memtable_count() > 0 {
+        return Ok(None);
     }
+    let version = tree.current_version();
 
-    fn in_memtable(&self, memtable: &Memtable) -> Vec<Key> {
-        let start = &self.span.start[..];
-        let first =
-            InternalValue::from_components(start, Slice::from(&[][..]), SeqNo::MAX, ValueType::Tombstone);
-
-        let (mut keys, mut ends_block) = (Vec::new(), block_ends());
-        for entry in memtable.items.range(first.key..) {
-            let key = &entry.key().user_key[..];
-            if !self.span.contains(key) {
-                break;
-            }
-            if ends_block(key.len() + entry.value().len()) {
-                keys.push(Key::copy_from_slice(key));
-            }
+    let bounds = Bounds { start: &span.start, end: &span.end, reverse: false };
+    let (mut keys, mut ends_block) = (Vec::new(), block_ends());
+    let _ = memtable::walk(&active, bounds, |key, _, value| {
+        if ends_block(key.len() + value.map_or(0, |value| value.len())) {
+            keys.push(Key::copy_from_slice(key));
         }
-        keys
+        ControlFlow::Continue(())
+    });
+
+    for run in version.iter_levels().flat_map(|level| level.iter()) {
+        blocks.walk(run, bounds, &mut |_, _, last_key| {
+            if bounds.is_below_end(last_key) {
+                keys.push(Key::copy_from_slice(last_key));
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
     }
-
-    /// Adds the last keys of the data blocks that an index block leads to, through `levels_below` further levels of the index.
-    fn in_index(
-        &self,
-        table: &Table,
-        handle: &BlockHandle,
-        levels_below: usize,
-        keys: &mut Vec<Key>,
-    ) -> lsm_tree::Result<()> {
-        let index = IndexBlock::new(load_block(
-            (self.tree.id, table.id()).into(),
-            &table.path,
-            &self.files,
-            &self.tree.config.cache,
-            handle,
-            BlockType::Index,
-            table.metadata.index_block_compression,
-        )?);
-        let (bytes, mut children) = (&index.as_slice()[..], index.iter());
-        if !children.seek(&self.span.start, SeqNo::MAX) {
-            return Ok(());
-        }
-
-        for child in children {
-            if let Some(levels_below) = levels_below.checked_sub(1) {
-                self.in_index(table, &BlockHandle::new(child.offset, child.size), levels_below, keys)?;
-            }
-            let prefix = child.prefix.map_or(&[][..], |prefix| &bytes[prefix.0..prefix.1]);
-            let last = Key::from([prefix, &bytes[child.end_key.0..child.end_key.1]].concat());
-            if last >= self.span.end {
-                break;
-            }
-            if levels_below == 0 {
-                keys.push(last);
-            }
-        }
-        Ok(())
-    }
+    Ok(Some(keys))
 }
 
 #[cfg(test)]

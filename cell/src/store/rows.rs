@@ -12,23 +12,24 @@ const CHUNK_BYTES_MIN: usize = 256;
 
 /// Copies keys and small values into shared chunks.
 #[derive(Default)]
-struct Arena {
+pub(super) struct Arena {
     chunk: BytesMut,
     chunk_bytes: usize,
 }
 
 impl Arena {
     fn keep(&mut self, slice: Slice) -> Bytes {
-        if slice.len() > COPY_BYTES_MAX {
-            return Bytes::from_owner(slice);
-        }
+        if slice.len() > COPY_BYTES_MAX { Bytes::from_owner(slice) } else { self.copy(&slice) }
+    }
+
+    pub fn copy(&mut self, slice: &[u8]) -> Bytes {
         if self.chunk.capacity() < slice.len() {
             self.chunk_bytes =
                 (2 * self.chunk_bytes).clamp(CHUNK_BYTES_MIN, CHUNK_BYTES_MAX).max(slice.len());
             self.chunk = BytesMut::with_capacity(self.chunk_bytes);
         }
 
-        self.chunk.extend_from_slice(&slice);
+        self.chunk.extend_from_slice(slice);
         self.chunk.split().freeze()
     }
 }

@@ -1,23 +1,27 @@
-//! Reads the rows of one memtable, or of one run of tables, a batch at a time.
+//! Reads the rows of one memtable, or of one run of tables, a batch at a time and in either direction.
 //!
-//! A batch is one buffer, into which keys and values are copied straight from the blocks of lsm-tree. Each batch begins with a seek
-//! behind the last key of the one before, so nothing stays borrowed between two.
+//! A batch copies the keys, which blocks store in two pieces, and leaves the values in their blocks. Each batch begins with a seek
+//! past the last key of the one before, so nothing stays borrowed between two.
 
-use super::COPY_BYTES_MAX;
-use bytes::{Buf, Bytes};
-use lsm_tree::{
-    Cache, InternalValue, Memtable, SeqNo, Slice, Table, TreeId, ValueType,
-    file_accessor::FileAccessor,
-    table::{
-        Block, BlockHandle, DataBlock, IndexBlock,
-        block::{BlockType, decoder::ParsedItem},
-        util::load_block,
-    },
+use super::{
+    COPY_BYTES_MAX,
+    blocks::{Blocks, Bounds},
+    data_block::DataBlock,
+    memtable,
+    rows::Arena,
 };
-use std::{collections::VecDeque, ops::Deref, sync::Arc};
+use crate::seam::Pair;
+use bytes::Bytes;
+use lsm_tree::{Memtable, SeqNo, Slice, Table, table::block::BlockType};
+use std::{
+    ops::{ControlFlow, Deref, Range},
+    sync::Arc,
+};
 
-/// Most scans are short, so batches begin small and grow. A row that somebody keeps holds its whole batch in memory.
+/// Most scans are short, so batches begin small and grow.
 const BATCH_BYTES_FIRST: usize = 1 << 10;
+/// The first rows of a memtable cost a search each in reverse.
+const REVERSE_BATCH_BYTES_FIRST: usize = 128;
 const BATCH_BYTES_MAX: usize = 32 << 10;
 const BATCH_GROWTH: usize = 4;
 /// A seek that discards so many rows at the end of a batch makes the batches small again.
@@ -29,258 +33,253 @@ pub(super) enum Origin {
     Run(Arc<dyn Deref<Target = [Table]> + Send + Sync>),
 }
 
-/// What all sources of one scan share.
+/// The state that all sources of one scan share.
 pub(super) struct Scan {
-    pub tree: TreeId,
-    pub files: FileAccessor,
-    pub cache: Arc<Cache>,
-    /// Empty: there is none.
-    pub end: Vec<u8>,
+    pub blocks: Blocks,
+    /// The bound at which the scan stops: its end, or its start in reverse.
+    pub last_bound: Vec<u8>,
+    pub reverse: bool,
 }
 
-/// The newest write of each key in one origin. It always has a next row.
+impl Scan {
+    fn bounds_from<'a>(&'a self, first_bound: &'a [u8]) -> Bounds<'a> {
+        match self.reverse {
+            true => Bounds { start: &self.last_bound, end: first_bound, reverse: true },
+            false => Bounds { start: first_bound, end: &self.last_bound, reverse: false },
+        }
+    }
+}
+
+/// The newest write of each key in one origin. It always has a current row.
 pub(super) struct Source {
     origin: Origin,
-    /// Keys and short values of `rows`, one after the other.
-    bytes: Bytes,
-    rows: VecDeque<Row>,
-    /// Where the next batch begins.
-    resume: Option<Vec<u8>>,
-    batch_bytes: usize,
+    batch: Batch,
+    /// The index of the current row in the batch.
+    current: usize,
+}
+
+impl Source {
+    /// `None`: the origin has no key between `first_bound` and the scan's last bound.
+    pub fn open(origin: Origin, first_bound: &[u8], scan: &Scan) -> lsm_tree::Result<Option<Source>> {
+        let room = if scan.reverse { REVERSE_BATCH_BYTES_FIRST } else { BATCH_BYTES_FIRST };
+        let batch = Batch { room, reverse: scan.reverse, ..Batch::default() };
+        let mut source = Source { origin, batch, current: 0 };
+        Ok(source.read(first_bound, scan)?.then_some(source))
+    }
+
+    #[inline]
+    fn row(&self) -> &Row {
+        &self.batch.rows[self.current]
+    }
+
+    #[inline]
+    pub fn key(&self) -> &[u8] {
+        &self.batch.bytes[self.row().key.clone()]
+    }
+
+    pub fn seqno(&self) -> SeqNo {
+        self.row().seqno
+    }
+
+    /// `None`: the current row is a removal.
+    #[inline]
+    pub fn value(&self) -> Option<&[u8]> {
+        match &self.row().value {
+            Value::Removed => None,
+            Value::Copied(range) => Some(&self.batch.bytes[range.clone()]),
+            Value::Shared(slice, range) => Some(&self.batch.slices[*slice][range.clone()]),
+        }
+    }
+
+    /// The current row for a caller that keeps it, unless it is a removal.
+    pub fn pair(&self, arena: &mut Arena) -> Option<Pair> {
+        let value = match &self.row().value {
+            Value::Shared(slice, range) if range.len() > COPY_BYTES_MAX => {
+                Bytes::from_owner(self.batch.slices[*slice].clone()).slice(range.clone())
+            }
+            _ => arena.copy(self.value()?),
+        };
+        Some((arena.copy(self.key()), value))
+    }
+
+    /// Moves to the next row, and says whether there is one. If not, the source must be dropped.
+    #[inline]
+    pub fn advance(&mut self, scan: &Scan) -> lsm_tree::Result<bool> {
+        self.current += 1;
+        if self.current < self.batch.rows.len() { Ok(true) } else { self.read_next(scan) }
+    }
+
+    /// Like `advance`, but also skips the rows below `to`. It searches the origin only if the batch ends before that key.
+    pub fn advance_to(&mut self, to: &[u8], scan: &Scan) -> lsm_tree::Result<bool> {
+        let rows_left = self.batch.rows.len() - self.current - 1;
+        for _ in 0..rows_left {
+            self.current += 1;
+            if self.key() >= to {
+                return Ok(true);
+            }
+        }
+
+        let Some(resume) = self.batch.resume() else { return Ok(false) };
+        if rows_left >= DISCARDED_ROWS_MAX {
+            self.batch.room = BATCH_BYTES_FIRST;
+        }
+        self.read(to.max(&resume[..]), scan)
+    }
+
+    #[inline(never)]
+    fn read_next(&mut self, scan: &Scan) -> lsm_tree::Result<bool> {
+        let Some(resume) = self.batch.resume() else { return Ok(false) };
+        self.batch.room = (BATCH_GROWTH * self.batch.room).min(BATCH_BYTES_MAX);
+        self.read(&resume, scan)
+    }
+
+    /// Replaces the batch, and says whether it has a row.
+    fn read(&mut self, first_bound: &[u8], scan: &Scan) -> lsm_tree::Result<bool> {
+        let (batch, bounds) = (&mut self.batch, scan.bounds_from(first_bound));
+        batch.clear();
+        self.current = 0;
+
+        match &self.origin {
+            Origin::Memtable(writes) => batch.add_memtable(writes, bounds),
+            Origin::Run(tables) => scan.blocks.walk(tables, bounds, &mut |table, handle, last_key| {
+                let block = scan.blocks.load(table, handle, BlockType::Data)?;
+                let flow = batch.add_block(&block.data, last_key, table.global_seqno(), bounds);
+                flow.ok_or(lsm_tree::Error::InvalidHeader("DataBlock"))
+            })?,
+        }
+        Ok(!batch.rows.is_empty())
+    }
 }
 
 struct Row {
-    key_len: usize,
+    /// A part of `Batch::bytes`.
+    key: Range<usize>,
     seqno: SeqNo,
     value: Value,
 }
 
 enum Value {
     Removed,
-    /// Its length.
-    Copied(usize),
-    Shared(Bytes),
+    /// A part of `Batch::bytes`.
+    Copied(Range<usize>),
+    /// A part of one of `Batch::slices`.
+    Shared(usize, Range<usize>),
 }
 
-impl Source {
-    /// `None`: the origin has no key from `start` to the scan's end.
-    pub fn open(origin: Origin, start: &[u8], scan: &Scan) -> lsm_tree::Result<Option<Source>> {
-        let (bytes, rows) = Default::default();
-        let mut source = Source { origin, bytes, rows, resume: None, batch_bytes: BATCH_BYTES_FIRST };
-        source.read(start, scan)?;
-        Ok((!source.rows.is_empty()).then_some(source))
-    }
-
-    pub fn key(&self) -> &[u8] {
-        &self.bytes[..self.rows[0].key_len]
-    }
-
-    pub fn seqno(&self) -> SeqNo {
-        self.rows[0].seqno
-    }
-
-    /// The next row, unless it is a removal. `go_on` or `seek` must follow.
-    pub fn take(&mut self) -> Option<(Bytes, Bytes)> {
-        let row = self.rows.pop_front().expect("a source has a next row");
-        let key = self.bytes.split_to(row.key_len);
-        match row.value {
-            Value::Removed => None,
-            Value::Copied(len) => Some((key, self.bytes.split_to(len))),
-            Value::Shared(value) => Some((key, value)),
-        }
-    }
-
-    /// Whether there is a next row. If not, the source must be dropped.
-    pub fn go_on(&mut self, scan: &Scan) -> lsm_tree::Result<bool> {
-        if self.rows.is_empty()
-            && let Some(start) = self.resume.take()
-        {
-            self.batch_bytes = (BATCH_GROWTH * self.batch_bytes).min(BATCH_BYTES_MAX);
-            self.read(&start, scan)?;
-        }
-        Ok(!self.rows.is_empty())
-    }
-
-    /// Like `go_on`, but skips the rows below `to`. It searches the origin only if the batch ends before that key.
-    pub fn seek(&mut self, to: &[u8], scan: &Scan) -> lsm_tree::Result<bool> {
-        let rows_before = self.rows.len();
-        while let Some(row) = self.rows.front() {
-            if self.key() >= to {
-                return Ok(true);
-            }
-            let value_len = if let Value::Copied(len) = row.value { len } else { 0 };
-            self.bytes.advance(row.key_len + value_len);
-            self.rows.pop_front();
-        }
-
-        if rows_before >= DISCARDED_ROWS_MAX {
-            self.batch_bytes = BATCH_BYTES_FIRST;
-        }
-        if let Some(resume) = self.resume.take() {
-            self.read(to.max(&resume[..]), scan)?;
-        }
-        Ok(!self.rows.is_empty())
-    }
-
-    fn read(&mut self, start: &[u8], scan: &Scan) -> lsm_tree::Result<()> {
-        let (rows, room) = (&mut self.rows, self.batch_bytes);
-        let mut batch =
-            Batch { scan, bytes: Vec::new(), rows, last_key: 0..0, room, shared_bytes: 0, end: None };
-        match &self.origin {
-            Origin::Memtable(memtable) => batch.read_memtable(memtable, start),
-            Origin::Run(tables) => batch.read_run(tables, start)?,
-        }
-
-        self.resume = (batch.end == Some(End::Full)).then(|| [&batch.bytes[batch.last_key], &[0]].concat());
-        self.bytes = batch.bytes.into();
-        Ok(())
-    }
-}
-
-/// A batch in the making.
-struct Batch<'a> {
-    scan: &'a Scan,
+/// Consecutive rows in the order of the scan.
+#[derive(Default)]
+struct Batch {
+    rows: Vec<Row>,
+    /// The keys, and the short values of a memtable.
     bytes: Vec<u8>,
-    rows: &'a mut VecDeque<Row>,
-    last_key: std::ops::Range<usize>,
+    /// The blocks, or the long values of a memtable.
+    slices: Vec<Slice>,
+    /// The size of the keys and values. The batch is full when that reaches `room`.
+    row_bytes: usize,
     room: usize,
-    shared_bytes: usize,
-    end: Option<End>,
+    reverse: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum End {
-    Full,
-    OfScan,
-}
-
-impl Batch<'_> {
-    fn is_beyond(&self, key: &[u8]) -> bool {
-        !self.scan.end.is_empty() && key >= &self.scan.end[..]
+impl Batch {
+    fn clear(&mut self) {
+        self.rows.clear();
+        self.bytes.clear();
+        self.slices.clear();
+        self.row_bytes = 0;
     }
 
-    /// Takes a write whose key comes in two pieces. Of the writes of one key the newest comes first, and the others are left out.
-    /// `value`: where it lies; `None` for a removal.
-    #[inline]
-    fn push(&mut self, key: [&[u8]; 2], seqno: SeqNo, value: Option<(&Slice, std::ops::Range<usize>)>) {
-        let at = self.bytes.len();
-        if at == 0 {
-            // The row that fills the batch exceeds its room.
-            self.bytes.reserve(self.room + self.room / 8);
-        }
-        self.bytes.extend_from_slice(key[0]);
-        self.bytes.extend_from_slice(key[1]);
-        if self.bytes[self.last_key.clone()] == self.bytes[at..] {
-            return self.bytes.truncate(at);
-        }
-        self.last_key = at..self.bytes.len();
+    fn is_full(&self) -> bool {
+        self.row_bytes >= self.room
+    }
 
-        let value = match value {
-            None => Value::Removed,
-            Some((slice, range)) if range.len() > COPY_BYTES_MAX => {
-                self.shared_bytes += range.len();
-                Value::Shared(Bytes::from_owner(slice.clone()).slice(range))
-            }
-            Some((slice, range)) => {
-                self.bytes.extend_from_slice(&slice[range.clone()]);
-                Value::Copied(range.len())
-            }
+    /// The first bound of the next batch. `None`: this is the last one.
+    fn resume(&self) -> Option<Vec<u8>> {
+        let last = &self.bytes[self.rows.last().filter(|_| self.is_full())?.key.clone()];
+        Some(if self.reverse { last.to_vec() } else { [last, &[0][..]].concat() })
+    }
+
+    /// Adds a write, and keeps only the newest of each key. In reverse that comes last, so only another key ends a full batch.
+    #[inline(always)]
+    fn push(&mut self, [prefix, suffix]: [&[u8]; 2], seqno: SeqNo, value: Value) -> ControlFlow<()> {
+        let value_len = match &value {
+            Value::Removed => 0,
+            Value::Copied(range) | Value::Shared(_, range) => range.len(),
         };
-        self.rows.push_back(Row { key_len: self.last_key.len(), seqno, value });
-        if self.bytes.len() + self.shared_bytes >= self.room {
-            self.end = Some(End::Full);
-        }
-    }
-
-    fn read_memtable(&mut self, memtable: &Memtable, start: &[u8]) {
-        // No key is empty, and lsm-tree makes no bound of an empty one.
-        let start = if start.is_empty() { &[0] } else { start };
-        let first =
-            InternalValue::from_components(start, Slice::from(&[][..]), SeqNo::MAX, ValueType::Tombstone);
-        for entry in memtable.items.range(first.key..) {
-            let (key, value) = (entry.key(), entry.value());
-            if self.end.is_some() || self.is_beyond(&key.user_key) {
-                return;
+        match self.rows.last_mut() {
+            None => self.bytes.reserve(BATCH_BYTES_FIRST),
+            Some(last) if self.bytes[last.key.clone()].strip_suffix(suffix) == Some(prefix) => {
+                if self.reverse {
+                    (last.seqno, last.value) = (seqno, value);
+                    self.row_bytes += value_len;
+                }
+                return ControlFlow::Continue(());
             }
-            self.push(
-                [&key.user_key, &[]],
-                key.seqno,
-                (!key.is_tombstone()).then_some((value, 0..value.len())),
-            );
+            Some(_) => {}
         }
+        if self.is_full() {
+            return ControlFlow::Break(());
+        }
+
+        let start = self.bytes.len();
+        self.bytes.extend_from_slice(prefix);
+        self.bytes.extend_from_slice(suffix);
+        self.rows.push(Row { key: start..self.bytes.len(), seqno, value });
+        self.row_bytes += prefix.len() + suffix.len() + value_len;
+        if self.is_full() && !self.reverse { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 
-    fn read_run(&mut self, tables: &[Table], start: &[u8]) -> lsm_tree::Result<()> {
-        let first = tables.partition_point(|table| &table.metadata.key_range.max()[..] < start);
-        for table in &tables[first..] {
-            if self.end.is_some() || self.is_beyond(table.metadata.key_range.min()) {
-                break;
-            }
-            let levels_below = usize::from(table.regions.index.is_some());
-            self.read_index(table, &table.regions.tli, levels_below, start)?;
-        }
-        Ok(())
+    fn add_memtable(&mut self, writes: &Memtable, bounds: Bounds<'_>) {
+        let _ = memtable::walk(writes, bounds, |key, seqno, value| {
+            let value = match value {
+                None => Value::Removed,
+                Some(value) if value.len() > COPY_BYTES_MAX => {
+                    self.slices.push(value.clone());
+                    Value::Shared(self.slices.len() - 1, 0..value.len())
+                }
+                Some(value) => {
+                    self.bytes.extend_from_slice(value);
+                    Value::Copied(self.bytes.len() - value.len()..self.bytes.len())
+                }
+            };
+            self.push([&key[..0], key], seqno, value)
+        });
     }
 
-    /// Reads the blocks that an index block leads to, through `levels_below` further levels of the index.
-    fn read_index(
+    /// `None`: the block is malformed.
+    fn add_block(
         &mut self,
-        table: &Table,
-        handle: &BlockHandle,
-        levels_below: usize,
-        start: &[u8],
-    ) -> lsm_tree::Result<()> {
-        let index = IndexBlock::new(self.load(table, handle, BlockType::Index)?);
-        let mut children = index.iter();
-        if !children.seek(start, SeqNo::MAX) {
-            return Ok(());
-        }
+        data: &Slice,
+        last_key: &[u8],
+        added_seqno: SeqNo,
+        bounds: Bounds<'_>,
+    ) -> Option<ControlFlow<()>> {
+        let (block, slice) = (DataBlock::parse(data)?, self.slices.len());
+        self.slices.push(data.clone());
 
-        for child in children {
-            let handle = BlockHandle::new(child.offset, child.size);
-            if let Some(levels_below) = levels_below.checked_sub(1) {
-                self.read_index(table, &handle, levels_below, start)?;
-            } else {
-                let may_end =
-                    !self.scan.end.is_empty() && child.compare_key(&self.scan.end, index.as_slice()).is_ge();
-                let block = DataBlock::new(self.load(table, &handle, BlockType::Data)?);
-                self.read_block(&block, table.global_seqno(), start, may_end.then_some(&self.scan.end));
-            }
-            if self.end.is_some() {
-                break;
-            }
-        }
-        Ok(())
-    }
+        // Only the intervals that contain a bound need comparisons.
+        let has_end = !bounds.is_below_end(last_key);
+        let below_start = block.intervals_below(bounds.start)?;
+        let below_end = if has_end { block.intervals_below(bounds.end)? } else { block.intervals };
 
-    /// `end`: that of the scan, if the block reaches it.
-    fn read_block(&mut self, block: &DataBlock, added_seqno: SeqNo, start: &[u8], end: Option<&[u8]>) {
-        let data = block.as_slice();
-        let (bytes, mut items) = (&data[..], block.iter());
-        if self.rows.is_empty() {
-            items.seek(start);
-        }
-
-        for item in items {
-            if end.is_some_and(|end| item.compare_key(end, bytes).is_ge()) {
-                self.end = Some(End::OfScan);
-                return;
+        let (mut intervals, mut items) = (below_start.saturating_sub(1)..below_end, Vec::new());
+        while let Some(interval) = bounds.next_of(&mut intervals) {
+            block.decode(interval, &mut items)?;
+            let mut within = &items[..];
+            if interval + 1 == below_start {
+                within = &within[within.partition_point(|item| item.is_below(bounds.start))..];
             }
-            let prefix = item.prefix.map_or(&[][..], |prefix| &bytes[prefix.0..prefix.1]);
-            let value = item.value.map(|value| (data, value.0..value.1));
-            self.push([prefix, &bytes[item.key.0..item.key.1]], item.seqno + added_seqno, value);
-            if self.end.is_some() {
-                return;
+            if has_end && interval + 1 == below_end {
+                within = &within[..within.partition_point(|item| item.is_below(bounds.end))];
+            }
+
+            let mut within = within.iter();
+            while let Some(item) = bounds.next_of(&mut within) {
+                let value = item.value.clone().map_or(Value::Removed, |range| Value::Shared(slice, range));
+                if self.push(item.key, item.seqno + added_seqno, value).is_break() {
+                    return Some(ControlFlow::Break(()));
+                }
             }
         }
-    }
-
-    fn load(&self, table: &Table, handle: &BlockHandle, kind: BlockType) -> lsm_tree::Result<Block> {
-        let compression = match kind {
-            BlockType::Data => table.metadata.data_block_compression,
-            _ => table.metadata.index_block_compression,
-        };
-        let Scan { tree, files, cache, .. } = self.scan;
-        load_block((*tree, table.id()).into(), &table.path, files, cache, handle, kind, compression)
+        Some(ControlFlow::Continue(()))
     }
 }

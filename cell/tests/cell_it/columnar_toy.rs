@@ -7,7 +7,7 @@ use cell::columnar::{ColumnarConfig, ColumnarLimits, MemoryFiles};
 use kv::{
     Bytes, DomicileId, Request, Span,
     program::{
-        Appetite, Program, ProgramRun, ProgramRunner,
+        Appetite, Program, ProgramRun, ProgramRunner, RowRef,
         columnar::{ColumnarRun, EncodedColumn, SegmentEncoder, Stretch, Taken},
     },
     reply::Row,
@@ -79,8 +79,8 @@ impl ProgramRunner for Listing {
 }
 
 impl ProgramRun for Listing {
-    fn feed(&mut self, rows: &[Row]) -> Appetite {
-        self.0.extend(rows.iter().map(pair));
+    fn feed(&mut self, rows: &[RowRef<'_>]) -> Appetite {
+        self.0.extend(rows.iter().map(|row| pair(&row.to_row())));
         Appetite::More
     }
 

@@ -7,7 +7,7 @@ use cell::{
     faults::Faults,
     memory::MemoryStore,
     mvcc::{
-        MvccError, ReadAt, Walk, Workspace, collect,
+        MvccError, ReadAt, Walk, Workspace, collect, packed, read,
         scan::{self, Limits, ScanLocks, Scanned},
         write::KeyState,
     },
@@ -21,6 +21,8 @@ use kv::{
     command::{Keyspace, WriteBatch},
     key,
     mvcc::{self, LockRecord, LockStrength},
+    program::RowRef,
+    reply::Row,
 };
 use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use std::{
@@ -47,9 +49,9 @@ impl StateReader for Counted {
         self.0.range(keyspace, start, end, reverse)
     }
 
-    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'a> {
         self.1.fetch_add(1, Relaxed);
-        self.0.cursor(start, end)
+        self.0.cursor(start, end, reverse)
     }
 }
 
@@ -185,6 +187,129 @@ fn rows_that_were_updated_40_times_cost_few_versions_and_reads() {
     assert_eq!(reads_of_commit(&keys), 1);
 }
 
+const LONG_ROWS: u16 = 1_500;
+
+/// Writes a block and small batches at `at`, and rarely an intent. Some writes replace or remove the versions of earlier ones.
+fn write_round(stores: [&dyn StateStore; 3], at: u64, rng: &mut SmallRng) {
+    let value = |rng: &mut SmallRng| {
+        let len = if rng.random_ratio(1, 50) { 1_500 } else { rng.random_range(0..900) };
+        rng.random_ratio(9, 10).then(|| vec![rng.random::<u8>(); len])
+    };
+    let mut block = BlockBuilder::default();
+    // Only the two densest blocks are large enough to become tables.
+    for n in (0..LONG_ROWS).step_by(1 + (at as usize - 1) % 5) {
+        block.push(&row_key(1, n), value(rng).filter(|_| at == 1 || n % 500 > 30).as_deref());
+    }
+    let block = block.finish(t(at));
+    stores.iter().for_each(|store| store.ingest(&block).unwrap());
+
+    let first = rng.random_range(0..LONG_ROWS - 300);
+    for _ in 0..400 {
+        let (key, mut batch) = (row_key(1, first + rng.random_range(0..300)), WriteBatch::default());
+        match rng.random_range(0..1_000) {
+            0 => {
+                let (txn_id, strength) = (vec![1; 16].into(), LockStrength::Intent as i32);
+                let intent = LockRecord { txn_id, strength, timestamp: t(at + 3), ..Default::default() };
+                batch.put(Keyspace::Locks, &key, &intent.encode_to_bytes());
+            }
+            1..100 => batch.delete(Keyspace::Versions, &mvcc::version_key(&key, t(1))),
+            _ => put(&mut batch, &key, at, value(rng).as_deref()),
+        }
+        stores.iter().for_each(|store| store.write(&[&batch]).unwrap());
+    }
+}
+
+/// The rows of a scan by point reads, up to its first error.
+fn point_reads(reader: &dyn StateReader, keys: &[Key], at: &ReadAt<'_>) -> (Vec<Row>, Option<String>) {
+    let mut rows = Vec::new();
+    for key in keys {
+        match read::get(reader, key, at) {
+            Ok(value) => rows.extend(value.map(|value| Row { key: key.clone(), value })),
+            Err(error) => return (rows, Some(first_obstacle(error))),
+        }
+    }
+    (rows, None)
+}
+
+fn first_obstacle(error: MvccError) -> String {
+    match error {
+        MvccError::Conflict(conflicts) => format!("{:?}", conflicts[0]),
+        other => format!("{other:?}"),
+    }
+}
+
+/// Reads one page from both stacks, and checks that answers and counters agree. The first stack may pack it.
+fn page_of(
+    stacks: &[Stack; 2],
+    span: &Span,
+    reverse: bool,
+    at: &ReadAt<'_>,
+    rng: &mut SmallRng,
+) -> Result<(Vec<Row>, Option<Span>), String> {
+    let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
+    let limits =
+        Limits::new([0, 1, 30, 600][rng.random_range(0..4usize)], [0, 0, 9_000][rng.random_range(0..3usize)]);
+    let [found, expected] =
+        [(&stacks[0], rng.random::<bool>()), (&stacks[1], false)].map(|(stack, packs)| {
+            let (mut limits, mut page) = (limits, None);
+            let work = stack.work(|| {
+                page = Some(if packs {
+                    scan::scan_packed(&stack.store, span, reverse, at, &mut limits, &locks).map(
+                        |(bytes, resume)| {
+                            (packed::rows(&bytes).map(RowRef::to_row).collect::<Vec<_>>(), resume)
+                        },
+                    )
+                } else {
+                    scan::scan(&stack.store, span, reverse, at, &mut limits, &locks)
+                        .map(|scanned| (scanned.rows, scanned.resume))
+                });
+            });
+            (page.unwrap().map_err(first_obstacle), limits.keys, limits.bytes, work.versions)
+        });
+    assert_eq!(found, expected, "{span:?}, reverse {reverse}, {at:?}");
+    found.0
+}
+
+#[test]
+fn scans_of_tables_memtable_and_buffer_equal_point_reads_in_both_directions() {
+    for seed in 0..std::env::var("SEEDS").map_or(2, |seeds| seeds.parse().unwrap()) {
+        println!("seed {seed}");
+        let (dir, rng) = (tempfile::tempdir().unwrap(), &mut SmallRng::seed_from_u64(seed));
+        let lsm = FjallStore::open(dir.path(), &StoreOptions::default()).unwrap();
+        // The store in memory lends no rows.
+        let stacks = [Stack::new(lsm, 32 << 10), Stack::new(MemoryStore::default(), 32 << 10)];
+        let plain = MemoryStore::default();
+
+        for now in 1..8 {
+            write_round([&stacks[0].store, &stacks[1].store, &plain], now, rng);
+            for reverse in [false, true].repeat(6) {
+                let (start, end) = (rng.random_range(0..700), rng.random_range(700..=LONG_ROWS));
+                let from = rng.random_range(1..=now);
+                let at = read_at(from, from + u64::from(rng.random_ratio(1, 5)));
+                let mut keys: Vec<Key> = (start..end).map(|n| row_key(1, n)).collect();
+                if reverse {
+                    keys.reverse();
+                }
+                let (expected, obstacle) = point_reads(&plain, &keys, &at);
+
+                let (mut rows, mut error) = (Vec::new(), None);
+                let mut rest = Some(Span::new(row_key(1, start), row_key(1, end)));
+                while let Some(span) = rest.take() {
+                    match page_of(&stacks, &span, reverse, &at, rng) {
+                        Ok((page, resume)) => {
+                            rows.extend(page);
+                            rest = resume;
+                        }
+                        Err(text) => error = Some(text),
+                    }
+                }
+                assert_eq!(error, obstacle);
+                assert!(expected.starts_with(&rows) && (error.is_some() || rows.len() == expected.len()));
+            }
+        }
+    }
+}
+
 const SEEDS: u64 = 12;
 const STEPS: u64 = 500;
 /// The rows of each of two indexes. They cover four pages, and a carry into the second-last byte.
@@ -281,7 +406,7 @@ impl Model {
         let keys: BTreeSet<Key> = (0..12).map(|_| self.key(index)).collect();
         let mut walk = Walk::new(&self.stack.store, &key::index_span(DomicileId(16), 100, index));
         for key in &keys {
-            let expected = cell::mvcc::read::version_at(&self.plain, key, Timestamp::MAX).unwrap();
+            let expected = read::version_at(&self.plain, key, Timestamp::MAX).unwrap();
             assert_eq!(walk.find(key).unwrap().newest, expected);
         }
         for key in &keys {

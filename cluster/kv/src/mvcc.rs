@@ -33,6 +33,7 @@ pub fn after_versions(key: &[u8]) -> Vec<u8> {
 ///
 /// # Errors
 /// `DecodeError`: the store is corrupt.
+#[inline]
 pub fn is_tombstone(version: &[u8]) -> Result<bool, DecodeError> {
     match version.first() {
         Some(&(TAG_TOMBSTONE | TAG_ONE_PHASE_TOMBSTONE)) => Ok(true),
@@ -87,15 +88,23 @@ pub fn decode_version(bytes: &Bytes) -> Result<Option<Bytes>, DecodeError> {
 /// As `decode_version`.
 #[inline]
 pub fn into_value(mut version: Bytes) -> Result<Option<Bytes>, DecodeError> {
-    let head = match version.first() {
-        Some(&TAG_TOMBSTONE) if version.len() == 1 => return Ok(None),
-        Some(&TAG_VALUE) => 1,
-        Some(&TAG_ONE_PHASE_TOMBSTONE) if version.len() == 1 + TXN_ID_LEN => return Ok(None),
-        Some(&TAG_ONE_PHASE_VALUE) if version.len() > TXN_ID_LEN => 1 + TXN_ID_LEN,
-        _ => return Err(DecodeError::Form { what: "version value" }),
-    };
-    bytes::Buf::advance(&mut version, head);
+    let Some(start) = value_start(&version)? else { return Ok(None) };
+    bytes::Buf::advance(&mut version, start);
     Ok(Some(version))
+}
+/// The offset of the value in a version; `None` for a tombstone.
+///
+/// # Errors
+/// As `decode_version`.
+#[inline]
+pub fn value_start(version: &[u8]) -> Result<Option<usize>, DecodeError> {
+    match version.first() {
+        Some(&TAG_TOMBSTONE) if version.len() == 1 => Ok(None),
+        Some(&TAG_VALUE) => Ok(Some(1)),
+        Some(&TAG_ONE_PHASE_TOMBSTONE) if version.len() == 1 + TXN_ID_LEN => Ok(None),
+        Some(&TAG_ONE_PHASE_VALUE) if version.len() > TXN_ID_LEN => Ok(Some(1 + TXN_ID_LEN)),
+        _ => Err(DecodeError::Form { what: "version value" }),
+    }
 }
 /// The transaction that committed with this version in one phase, if it names one.
 pub fn one_phase_txn(version: &[u8]) -> Option<TxnId> {

@@ -3,12 +3,14 @@
 //! A program and its output are opaque here. A cell that does not know a program's version answers with rows, as the releases
 //! without programs do, and the gateway runs the program itself.
 
+mod rows;
 pub mod columnar;
+
+pub use rows::{AsRow, RowRef};
 
 use crate::{
     BatchRequest, Bytes, KvError, Request,
     mvcc::LockStrength,
-    reply::Row,
     request::{RequestUnion, Scan},
     update::{Computed, Update},
 };
@@ -42,7 +44,7 @@ pub trait ProgramRunner: Send + Sync {
 /// One answer in the making. It only computes, and may take milliseconds for each call.
 pub trait ProgramRun: Send {
     /// Takes the next rows, in the scan's order. The output covers every row that was fed.
-    fn feed(&mut self, rows: &[Row]) -> Appetite;
+    fn feed(&mut self, rows: &[RowRef<'_>]) -> Appetite;
     /// The output. An error of the program, such as a division by zero, is part of it.
     fn finish(self: Box<Self>) -> Bytes;
     /// Begins the same answer from a columnar copy. `None`: the program does not prefer one.

@@ -15,6 +15,7 @@ mod update;
 pub use chain::{Chain, Top};
 pub use delivery::{Demand, Entry, Order, Piece};
 pub use key_filter::KeyFilter;
+pub use kv::program::AsRow;
 pub use kv::program::columnar;
 pub(crate) use portable::{DEPTH_MAX, needs_no_session};
 pub use portable::{is_portable, with_values};

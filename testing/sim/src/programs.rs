@@ -8,7 +8,7 @@ use cell::node::ProgramLimits;
 use futures::future::try_join_all;
 use kv::{
     Bytes, Key, KvError, Span,
-    program::{Appetite, Program, ProgramRun, ProgramRunner, columnar::ColumnarRun},
+    program::{Appetite, Program, ProgramRun, ProgramRunner, RowRef, columnar::ColumnarRun},
     reply::{Row, ScanReply},
     request::ColumnIds,
     update::{Computed, Update},
@@ -68,8 +68,8 @@ struct Listing {
 }
 
 impl ProgramRun for Listing {
-    fn feed(&mut self, rows: &[Row]) -> Appetite {
-        self.list.rows.extend_from_slice(rows);
+    fn feed(&mut self, rows: &[RowRef<'_>]) -> Appetite {
+        self.list.rows.extend(rows.iter().map(|row| row.to_row()));
         self.pages += 1;
         if self.list.rows.len() < OUTPUT_ROWS { Appetite::More } else { Appetite::Enough }
     }

@@ -5,8 +5,7 @@ use cell::node::{CellConfig, Evaluate, ProgramLimits};
 use futures::{FutureExt, future::BoxFuture};
 use kv::{
     BatchReply, BatchRequest, Bytes, KvError, Request, Span,
-    program::{Appetite, Program, ProgramRun, ProgramRunner},
-    reply::Row,
+    program::{Appetite, Program, ProgramRun, ProgramRunner, RowRef},
     request::ColumnIds,
 };
 use parking_lot::Mutex;
@@ -51,8 +50,8 @@ struct Summing {
 }
 
 impl ProgramRun for Summing {
-    fn feed(&mut self, rows: &[Row]) -> Appetite {
-        for value in rows.iter().map(|row| number(Some(row.value.clone()))) {
+    fn feed(&mut self, rows: &[RowRef<'_>]) -> Appetite {
+        for value in rows.iter().map(|row| number(Some(row.to_row().value))) {
             assert_ne!(value, POISON, "a secret value");
             if value >= 0 {
                 self.total = self.total.plus(1, value);

@@ -9,7 +9,7 @@ use arrow::record_batch::RecordBatch;
 use catalog::row::{FixedKeyPlace, IndexCodec};
 use datum::value_format::{self, peek};
 use datum::{Datum, SqlType};
-use planner::program::{Entry, Program};
+use planner::program::{AsRow, Program};
 use std::sync::Arc;
 
 /// Knows where the fetched columns of a program lie in an entry.
@@ -48,16 +48,16 @@ impl Decoder {
         Ok(Decoder { types: program.fetched_types().ok_or_else(lacking)?, places, value_ids, codec })
     }
 
-    pub fn block<'b>(&'b self, entries: &'b [Entry]) -> Result<Block<'b>, ExecError> {
+    pub fn block<'b>(&'b self, entries: &'b [impl AsRow]) -> Result<Block<'b>, ExecError> {
         let rows = entries.len();
         let mut stored = vec![&[][..]; rows * self.value_ids.len()];
         if !stored.is_empty() {
             for (row, entry) in entries.iter().enumerate() {
-                self.codec
-                    .locate(&entry.value, &self.value_ids, |slot, bytes| stored[slot * rows + row] = bytes)?;
+                let value = entry.as_row().value;
+                self.codec.locate(value, &self.value_ids, |slot, bytes| stored[slot * rows + row] = bytes)?;
             }
         }
-        Ok(Block { decoder: self, entries, stored })
+        Ok(Block { decoder: self, keys: entries.iter().map(|entry| entry.as_row().key).collect(), stored })
     }
 
     /// The id under which values hold a fetched column. `None`: only keys have it.
@@ -111,7 +111,7 @@ impl Decoder {
 
 pub(super) struct Block<'b> {
     decoder: &'b Decoder,
-    entries: &'b [Entry],
+    keys: Vec<&'b [u8]>,
     /// Column after column. Empty where a value lacks the column.
     stored: Vec<&'b [u8]>,
 }
@@ -126,8 +126,8 @@ impl Block<'_> {
 
     pub fn column(&self, fetched: usize, rows: &[u32]) -> Result<ArrayRef, ExecError> {
         let slot = self.decoder.places[fetched].slot;
-        let stored = slot.map_or(&[][..], |slot| &self.stored[slot * self.entries.len()..]);
-        self.decoder.column(fetched, stored, |row| &self.entries[row as usize].key[..], rows)
+        let stored = slot.map_or(&[][..], |slot| &self.stored[slot * self.keys.len()..]);
+        self.decoder.column(fetched, stored, |row| self.keys[row as usize], rows)
     }
 }
 

@@ -14,7 +14,7 @@ use arrow::compute::concat_batches;
 use arrow::record_batch::RecordBatch;
 use datum::SqlType;
 use planner::Env;
-use planner::program::{End, Entry, Program};
+use planner::program::{AsRow, End, Program};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -167,7 +167,7 @@ impl Run {
     ///
     /// # Errors
     /// As `feed_until_full`; `MemoryExceeded` if they make too much.
-    pub fn feed(&mut self, entries: &[Entry]) -> Result<(), ExecError> {
+    pub fn feed(&mut self, entries: &[impl AsRow]) -> Result<(), ExecError> {
         match self.feed_until_full(entries)? == entries.len() {
             true => Ok(()),
             false => Err(ExecError::MemoryExceeded { limit_bytes: HELD_BYTES_MAX }),
@@ -178,12 +178,12 @@ impl Run {
     ///
     /// # Errors
     /// For the client. A run that yields rows then holds those before the one that failed.
-    pub(crate) fn feed_until_full(&mut self, entries: &[Entry]) -> Result<usize, ExecError> {
+    pub(crate) fn feed_until_full(&mut self, entries: &[impl AsRow]) -> Result<usize, ExecError> {
         let prepared = self.prepared.clone();
         let is_full = |run: &Run| run.size_bytes() >= HELD_BYTES_MAX;
         self.feed_blocks(entries.len(), BLOCK_ROWS, is_full, |run, block| {
             let entries = &entries[block];
-            datum::budget::reserve(entries.iter().map(|entry| entry.key.len() + entry.value.len()).sum())?;
+            datum::budget::reserve(entries.iter().map(|entry| entry.as_row().size_bytes()).sum())?;
             run.take(&prepared.decoder.block(entries)?, (0..entries.len() as u32).collect())
         })
     }

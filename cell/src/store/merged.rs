@@ -1,13 +1,17 @@
-//! Ascending scans of the newest state of the tree of versions, merged from the batches of its memtable and its runs.
+//! Scans of the newest state of the tree of versions in either direction, merged from the batches of its memtable and its runs.
 //!
 //! The iterator of lsm-tree builds each row anew and hands it through six layers, which is most of what a scan costs. This one
 //! gives the same rows, and leaves to the library what is rare or needs an older state.
 
-use super::source::{Origin, Scan, Source};
-use crate::seam::{Pair, Seek, StoreError};
-use bytes::Bytes;
+use super::{
+    COPY_BYTES_MAX,
+    blocks::Blocks,
+    rows::Arena,
+    source::{Origin, Scan, Source},
+};
+use crate::seam::{Borrower, Pair, Seek, StoreError};
 use kv::command::Keyspace;
-use lsm_tree::{AbstractTree, Tree, file_accessor::FileAccessor};
+use lsm_tree::{AbstractTree, Tree};
 use std::cmp::Ordering;
 
 /// The index of a table is read through the block cache, and may take this share of it. The cache has up to eight shards for each
@@ -16,23 +20,25 @@ fn index_share_max() -> u64 {
     16 * runtime::cores::seen_by_libraries() as u64
 }
 
-pub(super) struct Ascending {
+pub(super) struct Merged {
     scan: Scan,
-    /// In the order of their next keys, which all differ.
-    sources: Vec<Source>,
-    /// The first source has given its row, and is not in its place yet.
+    /// In the scan's order of their current keys, which all differ.
+    #[allow(clippy::vec_box, reason = "sources with interleaved keys change places for most rows")]
+    sources: Vec<Box<Source>>,
+    /// The first source has given its current row. It advances only when another row is needed.
     has_taken: bool,
+    arena: Arena,
 }
 
-impl Ascending {
+impl Merged {
     /// The rows in `[start, end)`; an empty `end` is no bound. `None`: the tree's own iterator must serve, as during a flush.
-    pub fn open(tree: &Tree, start: &[u8], end: &[u8]) -> lsm_tree::Result<Option<Ascending>> {
+    pub fn open(tree: &Tree, start: &[u8], end: &[u8], reverse: bool) -> lsm_tree::Result<Option<Merged>> {
         // If one memtable is the only one all the while, it and these tables make up the tree.
         let memtable = tree.active_memtable();
         let is_only = tree.sealed_memtable_count() == 0;
         let version = tree.current_version();
         let is_whole = is_only && tree.active_memtable().id() == memtable.id();
-        let Some(files) = tree.config.descriptor_table.clone().filter(|_| is_whole) else { return Ok(None) };
+        let Some(blocks) = Blocks::of(tree).filter(|_| is_whole) else { return Ok(None) };
 
         let index_bytes_max = tree.config.cache.capacity() / index_share_max();
         let span = super::bounds(start, end);
@@ -45,12 +51,12 @@ impl Ascending {
             origins.push(Origin::Run(run.clone()));
         }
 
-        let (files, cache) = (FileAccessor::DescriptorTable(files), tree.config.cache.clone());
-        let scan = Scan { tree: tree.id, files, cache, end: end.to_vec() };
-        let mut rows = Ascending { scan, sources: Vec::new(), has_taken: false };
+        let (first_bound, last_bound) = if reverse { (end, start) } else { (start, end) };
+        let scan = Scan { blocks, last_bound: last_bound.to_vec(), reverse };
+        let mut rows = Merged { scan, sources: Vec::new(), has_taken: false, arena: Arena::default() };
         for origin in origins {
-            if let Some(source) = Source::open(origin, start, &rows.scan)? {
-                rows.sources.insert(0, source);
+            if let Some(source) = Source::open(origin, first_bound, &rows.scan)? {
+                rows.sources.insert(0, Box::new(source));
                 rows.place(0)?;
             }
         }
@@ -58,17 +64,18 @@ impl Ascending {
     }
 
     /// Moves a source back to its place. Of two writes of one key, the older is dropped.
+    #[inline]
     fn place(&mut self, mut at: usize) -> lsm_tree::Result<()> {
         while let [source, next, ..] = &mut self.sources[at..] {
-            match source.key().cmp(next.key()) {
+            let order = source.key().cmp(next.key());
+            match if self.scan.reverse { order.reverse() } else { order } {
                 Ordering::Less => break,
                 Ordering::Greater => std::mem::swap(source, next),
                 Ordering::Equal => {
                     if source.seqno() < next.seqno() {
                         std::mem::swap(source, next);
                     }
-                    next.take();
-                    if !next.go_on(&self.scan)? {
+                    if !next.advance(&self.scan)? {
                         self.sources.remove(at + 1);
                         break;
                     }
@@ -79,31 +86,33 @@ impl Ascending {
         Ok(())
     }
 
-    fn try_next(&mut self) -> lsm_tree::Result<Option<(Bytes, Bytes)>> {
+    /// Takes rows while `accepts` does. The row that it refuses becomes the current row of the first source.
+    #[inline]
+    fn take_accepted(&mut self, mut accepts: impl FnMut(&Source) -> bool) -> lsm_tree::Result<()> {
         loop {
             runtime::background::step();
             if std::mem::take(&mut self.has_taken) {
-                if self.sources[0].go_on(&self.scan)? {
+                if self.sources[0].advance(&self.scan)? {
                     self.place(0)?;
                 } else {
                     self.sources.remove(0);
                 }
             }
 
-            let Some(first) = self.sources.first_mut() else { return Ok(None) };
-            self.has_taken = true;
-            if let Some(row) = first.take() {
-                return Ok(Some(row));
+            match self.sources.first() {
+                Some(first) if accepts(first) => self.has_taken = true,
+                _ => return Ok(()),
             }
         }
     }
 
     fn try_seek(&mut self, to: &[u8]) -> lsm_tree::Result<()> {
+        assert!(!self.scan.reverse, "only ascending iterators seek");
         while std::mem::take(&mut self.has_taken)
             || self.sources.first().is_some_and(|first| first.key() < to)
         {
             runtime::background::step();
-            if self.sources[0].seek(to, &self.scan)? {
+            if self.sources[0].advance_to(to, &self.scan)? {
                 self.place(0)?;
             } else {
                 self.sources.remove(0);
@@ -119,17 +128,31 @@ impl Ascending {
     }
 }
 
-impl Iterator for Ascending {
+impl Iterator for Merged {
     type Item = Result<Pair, StoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.try_next().map_err(|error| self.fail(error)).transpose()
+        if let Err(error) = self.take_accepted(|source| source.value().is_none()) {
+            return Some(Err(self.fail(error)));
+        }
+
+        let pair = self.sources.first()?.pair(&mut self.arena);
+        self.has_taken = true;
+        pair.map(Ok)
     }
 }
 
-impl Seek for Ascending {
+impl Seek for Merged {
     fn seek(&mut self, to: &[u8]) -> Result<(), StoreError> {
         self.try_seek(to).map_err(|error| self.fail(error))
+    }
+
+    fn lend(&mut self, borrower: &mut Borrower<'_>) -> Result<(), StoreError> {
+        // `next` shares a long value, which the borrower would copy.
+        let lent = self.take_accepted(|source| {
+            source.value().is_none_or(|value| value.len() <= COPY_BYTES_MAX && borrower(source.key(), value))
+        });
+        lent.map_err(|error| self.fail(error))
     }
 }
 
@@ -176,6 +199,22 @@ mod tests {
         assert!(versions.tree.current_version().iter_tables().any(|table| table.regions.index.is_some()));
     }
 
+    fn borrow_and_take(mut rows: Merged, rng: &mut SmallRng) -> Vec<Pair> {
+        let mut found: Vec<Pair> = Vec::new();
+        loop {
+            let mut borrower = |key: &[u8], value: &[u8]| {
+                let accepts = rng.random_bool(0.7);
+                if accepts {
+                    found.push((key.to_vec().into(), value.to_vec().into()));
+                }
+                accepts
+            };
+            rows.lend(&mut borrower).unwrap();
+            let Some(row) = rows.next() else { return found };
+            found.push(row.unwrap());
+        }
+    }
+
     /// Returns how many of the scans were not left to the library.
     fn compare(store: &FjallStore, rng: &mut SmallRng) -> usize {
         let mut spans =
@@ -190,12 +229,18 @@ mod tests {
         let (snapshot, tree) = (store.snapshot(), standard(store.keyspace(Versions)));
         let mut compared = 0;
         for (start, end) in spans {
-            let Some(rows) = Ascending::open(tree, &start, &end).unwrap() else { continue };
-            let expected = snapshot.range(Versions, &start, &end, false).map(Result::unwrap);
-            assert!(rows.map(Result::unwrap).eq(expected), "from {start:?} to {end:?}");
-            compared += 1;
+            for reverse in [false, true] {
+                let Some(rows) = Merged::open(tree, &start, &end, reverse).unwrap() else { continue };
+                let expected = snapshot.range(Versions, &start, &end, reverse).map(Result::unwrap);
+                assert!(
+                    expected.eq(borrow_and_take(rows, rng)),
+                    "from {start:?} to {end:?}, reverse {reverse}"
+                );
+                compared += 1;
+            }
 
-            let (mut ours, mut theirs) = (store.cursor(&start, &end), snapshot.cursor(&start, &end));
+            let (mut ours, mut theirs) =
+                (store.cursor(&start, &end, false), snapshot.cursor(&start, &end, false));
             while let Some(row) = theirs.next().map(Result::unwrap) {
                 assert_eq!(ours.next().unwrap().unwrap(), row);
                 let (found, _) = mvcc::split_version_key(&row.0).unwrap();
@@ -233,7 +278,7 @@ mod tests {
             compared += compare(&store, rng);
         }
         drop(oldest);
-        assert!(compared > 300, "{compared}");
+        assert!(compared > 600, "{compared}");
     }
 
     #[test]
