@@ -21,7 +21,7 @@ whole() { [ "$(sql "$url" "select count(*) from meridian_catalog.ranges where ca
 
 pgbench -i -q -s 1 "$url" >"$work/pgbench.log" 2>&1 || fail "pgbench -i"
 sql "$url" "create table wide (id int primary key, v text); insert into wide select i, repeat('x', 1000) from generate_series(1, 20000) i"
-sql "$url" "create table gone (id int primary key, v text); insert into gone select i, repeat('x', 1000) from generate_series(1, 5000) i; drop table gone"
+sql "$url" "create table gone (id int primary key, v text); insert into gone select i, repeat('x', 1000) from generate_series(1, 4000) i; drop table gone"
 # Short runs in a row, until the file is there.
 load() { while [ ! -e "$work/enough" ]; do pgbench -n -c 4 -j 1 -T 5 --verbose-errors "$url" || true; done; }
 load >"$work/pgbench.log" 2>&1 &

@@ -51,13 +51,25 @@ pub type Pairs<'a> = Box<dyn Iterator<Item = Result<Pair, StoreError>> + Send + 
 /// Says whether it has taken the intent.
 pub type TakeIntent<'a> = &'a mut dyn FnMut(PagedIntent<'_>) -> bool;
 
-/// An iterator over ascending keys that can skip ahead.
+/// Looks at the key and value of a row, and says whether it has consumed the row.
+pub type Borrower<'a> = dyn FnMut(&[u8], &[u8]) -> bool + 'a;
+
+/// An iterator over sorted keys that can skip ahead.
 pub trait Seek: Iterator {
     /// Skips all remaining keys below `to`. It never moves backward.
+    ///
+    /// # Panics
+    /// The keys descend.
     fn seek(&mut self, to: &[u8]) -> Result<(), StoreError>;
+
+    /// Offers the next rows until `borrower` refuses one, which remains the next row. That spares their reference counts.
+    /// It may stop at any row, so only `next` tells where the rows end.
+    fn lend(&mut self, _borrower: &mut Borrower<'_>) -> Result<(), StoreError> {
+        Ok(())
+    }
 }
 
-/// Ascending rows of the keyspace of versions.
+/// Rows of the keyspace of versions.
 pub type Cursor<'a> = Box<dyn Seek<Item = Result<Pair, StoreError>> + Send + 'a>;
 
 /// The first part of a scan, answered from memory.
@@ -82,9 +94,9 @@ pub trait StateReader: Send + Sync {
         seek_version(self, key, at)
     }
 
-    /// Like an ascending `range` over the versions, for a caller that skips many of them.
-    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
-        reopening_cursor(self, start, end)
+    /// Like `range` over the versions, for a caller that skips or borrows many of them.
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'a> {
+        reopening_cursor(self, start, end, reverse)
     }
 
     /// The newest version of `key`, or that it has none, without a read of the LSM. `None`: the key is not cached.
@@ -188,14 +200,16 @@ pub(crate) fn reopening_cursor<'a>(
     reader: &'a (impl StateReader + ?Sized),
     start: &[u8],
     end: &[u8],
+    reverse: bool,
 ) -> Cursor<'a> {
-    let rows = reader.range(Keyspace::Versions, start, end, false).peekable();
-    Box::new(Reopening { reader, end: SmallVec::from_slice(end), rows })
+    let rows = reader.range(Keyspace::Versions, start, end, reverse).peekable();
+    Box::new(Reopening { reader, end: SmallVec::from_slice(end), reverse, rows })
 }
 
 struct Reopening<'a, R: ?Sized> {
     reader: &'a R,
     end: SmallVec<[u8; 64]>,
+    reverse: bool,
     rows: Peekable<Pairs<'a>>,
 }
 
@@ -209,6 +223,7 @@ impl<R: ?Sized> Iterator for Reopening<'_, R> {
 
 impl<R: StateReader + ?Sized> Seek for Reopening<'_, R> {
     fn seek(&mut self, to: &[u8]) -> Result<(), StoreError> {
+        assert!(!self.reverse, "only ascending iterators seek");
         for _ in 0..STEPS_BEFORE_REOPEN {
             if self.rows.next_if(|row| matches!(row, Ok((key, _)) if key[..] < *to)).is_none() {
                 return Ok(());
@@ -306,6 +321,17 @@ pub trait StateStore: StateReader {
     /// Drops the files of versions that lie wholly in a span, without reading them. Versions that were deleted may come back there,
     /// so no replica may hold a part of the span.
     fn drop_files(&self, _within: &kv::Span) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Like `drop_files`, for a span that `cleared` has durably recorded. Dropped rows stay gone after a restart. Returns
+    /// whether the span had such files. It waits for flushes and compactions.
+    fn drop_cleared(&self, _keyspace: Keyspace, _span: &kv::Span) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
+    /// Frees the space of rows of this size, whose deletions are persisted, if that is worth a compaction. It may take seconds.
+    fn compact_deleted(&self, _keyspace: Keyspace, _bytes: u64) -> Result<(), StoreError> {
         Ok(())
     }
 

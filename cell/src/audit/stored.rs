@@ -4,13 +4,14 @@ use super::found::{Audit, Place};
 use super::pace::{Pace, SEEK_BYTES};
 use super::sightings::Sightings;
 use crate::{
+    cleared::{self, gaps},
     replica::{
         install,
         state::{self, LocalState},
     },
     seam::{LogStore, StateReader, StoreError},
 };
-use kv::{DomicileId, Key, RangeId, Span, StoreId, command::Keyspace, key};
+use kv::{DomicileId, RangeId, Span, StoreId, command::Keyspace, key};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Keys of one domicile that are counted outside of its replicas.
@@ -34,6 +35,8 @@ pub(crate) fn search_stores(
     let ranges = LocalState::list(state)?;
     let mut claims = replicas(store, state, &ranges, pace)?;
     claims.extend(snapshots(state)?);
+    // The record of a cleared span holds range boundaries, and can outlast its replica by a moment.
+    claims.extend(cleared::list(state)?.into_iter().map(|span| (span, Place::DepartingReplica)));
 
     let mut audit = Audit::default();
     let mut claimed: BTreeMap<DomicileId, Vec<Span>> = forbidden.iter().map(|id| (*id, Vec::new())).collect();
@@ -97,20 +100,6 @@ fn snapshots(state: &dyn StateReader) -> Result<Claims, StoreError> {
     Ok(claims)
 }
 
-/// What `spans` leave of `whole`. They may overlap.
-fn gaps(whole: Span, mut spans: Vec<Span>) -> Vec<Span> {
-    spans.sort();
-    let (mut gaps, mut from): (Vec<Span>, Key) = (Vec::new(), whole.start);
-    for span in spans {
-        if from < span.start {
-            gaps.push(Span::new(from.clone(), span.start));
-        }
-        from = from.max(span.end);
-    }
-    gaps.extend((from < whole.end).then(|| Span::new(from, whole.end)));
-    gaps
-}
-
 fn count_keys(state: &dyn StateReader, spans: &[Span], pace: &mut Pace<'_>) -> Result<u64, StoreError> {
     let mut count = 0;
     for span in spans {
@@ -146,17 +135,4 @@ fn domiciles_in_log(
         }
     }
     Ok(seen.domiciles)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn gaps_lie_before_between_and_behind_spans_that_may_overlap() {
-        let spans = vec![Span::new("m", "p"), Span::new("c", "k"), Span::new("d", "e"), Span::new("p", "q")];
-        let wanted = [Span::new("a", "c"), Span::new("k", "m"), Span::new("q", "z")];
-        assert_eq!(gaps(Span::new("a", "z"), spans), wanted);
-        assert!(gaps(Span::new("a", "z"), vec![Span::new("a", "z")]).is_empty());
-    }
 }

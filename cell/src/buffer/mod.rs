@@ -185,8 +185,8 @@ impl<S: StateStore> StateReader for BufferedStore<S> {
         self.inner.layers().range(&self.inner.store, keyspace, (start, end), reverse)
     }
 
-    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
-        self.inner.layers().cursor(&self.inner.store, start, end)
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'a> {
+        self.inner.layers().cursor(&self.inner.store, start, end, reverse)
     }
 
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
@@ -269,6 +269,14 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.store.drop_files(within)
+    }
+
+    fn drop_cleared(&self, keyspace: Keyspace, span: &kv::Span) -> Result<bool, StoreError> {
+        self.inner.store.drop_cleared(keyspace, span)
+    }
+
+    fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {
+        self.inner.store.compact_deleted(keyspace, bytes)
     }
 
     fn used_bytes(&self) -> u64 {

@@ -140,12 +140,12 @@ impl<S: StateStore> StateReader for CachedStore<S> {
         }
     }
 
-    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'a> {
         // `range` reports the failure.
         if self.check().is_ok() {
-            self.store.cursor(start, end)
+            self.store.cursor(start, end, reverse)
         } else {
-            seam::reopening_cursor(self, start, end)
+            seam::reopening_cursor(self, start, end, reverse)
         }
     }
 
@@ -231,6 +231,18 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         let dropped = self.store.drop_files(within);
         self.newest.forget_all();
         dropped
+    }
+
+    fn drop_cleared(&self, keyspace: Keyspace, span: &kv::Span) -> Result<bool, StoreError> {
+        let dropped = self.store.drop_cleared(keyspace, span);
+        if !matches!(dropped, Ok(false)) {
+            self.newest.forget_all();
+        }
+        dropped
+    }
+
+    fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {
+        self.store.compact_deleted(keyspace, bytes)
     }
 
     fn used_bytes(&self) -> u64 {

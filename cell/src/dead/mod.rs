@@ -97,8 +97,8 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Watched<S> {
         self.inner.version(key, at)
     }
 
-    fn cursor<'a>(&'a self, start: &[u8], end: &[u8]) -> Cursor<'a> {
-        self.inner.cursor(start, end)
+    fn cursor<'a>(&'a self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'a> {
+        self.inner.cursor(start, end, reverse)
     }
 
     fn cached_version(&self, key: &[u8]) -> Option<Option<StoredVersion>> {
@@ -192,6 +192,14 @@ impl StateStore for WatchedStore {
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.drop_files(within)
+    }
+
+    fn drop_cleared(&self, keyspace: Keyspace, span: &kv::Span) -> Result<bool, StoreError> {
+        self.inner.drop_cleared(keyspace, span)
+    }
+
+    fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {
+        self.inner.compact_deleted(keyspace, bytes)
     }
 
     fn used_bytes(&self) -> u64 {

@@ -2,6 +2,7 @@
 
 use super::{Executor, Passage};
 use crate::{
+    cleared,
     concurrency::{timestamp_cache::TimestampCache, tracker::Tracked},
     evaluate::{Evaluation, Mode},
 };
@@ -34,6 +35,23 @@ impl Executor {
         let threshold = self.replica.collected_below();
         if read_ts < threshold {
             return Err(KvError::BelowCollection(BelowCollection { read_ts, threshold }));
+        }
+        if passage.batch.header.is_background && !threshold.is_zero() {
+            self.check_cleared(&passage.batch)?;
+        }
+        Ok(())
+    }
+
+    /// Hides the leftovers of a cleared index from the eraser of its table. It would write deletions for them, which only the
+    /// replicas that have already reclaimed the span would keep. Statements cannot reach such an index above the threshold.
+    fn check_cleared(&self, batch: &BatchRequest) -> Result<(), KvError> {
+        let [kv::request::RequestUnion { request: Some(Request::Scan(scan)) }] = &batch.requests[..] else {
+            return Ok(());
+        };
+        let spans =
+            cleared::list(self.replica.reader()).map_err(|error| KvError::unavailable(error.to_string()))?;
+        if spans.iter().any(|span| span.overlaps(&scan.span)) {
+            return Err(KvError::invalid("the span is being cleared"));
         }
         Ok(())
     }

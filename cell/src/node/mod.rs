@@ -24,6 +24,7 @@
 //! meridian cell compare -> comparison                    lost_commits: the check before a replica is retired
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //! orders to reshape     -> orders: loads, merges         absorbed: replicas that a merge has ended
+//! a dropped table       -> orders: clear                 reclaim:  frees the space of cleared spans
 //! a residency report    -> audit                         quiet:    fewer looks while nothing happens
 //! ```
 
@@ -54,6 +55,8 @@ mod large_ranges;
 mod loads;
 mod lost_commits;
 mod merges;
+mod clear;
+mod reclaim;
 mod orders;
 pub mod maintain;
 mod messages;
@@ -278,6 +281,7 @@ impl Cell {
                 runtime::watch::spawn("persist", persist::run(Arc::downgrade(&inner))),
                 runtime::watch::spawn("publish", publish::run(Arc::downgrade(&inner))),
                 runtime::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
+                runtime::watch::spawn("reclaim", reclaim::run(Arc::downgrade(&inner))),
                 runtime::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
                 runtime::watch::spawn("roll call", roll_call::run(Arc::downgrade(&inner))),
                 runtime::watch::spawn("scrub", scrub::run(Arc::downgrade(&inner))),

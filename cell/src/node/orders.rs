@@ -34,32 +34,35 @@ impl Inner {
         let frozen = slot.replica.descriptor().frozen;
         let is_repeated =
             matches!(&reshape.order, Some(Order::Freeze(order)) if frozen == Some(order.frozen));
+        let mut reply = Reply::Done(DoneReply::default());
         if !is_repeated {
             slot.replica.note_need();
             let lease = slot.replica.acquire_lease(Timestamp::ZERO).await?;
             validate::check_range(batch, &slot.replica.descriptor())?;
-            self.obey(slot, &lease, reshape).await?;
+            reply = self.obey(slot, &lease, reshape).await?;
         }
 
-        let replies = vec![Reply::Done(DoneReply::default()).into()];
+        let replies = vec![reply.into()];
         Ok(BatchReply { replies, now: self.config.clock.now(), ..Default::default() })
     }
 
-    async fn obey(&self, slot: &Slot, lease: &Lease, reshape: &Reshape) -> Result<(), KvError> {
+    async fn obey(&self, slot: &Slot, lease: &Lease, reshape: &Reshape) -> Result<Reply, KvError> {
         let replica = &slot.replica;
-        match &reshape.order {
+        let done = match &reshape.order {
+            Some(Order::Clear(order)) => {
+                return self.clear_span(slot, lease, &reshape.key, order).await.map(Reply::Clear);
+            }
             Some(Order::Release(release)) => {
-                if replica.descriptor().span.start != reshape.key || !release.covers(&reshape.key) {
-                    return Ok(());
-                }
-                replica.keep_cut(lease, Some(Timestamp::ZERO)).await
+                let is_meant = replica.descriptor().span.start == reshape.key && release.covers(&reshape.key);
+                if is_meant { replica.keep_cut(lease, Some(Timestamp::ZERO)).await } else { Ok(()) }
             }
             Some(Order::CutByLoad(generation)) => self.cut_by_load(slot, *generation).await.map_err(refusal),
             Some(Order::Absorb(order)) => self.absorb_neighbour(replica, *order).await.map_err(refusal),
             Some(Order::Freeze(order)) => self.freeze(replica, *order).await,
             Some(Order::GiveUp(merge)) => replica.give_up(*merge).await,
             Some(Order::Cut(_)) | None => Err(KvError::invalid("an order that this build does not know")),
-        }
+        };
+        done.map(|()| Reply::Done(DoneReply::default()))
     }
 }
 

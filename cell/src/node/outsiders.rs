@@ -7,6 +7,7 @@ use kv::{
     outline,
     reply::Row,
     request::{ResolveIntent, Scan},
+    reshape::{Order, Reshape},
 };
 use kv_client::Sender;
 use prost::Message;
@@ -25,6 +26,10 @@ impl Inner {
             if matches!(request, Request::RemoveTxnRecord(r) if !r.own) {
                 // Who removes it must have resolved the intents, and is not told where they are.
                 return Err(KvError::invalid("old records are collected by cells of their own domicile"));
+            }
+            if matches!(request, Request::Reshape(Reshape { order: Some(Order::Clear(_)), .. })) {
+                // The reply would name a range boundary.
+                return Err(KvError::invalid("dropped tables are cleared from within their domicile"));
             }
             if let Some(key) = addressed(request)
                 && let Some((domicile, range, _)) = outline::named(key)

@@ -80,6 +80,7 @@ pub fn may_follow(current: &Lease, range: &RangeDescriptor, change: &LeaseChange
         return current.sequence > 0
             && new.replica_id == current.replica_id
             && new.start == current.start
+            && (new.is_renewable() || !current.is_renewable())
             && new.expiration >= current.expiration;
     }
     new.sequence == current.sequence + 1 && (change.transfer || new.start >= current.expiration)
@@ -207,7 +208,10 @@ impl Applying {
         let current = c.lease_sequence == self.lease.lease.sequence && self.descriptor.frozen.is_none();
         match &c.change {
             Some(Change::Lease(change)) => {
-                if current && may_follow(&self.lease.lease, &self.descriptor, change) {
+                if current
+                    && may_follow(&self.lease.lease, &self.descriptor, change)
+                    && self.respects_renewals(change)
+                {
                     invariants::lease_change(change, &self.lease.lease).map_err(broken)?;
                     self.lease_change(change.clone(), run);
                 }
@@ -224,7 +228,7 @@ impl Applying {
             Some(Change::Freeze(_) | Change::Merge(_)) if !current => return Ok(()),
             Some(Change::Freeze(freeze)) => return self.freeze(freeze, run).map_err(broken),
             Some(Change::Merge(merge)) => return self.merge(merge, run).map_err(broken),
-            Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) | None => {}
+            Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_) | Change::Clear(_)) | None => {}
         }
         let place = (c.lease_sequence, c.lease_index);
         if !current || c.lease_index <= self.applied.lease_index {
@@ -247,11 +251,22 @@ impl Applying {
         run.blocks.extend(c.blocks.into_iter().map(|block| (block, self.descriptor.span.clone())));
         match c.change {
             Some(Change::Split(split)) => self.split(split, run),
+            Some(Change::Clear(span)) => run.batches.push(crate::cleared::record(&span)),
             Some(Change::Descriptor(d)) if d.generation > self.descriptor.generation => self.describe(d, run),
             _ => {}
         }
         run.effects.push(Effect::Decided(place, Fate::Applied));
         Ok(())
+    }
+
+    /// Whether a lease that takes over from a renewable one rests on an inquiry in the term of its own entry. The previous entry has
+    /// that term too, because each leader begins with a blank one.
+    fn respects_renewals(&self, change: &LeaseChange) -> bool {
+        let current = &self.lease.lease;
+        let takes_over = change.lease.sequence != current.sequence && !change.transfer;
+        !takes_over
+            || !current.is_renewable()
+            || change.inquiry_term == self.applied.log_id().committed_leader_id().term
     }
 
     fn note_newest(&mut self, written: Timestamp) {
@@ -457,6 +472,21 @@ mod tests {
     }
 
     #[test]
+    fn a_renewable_lease_is_taken_over_only_after_an_inquiry_in_the_same_term() {
+        let mut a = applying();
+        let renewable = Lease { kind: kv::lease::LeaseKind::Renewable as i32, ..lease(1, 11, 10, 20) };
+        give(&mut a, 11, command(0, 0, change(renewable.clone(), false))).unwrap();
+        give(&mut a, 12, command(1, 0, change(lease(1, 11, 10, 30), false))).unwrap();
+
+        for inquiry_term in 0..=2 {
+            assert_eq!(a.lease.lease, renewable);
+            let next = LeaseChange { lease: lease(2, 12, 40, 50), inquiry_term, ..Default::default() };
+            give(&mut a, 13 + inquiry_term, command(1, 0, Some(Change::Lease(next)))).unwrap();
+        }
+        assert_eq!(a.lease.lease.sequence, 2);
+    }
+
+    #[test]
     fn commands_of_another_lease_or_an_old_index_are_dropped() {
         let mut a = applying();
         give(&mut a, 11, command(0, 0, change(lease(1, 11, 10, 20), false))).unwrap();
@@ -496,7 +526,7 @@ mod tests {
     }
 
     fn given(lease: Lease) -> LeaseChange {
-        LeaseChange { read_summary: Some(lease.start), lease, transfer: true, locks: None }
+        LeaseChange { read_summary: Some(lease.start), lease, transfer: true, ..Default::default() }
     }
 
     #[test]

@@ -58,7 +58,7 @@ fn is_urgent_for_followers(command: &Command) -> bool {
         Some(Change::Lease(change)) => change.transfer,
         Some(Change::Split(_) | Change::Descriptor(_) | Change::Repair(_)) => true,
         Some(Change::Freeze(_) | Change::Thaw(_) | Change::Merge(_) | Change::Compare(_)) => true,
-        None => false,
+        Some(Change::Clear(_)) | None => false,
     }
 }
 

@@ -5,8 +5,9 @@
 //!                                                                         '-> installed at the receiver (node::arrivals)
 //! ```
 
-use super::{Replica, install::DATA, state::LocalState};
+use super::{Replica, state::LocalState};
 use crate::{
+    cleared,
     raft::{LogId, Vote, codec, codec::SnapshotPart, codec::kind, log::io_error, network::SnapshotSource},
     transport::TransportError,
 };
@@ -85,10 +86,11 @@ impl Replica {
             Ok::<Bytes, TransportError>(answer)
         };
         send(SnapshotPart::new(snapshot, number, local.encode_head()), PART_WAIT).await?;
-        let span = &local.descriptor.span;
+        let data = cleared::data_of(&*state, &local.descriptor.span).map_err(|e| failed(&e))?;
         let is_for_witness =
             local.descriptor.replica_on(store).is_some_and(|r| r.replica() == replica && r.is_witness);
-        for keyspace in DATA.into_iter().filter(|_| !is_for_witness) {
+        let data = if is_for_witness { Vec::new() } else { data };
+        for (keyspace, span) in data {
             let mut from = span.start.clone();
             loop {
                 let mut rows = WriteBatch::default();

@@ -83,7 +83,6 @@ impl FjallStore {
     }
 
     /// Starts the compaction of the runs that a load has left. A store that is only read afterwards would never flush.
-    /// The blocks of the eraser count as a load too, so level 0 fills up while a dropped table is erased.
     pub(super) fn settle_tables(&self, now: Instant) -> Result<(), StoreError> {
         // fjall forgets a request for a compaction while another has the tables.
         let is_compacting = self.database().active_compactions() > 0;

@@ -39,7 +39,7 @@ pub struct BatchReply {
 /// One reply, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct ReplyUnion {
-    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240,270,700,900")]
+    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240,270,700,900,1150")]
     pub reply: Option<Reply>,
 }
 
@@ -75,6 +75,8 @@ pub enum Reply {
     Report(CellReport),
     #[prost(message, tag = "900")]
     Changes(ChangesReply),
+    #[prost(message, tag = "1150")]
+    Clear(crate::clear::ClearReply),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

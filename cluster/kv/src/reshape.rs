@@ -1,8 +1,8 @@
-//! Orders that change where ranges begin and end, besides the plain cut by hand. Since release 0.9.
+//! Orders that change where ranges begin and end, besides the plain cut by hand, or that empty them. Since release 0.9.
 //!
 //! No order needs a border of its range but as `Reshape::key`, for which the name in an outline may stand.
 
-use crate::{Key, Span, Timestamp, descriptor::Frozen};
+use crate::{Key, Span, Timestamp, clear::Clear, descriptor::Frozen};
 
 /// An order that a range does not follow is answered with `InvalidRequest`, which says why.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -10,7 +10,7 @@ pub struct Reshape {
     /// A key of the range: routes the request.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Key,
-    #[prost(oneof = "Order", tags = "2,3,4,5,6,7")]
+    #[prost(oneof = "Order", tags = "2,3,4,5,6,7,1150")]
     pub order: Option<Order>,
 }
 
@@ -33,6 +33,9 @@ pub enum Order {
     /// From a frozen range to its left neighbour, which then leaves the generation that the merge needs.
     #[prost(message, tag = "7")]
     GiveUp(Frozen),
+    /// Since release 0.10.
+    #[prost(message, tag = "1150")]
+    Clear(Box<Clear>),
 }
 
 /// Ends the keeping of the cut at the key, if a range begins there.

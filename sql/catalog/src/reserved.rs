@@ -17,6 +17,7 @@
 //! /system/63/360/ kind, database, key    -> who holds and wants an advisory or table lock
 //! /system/68/ JobIndex / ...             -> ended jobs, and what workers share
 //! /system/69/1/ id, version              -> what the eraser has to delete
+//! /system/69/2/ due time, span           -> a large dropped table or index that waits to be cleared
 //! /system/72/1/ domicile                 -> since when no database uses it
 //! /system/72/2/ domicile                 -> tombstone of a removed domicile
 //! /system/73/1/ table id                 -> TableCounts

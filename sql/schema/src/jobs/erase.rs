@@ -1,30 +1,30 @@
-//! The eraser deletes the rows of dropped tables and the entries of dropped indexes, and last the descriptors of what was dropped.
-//! It ingests the deletions as blocks.
-//! Cells collect them like any other old version, so reads in the past see the rows for as long as they see any.
+//! The eraser removes the rows of dropped tables and the entries of dropped indexes, and last the descriptors of what was dropped.
 //!
-//! One router at a time claims the queue (`rows::garbage`), and erases what its region may read.
+//! A small table or index gets a deletion for each key, and garbage collection removes these like any other old version. A large one
+//! moves to a second queue, and is cleared whole when no reader needs it any more (`clear`). Either way, reads of the past see the rows
+//! for as long as they see any. Until the upgrade to 0.10 is finished, all tables count as small.
 //!
-//! Every key gets a deletion of its own. No table of the LSM is dropped whole, so compactions pay for each erased row.
+//! One router at a time claims both queues (the first is `rows::garbage`), and erases what its region may read.
 
 use super::claim::{self, Claim, Claimable};
 use super::context::Context;
 use super::progress::Meter;
 use super::stride::Stride;
 use super::throttle::Throttle;
-use super::{failure, record, runs};
+use super::{clear, failure, record, runs};
 use crate::cuts;
 use crate::lease::Waiter;
 use crate::rows;
 use crate::rows::garbage::{self, Garbage};
 use crate::rows::statistics::erase_values;
 use crate::tenants;
-use catalog::DescriptorKind;
 use catalog::reserved::{self, JobIndex};
-use kv::{DomicileId, Span, Timestamp, block::BlockBuilder, request::Ingest};
+use catalog::{DescriptorKind, Feature};
+use kv::{DomicileId, Span, Timestamp, block::BlockBuilder, clear::Clear, key, request::Ingest};
 use prost::Message;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult};
 use tokio::time::{sleep, timeout};
 use txn::{ScanOptions, Transaction, TxnError, TxnOptions, Values};
 
@@ -32,6 +32,8 @@ use txn::{ScanOptions, Transaction, TxnError, TxnOptions, Values};
 const LOOKS: u32 = 6;
 /// Entries of the queue that one commit strikes off.
 const PAGE_ENTRIES: u64 = 200;
+/// A table or index with more keys is cleared whole.
+const DELETED_KEYS_MAX: usize = 4_096;
 /// An entry for which the eraser would have to wait longer stays for the next round.
 const WAIT_MS_MAX: u64 = 2_000;
 /// How often all descriptors are read until the upgrade to 0.4 is finished: older routers drop objects without queueing them.
@@ -75,8 +77,10 @@ async fn take_turn(cx: &Context) -> SqlResult<()> {
     let Some(row) = claim::read_row::<EraserRow>(&cx.db, key.clone()).await? else {
         return Ok(cx.db.cput(key, EraserRow::default().encode_to_vec(), None).await?);
     };
-    let first = cx.db.scan(garbage::span(), ScanOptions { keys_max: 1, ..Default::default() }).await?;
-    if first.rows.is_empty() && cx.now() < row.next_survey {
+    if cx.now() < row.next_survey
+        && is_empty(cx, garbage::span()).await?
+        && is_empty(cx, clear::due_at(cx.now())).await?
+    {
         return Ok(());
     }
 
@@ -85,11 +89,17 @@ async fn take_turn(cx: &Context) -> SqlResult<()> {
         if cx.now() >= claim.seen().next_survey {
             survey(cx, &claim).await?;
         }
-        Round { cx, domiciles: BTreeMap::new() }.run().await
+        let mut round = Round { cx, domiciles: BTreeMap::new() };
+        round.run().await?;
+        round.clear_due().await
     };
     let worked = claim.hold(|_| true, |_| (), work).await;
     claim.release().await?;
     worked.unwrap_or(Ok(()))
+}
+
+async fn is_empty(cx: &Context, queue: Span) -> SqlResult<bool> {
+    Ok(cx.db.scan(queue, ScanOptions { keys_max: 1, ..Default::default() }).await?.rows.is_empty())
 }
 
 /// Queues whatever the descriptors show to be gone.
@@ -117,7 +127,7 @@ enum Access {
     Gone,
 }
 
-/// One pass over the queue.
+/// One pass over the queues.
 struct Round<'a> {
     cx: &'a Context,
     domiciles: BTreeMap<u32, Access>,
@@ -166,15 +176,52 @@ impl Round<'_> {
             match self.access(domicile).await? {
                 Access::Later => continue,
                 Access::Gone => {}
-                Access::Readable => erase_in(cx, entry, DomicileId(domicile)).await.inspect_err(|error| {
-                    if matches!(error.0.txn, Some(TxnError::Unavailable { .. })) {
-                        self.domiciles.insert(domicile, Access::Later);
-                    }
-                })?,
+                Access::Readable => erase_in(cx, entry, DomicileId(domicile))
+                    .await
+                    .inspect_err(|error| self.note_failure(domicile, error))?,
             }
             entry.domicile_ids.retain(|id| *id != domicile);
         }
         Ok(())
+    }
+
+    /// Clears the large spans whose time has come. An entry that fails stays due.
+    async fn clear_due(&mut self) -> SqlResult<()> {
+        let (cx, mut unread) = (self.cx, Some(clear::due_at(self.cx.now())));
+        while let Some(span) = unread {
+            let page = cx.db.scan(span, ScanOptions { keys_max: PAGE_ENTRIES, ..Default::default() }).await?;
+            for row in &page.rows {
+                let order: Clear = claim::decode(&row.value)?;
+                let (DomicileId(domicile), table_id) =
+                    order.table().ok_or_else(|| SqlError::internal("a queued span is no table or index"))?;
+                let outcome = match self.access(domicile).await? {
+                    Access::Later => continue,
+                    Access::Gone => Ok(None),
+                    Access::Readable
+                        if is_in_use(cx, DomicileId(domicile), table_id, &order.span).await? =>
+                    {
+                        Ok(None)
+                    }
+                    Access::Readable => clear::attempt(&cx.db, &order).await,
+                };
+                match outcome {
+                    Ok(due) => clear::reschedule(&cx.db, &row.key, &order, due).await?,
+                    Err(error) => {
+                        tracing::debug!(span = %order.span, error = %error.0.message, "a span is cleared later");
+                        self.note_failure(domicile, &error);
+                    }
+                }
+            }
+            unread = page.resume;
+        }
+        Ok(())
+    }
+
+    /// A round waits only once for a domicile that does not answer.
+    fn note_failure(&mut self, domicile: u32, error: &SqlError) {
+        if matches!(error.0.txn, Some(TxnError::Unavailable { .. })) {
+            self.domiciles.insert(domicile, Access::Later);
+        }
     }
 
     async fn access(&mut self, domicile: u32) -> SqlResult<Access> {
@@ -190,6 +237,12 @@ impl Round<'_> {
         self.domiciles.insert(domicile, access);
         Ok(access)
     }
+}
+
+/// Whether the catalog has an index in the span again. A repair may lose the commit of a drop, and keep the queue.
+async fn is_in_use(cx: &Context, domicile: DomicileId, table_id: u32, span: &Span) -> SqlResult<bool> {
+    let Some(table) = cx.table(table_id).await? else { return Ok(false) };
+    Ok(table.occupied_indexes().any(|index| span.overlaps(&key::index_span(domicile, table_id, index.id))))
 }
 
 /// Writes entries back, each given as it was and as it is. A finished one goes, and with it the descriptor of a dropped object.
@@ -221,17 +274,22 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
     let spans = entry.spans(domicile, stored.as_ref());
     erase_values(&cx.db, entry.id, domicile, &spans).await?;
 
+    let version = rows::stored_cluster_version(&cx.db.begin(Default::default())).await?;
+    let keys_max =
+        if version.allows(Feature::Of0_10("clearing spans")) { DELETED_KEYS_MAX } else { usize::MAX };
     let (throttle, mut erased) = (Throttle::new(&cx.db, Meter::default()), 0);
     for whole in &spans {
-        let mut unread = Some(whole.clone());
+        let (mut unread, mut keys_left) = (Some(whole.clone()), keys_max);
         while let Some(rest) = unread {
-            let (rows, resume) = erase_block(cx, entry, domicile, rest).await?;
-            (erased, unread) = (erased + rows, resume);
+            let (rows, resume) = erase_block(cx, entry, domicile, rest, keys_left).await?;
+            (erased, keys_left, unread) = (erased + rows, keys_left - rows, resume);
             throttle.admit(unread.as_slice()).await;
         }
     }
 
-    release_cuts(cx, domicile, &spans).await?;
+    if cuts::until_cold(version).is_some() {
+        release_cuts(cx, domicile, &spans).await?;
+    }
     if erased > 0 {
         tracing::info!(descriptor = entry.id, indexes = ?entry.index_ids, erased, "the rows of what was dropped are erased");
     }
@@ -240,11 +298,6 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
 
 /// Nobody can UNSPLIT what was dropped, and its ranges are to merge once they are empty.
 async fn release_cuts(cx: &Context, domicile: DomicileId, spans: &[Span]) -> SqlResult<()> {
-    let version = rows::stored_cluster_version(&cx.db.begin(Default::default())).await?;
-    if cuts::until_cold(version).is_none() {
-        return Ok(());
-    }
-
     for span in spans {
         if !span.is_point() {
             cuts::release_within(&cx.db, span, 0).await?;
@@ -272,12 +325,14 @@ async fn await_last_writers(cx: &Context, id: u32, stored: Option<&DescriptorKin
     waited.map_err(|_| failure::try_again("an older version of the table is in use"))?
 }
 
-/// Deletes the first rows of `rest`. Returns their number, and where to go on.
+/// Deletes the first rows of `rest`. Returns their number, and where to go on. If it finds more than `keys_left`, it deletes none
+/// and queues their whole table or index to be cleared.
 async fn erase_block(
     cx: &Context,
     entry: &Garbage,
     domicile: DomicileId,
     rest: Span,
+    keys_left: usize,
 ) -> SqlResult<(usize, Option<Span>)> {
     let at = cx.now();
     let reader = cx.db.begin(TxnOptions {
@@ -290,7 +345,7 @@ async fn erase_block(
 
     let (mut deletions, mut count, mut unread) = (BlockBuilder::default(), 0, Some(rest));
     let bytes_max = runs::block_bytes(&cx.db) as u64 / 2;
-    while let Some(span) = unread.take_if(|_| (deletions.bytes() as u64) < bytes_max) {
+    while let Some(span) = unread.take_if(|_| (deletions.bytes() as u64) < bytes_max && count <= keys_left) {
         let keys_max = Stride::InRouter.page_size(cx.options.page_rows);
         let page = reader
             .scan(span, ScanOptions { keys_max, bytes_max, values: Values::None, ..Default::default() })
@@ -302,7 +357,13 @@ async fn erase_block(
 
     // A transaction may have committed an index under an id that it had reserved. If it does so later, its entries lie above `at`.
     let stored = rows::read(&reader, &[entry.id]).await?.pop().flatten().and_then(|stored| stored.kind);
-    if !entry.spans(domicile, stored.as_ref()).iter().any(|span| span.contains(&block.span.start)) {
+    let unused = entry.spans(domicile, stored.as_ref());
+    let Some(span) = unused.into_iter().find(|span| span.contains(&block.span.start)) else {
+        return Ok((0, None));
+    };
+    if count > keys_left {
+        // `entry.since` may be long before the commit of the drop, but `at` is after it.
+        clear::enqueue(&cx.db, &Clear { span, unused_since: at }).await?;
         return Ok((0, None));
     }
     cx.db.ingest(Ingest { is_uncontested: true, ..block }, at).await?;

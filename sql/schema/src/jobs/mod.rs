@@ -34,6 +34,7 @@ mod run;
 mod attach;
 mod follow;
 mod adopt;
+mod clear;
 mod erase;
 mod commands;
 pub(crate) mod after_loss;

@@ -225,6 +225,41 @@ fn what_is_dropped_is_erased_and_old_jobs_are_collected() {
     });
 }
 
+#[test]
+fn a_large_table_and_its_dropped_index_stay_untouched_until_they_are_cleared() {
+    const ROWS: usize = 4_200;
+    in_peace(ONE_REGION, async |world| {
+        let [client, ..] = clients(world).await;
+        let values: Vec<String> = (0..ROWS).map(|n| format!("({n}, {n})")).collect();
+        client
+            .lines("CREATE TABLE large (id int PRIMARY KEY, v int); CREATE INDEX of_large ON large (v)")
+            .await;
+        client.lines(&format!("INSERT INTO large VALUES {}", values.join(","))).await;
+        let (id, large) = table(world, "large").await;
+        let rows = key::table_span(DomicileId(large.domicile_id), id);
+        let queued = async |queue: u32| {
+            world.scan(key::index_span(DomicileId::SYSTEM, reserved::TABLE_GARBAGE, queue)).await.len()
+        };
+
+        // A repair may leave an entry for a table that exists.
+        let span = key::table_span(DomicileId(large.domicile_id), table(world, "t").await.0);
+        let stale = kv::clear::Clear { span, unused_since: Timestamp::new(1, 0) };
+        let entry = [key::index_prefix(DomicileId::SYSTEM, reserved::TABLE_GARBAGE, 2), vec![0; 9]].concat();
+        world.db.put(entry, stale.encode_to_vec()).await.unwrap();
+
+        for statement in ["DROP INDEX of_large", "DROP TABLE large"] {
+            client.lines(statement).await;
+            until(async || queued(1).await == 0).await;
+        }
+        assert_eq!((queued(2).await, world.scan(rows.clone()).await.len()), (2, 2 * ROWS));
+
+        while queued(2).await > 0 || !world.scan(rows.clone()).await.is_empty() {
+            tokio::time::sleep(Duration::from_secs(20)).await;
+        }
+        assert_eq!(client.lines("SELECT v FROM t WHERE id = 3").await, ["3"]);
+    });
+}
+
 async fn clear(world: &World, span: Span) {
     let txn = world.db.begin(Default::default());
     for row in world.scan(span).await {
