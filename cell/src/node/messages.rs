@@ -2,16 +2,29 @@
 
 use super::{Cell, Inner};
 use crate::{
-    raft::codec::{self, kind},
+    raft::{
+        bundles,
+        codec::{self, kind},
+    },
     replica::{Replica, state::LocalState},
     transport::{RaftHandler, RaftRequest, TransportError},
 };
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 /// How long a message waits for its replica to be born by the apply of a split (DEPENDENCIES 1.5).
 const UNBORN_WAIT: Duration = Duration::from_millis(50);
+
+impl Cell {
+    /// Lets ranges bundle their heartbeats, and renew their leases without commands. Every cell must run release 0.10 or later.
+    pub fn allow_shared_heartbeats(&self) {
+        self.inner.shared.may_share_heartbeats.store(true, Ordering::Relaxed);
+    }
+}
 
 impl RaftHandler for Cell {
     fn handle(&self, request: RaftRequest) -> BoxFuture<'static, Result<Bytes, TransportError>> {
@@ -22,6 +35,7 @@ impl RaftHandler for Cell {
         let inner = self.inner.clone();
         match request.kind {
             kind::PRESENT => return Box::pin(std::future::ready(inner.says_if_present(&request))),
+            kind::BUNDLE => return bundles::receive(self, request),
             kind::SNAPSHOT => return Box::pin(inner.take_part(request)),
             kind::REMOVED => return Box::pin(inner.told_to_retire(request.range_id, request.payload)),
             kind::CLOSED => return Box::pin(std::future::ready(inner.take_closed(request.payload))),
@@ -130,6 +144,7 @@ fn dispatch(
             Box::pin(std::future::ready(followed.map(|()| Bytes::new())))
         }
         (kind::MISSED, _) => Box::pin(std::future::ready(replica.says_if_missed(request))),
+        (kind::RENEW, _) => Box::pin(std::future::ready(replica.answer_renewal(request))),
         (kind::WAKE, _) => Box::pin(replica.clone().told_to_wake()),
         (_, Some(raft)) => replica.clone().receive(raft, request),
         (_, None) => Box::pin(replica.clone().wake_for_message(request)),

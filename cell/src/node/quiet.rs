@@ -54,7 +54,11 @@ impl Quiet {
             cell.shared.note_activity();
         }
 
+        // Gathering a bundle would wake a quiet cell a second time.
         let is_quiet = cell.is_quiet();
+        let is_bundling = !is_quiet && cell.shared.may_share_heartbeats.load(Ordering::Relaxed);
+        cell.shared.outbox.is_bundling.store(is_bundling, Ordering::Relaxed);
+
         if std::mem::replace(&mut self.has_stopped_ticks, is_quiet) || is_quiet {
             for raft in awake.iter().filter_map(|slot| slot.replica.raft()) {
                 set_timers(&raft, if is_quiet { Timers::Stopped } else { Timers::Running });

@@ -297,6 +297,10 @@ pub mod kind {
     pub const HISTORY: u8 = 31;
     /// For a repair: asks for the receiver's `SurvivingIds`. Since release 0.10.
     pub const IDS: u8 = 32;
+    /// Messages of many groups: `raft::bundles::Bundle`. Since release 0.10.
+    pub const BUNDLE: u8 = 40;
+    /// Renews a lease, or asks how far it was renewed: `replica::renewal::Renewal`. Since release 0.10.
+    pub const RENEW: u8 = 41;
 }
 
 /// What a message of that kind is for. Of appends [`traffic_of_append`] knows more.
@@ -305,6 +309,7 @@ pub fn traffic_of(kind: u8) -> TrafficClass {
         kind::SNAPSHOT => TrafficClass::Snapshots,
         kind::VOTE | kind::PRE_VOTE | kind::TRANSFER | kind::CLOSED | kind::PAST_READ => TrafficClass::Leases,
         kind::SLEEP | kind::WAKE | kind::ROLL_CALL | kind::MISSED => TrafficClass::Leases,
+        kind::BUNDLE | kind::RENEW => TrafficClass::Leases,
         _ => TrafficClass::Replication,
     }
 }

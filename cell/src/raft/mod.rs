@@ -5,7 +5,8 @@
 //!                             |  \---appends.rs, network.rs --> PeerTransport --> the peer's network::receive --> openraft
 //!                             \------machine.rs --> replica's Apply (one store write for a run of entries)
 //! ```
-//! `pace.rs` and `rounds.rs` time what the groups of one cell send, so that they share syncs and frames.
+//! `pace.rs` and `rounds.rs` time what the groups of one cell send, so that they share syncs and frames. `bundles.rs` combines
+//! their heartbeats and lease renewals.
 //!
 //! Facts that lose data if ignored (DEPENDENCIES 1.5): a restarted leader never leads by the memory of its last vote
 //! (`enable_leader_restore` is off); votes and appends of a group go through one queue; `shutdown` does not wait for
@@ -23,6 +24,7 @@ pub mod pace;
 mod proposer;
 mod appends;
 mod window;
+pub mod bundles;
 pub mod network;
 
 pub(crate) use proposer::Proposer;

@@ -6,6 +6,7 @@
 use super::{
     Appended, Member, Raft, Types, Vote, WatchReceiver,
     appends::{Answer, Appends, last_of},
+    bundles::{Outbox, refused},
     codec,
     codec::kind,
     log::GroupLog,
@@ -13,7 +14,7 @@ use super::{
     unreachable,
     window::Window,
 };
-use crate::transport::{PeerTransport, RaftRequest, TransportError};
+use crate::transport::{RaftRequest, TransportError};
 use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt, future::BoxFuture};
 use kv::{RangeId, ReplicaId, StoreId};
@@ -32,19 +33,11 @@ use parking_lot::Mutex;
 use proto::TrafficClass;
 use std::{
     collections::BTreeSet,
-    sync::{
-        Arc, OnceLock, Weak,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
+    sync::{Arc, OnceLock, Weak, atomic::AtomicBool},
     time::Duration,
 };
 
-/// Counts what the simulator and the metrics want to see.
-#[derive(Debug, Default)]
-pub struct NetworkCounters {
-    pub messages_sent: AtomicU64,
-    pub snapshots_sent: AtomicU64,
-}
+pub use super::bundles::NetworkCounters;
 
 /// Sends a range's state to a replica that the log does not reach.
 pub trait SnapshotSource: Send + Sync {
@@ -63,7 +56,7 @@ pub struct Network {
     pub range_id: RangeId,
     pub from_store: StoreId,
     pub from_replica: ReplicaId,
-    pub transport: Arc<dyn PeerTransport>,
+    pub outbox: Arc<Outbox>,
     pub counters: Arc<NetworkCounters>,
     pub pace: Arc<Pace>,
     pub log: GroupLog,
@@ -99,28 +92,31 @@ impl Network {
         kind: u8,
         payload: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        self.send(codec::traffic_of(kind), to_store, to_replica, kind, payload)
+        self.outbox.send(to_store, self.request(codec::traffic_of(kind), to_replica, kind, payload))
     }
-    fn send(
+
+    /// As `call`, for a message that many groups send at the same time; see `bundles`.
+    pub(crate) fn call_bundled(
         &self,
-        traffic: TrafficClass,
         to_store: StoreId,
         to_replica: ReplicaId,
         kind: u8,
         payload: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        self.counters.messages_sent.fetch_add(1, Ordering::Relaxed);
-        let request = RaftRequest {
-            range_id: self.range_id,
-            from_store: self.from_store,
-            from_replica: self.from_replica,
-            to_replica,
-            kind,
-            payload,
-            traffic,
-        };
-        self.transport.call(to_store, request)
+        self.outbox.send_bundled(to_store, self.request(TrafficClass::Leases, to_replica, kind, payload))
     }
+
+    fn request(&self, traffic: TrafficClass, to_replica: ReplicaId, kind: u8, payload: Bytes) -> RaftRequest {
+        let Network { range_id, from_store, from_replica, .. } = *self;
+        RaftRequest { range_id, from_store, from_replica, to_replica, kind, payload, traffic }
+    }
+}
+
+/// Why openraft sends an append.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Replication,
+    Heartbeat,
 }
 
 impl Peer {
@@ -133,9 +129,19 @@ impl Peer {
         within(ttl, self.network.call(self.to_store, self.to_replica, kind, payload))
     }
 
-    fn append(&self, r: &AppendEntriesRequest<Types>) -> BoxFuture<'static, Result<Bytes, TransportError>> {
+    fn append(
+        &self,
+        r: &AppendEntriesRequest<Types>,
+        purpose: Purpose,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (traffic, payload) = (codec::traffic_of_append(r), codec::encode_append(r));
-        let reply = self.network.send(traffic, self.to_store, self.to_replica, kind::APPEND, payload);
+        let request = self.network.request(traffic, self.to_replica, kind::APPEND, payload);
+        let reply = if purpose == Purpose::Heartbeat && r.entries.is_empty() {
+            self.network.outbox.send_bundled(self.to_store, request)
+        } else {
+            self.network.outbox.send(self.to_store, request)
+        };
+
         let (backlogged, follower) = (self.network.backlogged.clone(), self.to_replica);
         Box::pin(async move {
             let reply = reply.await?;
@@ -167,7 +173,7 @@ impl RaftNetworkV2<Types> for Peer {
         r: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<Appended, RPCError<Types>> {
-        let answer = within(option.hard_ttl(), self.append(&r)).await?;
+        let answer = within(option.hard_ttl(), self.append(&r, Purpose::Replication)).await?;
         codec::decode_append_reply(answer, r.prev_log_id, last_of(&r)).map_err(unreachable)
     }
     fn stream_append<'s, S>(
@@ -181,7 +187,9 @@ impl RaftNetworkV2<Types> for Peer {
         // Errors are items of the stream, never of this call: openraft backs off only in the request stream, so an
         // `Err` from here would be retried in a hot loop (DEPENDENCIES 1.5).
         let me = &*self;
-        let call = move |request: &AppendEntriesRequest<Types>| me.append(request);
+        // A heartbeat is a stream of one request, so it has no order to keep.
+        let purpose = if input.size_hint().1 == Some(1) { Purpose::Heartbeat } else { Purpose::Replication };
+        let call = move |request: &AppendEntriesRequest<Types>| me.append(request, purpose);
         let window = Window::new(me.network.log.clone(), me.network.log.memory.sending_to(me.to_store));
         let input = window.clone().admit(input);
         let answers = Appends::new(input, me.to_store, me.network.pace.clone(), me.is_in_step.clone(), call);
@@ -238,10 +246,6 @@ impl RaftNetworkV2<Types> for Peer {
         let answer = self.call(kind::TRANSFER, codec::encode_transfer(&r), option.hard_ttl()).await?;
         codec::decode_transfer_reply(answer, &r).map_err(unreachable)
     }
-}
-
-fn refused(e: impl std::fmt::Display) -> TransportError {
-    TransportError::Refused(e.to_string())
 }
 
 /// Refuses what a replication stream can send after its leader was deposed or its log was purged. openraft would take it, and

@@ -4,17 +4,19 @@
 //! none or expired --acquire--> held --half used, in use--> extended ...        idle: lapses, at no cost
 //!                                \--transfer(target, read summary)--> held by the target, which then leads
 //! ```
+//! An extension is a command. A lease in frequent use is renewed without one (`renewal`).
 
 use super::{
     LEASE, Replica,
     propose::{Refused, Taken},
-    tenure::Term,
+    tenure::{GAIN_MIN, Term},
 };
 use crate::raft::{self, Group, Instant as _, WatchReceiver};
 use kv::{
     DomicileId, KvError, Lease, ReplicaDescriptor, StoreId, Timestamp,
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
     error::Message,
+    lease::LeaseKind,
     lock_handover::LockHandover,
 };
 use runtime::clock::ClockFault;
@@ -43,8 +45,8 @@ const RETRY_WAKING: Duration = Duration::from_millis(1);
 /// A follower that answered within this time is alive: three heartbeats, or more than one of a quiet cell.
 const HEARD_LATELY: Duration = Duration::from_millis(3 * raft::HEARTBEAT_MS);
 
-/// A cell that leads more active groups keeps long leases. A short one costs four commands a second, which is more than the writes of
-/// a range cost once a load spreads over many.
+/// Without renewals, a cell that leads more active groups keeps long leases. A short one then costs four commands a second, which is
+/// more than the writes of a range cost once a load spreads over many.
 const SHORT_LEASES_GROUPS_MAX: u32 = 12;
 
 /// The greatest bound between clocks. A lease stops serving one offset before its end, and must cover a read's uncertainty, which is another.
@@ -63,6 +65,13 @@ enum Step {
     Elect,
     /// This leader is heard by no quorum: look again.
     NoQuorum,
+}
+
+impl Step {
+    fn wait_until(end: Timestamp, now: Timestamp) -> Step {
+        let left = Duration::from_nanos(end.wall_ns.saturating_sub(now.wall_ns));
+        Step::Wait(left.clamp(Duration::from_millis(1), Duration::from_millis(100)))
+    }
 }
 
 /// Whether a follower has answered this leader lately.
@@ -179,7 +188,7 @@ impl Replica {
             )));
         }
         let running = lease.sequence > 0 && now < lease.expiration;
-        if running && lease.replica_id != self.replica_id.0 {
+        if running && lease.replica_id != self.replica_id.0 && !self.is_succeeding(&lease) {
             return Err(self.not_leaseholder());
         }
         let Some(raft) = self.raft() else { return Ok(Step::Wait(RETRY)) };
@@ -194,23 +203,32 @@ impl Replica {
         let granted = self.granted.load(Ordering::Acquire);
         let giving = self.giving.load(Ordering::Acquire) == lease.sequence && lease.sequence > 0;
         let change = if granted == lease.sequence && granted > 0 && !giving {
-            Lease { expiration: now.add_ns(lease_ns()).max(lease.expiration), ..(*lease).clone() }
-        } else if running {
-            // Of a former process on this store, or being given over: wait until it has ended.
-            let left = Duration::from_nanos(lease.expiration.wall_ns.saturating_sub(now.wall_ns));
-            return Ok(Step::Wait(left.clamp(Duration::from_millis(1), Duration::from_millis(100))));
+            let expiration = now.add_ns(lease_ns()).max(lease.expiration);
+            LeaseChange { lease: Lease { expiration, ..(*lease).clone() }, ..Default::default() }
         } else {
-            let start = now.max(lease.expiration);
-            Lease {
+            // The lease is of another replica or a former process, or is being given over: wait until it has ended.
+            let Some(inquiry) = self.inquire(&raft, &lease).await else { return Ok(Step::NoQuorum) };
+            let (end, start) = (
+                lease.expiration.max(inquiry.renewed_until),
+                self.shared.clock.checked_now()?.to_timestamp(),
+            );
+            if start < end {
+                return Ok(Step::wait_until(end, start));
+            }
+
+            // The grace period for locks depends on when the former lease has ended.
+            self.note_renewed(lease.sequence, end);
+            let next = Lease {
                 sequence: lease.sequence + 1,
                 replica_id: self.replica_id.0,
                 store_id: self.shared.store_id.0,
                 start,
                 expiration: start.add_ns(lease_ns()),
                 kind: 0,
-            }
+            };
+            LeaseChange { lease: next, inquiry_term: inquiry.term, ..Default::default() }
         };
-        let heard = self.ask(&lease, LeaseChange { lease: change, ..Default::default() }).await?;
+        let heard = self.ask(&lease, change).await?;
         match self.look_at_lease(at) {
             Ok(lease) => Ok(Step::Held(lease)),
             Err(_) if heard => Ok(Step::Wait(RETRY)),
@@ -302,14 +320,44 @@ impl Replica {
         let now = self.shared.clock.now().to_timestamp();
         let left = Duration::from_nanos(lease.expiration.wall_ns.saturating_sub(now.wall_ns));
         let (was_used, term) = (self.used.swap(false, Ordering::Relaxed), self.term());
-        let Some(length) = self.tenure.lock().look(was_used, left, term) else { return };
+        let extension = self.tenure.lock().look(was_used, left, term);
+        let renewal = self.renewal_length().filter(|_| !left.is_zero());
         let Ok(_one) = self.acquiring.try_lock() else { return };
 
-        let (expiration, began) =
-            (now.add_ns(length.as_nanos() as u64).max(lease.expiration), Instant::now());
-        let longer = Lease { expiration, ..(*lease).clone() };
-        drop(self.ask(&lease, LeaseChange { lease: longer, ..Default::default() }).await);
+        let began = Instant::now();
+        match (renewal, extension) {
+            (Some(length), _) if left + GAIN_MIN > length => return,
+            (Some(length), _) if !lease.is_renewable() => {
+                self.extend(&Lease { kind: LeaseKind::Renewable as i32, ..(*lease).clone() }, length).await;
+            }
+            (Some(length), _) => {
+                if !self.renew(length).await {
+                    self.extend(&lease, LEASE).await;
+                }
+            }
+            (None, Some(length)) => self.extend(&lease, length).await,
+            (None, None) => return,
+        }
         self.tenure.lock().note_extension(began.elapsed());
+    }
+
+    /// Tries to extend the held lease to `length` from now, by a command.
+    pub(super) async fn extend(&self, lease: &Lease, length: Duration) {
+        let Ok(now) = self.shared.clock.checked_now() else { return };
+        let expiration = now.to_timestamp().add_ns(length.as_nanos() as u64).max(lease.expiration);
+        let longer = Lease { expiration, ..lease.clone() };
+        drop(self.ask(lease, LeaseChange { lease: longer, ..Default::default() }).await);
+    }
+
+    /// Returns `None` if commands extend the lease. A sole voter has no failover to shorten, and would only wait longer after a crash.
+    fn renewal_length(&self) -> Option<Duration> {
+        let range = self.descriptor();
+        let may_renew = self.shared.may_share_heartbeats.load(Ordering::Relaxed)
+            && range.domicile() != DomicileId::SYSTEM
+            && !self.closes_future()
+            && range.replicas.iter().filter(|replica| replica.votes()).count() > 1;
+        let max_offset = Duration::from_nanos(self.shared.clock.max_offset_ns());
+        self.tenure.lock().renewal_length(max_offset).filter(|_| may_renew)
     }
 
     fn term(&self) -> Term {
@@ -425,7 +473,7 @@ impl Replica {
             },
             kind: 0,
         };
-        LeaseChange { lease: given, read_summary: Some(summary), transfer: true, locks: None }
+        LeaseChange { lease: given, read_summary: Some(summary), transfer: true, ..Default::default() }
     }
 
     /// Whether a lease has certainly begun after this process did.

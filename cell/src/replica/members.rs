@@ -40,7 +40,7 @@ const ANSWER_WAIT: Duration = Duration::from_millis(500);
 /// A learner that lacks no more of the log than this may vote.
 const BEHIND_ENTRIES: u64 = 64;
 
-fn has_applied_own_entry(metrics: &Metrics) -> bool {
+pub(super) fn has_applied_own_entry(metrics: &Metrics) -> bool {
     let leader = &metrics.vote.leader_id;
     leader.node_id == metrics.id
         && metrics.last_applied.is_some_and(|entry| entry.committed_leader_id() == leader)

@@ -19,15 +19,18 @@ use crate::{
     },
     transport::{RaftRequest, TransportError},
 };
-use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
+use futures::{FutureExt, future::BoxFuture};
 use kv::{Bytes, DomicileId, ReplicaId, StoreId};
 use parking_lot::Mutex;
 use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::atomic::Ordering,
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep, timeout},
+};
 
 const HEARTBEAT: Duration = Duration::from_millis(HEARTBEAT_MS);
 /// A leader is missed when its heartbeat is so late.
@@ -44,17 +47,55 @@ const LEASE_ENDING_NS: u64 = 400_000_000;
 /// A cell counts as slow for so long after a late answer.
 const SLOW_FOR: Duration = Duration::from_secs(60);
 
-/// The cells that have answered a probe late, and when. All ranges of a cell learn from each other.
-#[derive(Default)]
-pub(super) struct SlowCells(Mutex<BTreeMap<StoreId, Instant>>);
+/// The result of probing a leader's cell.
+#[derive(Clone, Copy)]
+enum Finding {
+    /// It has answered, or its silence proves nothing.
+    MayBeAlive,
+    Gone,
+    Silent,
+}
 
-impl SlowCells {
-    fn note(&self, store: StoreId) {
-        self.0.lock().insert(store, Instant::now());
+type Probe = BoxFuture<'static, Result<Bytes, TransportError>>;
+type PendingFinding = futures::future::Shared<oneshot::Receiver<Finding>>;
+
+/// Probes other cells. All ranges that miss the same cell share one probe, so the elections of the first cannot make the others take
+/// this cell for overloaded.
+#[derive(Default)]
+pub(super) struct Probes {
+    running: Mutex<BTreeMap<StoreId, PendingFinding>>,
+    answered_late: Mutex<BTreeMap<StoreId, Instant>>,
+}
+
+impl Probes {
+    /// Joins the running probe of a cell, or starts one with `send`.
+    fn join(self: &Arc<Self>, store: StoreId, send: impl FnOnce() -> Probe) -> PendingFinding {
+        let start = || {
+            let (report, finding) = oneshot::channel();
+            tokio::spawn(self.clone().run(store, send(), report));
+            finding.shared()
+        };
+        self.running.lock().entry(store).or_insert_with(start).clone()
     }
 
-    fn contains(&self, store: StoreId) -> bool {
-        self.0.lock().get(&store).is_some_and(|at| at.elapsed() < SLOW_FOR)
+    async fn run(self: Arc<Self>, store: StoreId, mut probe: Probe, report: oneshot::Sender<Finding>) {
+        let asked = Instant::now();
+        let (answer, ()) = tokio::join!(timeout(LEADER_WAIT, &mut probe), sleep(LEADER_WAIT));
+        let is_punctual = asked.elapsed() <= LEADER_WAIT + OWN_DELAY_MAX;
+        let is_slow = self.answered_late.lock().get(&store).is_some_and(|at| at.elapsed() < SLOW_FOR);
+
+        let finding = match &answer {
+            Ok(Err(TransportError::Unreachable { .. })) => Finding::Gone,
+            Ok(Err(_)) if is_punctual => Finding::Gone,
+            Err(_) if is_punctual && !is_slow => Finding::Silent,
+            _ => Finding::MayBeAlive,
+        };
+        self.running.lock().remove(&store);
+        let _ = report.send(finding);
+
+        if answer.is_err() && matches!(timeout(LEADER_SILENT, probe).await, Ok(Ok(_))) {
+            self.answered_late.lock().insert(store, Instant::now());
+        }
     }
 }
 
@@ -77,14 +118,16 @@ impl Replica {
         }
         let Some(raft) = self.raft() else { return };
         let Some((vote, last)) = self.standing(&raft) else { return };
-        let group = Group::of(&raft);
+        let mut group = Group::of(&raft);
         if !self.is_leader_gone(&group, vote.leader_id.node_id).await {
             return;
         }
 
-        if timeout(VOTERS_WAIT, self.has_support(&group, vote, last)).await == Ok(true)
-            && self.overdue() >= MISSED
-        {
+        // The leader counts as a voter, but is not asked.
+        group.nodes.remove(&vote.leader_id.node_id);
+        let agrees = |answer: Bytes| answer.first() == Some(&1);
+        let asking = self.ask_voters(&group, kind::MISSED, codec::encode_standing(vote, last), agrees);
+        if timeout(VOTERS_WAIT, asking).await == Ok(true) && self.overdue() >= MISSED {
             self.shared.counters.early_elections.fetch_add(1, Ordering::Relaxed);
             raft::take_over(&raft, vote, self.replica_id.0).await;
         }
@@ -99,23 +142,13 @@ impl Replica {
 
     async fn is_leader_gone(&self, group: &Group, leader: u64) -> bool {
         let Some(store) = group.nodes.get(&leader).copied().map(StoreId) else { return false };
-        let asked = Instant::now();
-        let mut probe = self.network.call(store, ReplicaId(leader), kind::PRESENT, Bytes::new());
-        let (answer, ()) = tokio::join!(timeout(LEADER_WAIT, &mut probe), sleep(LEADER_WAIT));
-
-        let is_gone = match answer {
-            Ok(answer) => answer.is_err(),
-            Err(_) => {
-                let slow_cells = self.shared.slow_cells.clone();
-                tokio::spawn(async move {
-                    if let Ok(Ok(_)) = timeout(LEADER_SILENT, probe).await {
-                        slow_cells.note(store);
-                    }
-                });
-                self.is_lease_ending() && !self.shared.slow_cells.contains(store)
-            }
+        let send = || self.network.call(store, ReplicaId(leader), kind::PRESENT, Bytes::new());
+        let is_gone = match self.shared.probes.join(store, send).await {
+            Ok(Finding::Gone) => true,
+            Ok(Finding::Silent) => self.is_lease_ending(),
+            Ok(Finding::MayBeAlive) | Err(_) => false,
         };
-        is_gone && asked.elapsed() <= LEADER_WAIT + OWN_DELAY_MAX && self.overdue() >= MISSED
+        is_gone && self.overdue() >= MISSED
     }
 
     /// Whether the lease has ended during the leader's silence, or is about to.
@@ -123,31 +156,6 @@ impl Replica {
         let now = self.shared.clock.now().to_timestamp();
         let last_heard = now.saturating_sub_ns(self.silent_for().as_nanos() as u64);
         (last_heard..now.add_ns(LEASE_ENDING_NS)).contains(&self.lease().expiration)
-    }
-
-    async fn has_support(&self, group: &Group, vote: Vote, last: Option<LogId>) -> bool {
-        let (own, question) = (self.replica_id.0, codec::encode_standing(vote, last));
-        let mut answers = FuturesUnordered::new();
-        for voter in group.voters() {
-            if let Some(store) = group.nodes.get(&voter)
-                && ![own, vote.leader_id.node_id].contains(&voter)
-            {
-                let answer =
-                    self.network.call(StoreId(*store), ReplicaId(voter), kind::MISSED, question.clone());
-                answers.push(answer.map(move |answer| (voter, answer)));
-            }
-        }
-
-        let mut agreed = BTreeSet::from([own]);
-        while let Some((voter, answer)) = answers.next().await {
-            if answer.is_ok_and(|agrees| agrees.first() == Some(&1)) {
-                agreed.insert(voter);
-            }
-            if group.voters.iter().all(|set| set.intersection(&agreed).count() * 2 > set.len()) {
-                return true;
-            }
-        }
-        false
     }
 
     /// Answers `kind::MISSED`. Of two that ask each other only one is agreed with, because they would take each other's votes.

@@ -1,11 +1,12 @@
-//! Keeps a range from being handed to voters that are gone.
+//! Asks for majorities, and keeps a range from being handed to voters that are gone.
 //!
 //! Once a joint configuration is in the log, nothing commits without a majority of the new voters, not even the way back. The
 //! placement driver learns of a death only after seconds, so the leader checks for itself just before.
 
 use super::{Replica, lease::is_heard};
 use crate::raft::{Group, Metrics, Raft, WatchReceiver};
-use kv::{KvError, RangeDescriptor, ReplicaDescriptor};
+use futures::{FutureExt, StreamExt, stream::FuturesUnordered};
+use kv::{Bytes, KvError, RangeDescriptor, ReplicaDescriptor, ReplicaId, StoreId};
 use std::{collections::BTreeSet, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -21,6 +22,35 @@ pub(super) fn has_ordered_voters(raft: &Raft, range: &RangeDescriptor) -> bool {
 }
 
 impl Replica {
+    /// Sends a question to the other voters, and returns as soon as a majority of each voter set agrees. This replica counts as agreeing.
+    pub(super) async fn ask_voters(
+        &self,
+        group: &Group,
+        kind: u8,
+        question: Bytes,
+        mut agrees: impl FnMut(Bytes) -> bool,
+    ) -> bool {
+        let mut answers = FuturesUnordered::new();
+        for voter in group.voters() {
+            if let Some(store) = group.nodes.get(&voter)
+                && voter != self.replica_id.0
+            {
+                let answer =
+                    self.network.call_bundled(StoreId(*store), ReplicaId(voter), kind, question.clone());
+                answers.push(answer.map(move |answer| (voter, answer)));
+            }
+        }
+
+        let mut agreed = BTreeSet::from([self.replica_id.0]);
+        while !group.voters.iter().all(|set| set.intersection(&agreed).count() * 2 > set.len()) {
+            let Some((voter, answer)) = answers.next().await else { return false };
+            if answer.is_ok_and(&mut agrees) {
+                agreed.insert(voter);
+            }
+        }
+        !group.voters.is_empty()
+    }
+
     /// Waits until a majority of the ordered voters answers and has the order in its log. A voter that died before the order
     /// never counts.
     pub(super) async fn await_ordered_quorum(

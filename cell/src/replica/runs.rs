@@ -193,7 +193,10 @@ impl Replica {
         let before = self.lease();
         let new = lease.sequence != before.sequence;
         if !new {
-            self.shown.write().lease = Arc::new(lease);
+            // A renewal may have overtaken the extension.
+            let mut shown = self.shown.write();
+            let expiration = lease.expiration.max(shown.lease.expiration);
+            shown.lease = Arc::new(kv::Lease { expiration, ..lease });
             return;
         }
         let locks = self.locks_for_lease(&lease, locks);

@@ -160,8 +160,11 @@ impl Replica {
     /// Whether this leader has nothing left to do after the entry `at`.
     fn is_settled(&self, raft: &Raft, at: LogId) -> bool {
         let (range, clock) = (self.descriptor(), &self.shared.clock);
+        // The next holder does not ask about renewals, so they must have expired on its clock too.
+        let lease = self.lease();
+        let margin_ns = if lease.is_renewable() { clock.max_offset_ns() } else { 0 };
         let is_unused = clock.check().is_ok()
-            && self.lease().expiration < clock.now().to_timestamp()
+            && lease.expiration.add_ns(margin_ns) < clock.now().to_timestamp()
             && self.proposals.in_flight() == 0
             && self.concurrency.waiting() == 0;
         let is_placed = !range.is_changing() && has_ordered_voters(raft, &range) && self.is_published();

@@ -1,7 +1,8 @@
 //! Decides when the maintenance extends a lease, and by how much. Pure.
 //!
 //! Nobody takes over from a lost leaseholder before its lease has ended, so a range in constant use keeps a short one. That costs a
-//! command at each look. A request that finds the lease lapsed extends it by the full length, so a wrong choice costs it one round.
+//! renewal at each look (`renewal`), or a command beside cells of release 0.9. A request that finds the lease lapsed extends it by the
+//! full length, so a wrong choice costs it one round.
 
 use super::LEASE;
 use std::time::Duration;
@@ -9,12 +10,16 @@ use tokio::time::Instant;
 
 /// What a short lease serves for, beyond two offsets of clocks: one that it must leave unused, and a read's uncertainty.
 const SHORT_SERVES: Duration = Duration::from_millis(750);
+/// The longest short lease, and so the longest renewal. All releases in a cluster must agree on it.
+pub(super) const SHORT_MAX: Duration = Duration::from_secs(2);
+/// Renewals are cheap, so they go on for so many looks after the last request.
+const RENEWED_IDLE_LOOKS: u32 = 12;
 /// A range that was used before so many looks in a row is in constant use.
 const STEADY_LOOKS: u32 = 4;
 /// A short lease grows by so many times what its last extension took: the quorum is far, or the machine is busy.
 const ROUNDS_SPARE: u32 = 4;
 /// A short lease is not extended by less.
-const GAIN_MIN: Duration = Duration::from_millis(100);
+pub(super) const GAIN_MIN: Duration = Duration::from_millis(100);
 /// Extensions are applied behind large commands, so a lease stays long for this time after one.
 const LONG_AFTER_LARGE: Duration = Duration::from_secs(10);
 
@@ -32,6 +37,9 @@ pub(super) enum Term {
 #[derive(Default)]
 pub(super) struct Tenure {
     used_looks: u32,
+    idle_looks: u32,
+    /// The looks that have found the range used since it was last idle for `RENEWED_IDLE_LOOKS`.
+    recent_uses: u32,
     is_used_since_extension: bool,
     extension_took: Duration,
     large_at: Option<Instant>,
@@ -42,18 +50,36 @@ impl Tenure {
     pub fn look(&mut self, was_used: bool, left: Duration, term: Term) -> Option<Duration> {
         self.used_looks = if was_used { self.used_looks.saturating_add(1) } else { 0 };
         self.is_used_since_extension |= was_used;
-        let is_steady = self.used_looks >= STEADY_LOOKS
-            && self.large_at.is_none_or(|at| at.elapsed() >= LONG_AFTER_LARGE);
-        let short = |max_offset: Duration| 2 * max_offset + SHORT_SERVES + ROUNDS_SPARE * self.extension_took;
+        self.idle_looks = if was_used { 0 } else { self.idle_looks.saturating_add(1) };
+        let is_idle = self.idle_looks >= RENEWED_IDLE_LOOKS;
+        self.recent_uses = if is_idle { 0 } else { self.recent_uses.saturating_add(was_used.into()) };
 
+        let is_steady = self.used_looks >= STEADY_LOOKS && !self.has_large_commands();
+        let short = |max_offset| self.short_length(max_offset);
         let (length, left_min) = match term {
             Term::Ahead => (LEASE, LEASE / 3 * 2),
-            Term::MayBeShort { max_offset } if is_steady && short(max_offset) < LEASE / 3 * 2 => {
+            Term::MayBeShort { max_offset } if is_steady && short(max_offset) < SHORT_MAX => {
                 (short(max_offset), short(max_offset) - GAIN_MIN)
             }
             _ => (LEASE, LEASE / 2),
         };
         (left <= left_min && std::mem::take(&mut self.is_used_since_extension)).then_some(length)
+    }
+
+    /// The length to which the lease should be renewed after this look, instead of what `look` says. Slow renewals go on at the greatest
+    /// length, because commands would only add to the load.
+    pub fn renewal_length(&self, max_offset: Duration) -> Option<Duration> {
+        let fits = 2 * max_offset + SHORT_SERVES < SHORT_MAX;
+        (fits && self.recent_uses >= STEADY_LOOKS && !self.has_large_commands())
+            .then(|| self.short_length(max_offset).min(SHORT_MAX))
+    }
+
+    fn short_length(&self, max_offset: Duration) -> Duration {
+        2 * max_offset + SHORT_SERVES + ROUNDS_SPARE * self.extension_took
+    }
+
+    fn has_large_commands(&self) -> bool {
+        self.large_at.is_some_and(|at| at.elapsed() < LONG_AFTER_LARGE)
     }
 
     pub fn note_extension(&mut self, took: Duration) {

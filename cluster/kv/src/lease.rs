@@ -11,6 +11,9 @@ use crate::{LeaseSequence, ReplicaId, StoreId, Timestamp};
 pub enum LeaseKind {
     /// At its expiration, unless the holder extends it.
     Expiration = 0,
+    /// The holder may also renew it with a majority of the voters, without a command. The expiration in the log is then only a lower
+    /// bound, and a successor must ask a majority. Since release 0.10.
+    Renewable = 1,
 }
 
 /// One lease. `apply` accepts it only if it starts after the previous expiration, or the previous holder gave over, or
@@ -41,6 +44,10 @@ impl Lease {
     }
     pub fn store(&self) -> StoreId {
         StoreId(self.store_id)
+    }
+
+    pub fn is_renewable(&self) -> bool {
+        self.kind == LeaseKind::Renewable as i32
     }
 
     /// A bound for all timestamps that were written under this lease or an earlier one. Clock offsets and GLOBAL tables put writes

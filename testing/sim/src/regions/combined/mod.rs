@@ -65,7 +65,7 @@ impl Stage {
         match self {
             Stage::Turmoil => &["commits", "splits", "merges", reshaper::PROBES],
             Stage::BrokenLinks => &["batches_forwarded", "early_elections", "proposals_overtaken"],
-            Stage::HotRange => &["splits_by_load"],
+            Stage::HotRange => &["splits_by_load", "leases_renewed", "messages_bundled"],
             Stage::Damage => &["files_damaged", "replicas_given_up", "snapshots_sent"],
             Stage::WitnessHandover => &[disasters::HANDOVERS],
             Stage::LosslessRepair => &[disasters::LOSSLESS_REPAIRS],
