@@ -47,7 +47,9 @@ impl Busy {
     async fn renewing(count: u32) -> Busy {
         let busy = Busy::before_upgrade(count).await;
         busy.cells.cells().iter().for_each(Cell::allow_shared_heartbeats);
-        busy.serve(1, 4).await;
+
+        // The command that makes a lease renewable comes after 2.5 s, and its commit index up to 2.4 s later.
+        busy.serve(1, 6).await;
         assert!(busy.replicas(1).iter().all(|replica| replica.lease().is_renewable()));
         busy
     }
