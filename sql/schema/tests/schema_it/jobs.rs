@@ -251,7 +251,9 @@ fn a_large_table_and_its_dropped_index_stay_untouched_until_they_are_cleared() {
             client.lines(statement).await;
             until(async || queued(1).await == 0).await;
         }
-        assert_eq!((queued(2).await, world.scan(rows.clone()).await.len()), (2, 2 * ROWS));
+        // The eraser's first survey of the descriptors may queue the index a second time.
+        assert!(queued(2).await >= 2);
+        assert_eq!(world.scan(rows.clone()).await.len(), 2 * ROWS);
 
         while queued(2).await > 0 || !world.scan(rows.clone()).await.is_empty() {
             tokio::time::sleep(Duration::from_secs(20)).await;
