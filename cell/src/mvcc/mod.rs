@@ -13,6 +13,7 @@
 pub mod read;
 mod versions;
 mod ahead;
+pub mod packed;
 pub mod used_columns;
 pub mod refresh;
 pub mod presence;

@@ -206,10 +206,10 @@ impl StateReader for Workspace<'_> {
         }
     }
 
-    fn cursor<'b>(&'b self, start: &[u8], end: &[u8]) -> Cursor<'b> {
+    fn cursor<'b>(&'b self, start: &[u8], end: &[u8], reverse: bool) -> Cursor<'b> {
         match self.own(Keyspace::Versions) {
-            None => self.base.cursor(start, end),
-            Some(_) => seam::reopening_cursor(self, start, end),
+            None => self.base.cursor(start, end, reverse),
+            Some(_) => seam::reopening_cursor(self, start, end, reverse),
         }
     }
 
