@@ -154,7 +154,8 @@ fn garbage_collection_removes_just_the_documents_that_nobody_can_read() {
         client.lines("UPDATE docs SET views = 1; DELETE FROM docs WHERE id > 15").await;
         assert!(aborted > 0);
 
-        sleep(Duration::from_secs(900)).await;
+        // Versions are kept for 600 s, and a range is searched every 75 s.
+        sleep(Duration::from_secs(750)).await;
         for host in world.cluster.hosts() {
             let state = world.cluster.disk(host).state;
             let span = kv::key::domicile_span(OPEN);

@@ -78,7 +78,7 @@ struct ScanOp {
     /// What is needed of the values of the index's entries, and of the rows themselves.
     entry_columns: Arc<ColumnIds>,
     row_columns: Arc<ColumnIds>,
-    /// Present in the source of a write that takes references instead of these large values.
+    /// Present if the scan takes references instead of these large values.
     carried: Option<UnusedColumns>,
     /// Position in the descriptor of each fetched column.
     fetch: Vec<usize>,
@@ -160,7 +160,8 @@ impl Pipeline {
             over_primary = Some((doubt, Arc::new(whole)));
         }
 
-        let pipeline = Pipeline { source, stages, calls, over_primary };
+        let mut pipeline = Pipeline { source, stages, calls, over_primary };
+        pipeline.skip_discarded_values();
         Ok(pipeline.is_compilable().then_some(pipeline))
     }
     fn is_compilable(&self) -> bool {

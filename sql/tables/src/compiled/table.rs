@@ -11,6 +11,7 @@ use catalog::descriptor::ElementState;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext, TypeId, text_format};
+use kv::large::UnusedColumns;
 use kv::request::ColumnIds;
 use kv::{Bytes, DomicileId, Key};
 use planner::TableRef;
@@ -383,6 +384,17 @@ impl TableCodec {
             })
             .collect()
     }
+}
+
+/// The columns that may stay references. The row codec itself uses the key's columns and the values of user-defined types.
+pub(super) fn unused_columns(codec: &TableCodec, is_used: impl Fn(usize) -> bool) -> UnusedColumns {
+    let used = codec.descriptor().columns.iter().enumerate().filter(|(position, column)| {
+        is_used(*position)
+            || codec.primary().carries(*position, Some(&[]))
+            || column.enum_id().is_some()
+            || TypeId(column.type_oid).catalog_type().is_some()
+    });
+    UnusedColumns::all_except(&used.map(|(_, column)| column.id).collect::<Vec<_>>())
 }
 
 /// Notes where the row lives whose values an error shows.

@@ -3,12 +3,11 @@
 //! A statement qualifies if the row's own entry is all that it reads and writes, whatever the values are. It must also be free of
 //! side effects, because the router runs it from the start when the cell declines.
 
-use super::large::unused_columns;
 use super::leaf::reads_any;
 use super::{Conflict, Kind, Write};
 use crate::compiled::eval::{Env, eval};
 use crate::compiled::pipeline::SingleRow;
-use crate::compiled::table::TableCodec;
+use crate::compiled::table::{TableCodec, unused_columns};
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
 use catalog::row::Layout;

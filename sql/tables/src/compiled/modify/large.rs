@@ -6,11 +6,10 @@
 use super::leaf::reads_any;
 use super::{Kind, Write, WriteContext};
 use crate::compiled::pipeline::Pipeline;
-use crate::compiled::table::{IndexEntry, TableCodec};
+use crate::compiled::table::{IndexEntry, unused_columns};
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
-use datum::{Datum, TypeId};
-use kv::large::UnusedColumns;
+use datum::Datum;
 use planner::Scalar;
 use planner::plan::Check;
 
@@ -119,15 +118,4 @@ impl Write {
         primary.decode(&key, &value, &wanted, &mut whole)?;
         Ok(whole)
     }
-}
-
-/// The columns that may stay references. The row codec itself uses the key's columns and the values of user-defined types.
-pub(super) fn unused_columns(codec: &TableCodec, is_used: impl Fn(usize) -> bool) -> UnusedColumns {
-    let used = codec.descriptor().columns.iter().enumerate().filter(|(position, column)| {
-        is_used(*position)
-            || codec.primary().carries(*position, Some(&[]))
-            || column.enum_id().is_some()
-            || TypeId(column.type_oid).catalog_type().is_some()
-    });
-    UnusedColumns::all_except(&used.map(|(_, column)| column.id).collect::<Vec<_>>())
 }

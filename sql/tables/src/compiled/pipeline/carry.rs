@@ -1,7 +1,7 @@
-//! Lets the source of a write yield references instead of large values (`modify::large`).
+//! Lets a locking scan, which fetches all columns, take references instead of unused large values (`modify::large`).
 
-use super::{Pipeline, Source};
-use crate::compiled::table::TableCodec;
+use super::{Pipeline, ScanOp, Source, Stage};
+use crate::compiled::table::{TableCodec, unused_columns};
 use kv::large::UnusedColumns;
 use planner::Scalar;
 use std::sync::Arc;
@@ -22,13 +22,32 @@ impl Pipeline {
             if !op.output.iter().map(|at| &op.fetch[*at]).eq(positions) {
                 return None;
             }
-            let Some(filter) = &op.filter else { continue };
-            let is_read = |at: &usize| {
-                filter.any(&mut |part| matches!(part, Scalar::Column { index, .. } if index == at))
-            };
-            filtered.extend((0..op.fetch.len()).filter(is_read).map(|at| op.fetch[at]));
+            filtered.extend(op.filtered_positions());
         }
         Some(filtered)
+    }
+
+    /// Skips the large values that neither the filter of a locking scan nor the projection above it uses.
+    pub(super) fn skip_discarded_values(&mut self) {
+        let Source::Scan(op) = &mut self.source else { return };
+        if op.lock.is_none() || !op.others.is_empty() {
+            return;
+        }
+
+        let mut used = op.filtered_positions();
+        let consumer = self.stages.iter().find(|stage| !matches!(stage, Stage::Limit { .. }));
+        for (column, at) in op.output.iter().enumerate() {
+            let is_used = match consumer {
+                Some(Stage::Project(exprs)) => exprs.iter().any(|expr| reads(expr, column)),
+                _ => true,
+            };
+            if is_used {
+                used.push(op.fetch[*at]);
+            }
+        }
+        if op.fetch.iter().any(|position| !used.contains(position)) {
+            op.carried = Some(unused_columns(&op.codec, |position| used.contains(&position)));
+        }
     }
 
     pub(crate) fn carry(&mut self, unused: UnusedColumns) {
@@ -40,4 +59,15 @@ impl Pipeline {
             whole.carry(unused);
         }
     }
+}
+
+impl ScanOp {
+    fn filtered_positions(&self) -> Vec<usize> {
+        let Some(filter) = &self.filter else { return Vec::new() };
+        (0..self.fetch.len()).filter(|at| reads(filter, *at)).map(|at| self.fetch[at]).collect()
+    }
+}
+
+fn reads(expr: &Scalar, column: usize) -> bool {
+    expr.any(&mut |part| matches!(part, Scalar::Column { index, .. } if *index == column))
 }
