@@ -35,7 +35,7 @@ async fn definitions_plans_and_history_stay(Scene { one, two, .. }: &Scene) {
     assert_eq!(rows(two, "execute find").await, "1");
     assert_eq!(rows(two, INDEXES).await, indexes);
     assert_eq!(rows(two, "table child").await, "");
-    assert_eq!(table(one, "show ranges from table t").await.len(), 2);
+    assert_eq!(table(one, "show ranges from index t_pkey").await.len(), 2);
     assert_eq!(rows(two, &format!("select count(*) from t as of system time '{before}'")).await, "1001");
     refused(two, "insert into t (v) values (7)", "23505", "t_v_key").await;
     refused(two, "insert into child values (5)", "23503", "child_id_fkey").await;
