@@ -15,7 +15,6 @@ from cgroups import throttled_reads
 
 from cluster import Client, Cluster, Failure, connect, work_folder
 
-MEMORY_BYTES = 256 << 20
 ROW_BYTES = 500
 LOAD_ROWS = 5000
 # The rows with the lowest ids stay cached. No cold statement reaches them.
@@ -23,8 +22,8 @@ CACHED_IDS = range(1, 21)
 FIRST_COLD_ID = 1000
 PAUSE_S = 0.005
 EVICT_EVERY_S = 0.1
-# A cold statement must take this many times as long as a cached one. Both are means, since a median would hide long stalls.
-RATIO_MIN = 10
+# A cached statement may slow down by this share of a cold one's time. All are means, since a median would hide long stalls.
+DELAY_SHARE_MAX = 0.1
 
 READ = "select length(v) from t where id = {id}"
 UPDATE = "update t set n = n + 1 where id = {id}"
@@ -104,7 +103,7 @@ def run(cluster: Cluster, options: argparse.Namespace) -> None:
         client.execute(READ.format(id=CACHED_IDS[0]))
 
     print("     alone:")
-    measure(cluster, cached, cold_ids, options.seconds / 3)
+    alone = measure(cluster, cached, cold_ids, options.seconds / 3)
     print(f"     beside {len(cold)} cold clients, at {options.reads_per_second} disk reads a second:")
     with throttled_reads(cluster, options.reads_per_second):
         latencies = measure(cluster, cached + cold, cold_ids, options.seconds)
@@ -113,8 +112,9 @@ def run(cluster: Cluster, options: argparse.Namespace) -> None:
 
     cold_ms = fmean(value for kind in COLD for value in latencies[kind])
     for kind in CACHED:
-        if RATIO_MIN * fmean(latencies[kind]) > cold_ms:
-            raise Failure(f"a {kind} is not {RATIO_MIN} times as fast as a cold statement")
+        delay_ms = fmean(latencies[kind]) - fmean(alone[kind])
+        if delay_ms > DELAY_SHARE_MAX * cold_ms:
+            raise Failure(f"a {kind} waits for others\n{delay_ms:.0f} ms slower, and a cold statement takes {cold_ms:.0f} ms")
     print("ok   cached statements do not wait for the disk reads of others")
 
 
@@ -123,10 +123,11 @@ def main() -> None:
     parser.add_argument("--rows", type=int, default=100_000)
     parser.add_argument("--reads-per-second", type=int, default=30)
     parser.add_argument("--clients", type=int, default=2, help="cold clients of each kind at each router")
+    parser.add_argument("--memory", type=int, default=256 << 20, help="bytes for each cell")
     parser.add_argument("--seconds", type=float, default=12)
     options = parser.parse_args()
     try:
-        with work_folder() as work, Cluster(work / "cells", cell_arguments=f"--memory {MEMORY_BYTES}") as cluster:
+        with work_folder() as work, Cluster(work / "cells", cell_arguments=f"--memory {options.memory}") as cluster:
             run(cluster, options)
     except Failure as failure:
         sys.exit(f"FAIL {failure}")

@@ -8,6 +8,10 @@ use tokio::{
 
 /// Half of tokio's blocking pool, which the store's writes need too. Any further read blocks its worker.
 const WAITING_THREADS_MAX: usize = 256;
+/// A process may have one waiting thread for so much of its memory. With huge pages, the allocator keeps about 4 MiB for each thread.
+const MEMORY_PER_THREAD_BYTES: usize = 32 << 20;
+/// A small process uses no huge pages, so it can always afford this many.
+const WAITING_THREADS_MIN: usize = 64;
 
 static WAITING_THREADS: Semaphore = Semaphore::const_new(WAITING_THREADS_MAX);
 
@@ -31,12 +35,18 @@ pub fn lend<S: SharedTask, T>(state: Box<S>, request: impl FnOnce() -> T) -> (Op
 
 /// Runs `read`, which waits for the disk, on this thread. Nothing moves on a single-threaded runtime, such as the simulator's.
 pub fn wait<T>(read: impl FnOnce() -> T) -> T {
-    let Some(_permit) = WAITING_THREADS.try_acquire().ok().filter(|_| has_workers()) else { return read() };
+    let permit = WAITING_THREADS.try_acquire().ok().filter(|_| has_workers() && threads_fit_memory());
+    let Some(_permit) = permit else { return read() };
 
     if let Ok(Some(state)) = LENT.try_with(Cell::take) {
         state.move_to_new_task();
     }
     tokio::task::block_in_place(read)
+}
+
+fn threads_fit_memory() -> bool {
+    let waiting = WAITING_THREADS_MAX - WAITING_THREADS.available_permits();
+    waiting <= WAITING_THREADS_MIN.max(crate::heap::limit_bytes() / MEMORY_PER_THREAD_BYTES)
 }
 
 pub(super) fn has_workers() -> bool {
