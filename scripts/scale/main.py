@@ -144,7 +144,9 @@ def await_spread(cluster: LimitedCluster, options: argparse.Namespace) -> bool:
             show_use(cluster, min(LOOK_S, left_s), options.percent)
             ranges = holders(cluster)
             leading = set(ranges.values()) - {""}
-            print(f"  after {time.monotonic() - began:3.0f} s {len(leading)} of {len(cluster.urls)} cells lead {len(ranges)} ranges")
+            print(
+                f"  after {time.monotonic() - began:3.0f} s {len(leading)} of {len(cluster.urls)} cells lead {len(ranges)} ranges"
+            )
         return not clients.failures() and len(leading) == len(cluster.urls)
 
 
