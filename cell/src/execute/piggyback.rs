@@ -22,7 +22,7 @@ use crate::{
     },
     evaluate::Evaluation,
 };
-use kv::{BatchRequest, Header, Lease, Request, mvcc::LockStrength, staged::Step};
+use kv::{BatchRequest, Header, Lease, Request, Timestamp, mvcc::LockStrength, staged::Step};
 use tokio::time::Instant;
 
 /// The requests that a command carries, with their latches. They are held until the command's fate is known.
@@ -113,6 +113,8 @@ impl Executor {
         let batch =
             BatchRequest::new(Header::default(), carried.iter().map(|(_, parked)| parked.request.clone()));
         validate::check_range(&batch, &self.replica.descriptor()).ok()?;
+        // An undecided proposal gives up its latches when the lease expires, so the lease is checked after latching.
+        self.replica.check_lease(Timestamp::ZERO).ok().filter(|held| held.sequence == lease.sequence)?;
         self.evaluate(&self.passage(batch).ok()?, Some(lease))
             .ok()
             .filter(|clean_up| clean_up.blocks.is_empty())

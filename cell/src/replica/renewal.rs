@@ -101,7 +101,9 @@ impl Renewals {
     }
 
     fn is_log_advancing(&mut self, metrics: &Metrics) -> bool {
-        if metrics.last_applied.is_some_and(|entry| entry.index >= self.awaited.0) {
+        // Another leader may have truncated the awaited entry.
+        let awaited = self.awaited.0.min(metrics.last_log_index.unwrap_or(0));
+        if metrics.last_applied.is_some_and(|entry| entry.index >= awaited) {
             self.awaited = (metrics.last_log_index.unwrap_or(0), Instant::now());
         }
         self.awaited.1.elapsed() < ENTRY_WAIT_MAX
@@ -286,7 +288,7 @@ mod tests {
     async fn a_log_is_stuck_only_while_one_entry_stays_unapplied() {
         let mut renewals = Renewals::new(None);
         for (applied, last, is_advancing) in
-            [(5, 5, true), (5, 6, true), (6, 7, true), (6, 8, false), (7, 8, true)]
+            [(5, 5, true), (5, 6, true), (6, 7, true), (6, 8, false), (7, 20, true), (9, 9, true)]
         {
             tokio::time::sleep(ENTRY_WAIT_MAX).await;
             let (last_applied, last_log_index) = (Some(log_id(1, 1, applied)), Some(last));
