@@ -270,6 +270,10 @@ async fn strike_off(txn: &Transaction, entries: &[(Garbage, Garbage)]) -> Result
 async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlResult<()> {
     let stored = cx.object(entry.id).await?;
     await_last_writers(cx, entry.id, stored.as_ref()).await?;
+    // The commit that has ended a job may also have put its reserved ids to use.
+    if cx.object(entry.id).await? != stored {
+        return Err(failure::try_again("the object has changed meanwhile"));
+    }
 
     let spans = entry.spans(domicile, stored.as_ref());
     erase_values(&cx.db, entry.id, domicile, &spans).await?;
