@@ -59,7 +59,7 @@ def evict(cluster: Cluster) -> None:
 
 
 def repeat(client: Client, statement: str, ids: range, goes_on: Callable[[], bool]) -> list[float]:
-    latencies_ms = []
+    latencies_ms: list[float] = []
     while not latencies_ms or goes_on():
         began = time.monotonic()
         if client.execute(statement.format(id=random.choice(ids))).rowcount < 1:
