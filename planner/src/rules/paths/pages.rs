@@ -66,8 +66,9 @@ fn of_input(rel: &Rel, at: usize, input: &Rel, wanted: Option<f64>) -> Option<f6
             Some(taken + count(offset.as_ref()).unwrap_or(0.0))
         }
         RelKind::Apply(apply) if at == 1 => matches!(apply.kind, ApplyKind::Exists).then_some(1.0),
+        // The first match decides. The look-up's estimate says nothing about its filter, so it starts with the smallest page.
         RelKind::Join(join) if at == 1 && matches!(join.strategy, JoinStrategy::Lookup) => {
-            matches!(join.kind, JoinKind::Semi | JoinKind::Anti).then_some(1.0)
+            matches!(join.kind, JoinKind::Semi | JoinKind::Anti).then_some(0.0)
         }
         RelKind::Append(_) | RelKind::SetOp { op: SetOpKind::Union, .. } => wanted,
         RelKind::Project { .. }
