@@ -37,6 +37,9 @@ const SILENT: Duration = Duration::from_millis(1_500);
 /// Between two questions to silent members.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
+/// How long a range waits for the cell's other snapshots before it looks at its members again. Sending all of them can take minutes.
+/// Meanwhile its change could not finish, and another leader might send the same snapshot.
+const SNAPSHOT_TURN_WAIT: Duration = Duration::from_secs(1);
 /// A learner that lacks no more of the log than this may vote.
 const BEHIND_ENTRIES: u64 = 64;
 
@@ -269,8 +272,10 @@ impl Replica {
             if self.is_present(member).await != Some(false) {
                 continue;
             }
+
+            let Ok(turn) = timeout(SNAPSHOT_TURN_WAIT, self.shared.sending.lock()).await else { continue };
             let vote = raft.metrics().borrow_watched().vote;
-            if self.send_snapshot(member.store(), member.replica(), vote).await.is_ok() {
+            if self.send_in_turn(turn, member.store(), member.replica(), vote).await.is_ok() {
                 drop(raft.trigger().reset_backoff([member.replica_id]).await);
             }
         }

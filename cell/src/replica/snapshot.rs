@@ -19,6 +19,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
+use tokio::{sync::MutexGuard, time::Instant};
 
 /// Bytes of one part, about: a message that does not hold up others for long.
 const PART_BYTES: usize = 256 << 10;
@@ -38,8 +39,25 @@ impl SnapshotSource for Replica {
         vote: Vote,
     ) -> BoxFuture<'_, Result<Vote, TransportError>> {
         Box::pin(async move {
-            let _one_at_a_time = self.shared.sending.lock().await;
+            let turn = self.shared.sending.lock().await;
+            self.send_in_turn(turn, store, replica, vote).await
+        })
+    }
+}
+
+impl Replica {
+    /// Sends a snapshot. A cell sends one at a time, so the caller has locked `Shared::sending`.
+    pub(super) fn send_in_turn<'a>(
+        &'a self,
+        turn: MutexGuard<'a, ()>,
+        store: StoreId,
+        replica: ReplicaId,
+        vote: Vote,
+    ) -> BoxFuture<'a, Result<Vote, TransportError>> {
+        Box::pin(async move {
             let sent = self.send_steps(store, replica, &vote).await;
+            drop(turn);
+
             match &sent {
                 Ok(_) => {
                     self.network.counters.snapshots_sent.fetch_add(1, Ordering::Relaxed);
@@ -53,9 +71,7 @@ impl SnapshotSource for Replica {
             sent
         })
     }
-}
 
-impl Replica {
     async fn send_steps(
         &self,
         store: StoreId,
@@ -73,16 +89,14 @@ impl Replica {
         let snapshot = self.shared.next_seed();
         let mut number = 0;
         let send = async |part: SnapshotPart, wait: Duration| {
-            let bytes = part.body.len() as u64;
+            let micros = part.body.len() as u64 * 1_000_000 / self.shared.snapshot_bytes_per_second;
+            let next_part_at = Instant::now() + Duration::from_micros(micros);
             let payload = Bytes::from(part.encode_to_vec());
             let answer = self.network.call(store, replica, kind::SNAPSHOT, payload);
             let late =
                 || TransportError::Lost { to: store, why: format!("no answer within {} s", wait.as_secs()) };
             let answer = tokio::time::timeout(wait, answer).await.map_err(|_| late())??;
-            tokio::time::sleep(Duration::from_micros(
-                bytes * 1_000_000 / self.shared.snapshot_bytes_per_second,
-            ))
-            .await;
+            tokio::time::sleep_until(next_part_at).await;
             Ok::<Bytes, TransportError>(answer)
         };
         send(SnapshotPart::new(snapshot, number, local.encode_head()), PART_WAIT).await?;
@@ -93,19 +107,18 @@ impl Replica {
         for (keyspace, span) in data {
             let mut from = span.start.clone();
             loop {
-                let mut rows = WriteBatch::default();
+                let (mut rows, mut last) = (WriteBatch::default(), None);
                 for pair in state.range(keyspace, &from, &span.end, false) {
                     let (found, value) =
                         pair.inspect_err(|e| self.note_unreadable(e)).map_err(|e| failed(&e))?;
                     rows.put(keyspace, &found, &value);
-                    from = key::next(&found);
+                    last = Some(found);
                     if rows.as_bytes().len() >= PART_BYTES {
                         break;
                     }
                 }
-                if rows.is_empty() {
-                    break;
-                }
+                let Some(last) = last else { break };
+                from = key::next(&last);
                 number += 1;
                 send(SnapshotPart::new(snapshot, number, rows.into_bytes()), PART_WAIT).await?;
             }

@@ -123,6 +123,26 @@ async fn a_range_moves_to_a_new_cell_with_all_its_rows() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_slow_snapshot_of_one_range_does_not_block_the_change_of_another() {
+    let c = Cluster::started_with(|config| config.snapshot_bytes_per_second = 1_000).await;
+    let value = "v".repeat(3_000);
+    for n in 0..100 {
+        c.put(n, &value).await.unwrap();
+    }
+    c.send(Request::AdminSplit(AdminSplit { key: key(200) })).await.unwrap();
+    c.put(300, "right").await.unwrap();
+
+    c.start(4).await;
+    for n in [1, 300] {
+        change(&c, n, 4, 0).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(5)).await;
+    }
+    order(&c, 300, &[(4, ReplicaKind::Leaving)]).await.unwrap();
+    settled(&c, 300, &[1, 2, 3]).await;
+    assert!(range(&c, 1).is_changing());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_lost_disk_is_replaced() {
     let c = Cluster::started().await;
     for n in 0..50 {
