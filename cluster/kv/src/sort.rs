@@ -13,6 +13,8 @@ use std::collections::{BinaryHeap, binary_heap::PeekMut};
 
 /// A larger entry begins a block, which thus outgrows its size only by a small entry.
 const SHARED_ENTRY_BYTES_MAX: usize = 1 << 20;
+/// So many comparisons take about as long as other work takes for one row.
+const COMPARISONS_PER_STEP: usize = 8;
 
 /// Entries of one domicile whose keys do not descend.
 #[derive(Clone, Debug)]
@@ -34,8 +36,10 @@ impl<'a> SortKey<'a> {
     /// All keys of a sort have the first `shared` bytes in common.
     fn new(key: &'a [u8], shared: usize) -> SortKey<'a> {
         let (own, mut front) = (&key[shared..], [0; 16]);
-        let len = own.len().min(front.len());
-        front[..len].copy_from_slice(&own[..len]);
+        match own.first_chunk::<16>() {
+            Some(chunk) => front = *chunk,
+            None => front[..own.len()].copy_from_slice(own),
+        }
         SortKey(u128::from_be_bytes(front), key)
     }
 }
@@ -43,18 +47,24 @@ impl<'a> SortKey<'a> {
 fn shared_len<'a>(mut keys: impl Iterator<Item = &'a [u8]>) -> usize {
     let mut shared = keys.next().unwrap_or_default();
     for key in keys {
-        shared = &shared[..shared.iter().zip(key).take_while(|(a, b)| a == b).count()];
+        if !key.starts_with(shared) {
+            shared = &shared[..shared.iter().zip(key).take_while(|(a, b)| a == b).count()];
+        }
     }
     shared.len()
 }
 
 /// Sorts entries that were pushed in any order, into a page for each domicile. Calls `step` all the while.
-pub fn pages(unsorted: &BlockBuilder, step: impl Fn()) -> Vec<Page> {
+pub fn pages(unsorted: &BlockBuilder, step: fn()) -> Vec<Page> {
     let read = || Entries(&unsorted.0).inspect(|_| step());
     let shared = shared_len(read().map(|(key, _)| key));
     let mut entries: Vec<_> = read().map(|(key, version)| (SortKey::new(key, shared), version)).collect();
+    let mut comparisons = 0usize;
     entries.sort_unstable_by(|a, b| {
-        step();
+        comparisons += 1;
+        if comparisons.is_multiple_of(COMPARISONS_PER_STEP) {
+            step();
+        }
         a.0.cmp(&b.0)
     });
 
