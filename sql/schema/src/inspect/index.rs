@@ -11,6 +11,7 @@ use kv::{Bytes, DomicileId, Key};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use tables::SqlResult;
 use tables::compiled::exclusion::count_conflicts;
+use tables::compiled::row_entries::{Parts, RowEntries};
 use tables::compiled::table::IndexEntry;
 
 /// Stands for a set of entries, whatever their order.
@@ -55,14 +56,17 @@ impl<'s> IndexCheck<'s> {
     }
 
     pub fn note_rows(&mut self, rows: &[Vec<Datum>]) {
+        let mut entries = RowEntries::default();
         for row in rows {
-            let Ok(entries) = self.index.entries(row) else {
+            if self.index.encode(row, Parts::Whole, &mut entries).is_err() {
                 self.finding.checked += 1;
                 self.finding.missing += 1;
                 continue;
-            };
-            entries.iter().for_each(|(key, value)| self.expected.add(key, value));
-            self.finding.checked += entries.len() as u64;
+            }
+            for (key, value) in entries.iter() {
+                self.expected.add(key, value);
+                self.finding.checked += 1;
+            }
         }
     }
 
