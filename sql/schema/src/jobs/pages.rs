@@ -15,7 +15,7 @@ use std::{collections::VecDeque, sync::Arc};
 use tables::error::{SqlError, SqlResult};
 use tokio::{sync::watch, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
-use txn::{Db, ScanOptions, Transaction, TxnOptions};
+use txn::{Db, ScanOptions, Transaction, TxnOptions, Values};
 
 pub const PAGE_BYTES: u64 = 1 << 20;
 /// Pages in memory at most, beside the one that is read.
@@ -50,6 +50,11 @@ impl Pace {
 pub trait PageWork: Send + Sync + 'static {
     /// `rows` as they were at `at`. May be called again for the same page.
     fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>>;
+
+    /// The columns that `page` uses. Large values of other columns are not read.
+    fn values(&self) -> Values {
+        Values::All
+    }
 
     /// The bytes from which a cell makes the same work. `None`: only a router can do it.
     fn for_cell(&self) -> Option<Bytes> {
@@ -218,8 +223,8 @@ impl Pages<'_> {
 
     async fn begin_page(&self, reader: &Transaction, span: Span) -> SqlResult<InWork> {
         let [keys_max, bytes_max] = [self.page_rows, PAGE_BYTES].map(|full| self.stride.page_size(full));
-        let page = reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await;
-        let page = page.map_err(failure::of_page)?;
+        let options = ScanOptions { keys_max, bytes_max, values: self.work.values(), ..Default::default() };
+        let page = reader.scan(span, options).await.map_err(failure::of_page)?;
 
         let rows = page.rows.len() as u64;
         let task =

@@ -20,7 +20,7 @@ use tables::compiled::row_entries::{Parts, RowEntries};
 use tables::compiled::table::IndexEntry;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tokio_util::task::AbortOnDropHandle;
-use txn::Db;
+use txn::{Db, Values};
 
 /// One command of the log, and one table of each store.
 const BLOCK_BYTES: usize = 4 << 20;
@@ -36,6 +36,11 @@ const CELL_PAGE_ENTRY_BYTES_MAX: usize = 4 << 20;
 /// What a kind of job makes of rows. It numbers the indexes that it fills, its *targets*, from 0.
 pub trait Build: Send + Sync + 'static {
     fn encode(&self, rows: &[Row], at: Timestamp, out: &mut Encoded) -> SqlResult<()>;
+
+    /// See `PageWork::values`.
+    fn values(&self) -> Values {
+        Values::All
+    }
 
     /// See `PageWork::for_cell`.
     fn for_cell(&self) -> Option<Bytes> {
@@ -201,6 +206,10 @@ pub fn block_bytes(db: &Db) -> usize {
 impl PageWork for Runs {
     fn page(self: Arc<Self>, _: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(Class::Background.run(move || self.sort_page(&rows, at)))
+    }
+
+    fn values(&self) -> Values {
+        self.build.values()
     }
 
     fn for_cell(&self) -> Option<Bytes> {

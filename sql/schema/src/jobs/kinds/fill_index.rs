@@ -25,7 +25,7 @@ use datum::{Datum, EvalContext};
 use futures::future::{BoxFuture, join_all};
 use kv::block::Block;
 use kv::reply::{Contested, Row};
-use kv::request::{Ingest, RangeInfo};
+use kv::request::{ColumnIds, Ingest, RangeInfo};
 use kv::{Bytes, DomicileId, Key, Request, Span, Timestamp};
 use planner::TableRef;
 use prost::Message;
@@ -38,7 +38,7 @@ use tables::compiled::stored::{contains_nulls, of_table};
 use tables::compiled::table::IndexEntry;
 use tables::error::{SqlError, SqlResult};
 use tokio::sync::watch;
-use txn::{Db, Transaction, TxnError, TxnOptions};
+use txn::{Db, Transaction, TxnError, TxnOptions, Values};
 
 /// Contested keys that one transaction settles.
 const SETTLED_TOGETHER: usize = 500;
@@ -255,6 +255,10 @@ impl Build for Fill {
         })
     }
 
+    fn values(&self) -> Values {
+        Values::Using(Arc::new(ColumnIds { ids: self.source.value_ids(&self.wanted_columns()) }))
+    }
+
     fn for_cell(&self) -> Option<Bytes> {
         // Routers fill an index that takes the rows to other domiciles.
         let TableDescriptor { primary, new_primary, .. } = &*self.table.descriptor;
@@ -356,12 +360,16 @@ impl Fill {
         Ok(claims)
     }
 
+    /// Says for each column whether a target needs it.
+    fn wanted_columns(&self) -> Vec<bool> {
+        let is_wanted = |at: usize| self.targets.iter().any(|target| target.index.codec.depends_on(at));
+        (0..self.table.descriptor.columns.len()).map(is_wanted).collect()
+    }
+
     /// Gives `each` the columns that the targets need.
     fn decode(&self, rows: &[Row], each: &mut impl FnMut(&Row, &[Datum]) -> SqlResult<()>) -> SqlResult<()> {
         let mut row = vec![Datum::Null; self.table.descriptor.columns.len()];
-        let wanted: Vec<bool> = (0..row.len())
-            .map(|at| self.targets.iter().any(|target| target.index.codec.depends_on(at)))
-            .collect();
+        let wanted = self.wanted_columns();
         let not_null: Vec<usize> = self.targets.iter().flat_map(|target| target.not_null.clone()).collect();
 
         for stored in rows {
