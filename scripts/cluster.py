@@ -245,8 +245,10 @@ class Cluster:
     def compare_replicas(self) -> None:
         """Fails if the replicas of a range differ. Some may be missing only while a cell is down."""
         command = [BINARY, "cell", "compare", "--join", self.join, "--certs", f"{self.home}/certs/admin"]
-        end = time.monotonic() + ANSWER_TIMEOUT_S
+        end = 0.0
         while (done := subprocess.run(command, capture_output=True, text=True, check=False)).returncode:
+            # The first attempt does not count, because it takes minutes on large stores.
+            end = end or time.monotonic() + ANSWER_TIMEOUT_S
             if done.returncode == EXIT_REPLICAS_DIFFER:
                 raise Failure(f"replicas differ\n{done.stdout}")
             if done.returncode == EXIT_REPLICAS_MISSING and len(self.running()) < len(self.cells):

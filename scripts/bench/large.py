@@ -20,7 +20,7 @@ import psycopg
 from backup.location import create_location, folder_site
 from cgroups import limited_from_start
 from footprint import disk_mib, peak_memory_mib
-from large_steps import CHECKSUMS, REPLACE, SCHEMA, Step, all_steps, replace_cell
+from large_steps import CHECKSUMS, COMPARE, REPLACE, SCHEMA, Step, all_steps, replace_cell
 
 from cluster import Client, Cluster, Failure, connect, start_postgres, stop_postgres, work_folder
 
@@ -111,11 +111,13 @@ def run_postgres(kind: str, home: Path, steps: list[Step], timeout_s: int) -> di
     return measurements
 
 
-@dataclass(frozen=True)
+@dataclass
 class MeridianRun:
     cluster: Cluster
     postgres: dict[str, Measurement]
     timeout_s: int
+    # The checksums of `app`, until a step may have changed its rows.
+    checksums: list[object] | None = None
 
     def database(self, name: str = "app") -> Database:
         return Database(self.cluster.url(1, name), self.cluster.home, self.timeout_s)
@@ -124,6 +126,8 @@ class MeridianRun:
         with peak_memory_mib(self.cluster) as peaks:
             if step is REPLACE:
                 ours = self.database().measure(partial(replace_cell, self.cluster, self.timeout_s))
+            elif step is COMPARE:
+                ours = self.database().measure(self.cluster.compare_replicas)
             else:
                 ours = self.database().measure_statements(step.statements)
 
@@ -135,12 +139,14 @@ class MeridianRun:
 
     def measure_and_verify(self, step: Step) -> None:
         """The verification is not timed."""
-        expected = self.database().execute(CHECKSUMS) if step.verified_database else None
+        if not step.meridian_only:
+            self.checksums = None
+        if step.verified_database and not self.checksums:
+            self.checksums = self.database().execute(CHECKSUMS)
+
         self.measure(step)
-        if step.verified_database:
-            if (found := self.database(step.verified_database).execute(CHECKSUMS)) != expected:
-                raise Failure(f"the row counts and checksums are {found}, but were {expected}")
-            self.cluster.compare_replicas()
+        if step.verified_database and (found := self.database(step.verified_database).execute(CHECKSUMS)) != self.checksums:
+            raise Failure(f"the row counts and checksums are {found}, but were {self.checksums}")
 
     def run(self, steps: list[Step]) -> None:
         """Continues after a failed step while all cells run, so that one long run shows as many problems as it can."""
@@ -189,7 +195,7 @@ def main() -> None:
     options = parse_options()
     steps = all_steps(options.rows)
     selected = {name for step in steps if step.name in options.steps for name in (step.name, *step.needs)}
-    steps = [step for step in steps if step.name in selected]
+    steps = [step for step in steps if step.name in selected or step is COMPARE]
 
     with work_folder(options.keep) as work:
         # The cells read their limit from their cgroups, as in a container.
@@ -203,9 +209,7 @@ def main() -> None:
             with cluster:
                 create_location(cluster, [folder_site(work / "sites", "local")])
                 MeridianRun(cluster, postgres, options.timeout).run(steps)
-                # The comparison at the end of `with` would tolerate a cell that is killed during it.
-                cluster.compare_replicas()
-                cluster.check_health()
+                # Otherwise the end of `with` would compare the replicas again.
                 cluster.kill_all()
     print("ok   all steps have succeeded, no cell was killed, and the replicas agree")
 

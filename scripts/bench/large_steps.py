@@ -27,7 +27,7 @@ SCHEMA = [
     "insert into bystander values (1, 0)",
 ]
 CHECKSUMS = [
-    f"select count(*), sum(('x' || left(md5(concat_ws(',', {columns})), 8))::bit(32)::int) from {table}"
+    f"select count(*), sum(hashtext(concat_ws(',', {columns}))) from {table}"
     for table, columns in [("events", "id, account, at, kind, body"), ("documents", "id, title, views, body")]
 ]
 
@@ -39,12 +39,15 @@ class Step:
     statements: Sequence[str] = ()
     # All steps that must have succeeded before this one.
     needs: Sequence[str] = LOAD
+    # Such a step changes no row of `app`.
     meridian_only: bool = False
     # After the step, this database must hold the rows that `app` held before it.
     verified_database: str | None = None
 
 
 REPLACE = Step("replace", "replace a cell whose disk is lost", meridian_only=True, verified_database="app")
+# A truncated table keeps its versions for reads of the past, so this step covers them too.
+COMPARE = Step("compare", "compare all replicas; it always runs", needs=(), meridian_only=True)
 
 
 def insert_events(after: int, last: int) -> list[str]:
@@ -130,6 +133,7 @@ def all_steps(rows: int) -> list[Step]:
             verified_database="restored",
         ),
         Step("truncate", "empty the large table", ["truncate events", "select id from events limit 1"]),
+        COMPARE,
     ]
 
 
