@@ -55,7 +55,7 @@ impl Tenure {
         self.recent_uses = if is_idle { 0 } else { self.recent_uses.saturating_add(was_used.into()) };
 
         let is_steady = self.used_looks >= STEADY_LOOKS && !self.has_large_commands();
-        let short = |max_offset| self.short_length(max_offset);
+        let short = |max_offset: Duration| 2 * max_offset + SHORT_SERVES + ROUNDS_SPARE * self.extension_took;
         let (length, left_min) = match term {
             Term::Ahead => (LEASE, LEASE / 3 * 2),
             Term::MayBeShort { max_offset } if is_steady && short(max_offset) < SHORT_MAX => {
@@ -70,12 +70,10 @@ impl Tenure {
     /// length, because commands would only add to the load.
     pub fn renewal_length(&self, max_offset: Duration) -> Option<Duration> {
         let fits = 2 * max_offset + SHORT_SERVES < SHORT_MAX;
+        // The shortest lease already leaves room for the rounds of a cell that renews many.
+        let serves = SHORT_SERVES.max(runtime::beat::PERIOD + ROUNDS_SPARE * self.extension_took);
         (fits && self.recent_uses >= STEADY_LOOKS && !self.has_large_commands())
-            .then(|| self.short_length(max_offset).min(SHORT_MAX))
-    }
-
-    fn short_length(&self, max_offset: Duration) -> Duration {
-        2 * max_offset + SHORT_SERVES + ROUNDS_SPARE * self.extension_took
+            .then(|| (2 * max_offset + serves).min(SHORT_MAX))
     }
 
     fn has_large_commands(&self) -> bool {
@@ -120,6 +118,16 @@ mod tests {
         assert_eq!(run(Tenure::default(), Term::Long, 1), (6, 3_000, 1_500));
         assert_eq!(run(Tenure::default(), Term::Ahead, 1), (10, 3_000, 2_000));
         assert_eq!(run(Tenure::default(), SHORT, 100), (1, 0, 0));
+    }
+
+    #[test]
+    fn only_slow_renewals_lengthen_a_renewed_lease() {
+        let length_ms = |took_ms: u64| {
+            let extension_took = Duration::from_millis(took_ms);
+            let tenure = Tenure { recent_uses: STEADY_LOOKS, extension_took, ..Default::default() };
+            tenure.renewal_length(LOOK).unwrap().as_millis()
+        };
+        assert_eq!([0, 125, 200, 900].map(length_ms), [1_250, 1_250, 1_550, 2_000]);
     }
 
     #[test]
