@@ -7,6 +7,7 @@ mod latch_index;
 pub mod latches;
 mod finished;
 mod former_leases;
+mod grace;
 mod lock_entry;
 pub mod lock_runs;
 pub mod stored_locks;
@@ -19,11 +20,12 @@ pub mod tracker;
 pub mod waits;
 
 use former_leases::FormerLeases;
+use grace::Claims;
+pub(crate) use grace::FORMER_LOCKS;
 use kv::{
-    Span, Timestamp,
+    Lease, Span, Timestamp,
     command::Split,
     lock_handover::{FormerLease, LockHandover},
-    transaction::LOCK_AGAIN_INTERVAL_MS,
 };
 use latches::Latches;
 use lock_table::LockTable;
@@ -36,10 +38,6 @@ use timestamp_cache::TimestampCache;
 use tokio::time::Instant;
 use tracker::Tracker;
 use waits::Waits;
-
-/// The grace period after a failover has lost the in-memory locks. The new leaseholder grants locks only to their former holders,
-/// whose coordinators ask at every interval. Several of these requests may be lost or late.
-pub(crate) const FORMER_LOCKS: Duration = Duration::from_millis(5 * LOCK_AGAIN_INTERVAL_MS);
 
 /// The concurrency state of one range on one store. Shared by the range's executor and its replica, which tells it what
 /// becomes of the lease.
@@ -55,6 +53,7 @@ pub struct Concurrency {
     tracker: Arc<Tracker>,
     /// Before, locks are granted only to who had them from a former leaseholder.
     locks_from: Mutex<Option<Instant>>,
+    claims: Mutex<Claims>,
     former_leases: Mutex<FormerLeases>,
 }
 
@@ -76,6 +75,7 @@ impl Concurrency {
             read_budget,
             tracker: Arc::new(Tracker::default()),
             locks_from: Mutex::default(),
+            claims: Mutex::default(),
             former_leases: Mutex::default(),
         })
     }
@@ -91,6 +91,22 @@ impl Concurrency {
     /// Another replica held the lease until just now: its transactions may still hold locks that are known nowhere.
     pub fn on_locks_lost(&self) {
         *self.locks_from.lock() = Some(Instant::now() + FORMER_LOCKS);
+    }
+
+    /// As `on_locks_lost`, for a lease that has waited for the end of `expired`. Part of the grace period may have passed meanwhile.
+    pub(crate) fn on_takeover(&self, expired: &Lease) {
+        let end = self.claims.lock().end_of_grace(expired, Instant::now());
+        *self.locks_from.lock() = Some(end);
+    }
+
+    /// A majority misses the holder of `lease`, and connections to its cell have failed `since`.
+    pub(crate) fn on_holder_unreachable(&self, lease: Arc<Lease>, since: Instant) {
+        self.claims.lock().abandoned = Some((lease, since));
+    }
+
+    /// A transaction asks this replica for locks that it already holds.
+    pub(crate) fn on_claim(&self) {
+        self.claims.lock().last_at = Some(Instant::now());
     }
 
     /// Copies the in-memory locks for the successor of a lease that serves no more requests. Returns `None` if they are too many.
@@ -120,7 +136,7 @@ impl Concurrency {
     }
 
     /// Until when nobody gets a lock that it did not have before.
-    pub(crate) fn locks_from(&self) -> Option<Instant> {
+    pub fn locks_from(&self) -> Option<Instant> {
         let mut from = self.locks_from.lock();
         *from = from.filter(|at| *at > Instant::now());
         *from

@@ -100,6 +100,10 @@ impl Executor {
         self.clock
             .update(batch.header.now)
             .map_err(|e| KvError::NotServing(Message::new(format!("refused a batch: {e}"))))?;
+        if batch.header.locks_again {
+            self.concurrency.on_claim();
+        }
+
         if batch.iter().all(|r| matches!(r, Request::Refresh(_))) {
             return Box::pin(self.refresh_in_steps(batch)).await;
         }

@@ -33,6 +33,8 @@ use tokio::{
 };
 
 const HEARTBEAT: Duration = Duration::from_millis(HEARTBEAT_MS);
+/// A renewal is expected within this time. With `MISSED` it exceeds a heartbeat, so a leader that only stops renewing is not missed.
+const RENEWAL: Duration = Duration::from_millis(300);
 /// A leader is missed when its heartbeat is so late.
 const MISSED: Duration = Duration::from_millis(250);
 /// Its cell is asked when the heartbeat is so late, and gets `LEADER_WAIT` to answer. Together they outlast `MISSED` at all voters.
@@ -52,6 +54,9 @@ const SLOW_FOR: Duration = Duration::from_secs(60);
 enum Finding {
     /// It has answered, or its silence proves nothing.
     MayBeAlive,
+    /// No connection could be made at that time.
+    Unreachable(Instant),
+    /// It has refused the probe, or the connection has broken.
     Gone,
     Silent,
 }
@@ -85,7 +90,7 @@ impl Probes {
         let is_slow = self.answered_late.lock().get(&store).is_some_and(|at| at.elapsed() < SLOW_FOR);
 
         let finding = match &answer {
-            Ok(Err(TransportError::Unreachable { .. })) => Finding::Gone,
+            Ok(Err(TransportError::Unreachable { .. })) => Finding::Unreachable(asked),
             Ok(Err(_)) if is_punctual => Finding::Gone,
             Err(_) if is_punctual && !is_slow => Finding::Silent,
             _ => Finding::MayBeAlive,
@@ -100,10 +105,16 @@ impl Probes {
 }
 
 impl Replica {
-    /// How late the leader's heartbeat is. A leader of the system may be in a quiet cell, which leaves out every other one.
+    /// How late the leader's heartbeat or renewal is. A leader of the system may be in a quiet cell, which leaves out every other one.
     fn overdue(&self) -> Duration {
-        let is_system = self.descriptor().domicile() == DomicileId::SYSTEM;
-        self.silent_for().saturating_sub(if is_system { 2 * HEARTBEAT } else { HEARTBEAT })
+        let interval = if self.descriptor().domicile() == DomicileId::SYSTEM {
+            2 * HEARTBEAT
+        } else if self.expects_renewals() {
+            RENEWAL
+        } else {
+            HEARTBEAT
+        };
+        self.silent_for().saturating_sub(interval)
     }
 
     /// Whether the group's leader is on that store, and is not missed.
@@ -119,15 +130,24 @@ impl Replica {
         let Some(raft) = self.raft() else { return };
         let Some((vote, last)) = self.standing(&raft) else { return };
         let mut group = Group::of(&raft);
-        if !self.is_leader_gone(&group, vote.leader_id.node_id).await {
+        let leader = vote.leader_id.node_id;
+        let finding = self.probe_leader(&group, leader).await;
+        if !self.is_leader_gone(finding) {
             return;
         }
 
         // The leader counts as a voter, but is not asked.
-        group.nodes.remove(&vote.leader_id.node_id);
+        group.nodes.remove(&leader);
         let agrees = |answer: Bytes| answer.first() == Some(&1);
         let asking = self.ask_voters(&group, kind::MISSED, codec::encode_standing(vote, last), agrees);
         if timeout(VOTERS_WAIT, asking).await == Ok(true) && self.overdue() >= MISSED {
+            let lease = self.lease();
+            if let Finding::Unreachable(since) = finding
+                && lease.is_renewable()
+                && lease.replica_id == leader
+            {
+                self.concurrency.on_holder_unreachable(lease, since);
+            }
             self.shared.counters.early_elections.fetch_add(1, Ordering::Relaxed);
             raft::take_over(&raft, vote, self.replica_id.0).await;
         }
@@ -140,13 +160,17 @@ impl Replica {
         Some((vote, self.log.last().ok()?))
     }
 
-    async fn is_leader_gone(&self, group: &Group, leader: u64) -> bool {
-        let Some(store) = group.nodes.get(&leader).copied().map(StoreId) else { return false };
+    async fn probe_leader(&self, group: &Group, leader: u64) -> Finding {
+        let Some(store) = group.nodes.get(&leader).copied().map(StoreId) else { return Finding::MayBeAlive };
         let send = || self.network.call(store, ReplicaId(leader), kind::PRESENT, Bytes::new());
-        let is_gone = match self.shared.probes.join(store, send).await {
-            Ok(Finding::Gone) => true,
-            Ok(Finding::Silent) => self.is_lease_ending(),
-            Ok(Finding::MayBeAlive) | Err(_) => false,
+        self.shared.probes.join(store, send).await.unwrap_or(Finding::MayBeAlive)
+    }
+
+    fn is_leader_gone(&self, finding: Finding) -> bool {
+        let is_gone = match finding {
+            Finding::Unreachable(_) | Finding::Gone => true,
+            Finding::Silent => self.is_lease_ending(),
+            Finding::MayBeAlive => false,
         };
         is_gone && self.overdue() >= MISSED
     }

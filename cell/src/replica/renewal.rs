@@ -222,6 +222,12 @@ impl Replica {
         Some(Promised { until: renewals.promised, complete_for_ms })
     }
 
+    /// Whether a renewal that this replica has supported is still running.
+    pub(super) fn expects_renewals(&self) -> bool {
+        let promised = self.renewals.lock().promised;
+        !promised.is_zero() && self.shared.clock.now().to_timestamp() < promised
+    }
+
     /// Notes that a lease which this process does not serve may have been renewed.
     pub(super) fn note_renewed(&self, lease_sequence: u64, until: Timestamp) {
         let mut shown = self.shown.write();

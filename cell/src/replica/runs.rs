@@ -223,9 +223,12 @@ impl Replica {
             if let Some(locks) = locks {
                 self.concurrency.take_over_locks(locks, &self.descriptor().span);
             } else if before.sequence > 0 && !held && just_now {
-                self.concurrency.on_locks_lost();
-                let is_taken_over = asked && before.store_id != lease.store_id;
-                self.shared.counters.leases_taken_over.fetch_add(u64::from(is_taken_over), Ordering::Relaxed);
+                if asked && before.store_id != lease.store_id {
+                    self.concurrency.on_takeover(&before);
+                    self.shared.counters.leases_taken_over.fetch_add(1, Ordering::Relaxed);
+                } else {
+                    self.concurrency.on_locks_lost();
+                }
             }
             if before.store_id != lease.store_id {
                 self.load.restart();

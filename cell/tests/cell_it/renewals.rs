@@ -6,12 +6,15 @@ use cell::{
     injected::FaultKind,
     node::Cell,
     replica::Replica,
-    transport::Verdict,
+    transport::{KvHandler, Verdict},
 };
-use kv::{DomicileId, RangeDescriptor, RangeId, Request, StoreId, Timestamp, request::AdminSplit};
+use kv::{
+    BatchRequest, DomicileId, Header, RangeDescriptor, RangeId, Request, StoreId, Timestamp,
+    request::{AdminSplit, Get},
+};
 use proto::wire::InjectFaultRequest;
 use std::{sync::Arc, time::Duration};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 const STEP: Duration = Duration::from_millis(100);
 
@@ -86,6 +89,13 @@ impl Busy {
         self.judge(move |from, to| if is_cut(from, to) { Verdict::Drop } else { Verdict::Deliver });
     }
 
+    /// Waits until the first range's lease has left store 1, and returns the rest of its grace period in virtual time.
+    async fn grace_of_successor(&self) -> Duration {
+        let successor = || [self.first(2), self.first(3)].into_iter().find(|replica| replica.holds_lease());
+        until("the lease is taken over", 5, || successor().is_some()).await;
+        successor().unwrap().concurrency().locks_from().unwrap() - Instant::now()
+    }
+
     /// Keeps asking all replicas for the first range's lease until it has left store 1, and checks that the two leases do not overlap.
     async fn await_successor(&self) {
         let (former, mut served_until) = (self.first(1), self.first(1).lease().expiration);
@@ -147,6 +157,35 @@ async fn messages_and_failover_time_do_not_grow_with_the_ranges() {
 #[ignore = "slow without optimisation"]
 async fn a_thousand_ranges_fail_over_like_one() {
     check_cost_and_failover(1_000).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_grace_period_starts_early_only_if_the_holder_is_unreachable_and_no_lock_is_claimed() {
+    let unclaimed = Busy::renewing(1).await;
+    unclaimed.cells.crash(1).await;
+    assert!(unclaimed.grace_of_successor().await < 9 * STEP);
+
+    let silent = Busy::renewing(1).await;
+    silent.judge(|from, to| if from == 1 || to == 1 { Verdict::Delay(600 * STEP) } else { Verdict::Deliver });
+    assert!(silent.grace_of_successor().await > 9 * STEP);
+
+    // The survivors cannot serve these claims before the takeover.
+    let claimed = Busy::renewing(1).await;
+    let range_id = claimed.ranges[0].0;
+    let header = Header { version: kv::WIRE_VERSION, range_id, locks_again: true, ..Default::default() };
+    let key = kv::key::table_span(DomicileId(16), kv::key::TABLE_FIRST_USER).start;
+    let claim = BatchRequest::new(header, [Request::Get(Get { key, lock: 0 })]);
+    claimed.cells.crash(1).await;
+    for cell in claimed.cells.cells() {
+        let claim = claim.clone();
+        tokio::spawn(async move {
+            for _ in 0..20 {
+                drop(tokio::time::timeout(STEP / 10, KvHandler::handle(&cell, claim.clone())).await);
+                sleep(STEP).await;
+            }
+        });
+    }
+    assert!(claimed.grace_of_successor().await > 9 * STEP);
 }
 
 #[tokio::test(start_paused = true)]
