@@ -88,7 +88,7 @@ pub struct NetworkCounters {
 pub struct Outbox {
     transport: Arc<dyn PeerTransport>,
     counters: Arc<NetworkCounters>,
-    /// Whether `send_bundled` bundles. Releases before 0.10 refuse bundles.
+    /// Whether `send_bundled` bundles. The maintenance sets it once the version gate is open, and clears it while the cell is quiet.
     pub(crate) is_bundling: AtomicBool,
     /// The open bundles, by receiver and kind.
     open: Mutex<BTreeMap<(StoreId, u8), Vec<Waiting>>>,
