@@ -13,7 +13,8 @@ from cluster import Client, connect
 # Long enough for the first, long lease of each range to run out.
 WARM_S = 10
 UPKEEP_S = 3
-READS_A_SECOND_FOR_RANGE = 2
+# Random reads at this rate hardly ever leave a range idle for the three seconds after which its lease is long again.
+READS_A_SECOND_FOR_RANGE = 4
 READS_A_SECOND_MIN = 50
 # The clients of each kind that send a statement right after the kill.
 PROBES = 8
@@ -32,7 +33,7 @@ def show_upkeep(cluster: LimitedCluster) -> None:
     print("  a second:", ", ".join(f"{rate:.0f} {name}" for name, rate in zip(COUNTERS, rates, strict=True)))
 
 
-def kill_and_probe(cluster: LimitedCluster, victim: int, url: str, rows: int) -> None:
+def kill_and_probe(cluster: LimitedCluster, victim: int, url: str, rows: int, ranges: int) -> None:
     def wait_s(client: Client, statement: str) -> float:
         with client:
             client.execute(statement)
@@ -40,14 +41,20 @@ def kill_and_probe(cluster: LimitedCluster, victim: int, url: str, rows: int) ->
 
     kinds = [loads.READ, loads.UPDATE] * PROBES
     statements = [text.replace(":id", str(1 + rows * at // len(kinds))) for at, text in enumerate(kinds)]
+    one_id_for_range = ", ".join(str(1 + rows * at // ranges) for at in range(ranges))
+    statements.append(f"select v from items where id in ({one_id_for_range})")
     clients = [connect(url) for _ in statements]
+    for client, statement in zip(clients, statements, strict=True):
+        client.execute(statement)
+
     killed = time.monotonic()
     cluster.kill(victim)
     with ThreadPoolExecutor(len(clients)) as threads:
-        waits = list(threads.map(wait_s, clients, statements))
+        *waits, all_ranges_s = threads.map(wait_s, clients, statements)
 
     for name, times in [("reads", waits[::2]), ("updates", waits[1::2])]:
         print(f"  {name} wait {median(times):.2f} s in the median, and at most {max(times):.2f} s")
+    print(f"  a read of one row in every range ends after {all_ranges_s:.2f} s")
 
 
 def measure(ranges: int, rows: int) -> bool:
@@ -65,7 +72,7 @@ def measure(ranges: int, rows: int) -> bool:
             print(f"{ranges} busy ranges, with {leases} leases in the cell that is killed")
 
             show_upkeep(cluster)
-            kill_and_probe(cluster, victim, cluster.url(survivors[0]), rows)
+            kill_and_probe(cluster, victim, cluster.url(survivors[0]), rows, ranges)
             for name in ("early_elections", "leases_taken_over"):
                 print(f"  {name}: {cluster.counter(f'meridian_cell_{name}_total', cells=survivors)}")
             return not loads.Clients([clients.runs[cell - 1] for cell in survivors]).failures()
