@@ -14,7 +14,7 @@ pub(super) struct LookUp {
     /// With its index chosen. It tests the join's keys.
     pub scan: Scan,
     /// The parts of the join's residual that it tests too, by position.
-    taken: Vec<usize>,
+    pub taken: Vec<usize>,
 }
 
 fn turned(key: &JoinKey) -> Scalar {

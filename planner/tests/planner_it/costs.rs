@@ -154,6 +154,22 @@ fn settings_discourage_methods() {
 }
 
 #[test]
+fn a_look_up_that_ends_at_its_first_entry_is_cheap_however_many_match() {
+    let view = Warehouse::new();
+    for (test, join) in [("exists", "Lookup Semi Join"), ("not exists", "Lookup Anti Join")] {
+        let sql = |more: &str| {
+            format!(
+                "select 1 from nation where {test} (select from customer where c_nationkey = n_nationkey {more})"
+            )
+        };
+        assert_has(&view, &sql(""), join);
+        assert_has(&view, &sql("or c_custkey = n_regionkey"), join);
+        assert_lacks(&view, &sql("and c_comment = 'rare'"), join);
+        assert_lacks(&view, &sql("and c_comment < n_comment"), join);
+    }
+}
+
+#[test]
 fn many_look_ups_in_another_region_give_way_to_a_scan() {
     let sql = "select o_clerk from generate_series(1, 30000) g join orders on o_orderkey = g";
     let mut view = Warehouse::new();

@@ -2,8 +2,9 @@
 
 use super::profile::{Profile, TableFacts};
 use super::selectivity::{elements, selectivity};
-use crate::plan::{ColumnConstraint, IndexSpan, Scan, Store};
+use crate::plan::{ColumnConstraint, IndexSpan, JoinKind, Scan, Store};
 use crate::rules::spans::kindred::as_written;
+use crate::rules::split_or::branches;
 use crate::scalar::Scalar;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::Datum;
@@ -34,6 +35,8 @@ pub struct Access {
     pub is_locking: bool,
     /// It reads several indexes or an inverted one, which a join does for one row at a time.
     pub is_unbatched: bool,
+    /// No further condition rejects an entry of its spans.
+    pub is_exact: bool,
     /// `rows` follows from constants and statistics, and not from a guess.
     pub is_known: bool,
     /// Statistics say nothing about some constraint, not even what it leaves for an average value.
@@ -56,8 +59,16 @@ impl Access {
                 .filter(|_| scan.store == Store::Columns)
                 .map(|prices| prices.column_row_ns),
             is_unbatched: !scan.others.is_empty() || scan.is_inverted(),
+            is_exact: has_exact_spans(scan),
             ..Access::of_reads(table, scan.reads(), facts)
         }
+    }
+
+    /// The access for one left row of a lookup join. A semi or anti join stops at its first match. That counts only if every entry
+    /// matches, because a row without a match reads them all.
+    pub fn in_join(self, kind: JoinKind) -> Access {
+        let stops = self.is_exact && matches!(kind, JoinKind::Semi | JoinKind::Anti);
+        Access { rows: if stops { self.rows.min(self.seeks) } else { self.rows }, ..self }
     }
 
     /// Of the spans of some indexes, each with its id.
@@ -138,6 +149,14 @@ impl Access {
         let rows = facts.rows * share;
         Access { rows: if is_point { rows.min(access.seeks) } else { rows }.max(1.0), ..access }
     }
+}
+
+/// A union of indexes keeps its OR as a filter, although its spans cover each alternative that is a single condition.
+fn has_exact_spans(scan: &Scan) -> bool {
+    scan.filter.as_ref().is_none_or(|filter| {
+        !scan.others.is_empty()
+            && branches(filter).is_some_and(|all| all.iter().all(|parts| parts.len() == 1))
+    })
 }
 
 /// The share of the rows that meet the predicate of an index.

@@ -205,6 +205,12 @@ pub fn access(rel: &Rel, tables: &Tables) -> Option<Access> {
     Some(Access::of(scan, tables.get(&scan.table.id)?))
 }
 
+/// The access of a lookup join for one left row, if its right side is a single scan.
+pub fn lookup_access(join: &Join, tables: &Tables) -> Option<Access> {
+    let all = access(&join.right, tables)?;
+    Some(if join.residual.is_none() { all.in_join(join.kind) } else { all })
+}
+
 /// An operator that has its cost, as the input of a join.
 pub fn input(rel: &Rel, tables: &Tables) -> Input {
     let unlocked = access(rel, tables).filter(|access| !access.is_locking);
@@ -260,7 +266,7 @@ fn of_join(join: &Join, rows: f64, tables: &Tables) -> Cost {
         JoinStrategy::Nested => nested(&left, &right, rows),
         JoinStrategy::Interval => interval(&left, &right, rows),
         JoinStrategy::Lookup => {
-            lookup(&left, &access(&join.right, tables).unwrap_or_default(), rows, right.cost.width_bytes)
+            lookup(&left, &lookup_access(join, tables).unwrap_or_default(), rows, right.cost.width_bytes)
         }
     }
 }

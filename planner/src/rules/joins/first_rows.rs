@@ -131,7 +131,8 @@ impl Rules<'_, '_> {
             && !link.null_aware
             && let Some(access) = self.lookup(graph, plans, leaf, &link.keys, &link.residual)
         {
-            return Some((Method::Direct(JoinStrategy::Lookup), sifted(price.looked_up(&access, rows))));
+            let joined = price.looked_up(&access.in_join(link.kind), rows);
+            return Some((Method::Direct(JoinStrategy::Lookup), sifted(joined)));
         }
 
         // A subplan does not say that a column of its own has the order of the left one that it equals.

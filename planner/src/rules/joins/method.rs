@@ -119,7 +119,8 @@ impl Rules<'_, '_> {
 
         let lookup = Method::Direct(JoinStrategy::Lookup);
         if is_plain && let Some(access) = self.lookup(graph, plans, right, &link.keys, &link.residual) {
-            offer(sides, lookup, methods.nested_loop, cost::lookup(&l, &access, rows, r.cost.width_bytes));
+            let cost = cost::lookup(&l, &access.in_join(link.kind), rows, r.cost.width_bytes);
+            offer(sides, lookup, methods.nested_loop, cost);
         }
         let is_reversible = link.kind == JoinKind::Semi && link.residual.is_empty();
         if (is_inner || is_reversible)
@@ -158,7 +159,8 @@ impl Rules<'_, '_> {
         let conditions = keys.iter().map(|key| key.right).chain(residual.iter().copied());
         *plans.lookups.entry((set, conditions.map(std::ptr::from_ref).collect())).or_insert_with(|| {
             let found = self.look_up(scan, &keys.iter().map(Key::owned).collect::<Vec<_>>(), residual)?;
-            Some(Access::of(&found.scan, &self.facts(&scan.table)))
+            let access = Access::of(&found.scan, &self.facts(&scan.table));
+            Some(Access { is_exact: access.is_exact && found.taken.len() == residual.len(), ..access })
         })
     }
 }

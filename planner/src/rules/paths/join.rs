@@ -34,7 +34,7 @@ impl Rules<'_, '_> {
         if join.strategy == JoinStrategy::Lookup {
             let below = of_left(goal, join);
             if let Some(partitions_ns) = self.choose_right(join) {
-                let access = cost::access(&join.right, &self.tables);
+                let access = cost::lookup_access(join, &self.tables);
                 let (shell, left) = Shell::open(rel, 0);
                 let below = below.scaled(&shell.rel, &left);
                 return shell.around_each(self.paths(left, &below), |price, rows| {
