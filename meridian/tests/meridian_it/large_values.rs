@@ -106,3 +106,44 @@ async fn a_document_that_must_stay_is_not_read_for_another_region_and_moves_with
     run(us, "update spread set meridian_region = 'us-east' where id <= 10; commit").await;
     assert_intact(eu, "spread").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn joins_and_upserts_read_only_the_documents_that_they_use() {
+    let demo = Demo::start();
+    let client = &session(&demo, 0, "app").await.0;
+    run(client, &format!("create table docs ({COLUMNS}, raw bytea, tags jsonb)")).await;
+    run(client, INSERT).await;
+    // Half of these values are small.
+    let (raw, tags) = ("convert_to(left(body, id * 80), 'utf8')", "to_jsonb(left(body, id * 80))");
+    run(client, &format!("update docs set raw = {raw}, tags = {tags}")).await;
+    run(
+        client,
+        "create table hits as select id, md5(id::text) as start from generate_series(10, 100, 10) id",
+    )
+    .await;
+    run(client, "analyze docs, hits").await;
+
+    let before = ["read", "written"].map(|verb| large_values(&demo, verb));
+    for sql in [
+        "update docs set views = views + 1 from hits where hits.id = docs.id",
+        "update docs set views = views + 1 from hits where hits.id = docs.id + 0",
+        "update docs set views = views + n from (values (1, 2), (99, 3)) v (id, n) where v.id = docs.id",
+        "update docs set views = views + (select count(*) from hits where hits.id = docs.id)",
+        "begin; delete from docs using hits where hits.id = docs.id; rollback",
+    ] {
+        run(client, sql).await;
+        assert_eq!(["read", "written"].map(|verb| large_values(&demo, verb)), before, "{sql}");
+    }
+
+    for sql in [
+        "update docs set views = views + 1 from hits where start = left(body, 32)",
+        "update docs set views = views + 1 from hits where hits.id = docs.id and starts_with(body, start)",
+        "update docs set views = views + (select count(*) from hits where starts_with(body, start))",
+        "insert into docs (id) select id from hits on conflict (id) do update set views = docs.views + 1 where length(docs.body) = 9600",
+    ] {
+        run(client, sql).await;
+    }
+    let intact =
+        format!("select count(*), sum(views) from docs where {IS_INTACT} and raw = {raw} and tags = {tags}");
+    assert_eq!(rows(client, &intact).await, "100|75");
+}

@@ -355,6 +355,7 @@ impl Binder<'_> {
             first_rows: None,
             store: Store::Rows,
             prices: None,
+            carried_ids: Vec::new(),
             lock,
         };
         (Rel::new(RelKind::Scan(Box::new(scan)), columns), scope)

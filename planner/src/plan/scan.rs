@@ -38,6 +38,8 @@ pub struct Scan {
     pub first_rows: Option<u64>,
     /// Rows that pass `filter` are locked before they are yielded, and read at their newest version.
     pub lock: Option<RowLock>,
+    /// Ids of the columns that a write only stores again, for which a reference may replace a large value. The executor fills it in.
+    pub carried_ids: Vec<u32>,
     pub store: Store,
     /// Present if a columnar copy could serve it.
     pub prices: Option<Prices>,

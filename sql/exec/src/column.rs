@@ -112,7 +112,8 @@ pub enum Builder {
     Float4(PrimitiveBuilder<Float32Type>),
     Float8(PrimitiveBuilder<Float64Type>),
     Text(StringBuilder),
-    Binary(BinaryBuilder, Vec<u8>),
+    Bytea(BinaryBuilder),
+    Encoded(BinaryBuilder, Vec<u8>),
     Oid(PrimitiveBuilder<UInt32Type>),
     Uuid(FixedSizeBinaryBuilder),
 }
@@ -131,16 +132,15 @@ impl Builder {
             Form::Text | Form::Enum => Builder::Text(StringBuilder::with_capacity(rows, rows * 8)),
             Form::Oid => Builder::Oid(PrimitiveBuilder::with_capacity(rows)),
             Form::Uuid => Builder::Uuid(FixedSizeBinaryBuilder::with_capacity(rows, 16)),
-            Form::Bytea | Form::Encoded => {
-                Builder::Binary(BinaryBuilder::with_capacity(rows, rows * 8), Vec::new())
-            }
+            Form::Bytea => Builder::Bytea(BinaryBuilder::with_capacity(rows, rows * 8)),
+            Form::Encoded => Builder::Encoded(BinaryBuilder::with_capacity(rows, rows * 8), Vec::new()),
         }
     }
 
     /// # Errors
     /// The datum is not of the builder's type: a fault in this program.
     pub fn append(&mut self, datum: &Datum) -> Result<(), ExecError> {
-        if matches!(self, Builder::Text(_) | Builder::Binary(..)) {
+        if matches!(self, Builder::Text(_) | Builder::Bytea(_) | Builder::Encoded(..)) {
             datum.extent().reserve_encoding()?;
         }
 
@@ -168,9 +168,9 @@ impl Builder {
                 b.append_value(v).map_err(|e| ExecError::Internal(e.to_string()))?
             }
             (Builder::Uuid(b), Datum::Null) => b.append_null(),
-            (Builder::Binary(b, _), Datum::Null) => b.append_null(),
-            (Builder::Binary(b, _), Datum::Bytea(v)) => b.append_value(v),
-            (Builder::Binary(b, scratch), other) => {
+            (Builder::Bytea(b) | Builder::Encoded(b, _), Datum::Null) => b.append_null(),
+            (Builder::Bytea(b), Datum::Bytea(v)) => b.append_value(v),
+            (Builder::Encoded(b, scratch), other) => {
                 scratch.clear();
                 value_format::encode_named(scratch, other);
                 b.append_value(&scratch[..]);
@@ -191,7 +191,7 @@ impl Builder {
             Builder::Text(mut b) => Arc::new(b.finish()),
             Builder::Oid(mut b) => Arc::new(b.finish()),
             Builder::Uuid(mut b) => Arc::new(b.finish()),
-            Builder::Binary(mut b, _) => Arc::new(b.finish()),
+            Builder::Bytea(mut b) | Builder::Encoded(mut b, _) => Arc::new(b.finish()),
         }
     }
 }

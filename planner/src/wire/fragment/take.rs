@@ -150,6 +150,7 @@ impl TreeReader<'_> {
             first_rows: None,
             store,
             prices: None,
+            carried_ids: Vec::new(),
             lock: None,
         })
     }

@@ -96,7 +96,7 @@ pub enum CompiledKind {
 impl Compiled {
     /// # Errors
     /// A descriptor is malformed.
-    pub fn new(plan: Arc<Plan>, fields: Vec<Field>) -> SqlResult<Compiled> {
+    pub fn new(mut plan: Arc<Plan>, fields: Vec<Field>) -> SqlResult<Compiled> {
         let mut tables = Tables::default();
         let mut slots = Vec::with_capacity(plan.slots.len());
         for slot in &plan.slots {
@@ -106,15 +106,41 @@ impl Compiled {
             });
             slots.push(SlotReader { reader: reader(&plan, &slot.rel, &mut tables)?, uses_slots });
         }
-        let kind = CompiledKind::new(&plan, &plan.kind, &mut tables)?;
-        let steps = plan
-            .steps
-            .kinds()
-            .map(|kind| CompiledKind::new(&plan, kind, &mut tables))
-            .collect::<SqlResult<_>>()?;
+
+        let writes = compile_writes(&mut plan, &mut tables)?;
+        let mut steps = plan
+            .parts()
+            .zip(writes)
+            .map(|(kind, write)| CompiledKind::new(&plan, kind, write, &mut tables))
+            .collect::<SqlResult<Vec<_>>>()?;
+        let kind = steps.pop().expect("the statement's own part comes last");
+        steps.shrink_to_fit();
         let small = SmallQuery::compile(&plan, &mut tables).map(Box::new);
         Ok(Compiled { plan, kind, small, steps, slots, fields })
     }
+}
+
+/// Compiles the write of each of `Plan::parts`, and notes in its source which large values it does not need.
+fn compile_writes(plan: &mut Arc<Plan>, tables: &mut Tables) -> SqlResult<Vec<Option<Write>>> {
+    let mut writes = Vec::with_capacity(1);
+    for kind in plan.parts() {
+        writes.push(match kind {
+            PlanKind::Insert(p) => Some(Write::insert(p, tables)?.routed(plan, kind)?),
+            PlanKind::Update(p) => Some(Write::update(p, tables)?.routed(plan, kind)?),
+            PlanKind::Delete(p) => Some(Write::delete(p, tables)?.routed(plan, kind)?),
+            _ => None,
+        });
+    }
+
+    if writes.iter().any(Option::is_some) {
+        let Plan { steps, kind, .. } = Arc::make_mut(plan);
+        for (kind, write) in steps.iter_mut().map(|step| &mut step.kind).chain([kind]).zip(&mut writes) {
+            if let (Some(write), Some(source)) = (write, kind.source_mut()) {
+                write.skip_large_values(source);
+            }
+        }
+    }
+    Ok(writes)
 }
 
 impl CompiledKind {
@@ -122,21 +148,17 @@ impl CompiledKind {
         if let CompiledKind::Write { write, .. } = self { Some(write) } else { None }
     }
 
-    fn new(plan: &Plan, kind: &PlanKind, tables: &mut Tables) -> SqlResult<CompiledKind> {
-        let mut compiled = match kind {
+    fn new(
+        plan: &Plan,
+        kind: &PlanKind,
+        write: Option<Write>,
+        tables: &mut Tables,
+    ) -> SqlResult<CompiledKind> {
+        if let (Some(write), Some(source)) = (write, kind.source()) {
+            return Ok(CompiledKind::Write { write, source: reader(plan, source, tables)? });
+        }
+        Ok(match kind {
             PlanKind::Query(rel) => CompiledKind::Query(reader(plan, rel, tables)?),
-            PlanKind::Insert(p) => CompiledKind::Write {
-                write: Write::insert(p, tables)?.routed(plan, kind)?,
-                source: reader(plan, &p.source, tables)?,
-            },
-            PlanKind::Update(p) => CompiledKind::Write {
-                write: Write::update(p, tables)?.routed(plan, kind)?,
-                source: reader(plan, &p.source, tables)?,
-            },
-            PlanKind::Delete(p) => CompiledKind::Write {
-                write: Write::delete(p, tables)?.routed(plan, kind)?,
-                source: reader(plan, &p.source, tables)?,
-            },
             PlanKind::CopyFrom(p) => {
                 let CopyFrom { table, columns, .. } = p.as_ref();
                 let codec = tables.codec(table)?;
@@ -148,14 +170,7 @@ impl CompiledKind {
             }
             PlanKind::CopyTo(p) => CompiledKind::CopyTo(reader(plan, &p.source, tables)?),
             _ => CompiledKind::Other,
-        };
-
-        if let CompiledKind::Write { write, source: Reader::Pipeline(source) } = &mut compiled
-            && let Some(source) = Arc::get_mut(source)
-        {
-            write.skip_large_values(source);
-        }
-        Ok(compiled)
+        })
     }
 }
 

@@ -19,7 +19,7 @@ use super::foreign_key::Changes;
 use super::generate::compute;
 use super::row_checks::{CheckQueries, RowChecks};
 use super::row_ids::RowIds;
-use super::row_locks::{Rekeyed, read_to_update};
+use super::row_locks::Rekeyed;
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
 use super::write::MovedEntries;
@@ -126,6 +126,8 @@ struct Conflict {
     action: ConflictAction,
     queries: ConflictQueries,
     visible: Vec<ViewCheck>,
+    /// The values that DO UPDATE needs of a conflicting row.
+    values: Values,
 }
 
 impl Conflict {
@@ -242,6 +244,7 @@ impl Write {
                 action: c.action.clone(),
                 queries: c.queries.clone(),
                 visible: c.visible.clone(),
+                values: Values::All,
             }
         });
         Ok(Write {
@@ -632,7 +635,7 @@ impl Write {
                 let Some(value) = found.get(key).filter(|_| !progress.seen.contains(key)) else {
                     return Err(twice());
                 };
-                let Some(existing) = self.existing(cx, index, key, value).await? else { continue };
+                let Some(existing) = self.existing(cx, conflict, index, key, value).await? else { continue };
                 // A row that the statement's own routines have written counts as affected.
                 cx.check_unchanged(&self.codec, &existing, "updated").map_err(|_| twice())?;
                 let both = [self.gather(&existing), self.gather(full)].concat();
@@ -665,7 +668,11 @@ impl Write {
                     self.judge(cx, CheckedRow::Updated, &new).await?;
                 }
                 let new_full = self.spread(cx, &new);
-                self.check(cx, checks, &new, &new_full).await?;
+                if new_full.iter().any(datum::value_format::is_reference) {
+                    Box::pin(self.check_with_references(cx, checks, &new, &new_full)).await?;
+                } else {
+                    self.check(cx, checks, &new, &new_full).await?;
+                }
                 self.check_views(cx, &new, &new_full).await?;
                 let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
                 cx.check_unchanged(&self.codec, &existing, "updated")?;
@@ -796,7 +803,7 @@ impl Write {
         wanted.sort_unstable();
         wanted.dedup();
         if reads && self.travel.is_none() {
-            return locks.read(&cx.txn, wanted, Values::All).await;
+            return locks.read(&cx.txn, wanted, conflict.values.clone()).await;
         }
         let found = locks.read(&cx.txn, wanted, Values::None).await?;
         if !reads {
@@ -814,10 +821,11 @@ impl Write {
         locks.read(&cx.txn, taken, Values::Columns(self.codec.column_ids())).await
     }
 
-    /// The whole row behind an arbiter's entry, locked.
+    /// The row behind an arbiter's entry, locked.
     async fn existing(
         &self,
         cx: &WriteContext,
+        conflict: &Conflict,
         index: &super::table::IndexEntry,
         key: &Key,
         value: &kv::Bytes,
@@ -832,8 +840,8 @@ impl Write {
         self.codec.primary().row_key().for_each(|p| wanted[p] = true);
         index.codec.decode(key, value, &wanted, &mut full)?;
         let primary_key = self.codec.primary().encode_key(&full)?;
-        let reply = read_to_update(&cx.txn, std::slice::from_ref(&primary_key)).await?.pop();
-        let row = reply.and_then(|reply| reply.value);
+        let locking = Locks::All.read(&cx.txn, vec![primary_key.clone()], conflict.values.clone());
+        let row = locking.await?.remove(&primary_key);
         if let Some(row) = &row {
             self.codec.primary().decode(&primary_key, row, &all, &mut full)?;
         }

@@ -6,8 +6,10 @@ mod function;
 mod hosted;
 pub mod lookup;
 mod single;
+mod sorted_keys;
 mod union;
 
+pub(super) use carry::carry_column;
 pub use single::SingleRow;
 
 use super::entries::{Entries, Entry, PageOptions, get, get_first};
@@ -29,6 +31,7 @@ use kv::{Bytes, Key};
 use planner::Scalar;
 use planner::calls::{Calls, suspends};
 use planner::plan::{IndexSpan, Rel, RelKind, RowLock, SetCall, SetFunction};
+use sorted_keys::SortedKeys;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use txn::{Transaction, Values};
@@ -73,6 +76,8 @@ struct ScanOp {
     ordered: bool,
     /// Positions in the descriptor that are decoded.
     wanted: Vec<bool>,
+    /// The positions among `wanted` that the filter reads.
+    filtered: Vec<bool>,
     /// Of an index join: what its entries must give (the primary key).
     entry_wanted: Vec<bool>,
     /// What is needed of the values of the index's entries, and of the rows themselves.
@@ -204,20 +209,21 @@ impl ScanOp {
         let reads = [(index, &entry_columns), (0, &row_columns)];
         // Without a filter, a locking scan reads its rows only under their locks.
         let prefetches = index_join && (scan.lock.is_none() || scan.filter.is_some());
-        Ok(Some(ScanOp {
+        let mut op = ScanOp {
             key_mapping: prefetches
                 .then(|| key_mapping::encode(&codec.indexes[index].codec, codec.primary()))
                 .flatten(),
             travel: Travel::of(&codec, if index_join { &reads } else { &reads[..1] }),
             entry_columns: Arc::new(entry_columns),
             row_columns: Arc::new(row_columns),
-            carried: None,
+            carried: carry::carried_by(scan, &codec, &wanted),
             index,
             index_join,
             spans: scan.spans.clone(),
             reverse: scan.reverse,
             ordered: scan.ordered,
             wanted,
+            filtered: vec![false; codec.columns_len()],
             entry_wanted,
             fetch,
             filter: scan.filter.clone(),
@@ -228,7 +234,11 @@ impl ScanOp {
             lock: scan.lock,
             others: Vec::new(),
             codec,
-        }))
+        };
+        for position in op.filtered_positions() {
+            op.filtered[position] = true;
+        }
+        Ok(Some(op))
     }
 }
 
@@ -275,7 +285,7 @@ impl ScanOp {
 
     /// Whether a row of the primary index passes the filter. `full`: room for it.
     async fn admits(&self, (key, value): &Entry, full: &mut [Datum], env: Env<'_>) -> SqlResult<bool> {
-        self.codec.primary().decode(key, value, &self.wanted, full)?;
+        self.codec.primary().decode(key, value, &self.filtered, full)?;
         let fetched: Vec<Datum> = self.fetch.iter().map(|p| full[*p].clone()).collect();
         if self.has_calls {
             return Box::pin(passes_hosted(self.filter.as_ref(), &fetched, env)).await;
@@ -336,6 +346,8 @@ pub struct Cursor {
     /// Of an index join: the primary keys of the last page whose rows are still to be fetched, and how many are fetched at once.
     unjoined: Vec<Key>,
     joined_keys_max: usize,
+    /// The keys that follow `unjoined`, if the index was read ahead.
+    sorted_keys: SortedKeys,
     progress: union::Progress,
     /// Present if the stages wait for the session.
     hosted: Option<hosted::Progress>,
@@ -384,6 +396,7 @@ impl Cursor {
             waiting: VecDeque::new(),
             unjoined: Vec::new(),
             joined_keys_max: usize::MAX,
+            sorted_keys: SortedKeys::default(),
             progress: union::Progress::default(),
         }
     }
@@ -652,6 +665,9 @@ impl Cursor {
         let of_rows = entries.values_of(&op.row_columns);
         // `locked`: whether rows were read with their lock already.
         let (mut primary_rows, mut locked) = (Vec::new(), false);
+        if op.index_join && self.unjoined.is_empty() {
+            self.unjoined = self.sorted_keys.next_page();
+        }
         if self.unjoined.is_empty() {
             let Some(page) = entries.next(&self.txn, options).await? else { return self.end_read(scan) };
             if page.entries.is_empty() {
@@ -673,6 +689,13 @@ impl Cursor {
             }
             self.unjoined.retain(|key| self.progress.is_new(key));
             primary_rows.retain(|(key, _)| self.progress.is_new(key));
+
+            let takes_all = entries.is_exhaustive() && matches!(self.fetching, Fetching::Unbounded);
+            if takes_all && scan.others.is_empty() && SortedKeys::suit(op, &self.unjoined) {
+                self.sorted_keys =
+                    Box::pin(SortedKeys::gather(op, &self.unjoined, entries, &self.txn)).await?;
+                self.unjoined = self.sorted_keys.next_page();
+            }
         }
 
         if op.index_join {

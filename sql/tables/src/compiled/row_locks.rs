@@ -7,16 +7,8 @@ use super::table::TableCodec;
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
 use datum::Datum;
-use kv::{Key, mvcc::LockStrength, reply::GetReply, request::WaitPolicy};
+use kv::{Key, mvcc::LockStrength, request::WaitPolicy};
 use txn::{Transaction, Values};
-
-/// Locks entries FOR NO KEY UPDATE and reads them.
-///
-/// # Errors
-/// As reads of the transaction.
-pub async fn read_to_update(txn: &Transaction, keys: &[Key]) -> SqlResult<Vec<GetReply>> {
-    Ok(txn.lock_many(keys, Values::All, LockStrength::NoKeyUpdate, WaitPolicy::Block).await?)
-}
 
 /// The rows of one batch in which a column of a unique key changes.
 #[derive(Default)]

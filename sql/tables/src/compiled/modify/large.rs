@@ -1,39 +1,58 @@
-//! Decides which large values an UPDATE or DELETE need not read (`kv::large`).
+//! Decides which large values an UPDATE, DELETE or upsert need not read (`kv::large`).
 //!
 //! Such a column arrives as an opaque reference, which an UPDATE writes back unchanged. No expression, trigger or index may see a
 //! reference, and it is valid only under its row's key. A statement that cannot guarantee this reads whole rows.
 
 use super::leaf::reads_any;
 use super::{Kind, Write, WriteContext};
-use crate::compiled::pipeline::Pipeline;
+use crate::compiled::pipeline::carry_column;
 use crate::compiled::table::{IndexEntry, unused_columns};
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
 use datum::Datum;
 use planner::Scalar;
-use planner::plan::Check;
+use planner::plan::{Check, ConflictAction, Rel};
+use std::sync::Arc;
+use txn::Values;
 
 impl Write {
-    /// Lets the source skip the large values that neither it nor this write uses.
-    pub(crate) fn skip_large_values(&self, source: &mut Pipeline) {
-        let Some((mut used, filtered)) =
-            self.used_positions().zip(source.filtered_positions(&self.codec, &self.positions))
-        else {
+    /// Lets the read of the old rows skip the large values that neither the source nor this write uses.
+    pub(crate) fn skip_large_values(&mut self, source: &mut Rel) {
+        let Some(used) = self.used_positions() else { return };
+        if let Kind::Insert { conflict: Some(conflict), .. } = &mut self.kind {
+            // A column that is being dropped is not among the plan's, but an index may still have it.
+            let is_used = |position| used.contains(&position) || !self.positions.contains(&position);
+            conflict.values = Values::Carrying {
+                columns: Arc::new(self.codec.column_ids()),
+                unused: unused_columns(&self.codec, is_used),
+                is_trimmed: false,
+            };
             return;
-        };
-        used.extend(filtered);
-        source.carry(unused_columns(&self.codec, |position| used.contains(&position)));
+        }
+
+        for (at, position) in
+            self.positions.iter().enumerate().filter(|(_, position)| !used.contains(position))
+        {
+            carry_column(source, at, self.codec.table.id, self.codec.descriptor().columns[*position].id);
+        }
     }
 
     /// The positions in the descriptor of the columns whose values the write uses. `None`: it needs whole rows.
     fn used_positions(&self) -> Option<Vec<usize>> {
         let (codec, table) = (&self.codec, self.codec.descriptor());
+        let mut conflict_filter = None;
         let (assignments, checks, returning): (&[(usize, Scalar)], &[Check], _) = match &self.kind {
             Kind::Update { assignments, checks, returning } => {
                 (assignments.as_slice(), checks.as_slice(), returning)
             }
             Kind::Delete { returning } => (Default::default(), Default::default(), returning),
-            Kind::Insert { .. } => return None,
+            Kind::Insert { conflict, checks, returning, .. } => {
+                let ConflictAction::Update { assignments, filter } = &conflict.as_ref()?.action else {
+                    return None;
+                };
+                conflict_filter = filter.as_ref();
+                (assignments.as_slice(), checks.as_slice(), returning)
+            }
         };
         let passes_rows_on = !table.triggers.is_empty()
             || table.watched_residency.is_some()
@@ -57,12 +76,18 @@ impl Write {
 
         let exprs: Vec<&Scalar> = (assignments.iter().map(|(_, value)| value))
             .chain(self.generated.iter().map(|own| &own.value))
+            .chain(conflict_filter)
             .chain(checks.iter().map(|check| &check.condition))
             .chain(returning.iter().flat_map(|returning| &returning.exprs))
             .collect();
-        // An update does not compute the entries of an index whose inputs stay the same.
+        // An update does not compute the entries of an index whose inputs stay the same, but an upsert computes those of its arbiters.
         let is_skipped = |index: &IndexEntry| {
-            matches!(self.kind, Kind::Update { .. })
+            let may_skip = match self.kind {
+                Kind::Update { .. } => true,
+                Kind::Insert { .. } => !index.unique,
+                Kind::Delete { .. } => false,
+            };
+            may_skip
                 && index.is_computed()
                 && index.state == ElementState::Public
                 && !assigned.iter().any(|position| index.codec.depends_on(*position))
