@@ -11,7 +11,7 @@ use kv::{
     command::Keyspace,
     error::TxnRetry,
     key,
-    large::{self, RowView},
+    large::{self, RowView, UnusedColumns},
     reply::{DoneReply, GetReply, Row},
     request::{Collect, Scan},
 };
@@ -23,6 +23,13 @@ impl Evaluator<'_> {
         header.shows_values()
             && !self.unused_columns.contains(column)
             && header.columns.as_ref().is_none_or(|columns| columns.ids.contains(&column))
+    }
+
+    /// See `Limits::unfilled`.
+    pub(super) fn unfilled_columns(&self) -> Option<UnusedColumns> {
+        let header = self.input.header;
+        let trimmed = header.columns.as_ref().map_or(0, |columns| UnusedColumns::all_except(&columns.ids).0);
+        header.shows_values().then_some(UnusedColumns(self.unused_columns.0 | trimmed))
     }
 
     /// Fills in the values that the sender wants.

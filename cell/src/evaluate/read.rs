@@ -82,7 +82,7 @@ impl<'a> Evaluator<'a> {
                 found => found,
             },
         });
-        let mut value = match found {
+        let value = match found {
             Ok(value) => value,
             Err(MvccError::Conflict(met)) if met.iter().all(|c| self.leaves_out(c, strength)) => {
                 met.iter().for_each(|conflict| note_skipped(&mut self.out.skipped, conflict));
@@ -90,7 +90,12 @@ impl<'a> Evaluator<'a> {
             }
             Err(e) => return Err(self.stop(e, strength)),
         };
+        self.finish_get(r, value)
+    }
 
+    /// Records the read and the lock of a Get that has found `value`, and makes its reply.
+    pub(super) fn finish_get(&mut self, r: &Get, mut value: Option<Bytes>) -> Result<Reply, Stop> {
+        let strength = self.strength(r.lock);
         self.out.reads.push(kv::Span::point(r.key.clone()));
         if strength != LockStrength::None && !(self.input.header.locks_only_absent && value.is_some()) {
             self.out.locks.push(LockChange::Locked(r.key.clone(), strength));
@@ -108,7 +113,7 @@ impl<'a> Evaluator<'a> {
 
     pub(super) fn scan(&mut self, r: &Scan) -> Result<Reply, Stop> {
         let strength = self.strength(r.lock);
-        let mut limits = self.limits;
+        let mut limits = Limits { unfilled: self.unfilled_columns(), ..self.limits };
         // The rows of the batch's limit that are kept back for its later scans.
         let reserved = match self.input.header.span_keys_max {
             0 => 0,

@@ -17,6 +17,7 @@ use kv::{
     Key, Span, Timestamp, TxnId, TxnStatus,
     command::Keyspace,
     key,
+    large::{self, RowView, UnusedColumns},
     mvcc::{self, LockRecord},
     program::{AsRow, RowRef},
     reply::{Row, TxnReply},
@@ -35,6 +36,8 @@ pub struct Limits {
     pub bytes: Option<u64>,
     /// Whether the first row has been returned: it comes even if it exceeds `bytes`.
     pub any: bool,
+    /// Present if the reply gets the large values of all columns but these, so that they count toward `bytes`.
+    pub unfilled: Option<UnusedColumns>,
 }
 
 impl Limits {
@@ -44,10 +47,21 @@ impl Limits {
             keys: (keys_max > 0).then_some(keys_max),
             bytes: (bytes_max > 0).then_some(bytes_max),
             any: false,
+            unfilled: None,
         }
     }
     pub fn is_spent(&self) -> bool {
         self.keys == Some(0) || (self.any && self.bytes == Some(0))
+    }
+    /// The size that a stored row has in the reply.
+    #[inline]
+    fn reply_bytes(&self, row: RowRef<'_>) -> usize {
+        match self.unfilled {
+            Some(unfilled) if large::has_references(row.key, row.value) => {
+                row.key.len() + RowView::of(row.key, row.value).len_with(|column| !unfilled.contains(column))
+            }
+            _ => row.size_bytes(),
+        }
     }
     /// Whether a row of `len` bytes fits and leaves room for another.
     fn has_room_after(&self, len: usize) -> bool {
@@ -210,7 +224,11 @@ impl<'a, 'b> Scan<'a, 'b> {
             };
 
             let row = RowRef { key: next.key, value: &next.version[value_start..] };
-            limits.admit(row.size_bytes());
+            let len = limits.reply_bytes(row);
+            if len > row.size_bytes() && !limits.has_room_after(len) {
+                break;
+            }
+            limits.admit(len);
             match sink {
                 Sink::Packed(page) => {
                     packed::push(page, row);
@@ -461,7 +479,7 @@ fn scan_into(
             None => {}
         }
         let Some(value) = value else { continue };
-        if !limits.admit(key.len() + value.len()) {
+        if !limits.admit(limits.reply_bytes(RowRef { key: &key, value: &value })) {
             return Ok(Some(if reverse {
                 Span::new(span.start.clone(), key::next(&key))
             } else {

@@ -1,7 +1,7 @@
 //! A statement reads and writes only the large values that it uses, as the cells' counters show.
 
 use crate::client::Client;
-use crate::world::{World, in_peace};
+use crate::world::{World, in_peace, in_peace_with};
 use cell::seam::StateReader;
 use futures::future::join_all;
 use kv::command::Keyspace;
@@ -61,6 +61,8 @@ fn titles_and_counters_touch_no_document() {
             "UPDATE docs SET views = views + 1",
             "UPDATE docs SET views = views + 1 WHERE title = 't2' AND views > 0",
             "UPDATE docs SET title = title || '!' WHERE id = 3",
+            "INSERT INTO docs VALUES (6, '', 1, ''), (7, '', 1, '') ON CONFLICT (id) DO UPDATE SET views = docs.views + 1",
+            "INSERT INTO docs VALUES (0, 't8', 1, 'new') ON CONFLICT (title) DO UPDATE SET views = length(excluded.body)",
             "BEGIN; UPDATE docs SET views = views + 1 WHERE id = 4; UPDATE docs SET views = views + 1; COMMIT",
             "BEGIN; SELECT views FROM docs WHERE id = 5 FOR UPDATE; UPDATE docs SET views = 7 WHERE id = 5; COMMIT",
             "BEGIN ISOLATION LEVEL READ COMMITTED; UPDATE docs SET views = views + 1 WHERE id < 4; COMMIT",
@@ -83,6 +85,18 @@ fn titles_and_counters_touch_no_document() {
 }
 
 #[test]
+fn an_index_build_reads_documents_only_if_the_index_uses_them() {
+    let always_by_job = |_: u64, options: &mut schema::CatalogOptions| options.small_table_rows_max = 0;
+    in_peace_with(CELLS, always_by_job, async |world| {
+        let client = with_documents(world).await;
+        assert!(cost(world, &client, "CREATE INDEX ON docs (views)").await[0] < ROWS);
+        let partial = "CREATE INDEX ON docs (title) WHERE length(body) > 0";
+        assert!(cost(world, &client, partial).await[0] >= ROWS);
+        assert!(client.problems("docs").await.unwrap().is_empty());
+    });
+}
+
+#[test]
 fn blocks_of_versions_and_pages_of_intents_separate_and_keep_documents() {
     in_peace(CELLS, async |world| {
         let client = with_documents(world).await;
@@ -100,6 +114,22 @@ fn blocks_of_versions_and_pages_of_intents_separate_and_keep_documents() {
             let read = format!("SELECT views, body = {BODY} FROM {table} WHERE id > 1200 LIMIT 5");
             assert_eq!(client.lines(&read).await, ["3|t"; 3]);
         }
+    });
+}
+
+#[test]
+fn a_scan_of_documents_steps_over_few_rows_beyond_each_page() {
+    in_peace(CELLS, async |world| {
+        let client = with_documents(world).await;
+        client.lines("INSERT INTO docs SELECT id, NULL, 0, '' FROM generate_series(100, 2100) id").await;
+        let (id, docs) = crate::jobs::table(world, "docs").await;
+        let rows = kv::key::index_span(OPEN, id, docs.primary.id);
+        assert_eq!(world.scan(rows.clone()).await.len(), 2_021);
+
+        let before = world.cluster.total("versions_scanned");
+        let options = txn::ScanOptions { bytes_max: 1_000_000, ..Default::default() };
+        assert_eq!(world.db.scan(rows, options).await.unwrap().rows.len(), 10);
+        assert!(world.cluster.total("versions_scanned") < before + 1_000);
     });
 }
 
