@@ -51,6 +51,12 @@ pub async fn empty_small_tables(
             emptied_ids.insert(table.id);
         }
     }
+
+    // Writers of the deleted unique keys must find intents to wait for. One flush serves all tables.
+    if let Some(first) = tables.iter().find(|table| emptied_ids.contains(&table.id)) {
+        let flushing = Box::pin(async { SqlResult::Ok(txn.flush().await?) });
+        Box::pin(session.waiter.behind_writers(&first.descriptor.name, flushing)).await?;
+    }
     Ok(emptied_ids)
 }
 
@@ -114,6 +120,5 @@ async fn delete_entries(txn: &Transaction, table: &TableRef, rows_max: u64) -> S
             }
         }
     }
-    txn.flush().await?;
     Ok(Deletion::Complete)
 }
