@@ -64,6 +64,8 @@ pub async fn attempt(db: &Db, order: &Clear) -> SqlResult<Option<Timestamp>> {
         next = reply.resume;
     }
 
-    tracing::info!(span = %order.span, "a dropped table or index is cleared");
+    let (domicile, descriptor) = order.table().map(|(domicile, id)| (domicile.0, id)).unzip();
+    let index = key::split_prefix(&order.span.start).ok().map(|(_, _, index, _)| index);
+    tracing::info!(domicile, descriptor, index, "a dropped table or index is cleared");
     Ok(None)
 }

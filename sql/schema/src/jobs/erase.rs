@@ -207,7 +207,7 @@ impl Round<'_> {
                 match outcome {
                     Ok(due) => clear::reschedule(&cx.db, &row.key, &order, due).await?,
                     Err(error) => {
-                        tracing::debug!(span = %order.span, error = %error.0.message, "a span is cleared later");
+                        tracing::debug!(domicile, descriptor = table_id, error = %error.0.message, "a span is cleared later");
                         self.note_failure(domicile, &error);
                     }
                 }
