@@ -183,6 +183,28 @@ async fn a_clean_up_proposes_its_own_command_if_its_carrier_is_dropped_or_never_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_command_carries_nothing_that_it_has_latched_while_the_lease_was_expired() {
+    let range = busy_range(&["a"]).await;
+    let mut clean_up = pin!(conclude(&range, 3, Step::Resolve, &["a"], Some(seconds(3))));
+    assert!(poll!(&mut clean_up).is_pending());
+
+    let lease = range.replica.lease.read().clone();
+    let replication = range.replica.gate.acquire().await.unwrap();
+    range.replica.loses_lease.store(true, Ordering::Relaxed);
+    let mut carrier = pin!(write(&range));
+    assert!(poll!(&mut carrier).is_pending());
+
+    // The lease is extended, so the command still applies.
+    range.replica.loses_lease.store(false, Ordering::Relaxed);
+    *range.replica.lease.write() = lease;
+    drop(replication);
+    carrier.await;
+    assert_eq!(locked(&range), ["a"]);
+    clean_up.await;
+    assert_eq!((locked(&range).len(), commands(&range)), (0, 2));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_command_carries_no_key_that_has_left_its_range() {
     let range = busy_range(&["z"]).await;
     let mut clean_up = pin!(conclude(&range, 3, Step::Resolve, &["z"], Some(seconds(3))));

@@ -9,6 +9,7 @@ use catalog::reserved::{self, JobIndex};
 use catalog::{Descriptor, DescriptorKind, TableDescriptor};
 use kv::{DomicileId, Span, Timestamp, key};
 use prost::Message;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 const BUILD: &str = "CREATE INDEX CONCURRENTLY by_v ON t (v)";
@@ -252,7 +253,10 @@ fn a_large_table_and_its_dropped_index_stay_untouched_until_they_are_cleared() {
             until(async || queued(1).await == 0).await;
         }
         // The eraser's first survey of the descriptors may queue the index a second time.
-        assert!(queued(2).await >= 2);
+        let entries = world.scan(key::index_span(DomicileId::SYSTEM, reserved::TABLE_GARBAGE, 2)).await;
+        let spans = entries.into_iter().map(|row| kv::clear::Clear::decode(row.value).unwrap().span);
+        let index = key::index_span(DomicileId(large.domicile_id), id, large.indexes[0].id);
+        assert_eq!(spans.collect::<BTreeSet<_>>(), BTreeSet::from([rows.clone(), index]));
         assert_eq!(world.scan(rows.clone()).await.len(), 2 * ROWS);
 
         while queued(2).await > 0 || !world.scan(rows.clone()).await.is_empty() {

@@ -1,8 +1,15 @@
 //! TRUNCATE beside other transactions, both where it deletes rows and where it replaces indexes.
 
 use crate::client::Client;
-use crate::world::{ONE_REGION, THREE_REGIONS, World, in_peace_with};
+use crate::jobs::until;
+use crate::world::{ONE_REGION, THREE_REGIONS, World, in_peace_with, simulate};
+use async_trait::async_trait;
+use catalog::reserved;
+use kv::{BatchReply, BatchRequest, DomicileId, KvError, Request, key};
+use kv_client::Sender;
 use schema::CatalogOptions;
+use std::cell::Cell;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -14,6 +21,11 @@ const PAUSE: Duration = Duration::from_secs(2);
 
 fn three_rows_are_small(_: u64, options: &mut CatalogOptions) {
     options.small_table_rows_max = 3;
+}
+
+fn erases_soon(router: u64, options: &mut CatalogOptions) {
+    three_rows_are_small(router, options);
+    options.erase_after = PAUSE;
 }
 
 async fn two_clients(world: &World) -> (Client, Client) {
@@ -44,7 +56,7 @@ fn only_a_large_table_gets_new_indexes_and_its_old_rows_are_erased_later() {
         emptier.lines("TRUNCATE t").await;
         other.lines("INSERT INTO t VALUES (2, 1)").await;
         let (id, old) = &before[0];
-        let old_rows = kv::key::index_span(kv::DomicileId(old.domicile_id), *id, old.primary.id);
+        let old_rows = key::index_span(DomicileId(old.domicile_id), *id, old.primary.id);
         assert_eq!(world.scan(old_rows.clone()).await.len(), 4);
 
         while !world.scan(old_rows.clone()).await.is_empty() {
@@ -156,9 +168,7 @@ fn the_rows_of_all_regions_count_together() {
 /// Holding the writers reserves the new index ids, which queues them for erasure in case of a rollback.
 #[test]
 fn the_eraser_spares_the_new_indexes_and_an_undone_attempt_leaves_nothing_in_them() {
-    let options: fn(u64, &mut CatalogOptions) =
-        |_, options| (options.small_table_rows_max, options.erase_after) = (3, PAUSE);
-    in_peace_with(ONE_REGION, options, async |world| {
+    in_peace_with(ONE_REGION, erases_soon, async |world| {
         let (emptier, other) = two_clients(world).await;
         emptier.lines(LARGE).await;
         emptier.lines("BEGIN; SAVEPOINT s; TRUNCATE t; INSERT INTO t VALUES (6, 6)").await;
@@ -172,4 +182,59 @@ fn the_eraser_spares_the_new_indexes_and_an_undone_attempt_leaves_nothing_in_the
         assert_eq!(other.problems("t").await.unwrap(), [""; 0]);
         assert_eq!(truncations(world).await, 1);
     });
+}
+
+thread_local! {
+    /// The next read of this table's descriptor gets its answer late.
+    static DELAYED_TABLE_ID: Cell<Option<u32>> = const { Cell::new(None) };
+}
+
+struct DelayedDescriptor(Arc<dyn Sender>);
+
+#[async_trait]
+impl Sender for DelayedDescriptor {
+    async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        let delayed = DELAYED_TABLE_ID.get().map(reserved::descriptor_key);
+        let is_delayed = batch
+            .iter()
+            .any(|request| matches!(request, Request::Get(get) if delayed.as_ref() == Some(&get.key)));
+        let reply = self.0.send(batch).await;
+        if is_delayed && DELAYED_TABLE_ID.take().is_some() {
+            sleep(2 * PAUSE).await;
+        }
+        reply
+    }
+}
+
+#[test]
+fn an_eraser_that_has_read_the_descriptor_before_the_commit_spares_the_new_split_points() {
+    let ran = simulate(1, ONE_REGION, |world| {
+        Box::pin(async move {
+            world.tuning.lock().options = Some(erases_soon);
+            world.tuning.lock().wrap_sender = Some(|sender| Arc::new(DelayedDescriptor(sender)));
+            world.start_routers();
+            let (emptier, _) = two_clients(world).await;
+            for sql in [LARGE, "ALTER TABLE t SPLIT AT VALUES (3)", "BEGIN; TRUNCATE t"] {
+                emptier.lines(sql).await;
+            }
+
+            sleep(2 * PAUSE).await;
+            let id = world.tables().await[0].0;
+            DELAYED_TABLE_ID.set(Some(id));
+            until(async || DELAYED_TABLE_ID.get().is_none()).await;
+            emptier.lines("COMMIT").await;
+            let queue = key::index_span(DomicileId::SYSTEM, reserved::TABLE_GARBAGE, 1);
+            until(async || world.scan(queue.clone()).await.is_empty()).await;
+
+            let (_, table) = world.tables().await.remove(0);
+            let prefix = key::index_prefix(DomicileId(table.domicile_id), id, table.primary.id);
+            let replicas = world.cluster.serving().into_iter().flat_map(|(_, cell)| cell.replicas());
+            let mut ranges = replicas.map(|replica| replica.descriptor());
+            assert!(
+                ranges.any(|range| range.span.start.starts_with(&prefix) && range.kept_until().is_none())
+            );
+            Ok(())
+        })
+    });
+    ran.unwrap();
 }
