@@ -107,6 +107,7 @@ LONG = {
     "coming-from": f"{PAGE_TEST} docs/start/coming-from.md",
     "upgrade": 'for release in ${*:-459148ed d11b12e e9ab9c8}; do scripts/test-upgrade.sh "$release"; done',
     "backlog": 'scripts/test-backlog.sh "$@"',
+    "clearing": "scripts/test-clearing.sh",
     "cold-reads": 'scripts/test-cold-reads.sh "$@"',
     "root": "scripts/test-root.sh",
     "starvation": 'scripts/test-starvation.sh "$@"',
