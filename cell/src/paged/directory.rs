@@ -10,7 +10,7 @@ use std::{
 };
 
 /// A look-up asks each layer. Keys in random order need a layer for each flush, and become single rows after so many.
-pub(super) const LAYERS_MAX: usize = 16;
+pub(super) const LAYERS_MAX: usize = 64;
 /// About 4 GiB of intents and 50 MiB of memory; further ones become single rows.
 const PAGES_MAX: usize = 1 << 18;
 

@@ -50,7 +50,7 @@ fn taken_then_read(store: &PagedStore, start: u8, taken_max: usize) -> Vec<Pair>
 
 fn delete_all(store: &PagedStore) {
     let mut batch = WriteBatch::default();
-    (0..KEYS).for_each(|key| batch.delete(Keyspace::Locks, &[key]));
+    (0..u8::MAX).for_each(|key| batch.delete(Keyspace::Locks, &[key]));
     store.write(&[&batch]).unwrap();
 }
 
@@ -133,7 +133,7 @@ fn a_page_takes_one_row_until_too_many_overlap() {
     let store = PagedStore::open(disk.clone()).unwrap();
     for n in 0..=LAYERS_MAX as u8 {
         let mut batch = WriteBatch::default();
-        batch.put(Keyspace::Locks, &[n], &page([n, n + 20, n + 40], 1));
+        batch.put(Keyspace::Locks, &[n], &page([n, n + 80, n + 160], 1));
         store.write(&[&batch]).unwrap();
     }
 

@@ -135,6 +135,27 @@ impl WriteBlock {
         WriteBlock { span: span.clone(), writes: self.writes.slice(start..end.max(start)) }
     }
 
+    /// Keeps the keys whose writes begin within the first `bytes`, and at least one. Returns the others, if there are any.
+    pub fn split_off(&mut self, bytes: usize) -> Option<WriteBlock> {
+        if self.writes.len() <= bytes {
+            return None;
+        }
+
+        let mut rest = &self.writes[..];
+        let mut last = BlockWrite::take(&mut rest)?.key;
+        let (offset, start) = loop {
+            let offset = self.writes.len() - rest.len();
+            let next = BlockWrite::take(&mut rest)?.key;
+            if offset >= bytes && next != last {
+                break (offset, Key::copy_from_slice(next));
+            }
+            last = next;
+        };
+
+        let end = std::mem::replace(&mut self.span.end, key::next(last));
+        Some(WriteBlock { span: Span::new(start, end), writes: self.writes.split_off(offset) })
+    }
+
     /// Where the first write at or above `key` begins; a malformed one counts as above.
     fn offset_of(&self, key: &[u8]) -> usize {
         let mut rest = &self.writes[..];
@@ -203,6 +224,16 @@ mod tests {
 
         assert!(parts.iter().all(|part| part.check().is_ok()));
         assert_eq!(parts.iter().flat_map(WriteBlock::iter).collect::<Vec<_>>(), WRITES);
+    }
+
+    #[test]
+    fn a_split_by_size_keeps_the_writes_of_a_key_together() {
+        let whole = WriteBlock::new(WRITES, 0).unwrap();
+        for (bytes, kept) in [(0, 1), (14, 1), (15, 3), (39, 3), (40, 4), (1_000, 4)] {
+            let mut front = whole.clone();
+            assert_eq!(front.split_off(bytes), WriteBlock::new(WRITES.into_iter().skip(kept), 0));
+            assert_eq!(Some(front), WriteBlock::new(WRITES.into_iter().take(kept), 0));
+        }
     }
 
     #[test]

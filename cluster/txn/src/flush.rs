@@ -3,8 +3,11 @@
 //! ```text
 //! a statement's writes   0 .. writes_min   one by one
 //!                        .. held_bytes     packed and kept, so that the commit may need one phase only
-//!                        more              a task sends portions of flush_bytes; the writer waits for the task before
+//!                        more              a task sorts them and sends batches of flush_bytes; the writer waits for the task before
 //! ```
+//! If the keys come in random order, each flush adds a layer of intent pages that all later writes must search. Flushes therefore grow
+//! with the transaction, up to half of `held_bytes`, and are divided into batches by key.
+//!
 //! Writes stay in the buffer until they are known to be at their ranges: reads beside a flush find them, and those from before a
 //! savepoint are sent again after `rollback_to`. Ranges know a repeated write by its sequence number.
 
@@ -16,7 +19,11 @@ use crate::{
     state::{Phase, State},
 };
 use futures::future::BoxFuture;
-use kv::{Key, KvError, Request, Span, key, mvcc::LockStrength, request::WaitPolicy};
+use kv::{
+    Key, KvError, Request, Span, key,
+    mvcc::LockStrength,
+    request::{WaitPolicy, WriteBlock},
+};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -81,10 +88,12 @@ impl Coordinator {
 
         let bytes = state.buffer.packed.fresh_bytes;
         let held_bytes = limits.held_bytes / if state.buffer.is_stream { STREAM_HELD_DIVISOR } else { 1 };
+        let kept_bytes = match state.footprint.has_intents() {
+            true => held_bytes.min(state.buffer.packed.flushed_bytes) / 2,
+            false => held_bytes,
+        };
         let is_kept = bytes < limits.flush_bytes
-            || (bytes < held_bytes
-                && !state.footprint.has_intents()
-                && state.buffer.may_grow(&self.services.large_buffers));
+            || (bytes < kept_bytes && state.buffer.may_grow(&self.services.large_buffers));
         if !is_kept {
             Due::BeginFlush
         } else if state.sequences.last().is_multiple_of(WRITES_PER_YIELD) {
@@ -189,20 +198,18 @@ impl Coordinator {
 
     /// Sends the writes up to `last` in portions, the oldest first. The caller holds the flush gate.
     async fn send_up_to(self: &Arc<Self>, last: u32) -> Result<(), TxnError> {
-        let mut width_max = u32::MAX;
+        let (limits, mut width_max) = (self.block_limits(), u32::MAX);
         loop {
             let (portion, width) = {
                 let state = &mut *self.state.lock();
                 state.usable()?;
                 let Some(first) = state.buffer.oldest().filter(|first| *first <= last) else { return Ok(()) };
-                let portions =
-                    (state.buffer.packed.bytes_up_to(last) / self.block_limits().flush_bytes).max(1);
+                let portions = (state.buffer.packed.bytes_up_to(last) / limits.held_bytes).max(1);
                 let width = ((last - first) / portions as u32).min(width_max);
-                (state.portion(first + width), width)
+                (state.portion(first + width, limits.flush_bytes), width)
             };
 
             self.start_heartbeat();
-            self.confirm_alive(|| portion.requests.iter().map(|r| r.span().start).collect()).await?;
             match self.send_portion(&portion).await? {
                 Ok(()) => self.state.lock().laid(&portion),
                 // Intents carry their earlier values, so only the range knows whether the command stays within its bound.
@@ -212,8 +219,23 @@ impl Coordinator {
         }
     }
 
-    /// The inner error says that a range has refused the batch as it is.
+    /// The inner error says that a range has refused a batch as it is.
     async fn send_portion(self: &Arc<Self>, portion: &Portion) -> Result<Result<(), KvError>, TxnError> {
+        for requests in &portion.batches {
+            self.confirm_alive(|| requests.iter().map(|r| r.span().start).collect()).await?;
+            if let Err(refusal) = self.send_intents(portion, requests).await? {
+                return Ok(Err(refusal));
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Sends one batch of a portion.
+    async fn send_intents(
+        self: &Arc<Self>,
+        portion: &Portion,
+        requests: &[Request],
+    ) -> Result<Result<(), KvError>, TxnError> {
         // A range evaluates a batch again to move its reads, which costs a block more than a refresh of nothing.
         let mut may_forward = !portion.writes.is_empty();
         for _ in 0..REFRESHES_MAX {
@@ -228,7 +250,7 @@ impl Coordinator {
                     header.superseded = state.buffer.superseded(state.statement_start.sequence);
                     header
                 };
-                match self.send(header, portion.requests.clone()).await {
+                match self.send(header, requests.to_vec()).await {
                     Ok(_) => return Ok(Ok(())),
                     Err(refusal @ KvError::InvalidRequest(_)) => return Ok(Err(refusal)),
                     // The transaction may go on with what the failure tells, so that must be a read at its own timestamp.
@@ -255,8 +277,8 @@ impl Coordinator {
 /// The buffered writes up to `last`.
 struct Portion {
     last: u32,
-    requests: Vec<Request>,
-    /// One for each request, unless these are blocks.
+    batches: Vec<Vec<Request>>,
+    /// One for each request of the only batch, unless these are blocks.
     writes: Vec<BufferedWrite>,
 }
 
@@ -264,20 +286,22 @@ impl State {
     /// Returns the sequence number up to which a flush has to send.
     fn begin_flush(&mut self) -> Result<u32, TxnError> {
         self.buffer.drop_overwritten(self.statement_start.sequence);
-        self.buffer.packed.fresh_bytes = 0;
+        self.buffer.packed.flushed_bytes += std::mem::take(&mut self.buffer.packed.fresh_bytes);
         let last = self.buffer.writes().last().map_or(self.sequences.last(), |write| write.sequence);
         self.tasks.check_sequence(last)?;
         Ok(last)
     }
 
-    fn portion(&mut self, last: u32) -> Portion {
+    fn portion(&mut self, last: u32, batch_bytes: usize) -> Portion {
         let writes: Vec<_> =
             self.buffer.writes().iter().filter(|write| write.sequence <= last).cloned().collect();
-        let blocks = self.buffer.packed.blocks(last).map(Request::WriteBlock);
-        let requests: Vec<_> = writes.iter().map(BufferedWrite::request).chain(blocks).collect();
+        let batches = match self.buffer.is_packed() {
+            true => into_batches(self.buffer.packed.blocks(last), batch_bytes),
+            false => vec![writes.iter().map(BufferedWrite::request).collect()],
+        };
 
-        requests.iter().for_each(|request| self.footprint.lock(request.span(), true));
-        Portion { last, requests, writes }
+        batches.iter().flatten().for_each(|request| self.footprint.lock(request.span(), true));
+        Portion { last, batches, writes }
     }
 
     fn laid(&mut self, portion: &Portion) {
@@ -285,6 +309,25 @@ impl State {
         let (put, delete) = (self.strength(LockStrength::NoKeyUpdate), LockStrength::Exclusive);
         self.footprint.laid(portion.writes.iter().map(|w| (&w.key, w.kind.value().map_or(delete, |_| put))));
     }
+}
+
+/// Divides ascending blocks into batches of about `batch_bytes`.
+fn into_batches(blocks: impl Iterator<Item = WriteBlock>, batch_bytes: usize) -> Vec<Vec<Request>> {
+    let (mut batches, mut open, mut room) = (Vec::new(), Vec::new(), batch_bytes);
+    for block in blocks {
+        let mut rest = Some(block);
+        while let Some(mut piece) = rest {
+            if room == 0 {
+                batches.push(std::mem::take(&mut open));
+                room = batch_bytes;
+            }
+            rest = piece.split_off(room);
+            room = room.saturating_sub(piece.writes.len());
+            open.push(Request::WriteBlock(piece));
+        }
+    }
+    batches.push(open);
+    batches
 }
 
 struct IncompleteFlush<'a> {

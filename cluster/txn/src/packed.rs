@@ -103,6 +103,8 @@ pub(crate) struct Packed {
     lanes: BTreeMap<u128, Lane>,
     /// Bytes that came since a flush last began.
     pub fresh_bytes: usize,
+    /// Bytes that came before that.
+    pub flushed_bytes: usize,
 }
 
 impl Packed {
