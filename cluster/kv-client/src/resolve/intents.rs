@@ -4,7 +4,9 @@
 //! wait for its turn.
 
 use crate::Sender;
-use kv::{BatchRequest, Bytes, Header, KvError, Reply, Request, request::ResolveIntent};
+use futures::{StreamExt, stream::FuturesUnordered};
+use kv::{BatchRequest, Bytes, Header, Key, KvError, Reply, Request, Span, request::ResolveIntent};
+use std::collections::BTreeMap;
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering::Relaxed},
@@ -15,6 +17,8 @@ const RESOLVE_SPANS_MAX: usize = 128;
 pub(super) const RESOLVE_TIMEOUT_MS: u64 = 20_000;
 /// With more large writes than this to resolve, loads come faster than the share of background work allows, so all count as awaited.
 const UNAWAITED_MAX: usize = 2;
+/// Commands of one large write that are under way at once. Each takes tens of megabytes, and must finish within the timeout.
+const COMMANDS_AT_ONCE_MAX: usize = 3;
 
 /// Whether the caller has time.
 #[derive(Clone, Copy)]
@@ -100,15 +104,13 @@ async fn resolve_large_write(
     resolve_halves(sender, own, || counted.has_time()).await
 }
 
-/// Works on both halves of the spans at once, so that a leaseholder evaluates one command while the other is replicated.
+/// Takes the ranges in turn. It works on both halves of a range's spans at once, so that the leaseholder evaluates one command while
+/// the other is replicated.
 async fn resolve_halves(
     sender: &dyn Sender,
-    mut lower: Vec<ResolveIntent>,
+    todo: Vec<ResolveIntent>,
     has_time: impl Fn() -> bool,
 ) -> Result<(), KvError> {
-    lower.sort_by(|a, b| a.span.cmp(&b.span));
-    let upper = lower.split_off(lower.len() / 2);
-
     let has_time = &has_time;
     let resolve_half = |mut todo: Vec<ResolveIntent>| async move {
         while !todo.is_empty() {
@@ -116,9 +118,39 @@ async fn resolve_halves(
                 Header { is_background: true, is_awaited: !has_time(), ..system_header(RESOLVE_TIMEOUT_MS) };
             resolve_batch(sender, &mut todo, header).await?;
         }
-        Ok(())
+        Ok::<(), KvError>(())
     };
-    futures::future::try_join(resolve_half(lower), resolve_half(upper)).await.map(drop)
+
+    let mut running = FuturesUnordered::new();
+    for half in halves_of_ranges(sender, todo) {
+        if running.len() == COMMANDS_AT_ONCE_MAX {
+            running.next().await.transpose()?;
+        }
+        running.push(resolve_half(half));
+    }
+    while running.next().await.transpose()?.is_some() {}
+    Ok(())
+}
+
+/// Cuts the spans at the borders of ranges, and halves the list of each range. Spans in unknown ranges count as one range.
+fn halves_of_ranges(sender: &dyn Sender, mut todo: Vec<ResolveIntent>) -> Vec<Vec<ResolveIntent>> {
+    let mut by_range: BTreeMap<Option<Key>, Vec<ResolveIntent>> = BTreeMap::new();
+    while let Some(mut intent) = todo.pop() {
+        let range_end = sender.end_of_part(&intent.span.start);
+        if let Some(border) = range_end.clone().filter(|end| *end < intent.span.end) {
+            let end = std::mem::replace(&mut intent.span.end, border.clone());
+            todo.push(ResolveIntent { span: Span::new(border, end), ..intent.clone() });
+        }
+        by_range.entry(range_end).or_default().push(intent);
+    }
+
+    let mut halves = Vec::new();
+    for mut lower in by_range.into_values() {
+        lower.sort_by(|a, b| a.span.cmp(&b.span));
+        let upper = lower.split_off(lower.len() / 2);
+        halves.extend([lower, upper]);
+    }
+    halves
 }
 
 /// Sends the first spans of `todo`. What the ranges leave of them goes back to its front.
@@ -152,7 +184,7 @@ async fn resolve_batch(
 mod tests {
     use super::*;
     use futures::future::join_all;
-    use kv::{BatchReply, Span, reply::DoneReply};
+    use kv::{BatchReply, reply::DoneReply};
     use parking_lot::Mutex;
     use tokio::time::{Duration, Instant};
 
@@ -163,11 +195,17 @@ mod tests {
     #[derive(Default)]
     struct Range {
         is_busy: bool,
+        /// Each letter is a range of its own.
+        is_split: bool,
         key_resolved_at: Mutex<Option<Instant>>,
     }
 
     #[async_trait::async_trait]
     impl Sender for Range {
+        fn end_of_part(&self, key: &Key) -> Option<Key> {
+            self.is_split.then(|| vec![key[0] + 1].into())
+        }
+
         async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
             let waits = self.is_busy && batch.header.is_background && !batch.header.is_awaited;
             tokio::time::sleep(if waits { TURN + COMMAND } else { COMMAND }).await;
@@ -212,6 +250,17 @@ mod tests {
 
         // The first writes wait once before the last is counted, and twice after it has ended.
         assert_eq!(time_for(UNAWAITED_MAX + 1, &busy, unawaited).await, work + TURN * 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_write_is_resolved_in_a_few_ranges_at_a_time() {
+        let ranges = Range { is_split: true, ..Default::default() };
+        let halves = halves_of_ranges(&ranges, intents([Span::new("ax", "cx"), Span::point("cz")]));
+        let pieces = [Span::new("ax", "b"), Span::new("b", "c"), Span::new("c", "cx"), Span::point("cz")];
+        assert_eq!(halves.concat(), intents(pieces));
+
+        // The first command leaves nine ranges, which take three rounds.
+        assert_eq!(time_for(1, &ranges, Haste::Awaited).await, COMMAND * 4);
     }
 
     #[tokio::test(start_paused = true)]
