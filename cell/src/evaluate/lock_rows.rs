@@ -3,7 +3,7 @@
 use super::{Evaluator, LockChange, Stop};
 use crate::{
     concurrency::{lock_runs::SortedKeys, lock_table::Want},
-    mvcc::Walk,
+    mvcc::{Walk, walk::Found},
 };
 use kv::{KvError, Reply, mvcc::LockRecord, reply::DoneReply, request::LockRows};
 
@@ -18,9 +18,14 @@ impl Evaluator<'_> {
         }
 
         let is_shared = input.locks.has_others(&r.span, txn.id);
+        let is_unwritten = self.is_unwritten_since(&r.span, input.read_ts)?;
         let mut walk = Walk::new(input.reader, &r.span);
         for key in &r.keys {
-            let found = walk.find(key).map_err(Self::bad_row)?;
+            let found = if is_unwritten {
+                Found { lock: walk.lock(key).map_err(Self::bad_row)?, newest: None }
+            } else {
+                walk.find(key).map_err(Self::bad_row)?
+            };
             let intent = found.lock.map(LockRecord::decode_shared).transpose().map_err(Self::bad_row)?;
             if intent.is_some_and(|intent| intent.txn_id[..] != txn.id.0[..])
                 || found.newest.is_some_and(|(at, _)| at > input.read_ts)

@@ -17,6 +17,7 @@ mod push_txn;
 mod read;
 mod changes;
 mod lock_rows;
+mod locking_gets;
 mod presence;
 mod stored_locks;
 pub mod record;
@@ -228,13 +229,26 @@ fn distinct_writes(batch: &BatchRequest) -> Option<Vec<(&Key, usize)>> {
 
 /// Beside statements a large resolution is applied slowly. Writers and the lease wait behind each command, so these are smaller.
 /// So are all in the first moment after a commit, because its client often goes on with statements that have not arrived yet.
-fn resolved_max(batch: &BatchRequest, now: Timestamp) -> usize {
+///
+/// The first batch runs on a worker of the runtime, and in all ranges at once. Where it meets a large write it only makes a start,
+/// so that its sender continues in the background.
+fn resolved_max(batch: &BatchRequest, input: &Input<'_>) -> usize {
+    const LARGE_WRITE_BYTES_MIN: u64 = 1 << 20;
+    const START_BYTES: usize = 128 << 10;
     const BESIDE_STATEMENTS_DIVISOR: usize = 4;
     const FRESH_NS: u64 = 500_000_000;
 
+    let paged_bytes = |request: &Request| match request {
+        Request::ResolveIntent(r) if !r.span.is_point() => input.reader.paged_bytes(&r.span),
+        _ => 0,
+    };
+    if !batch.header.is_background && batch.iter().map(paged_bytes).sum::<u64>() >= LARGE_WRITE_BYTES_MIN {
+        return START_BYTES;
+    }
+
     let is_fresh = |request: &Request| match request {
         Request::ResolveIntent(r) => {
-            r.status == TxnStatus::Committed as i32 && now < r.commit_ts.add_ns(FRESH_NS)
+            r.status == TxnStatus::Committed as i32 && input.now < r.commit_ts.add_ns(FRESH_NS)
         }
         _ => false,
     };
@@ -286,7 +300,7 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         written: Default::default(),
         several,
         ahead,
-        resolves_left: resolved_max(batch, input.now),
+        resolves_left: resolved_max(batch, input),
         unmet: None,
         unused_columns: UnusedColumns(batch.header.unused_columns),
         added_values: AddedValues::default(),
@@ -297,14 +311,13 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
     evaluator.out.replies.reserve_exact(batch.requests.len());
     if let Some(Request::Stage(stage)) = last {
         evaluator.stage(batch, stage)?;
+    } else if let Some(gets) = locking_gets::of(batch) {
+        evaluator.locking_gets(batch, &gets)?;
     } else {
         let mut got_bytes = 0;
         for (index, request) in batch.iter().enumerate() {
             let reply = evaluator.request(index, request)?;
-            if let Reply::Get(got) = &reply {
-                got_bytes += got.value.as_ref().map_or(0, |value| value.len() as u64);
-                check_got_bytes(input.header.bytes_max, got_bytes, batch)?;
-            }
+            check_got_bytes(&mut got_bytes, &reply, batch)?;
             evaluator.out.replies.push(reply.into());
         }
     }
@@ -335,10 +348,14 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
 }
 
 /// Reads of single keys cannot be resumed. Several that exceed their sender's bound are refused, and it asks for fewer.
-fn check_got_bytes(bytes_max: u64, got_bytes: u64, batch: &BatchRequest) -> Result<(), KvError> {
-    let keys = batch.requests.len();
+/// `got_bytes` is the total so far, to which this adds the value in `reply`.
+fn check_got_bytes(got_bytes: &mut u64, reply: &Reply, batch: &BatchRequest) -> Result<(), KvError> {
+    let Reply::Get(got) = reply else { return Ok(()) };
+    *got_bytes += got.value.as_ref().map_or(0, |value| value.len() as u64);
+
+    let (keys, bytes_max) = (batch.requests.len(), batch.header.bytes_max);
     if bytes_max == 0
-        || got_bytes <= bytes_max
+        || *got_bytes <= bytes_max
         || keys == 1
         || !batch.iter().all(|r| matches!(r, Request::Get(_)))
     {

@@ -62,10 +62,13 @@ impl Slot {
 fn is_bulk(batch: &BatchRequest) -> bool {
     /// A look-up that misses the caches takes some tens of microseconds. The first blocks of a lookup join stay below this.
     const READS_IN_PLACE_MAX: usize = 160;
+    /// Gets are cheaper than scans, because the cache of newest versions answers many.
+    const GETS_IN_PLACE_MAX: usize = 512;
 
     batch.header.is_background
         || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))
         || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(Request::is_plain_scan)
+        || batch.requests.len() > GETS_IN_PLACE_MAX && batch.iter().all(|r| matches!(r, Request::Get(_)))
 }
 
 /// One range as `Cell::ranges` shows it.

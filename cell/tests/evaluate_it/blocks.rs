@@ -1,4 +1,4 @@
-//! A block of writes against the same writes one by one, and the packed locks of long scans.
+//! A block of writes against the same writes one by one, and the packed locks of long scans and of many Gets.
 
 use crate::harness::*;
 use kv::{
@@ -198,4 +198,45 @@ async fn a_long_scan_locks_exactly_its_rows_until_they_are_freed() {
 
     range.one(header(), Request::ResolveIntent(resolve(&holder, all, TxnStatus::Aborted))).await.unwrap();
     assert!(!is_locked(block(100, Action::Delete)).await && !is_locked(block(500, Action::Delete)).await);
+}
+
+/// Locks the first 600 keys of a range with 300 rows, and returns their values.
+async fn lock_many(range: &Range, txn: &Txn) -> Result<Vec<Option<kv::Bytes>>, KvError> {
+    let gets = (0..600).map(|n| Request::Get(Get { key: key(n), lock: LockStrength::Exclusive as i32 }));
+    let replies = range.send(without_waiting(txn), gets.collect()).await?.replies;
+    let values = replies.into_iter().map(|union| match union.reply {
+        Some(Reply::Get(got)) => got.value,
+        other => panic!("{other:?}"),
+    });
+    Ok(values.collect())
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_locking_gets_see_own_intents_and_take_one_run_of_locks() {
+    let (range, holder) = (range_with_rows(300).await, txn(1, 3));
+    range.send(with_txn(&holder), vec![block(4, Action::Delete), block(7, ACTIONS[1])]).await.unwrap();
+
+    let mut expected: Vec<_> = (0..600).map(|n| (n % 2 == 0).then(kv::Bytes::new)).collect();
+    (expected[4], expected[7]) = (None, Some("a".into()));
+    assert_eq!(lock_many(&range, &holder).await.unwrap(), expected);
+    assert_eq!(range.concurrency.locks().len(), 1);
+
+    for (n, is_locked) in [(0, true), (301, true), (599, true), (600, false)] {
+        let written = range.one(without_waiting(&txn(2, 3)), block(n, Action::Delete)).await;
+        assert_eq!(matches!(written, Err(KvError::LockConflict(_))), is_locked, "key {n}: {written:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_locking_gets_pass_no_intent_lock_or_newer_version() {
+    let lock = Request::Get(Get { key: key(400), lock: LockStrength::KeyShare as i32 });
+    for rival in [block(400, Action::Delete), lock] {
+        let range = range_with_rows(300).await;
+        range.one(with_txn(&txn(2, 4)), rival).await.unwrap();
+        assert!(matches!(lock_many(&range, &txn(1, 3)).await, Err(KvError::LockConflict(_))));
+    }
+
+    let range = range_with_rows(300).await;
+    range.one(header(), Request::Put(Put { key: key(599), ..Default::default() })).await.unwrap();
+    assert!(matches!(lock_many(&range, &txn(1, 3)).await, Err(KvError::WriteTooOld(_))));
 }
