@@ -2,8 +2,8 @@
 
 mod panics;
 mod compress;
-mod prefixes;
 pub mod seam;
+mod prefixes;
 mod cleared;
 mod merge;
 mod blocking;

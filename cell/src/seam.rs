@@ -104,6 +104,15 @@ pub trait StateReader: Send + Sync {
         None
     }
 
+    /// Whether `key` certainly has no version, without a read of the LSM. Writes that are under way may be missed.
+    fn is_known_absent(&self, _key: &[u8]) -> bool {
+        false
+    }
+
+    /// Reports that a large batch has sought `key` and found no version. Now and then this scans a few MiB around the key, so that
+    /// `is_known_absent` can answer there.
+    fn note_wasted_seek(&self, _key: &[u8]) {}
+
     /// Begins a scan of the stored keys in `within`, which is not empty, without a read of the LSM. The result says nothing about
     /// locks. `None`: the first keys are not all cached, or one of them has a version above `limit`.
     fn cached_rows(&self, _within: &kv::Span, _reverse: bool, _limit: Timestamp) -> Option<CachedRows> {
@@ -272,6 +281,15 @@ pub(crate) fn block_ends() -> impl FnMut(usize) -> bool {
     }
 }
 
+/// How to divide the front of a scan among several cores.
+#[derive(Clone, Copy, Debug)]
+pub struct Division {
+    pub pieces: usize,
+    /// The approximate stored size of a piece, before compression. It is not zero.
+    pub piece_bytes: u64,
+    pub reverse: bool,
+}
+
 /// The state of all ranges of one cell. Reads see the newest writes.
 pub trait StateStore: StateReader {
     /// A reader that later writes do not change.
@@ -318,6 +336,12 @@ pub trait StateStore: StateReader {
         Ok(None)
     }
 
+    /// The stored keys of the versions at which the first pieces of a scan end, in the scan's order. The span is neither empty nor a
+    /// point. The store may ignore recent writes, and returns fewer keys if it knows of no further rows.
+    fn split_points(&self, _span: &kv::Span, _division: Division) -> Result<Vec<kv::Key>, StoreError> {
+        Ok(Vec::new())
+    }
+
     /// Drops the files of versions that lie wholly in a span, without reading them. Versions that were deleted may come back there,
     /// so no replica may hold a part of the span.
     fn drop_files(&self, _within: &kv::Span) -> Result<(), StoreError> {
@@ -343,7 +367,11 @@ pub trait StateStore: StateReader {
     fn backlog(&self) -> Option<String> {
         None
     }
-    /// Waits briefly while writes pile up in memory. A bulk writer that `backlog` does not hold back calls it before each batch.
+    /// Whether bulk writes should wait for a running compaction. They would cost more now, and would cause a `backlog` for all writers.
+    fn is_compaction_behind(&self) -> bool {
+        false
+    }
+    /// Waits briefly while flushes or compactions are behind. A bulk writer that `backlog` does not hold back calls it before each batch.
     fn wait_for_flushes(&self) {}
 }
 

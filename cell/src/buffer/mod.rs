@@ -19,7 +19,7 @@ mod read;
 
 use crate::{
     panics,
-    seam::{Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError},
+    seam::{Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError},
 };
 use bytes::Bytes;
 use kv::{
@@ -267,6 +267,10 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
         Ok(stored.map(|keys| keys.into_iter().chain(buffered).collect()))
     }
 
+    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
+        self.inner.store.split_points(span, division)
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.store.drop_files(within)
     }
@@ -289,6 +293,10 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
 
     fn backlog(&self) -> Option<String> {
         self.inner.store.backlog()
+    }
+
+    fn is_compaction_behind(&self) -> bool {
+        self.inner.store.is_compaction_behind()
     }
 
     fn wait_for_flushes(&self) {

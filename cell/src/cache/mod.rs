@@ -1,8 +1,8 @@
-//! Answers the frequent reads of a state store from memory: the newest versions of a key or a short span, and that a key has no lock
-//! or marker.
+//! Answers the frequent reads of a state store from memory: the newest versions of a key or a short span, and that a key has no
+//! version, lock or marker.
 //!
 //! ```text
-//! write    store -> newest versions -> live keys -> the caller hears of it
+//! write    store -> key filters -> newest versions -> live keys -> the caller hears of it
 //! read     memory, or else the store
 //! ```
 //! Invariant: a read that begins after a write has returned gets what the store would answer. Every write must pass this layer, and
@@ -13,11 +13,14 @@ mod read_indexes;
 mod newest;
 mod live_keys;
 mod last_writes;
+mod key_filters;
 
 use crate::seam::{
-    self, CachedRows, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion,
+    self, CachedRows, Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError,
+    StoredVersion,
 };
 use bytes::Bytes;
+use key_filters::KeyFilters;
 use kv::{
     Timestamp,
     block::Block,
@@ -27,12 +30,24 @@ use kv::{
 use last_writes::LastWrites;
 use live_keys::LiveKeys;
 use newest::NewestVersions;
+use parking_lot::Mutex;
 use std::sync::OnceLock;
+
+/// Shares of the memory, in sixteenths. The key filters borrow theirs from the newest versions, as far as they need it.
+const NEWEST_SIXTEENTHS: usize = 12;
+const FILTER_SIXTEENTHS_MAX: usize = 8;
+
+struct Budget {
+    sixteenth: usize,
+    newest_bytes: usize,
+}
 
 /// A state store behind its caches.
 pub struct CachedStore<S> {
     store: S,
     newest: NewestVersions,
+    filters: KeyFilters,
+    budget: Mutex<Budget>,
     last_writes: LastWrites,
     locks: LiveKeys,
     markers: LiveKeys,
@@ -44,10 +59,13 @@ impl<S: StateStore> CachedStore<S> {
     /// Reads the keys of all locks and markers. The caches take at most about `bytes_max`.
     pub fn new(store: S, bytes_max: u64) -> Self {
         let sixteenth = sixteenth_of(bytes_max);
+        let newest_bytes = NEWEST_SIXTEENTHS * sixteenth;
         let is_empty = matches!(store.first(Keyspace::Versions, &[], &[]), Ok(None));
         let cached = CachedStore {
             store,
-            newest: NewestVersions::new(12 * sixteenth),
+            newest: NewestVersions::new(newest_bytes),
+            filters: KeyFilters::default(),
+            budget: Mutex::new(Budget { sixteenth, newest_bytes }),
             last_writes: LastWrites::new((!is_empty).then(tokio::time::Instant::now)),
             locks: LiveKeys::new(Keyspace::Locks, 3 * sixteenth),
             markers: LiveKeys::new(Keyspace::Markers, sixteenth),
@@ -60,9 +78,23 @@ impl<S: StateStore> CachedStore<S> {
     /// Gives each cache its part of another `bytes_max`.
     pub fn resize(&self, bytes_max: u64) {
         let sixteenth = sixteenth_of(bytes_max);
-        self.newest.resize(12 * sixteenth);
+        self.budget.lock().sixteenth = sixteenth;
+        if self.filters.bytes() > FILTER_SIXTEENTHS_MAX * sixteenth {
+            self.filters.forget_all();
+        }
+        self.fit_newest();
         self.locks.resize(3 * sixteenth);
         self.markers.resize(sixteenth);
+    }
+
+    /// Gives the newest versions the memory that the key filters leave. A resize is slow, so it goes by whole sixteenths.
+    fn fit_newest(&self) {
+        let mut budget = self.budget.lock();
+        let borrowed = self.filters.bytes().div_ceil(budget.sixteenth.max(1)).min(FILTER_SIXTEENTHS_MAX);
+        let newest_bytes = (NEWEST_SIXTEENTHS - borrowed) * budget.sixteenth;
+        if std::mem::replace(&mut budget.newest_bytes, newest_bytes) != newest_bytes {
+            self.newest.resize(newest_bytes);
+        }
     }
 
     fn live_keys(&self, keyspace: Keyspace) -> Option<&LiveKeys> {
@@ -76,7 +108,9 @@ impl<S: StateStore> CachedStore<S> {
     /// Tells the caches what the store has written. Versions go first, so a reader finds an intent or its version.
     fn note(&self, batches: &[&WriteBatch]) {
         let writes = || batches.iter().flat_map(|batch| batch.iter().flatten());
-        for write in writes().filter(|write| write.keyspace == Keyspace::Versions) {
+        let versions = || writes().filter(|write| write.keyspace == Keyspace::Versions);
+        self.filters.note(versions().filter_map(|write| Some(mvcc::split_version_key(write.key).ok()?.0)));
+        for write in versions() {
             if let Ok((key, at)) = mvcc::split_version_key(write.key) {
                 self.last_writes.note(key, at);
                 self.newest.note(key, at, write.value);
@@ -154,6 +188,17 @@ impl<S: StateStore> StateReader for CachedStore<S> {
         self.newest.get(key)
     }
 
+    fn is_known_absent(&self, key: &[u8]) -> bool {
+        self.check().is_ok() && self.filters.lacks(key)
+    }
+
+    fn note_wasted_seek(&self, key: &[u8]) {
+        let bytes_max = FILTER_SIXTEENTHS_MAX * self.budget.lock().sixteenth;
+        if self.filters.note_wasted_seek(&self.store, key, bytes_max) {
+            self.fit_newest();
+        }
+    }
+
     fn cached_rows(&self, within: &kv::Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
         self.check().ok()?;
         self.newest.scan(within, reverse, limit)
@@ -194,6 +239,7 @@ impl<S: StateStore> StateStore for CachedStore<S> {
             self.last_writes.note(key, block.at);
             runtime::background::step();
         }
+        self.filters.note(block.iter().map(|(key, _)| key).inspect(|_| runtime::background::step()));
         self.newest.note_block(block);
         Ok(())
     }
@@ -213,6 +259,8 @@ impl<S: StateStore> StateStore for CachedStore<S> {
     fn reload_caches(&self) {
         self.locks.reload(&self.store);
         self.markers.reload(&self.store);
+        self.filters.drop_unused();
+        self.fit_newest();
     }
 
     fn check_file(&self, within: &kv::Span, from: u64) -> Option<crate::seam::CheckedFile> {
@@ -227,8 +275,14 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         self.store.block_boundaries(keyspace, span)
     }
 
+    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
+        self.store.split_points(span, division)
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         let dropped = self.store.drop_files(within);
+        // Without the removals in a dropped file, older versions can reappear.
+        self.filters.forget_all();
         self.newest.forget_all();
         dropped
     }
@@ -236,6 +290,7 @@ impl<S: StateStore> StateStore for CachedStore<S> {
     fn drop_cleared(&self, keyspace: Keyspace, span: &kv::Span) -> Result<bool, StoreError> {
         let dropped = self.store.drop_cleared(keyspace, span);
         if !matches!(dropped, Ok(false)) {
+            self.filters.forget_all();
             self.newest.forget_all();
         }
         dropped
@@ -255,6 +310,10 @@ impl<S: StateStore> StateStore for CachedStore<S> {
 
     fn backlog(&self) -> Option<String> {
         self.store.backlog()
+    }
+
+    fn is_compaction_behind(&self) -> bool {
+        self.store.is_compaction_behind()
     }
 
     fn wait_for_flushes(&self) {

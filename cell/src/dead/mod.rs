@@ -20,8 +20,8 @@ mod registry;
 use crate::buffer::SMALL_WRITE_BYTES_MAX;
 use crate::faults::Faults;
 use crate::seam::{
-    CachedRows, Cursor, DeadSpan, DeadSpans, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError,
-    StoredVersion, Strides, TakeIntent, WriteMark,
+    CachedRows, Cursor, DeadSpan, DeadSpans, Division, Draft, Pair, Pairs, Room, StateReader, StateStore,
+    StoreError, StoredVersion, Strides, TakeIntent, WriteMark,
 };
 use kv::{
     Bytes, Span, Timestamp,
@@ -103,6 +103,14 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Watched<S> {
 
     fn cached_version(&self, key: &[u8]) -> Option<Option<StoredVersion>> {
         self.inner.cached_version(key)
+    }
+
+    fn is_known_absent(&self, key: &[u8]) -> bool {
+        self.inner.is_known_absent(key)
+    }
+
+    fn note_wasted_seek(&self, key: &[u8]) {
+        self.inner.note_wasted_seek(key);
     }
 
     fn cached_rows(&self, within: &Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
@@ -190,6 +198,10 @@ impl StateStore for WatchedStore {
         self.inner.block_boundaries(keyspace, span)
     }
 
+    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
+        self.inner.split_points(span, division)
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.drop_files(within)
     }
@@ -212,6 +224,10 @@ impl StateStore for WatchedStore {
 
     fn backlog(&self) -> Option<String> {
         self.inner.backlog()
+    }
+
+    fn is_compaction_behind(&self) -> bool {
+        self.inner.is_compaction_behind()
     }
 
     fn wait_for_flushes(&self) {

@@ -61,6 +61,7 @@ mod orders;
 pub mod maintain;
 mod messages;
 mod outsiders;
+mod scan_pieces;
 pub mod persist;
 mod programs;
 pub mod publish;

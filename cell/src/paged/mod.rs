@@ -18,8 +18,8 @@ mod write;
 pub(crate) use page::PAGES;
 
 use crate::seam::{
-    CachedRows, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion,
-    TakeIntent,
+    CachedRows, Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError,
+    StoredVersion, TakeIntent,
 };
 use directory::Directory;
 use kv::{
@@ -139,6 +139,14 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Paged<S> {
         self.inner.cached_version(key)
     }
 
+    fn is_known_absent(&self, key: &[u8]) -> bool {
+        self.inner.is_known_absent(key)
+    }
+
+    fn note_wasted_seek(&self, key: &[u8]) {
+        self.inner.note_wasted_seek(key);
+    }
+
     fn cached_rows(&self, within: &kv::Span, reverse: bool, limit: Timestamp) -> Option<CachedRows> {
         self.inner.cached_rows(within, reverse, limit)
     }
@@ -199,6 +207,10 @@ impl StateStore for PagedStore {
         Ok(self.inner.block_boundaries(keyspace, span)?.map(|keys| keys.into_iter().chain(paged).collect()))
     }
 
+    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
+        self.inner.split_points(span, division)
+    }
+
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
         self.inner.drop_files(within)
     }
@@ -221,6 +233,10 @@ impl StateStore for PagedStore {
 
     fn backlog(&self) -> Option<String> {
         self.inner.backlog()
+    }
+
+    fn is_compaction_behind(&self) -> bool {
+        self.inner.is_compaction_behind()
     }
 
     fn wait_for_flushes(&self) {

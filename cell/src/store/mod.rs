@@ -11,6 +11,7 @@ mod options;
 mod journal;
 mod backlog;
 mod compactions;
+mod sweeper;
 mod rows;
 mod blocks;
 mod data_block;
@@ -28,7 +29,7 @@ pub(crate) mod inspect;
 pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
 
-use crate::seam::{self, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
+use crate::seam::{self, Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use bytes::Bytes;
 use compactions::Compactions;
 use directory::Directory;
@@ -45,6 +46,7 @@ use std::{
     },
     time::Duration,
 };
+use sweeper::Sweeper;
 
 /// Format of the directory and of what is in the keyspaces.
 pub const STATE_FORMAT: u32 = 1;
@@ -58,6 +60,7 @@ pub struct FjallStore {
     // Dropped in this order: keyspaces and database before the directory's lock.
     keyspaces: [fjall::Keyspace; Keyspace::ALL.len()],
     database: Option<Database>,
+    sweeper: Option<Sweeper>,
     poisoned: OnceLock<String>,
     /// Keeps batches out while a table enters a tree.
     registering: parking_lot::RwLock<()>,
@@ -149,6 +152,7 @@ impl FjallStore {
         of_versions.watch(standard(&keyspaces[Keyspace::Versions as usize]));
 
         Ok(FjallStore {
+            sweeper: Some(Sweeper::start(database.clone(), keyspaces.to_vec())?),
             keyspaces,
             database: Some(database),
             poisoned: OnceLock::new(),
@@ -230,6 +234,7 @@ impl FjallStore {
         batch.commit().map_err(|e| self.poison(store_error(e)))?;
         if len > 0 {
             self.whole_below.fetch_max(lowest_seqno + 1, Ordering::SeqCst);
+            self.sweeper.iter().for_each(Sweeper::note_write);
         }
         Ok(())
     }
@@ -323,6 +328,9 @@ impl StateStore for FjallStore {
     fn backlog(&self) -> Option<String> {
         self.find_backlog()
     }
+    fn is_compaction_behind(&self) -> bool {
+        self.database().active_compactions() > 0 && self.is_level_0_full()
+    }
     fn wait_for_flushes(&self) {
         self.pace_bulk_writer();
     }
@@ -345,6 +353,10 @@ impl StateStore for FjallStore {
         span: &kv::Span,
     ) -> Result<Option<Vec<kv::Key>>, StoreError> {
         self.find_boundaries(keyspace, span)
+    }
+
+    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
+        self.find_split_points(span, division)
     }
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {
@@ -370,6 +382,9 @@ impl StateStore for FjallStore {
 impl Drop for FjallStore {
     fn drop(&mut self) {
         let clean = self.sync();
+        if let Some(sweeper) = self.sweeper.take() {
+            sweeper.stop();
+        }
         self.database = None;
         if let Err(e) = clean.and_then(|()| self.directory.mark_clean()) {
             tracing::warn!(error = %e, "state store was not closed cleanly");
