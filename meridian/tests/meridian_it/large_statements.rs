@@ -38,6 +38,25 @@ async fn large_statements_see_each_other_and_name_their_duplicates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_large_statement_that_searches_an_index_changes_each_row_once_in_key_order() {
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.unwrap();
+    let setup = "create table t (id int primary key, v int, w int); create index on t (v);
+        insert into t select n, n * 7919 % 6000, n % 2 from generate_series(1, 6000) n";
+    run(&client, setup).await;
+    run(&client, "alter table t split at values (3000)").await;
+    run(&client, "set enable_seqscan = off").await;
+
+    run(&client, "begin; update t set v = v + 1000 where v between 0 and 4999").await;
+    assert_eq!(rows(&client, TOTALS).await, "6000 22997000");
+    let deleted = client.query("delete from t where v between 0 and 5499 and w = 1 returning id", &[]).await;
+    let deleted: Vec<i32> = deleted.unwrap().iter().map(|row| row.get(0)).collect();
+    assert_eq!((deleted.len(), deleted.is_sorted()), (2_500, true));
+    run(&client, "commit").await;
+    assert_eq!(rows(&client, "select count(*) from t where v between 0 and 5499").await, "2500");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn small_writers_neither_starve_a_large_update_nor_lose_to_it() {
     let demo = Demo::start();
     let client = connect(&demo.url).await.unwrap();

@@ -28,8 +28,8 @@ use std::sync::Arc;
 use txn::{ScanOptions, Transaction, Values};
 
 /// Rows of one page of a scan: the first is small, later ones grow to the second.
-const PAGE_ROWS_FIRST: u64 = 128;
-const PAGE_ROWS_MAX: u64 = 4_096;
+pub(super) const PAGE_ROWS_FIRST: u64 = 128;
+pub(super) const PAGE_ROWS_MAX: u64 = 4_096;
 /// Bytes of one page of a scan.
 const PAGE_BYTES_MAX: u64 = 1 << 20;
 /// After so many pages that have met newer rows, a statement that takes all rows locks the others ahead.
@@ -116,7 +116,7 @@ fn permit(guard: Option<&Guard>, lane: &Lane) -> SqlResult<()> {
 pub struct PageOptions {
     /// Entries that are of use at most.
     pub wanted: u64,
-    /// Locks that may be taken while reading; with several regions none is.
+    /// Locks that may be taken while reading; with several regions, only that of a single remote row is.
     pub lock_keys: Option<RowLock>,
     pub lock_spans: Option<RowLock>,
 }
@@ -287,6 +287,10 @@ impl Entries {
         Entries { overtaken: Some(0), ..self }
     }
 
+    pub(super) fn is_exhaustive(&self) -> bool {
+        self.overtaken.is_some()
+    }
+
     pub fn guarded(self, guard: Option<Guard>) -> Entries {
         Entries { guard, ..self }
     }
@@ -336,7 +340,7 @@ impl Entries {
             lanes if self.apart && lanes.iter().any(|l| !l.keys.is_empty()) => {
                 self.next_apart(txn).await.map(Some)
             }
-            [first, ..] if !first.keys.is_empty() => self.next_keys(txn).await.map(Some),
+            [first, ..] if !first.keys.is_empty() => self.next_keys(txn, options.lock_spans).await.map(Some),
             _ => self.next_of_all(txn, options).await,
         }
     }
@@ -356,7 +360,7 @@ impl Entries {
     }
 
     /// Some keys, in the nearest region and then in the others. The keys of all regions have the same columns in the same order.
-    async fn next_keys(&mut self, txn: &Transaction) -> SqlResult<Page> {
+    async fn next_keys(&mut self, txn: &Transaction, lock: Option<RowLock>) -> SqlResult<Page> {
         let [first, others @ ..] = &mut self.lanes[..] else {
             return Ok(Page { entries: Vec::new(), locked: false });
         };
@@ -375,6 +379,17 @@ impl Entries {
             }
             let keys = lane.keys.drain(..count.min(lane.keys.len()));
             far.extend(keys.zip(&found).filter(|(_, found)| !**found).map(|(key, _)| key));
+        }
+
+        // A page is locked as a whole or not at all, so only the search for a single row takes its lock along.
+        if let Some(lock) =
+            lock.filter(|lock| found == [false] && lock.wait == kv::request::WaitPolicy::Block)
+            && let Some(rows) = Box::pin(txn.lock_existing(&far, self.values.clone(), lock.strength)).await?
+        {
+            return Ok(Page {
+                entries: rows.into_iter().map(|row| (row.key, row.value)).collect(),
+                locked: true,
+            });
         }
         let elsewhere = get(txn, far, &self.values, None).await?;
         if !elsewhere.is_empty() {
@@ -406,6 +421,9 @@ impl Entries {
         let asked = if std::mem::take(&mut self.near_first) { 1 } else { self.lanes.len() };
         for lane in self.lanes[..asked].iter().filter(|l| l.entries.is_empty() && !l.spans.is_empty()) {
             permit(self.guard.as_ref(), lane)?;
+        }
+        if self.are_far && self.lanes[0].region != txn.gateway_region() {
+            txn.expect_concurrent_scans(asked);
         }
         let reads = self.lanes[..asked]
             .iter_mut()
