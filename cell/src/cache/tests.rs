@@ -237,3 +237,72 @@ fn no_thread_reads_less_than_was_acknowledged() {
         }
     });
 }
+
+fn put_rows(store: &dyn StateStore, numbers: impl Iterator<Item = u16>, at: u64) {
+    let (mut batch, version) = (WriteBatch::default(), mvcc::encode_version(Some(&[7; 2_000])));
+    numbers.for_each(|n| batch.put(Keyspace::Versions, &mvcc::version_key(&key(1, n), t(at)), &version));
+    store.write(&[&batch]).unwrap();
+}
+
+#[test]
+fn scattered_inserts_get_key_filters_that_hide_no_row() {
+    const KEYS: u16 = 32_000;
+    let cached = CachedStore::new(MemoryStore::default(), 1 << 20);
+    let known_absent = || (0..KEYS).filter(|n| cached.is_known_absent(&key(1, *n))).collect::<Vec<_>>();
+    let look_for = |first: u16| {
+        let mut walk = crate::mvcc::Walk::new(&cached, &key::index_span(DomicileId(16), 100, 1));
+        (first..KEYS).step_by(48).filter(|n| walk.find(&key(1, *n)).unwrap().newest.is_some()).count()
+    };
+
+    // With two versions of each key, some spans end between them.
+    for at in [1, 2] {
+        put_rows(&cached, (0..KEYS).step_by(16), at);
+    }
+    assert_eq!((look_for(0), cached.filters.bytes()), (667, 0));
+    assert_eq!([1, 2, 3].map(look_for), [0; 3]);
+    let absent = known_absent();
+    assert!(absent.len() > 29_000 && absent.iter().all(|n| n % 16 > 0), "{}", absent.len());
+    assert!(cached.budget.lock().newest_bytes + cached.filters.bytes() <= NEWEST_SIXTEENTHS << 16);
+
+    let mut block = BlockBuilder::default();
+    (1..KEYS).step_by(16).for_each(|n| block.push(&key(1, n), Some(b"row")));
+    cached.ingest(&block.finish(t(3))).unwrap();
+    put_rows(&cached, (2..KEYS).step_by(16), 3);
+    assert!(known_absent().iter().all(|n| n % 16 > 2));
+
+    (0..2).for_each(|_| cached.reload_caches());
+    assert_eq!((cached.filters.bytes(), cached.budget.lock().newest_bytes), (0, NEWEST_SIXTEENTHS << 16));
+}
+
+#[test]
+fn a_key_filter_contains_the_rows_written_during_its_scan() {
+    let (store, filters, scans) = (MemoryStore::default(), KeyFilters::default(), AtomicU64::new(0));
+    let insert = || {
+        let n = [1, 9][scans.fetch_add(1, SeqCst) as usize];
+        put_rows(&store, std::iter::once(n), 1);
+        filters.note(std::iter::once(&key(1, n)[..]));
+    };
+
+    assert!(filters.note_wasted_seek(&Interrupted(&store, insert), &key(1, 5), usize::MAX));
+    assert_eq!([1, 5, 9].map(|n| filters.lacks(&key(1, n))), [false, true, false]);
+    assert!(!filters.lacks(&key(2, 5)));
+
+    filters.note_wasted_seek(&Interrupted(&store, || filters.forget_all()), &key(2, 5), usize::MAX);
+    assert_eq!(filters.bytes(), 0);
+}
+
+#[test]
+fn an_overfull_key_filter_is_rebuilt_within_the_budget() {
+    let cached = CachedStore::new(MemoryStore::default(), 1 << 20);
+    let errors = || (1..3_000).step_by(2).filter(|n| !cached.is_known_absent(&key(1, *n))).count();
+    cached.note_wasted_seek(&key(1, 1_501));
+    put_rows(&cached, (0..3_000).step_by(2), 1);
+    assert!(errors() > 300);
+
+    cached.note_wasted_seek(&key(1, 1_501));
+    assert!(errors() < 30);
+
+    cached.resize(0);
+    (0..100).for_each(|_| cached.note_wasted_seek(&key(1, 1_501)));
+    assert_eq!(cached.filters.bytes(), 0);
+}

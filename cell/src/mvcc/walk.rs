@@ -2,7 +2,7 @@
 //!
 //! A batch that writes where nothing is costs one seek in all instead of one for each key. Locks are looked up key by key
 //! until many are found: a walk would step over all that are gone between two keys. Keys in the cache of newest versions need
-//! no walk, so the commit of rows that were just locked does not read the LSM.
+//! no walk, so the commit of rows that were just locked does not read the LSM. Nor do new keys in spans that have key filters.
 
 use super::{MvccError, read};
 use crate::{
@@ -25,12 +25,17 @@ const LOCKS_BEFORE_WALK: usize = 64;
 /// After so many misses in a row the walk stops asking the cache, which would only slow down a bulk write.
 const CACHE_MISSES_MAX: usize = 64;
 
+/// After so many misses in a row the walk reports its wasted seeks. A short transaction should not wait for the scan that they may cause.
+const CACHE_MISSES_BEFORE_REPORTS: usize = 32;
+
 /// All versions, seen in ascending order.
 struct Versions<'a> {
     reader: &'a dyn StateReader,
     end: Key,
     /// Opened by the first key that needs it.
     rows: Option<Peeking<Cursor<'a>>>,
+    /// Steps were not enough for the last call of `at`.
+    has_sought: bool,
 }
 
 impl Versions<'_> {
@@ -45,6 +50,7 @@ impl Versions<'_> {
             rows.pop();
         }
 
+        self.has_sought = matches!(rows.peek(), Some(Ok((key, _))) if key[..] < *start);
         rows.seek(start)?;
         match rows.peek() {
             None => Ok(None),
@@ -84,7 +90,7 @@ impl<'a> Walk<'a> {
             may_have_locks: true,
             locks: None,
             locks_found: 0,
-            versions: Versions { reader, end: read::versions_end(&span.end), rows: None },
+            versions: Versions { reader, end: read::versions_end(&span.end), rows: None, has_sought: false },
             cache_misses: 0,
         }
     }
@@ -110,6 +116,9 @@ impl<'a> Walk<'a> {
             return Ok(Found { lock, newest: newest.transpose()? });
         }
         self.cache_misses += 1;
+        if self.reader.is_known_absent(key) {
+            return Ok(Found { lock, newest: None });
+        }
 
         let newest = match self.versions.at(key)? {
             None => None,
@@ -125,6 +134,9 @@ impl<'a> Walk<'a> {
                 }
             }
         };
+        if newest.is_none() && self.versions.has_sought && self.cache_misses > CACHE_MISSES_BEFORE_REPORTS {
+            self.reader.note_wasted_seek(key);
+        }
         Ok(Found { lock, newest })
     }
 
