@@ -1,7 +1,7 @@
 """Runs TPC-B on three cells until garbage collection has set in, to show whether rate, memory and disk level off.
 
 Each interval prints the rate, the peak memory of the largest cell, and the CPU time, disk space and collected versions of all cells.
-The LSM tables are shown separately, because the Raft log and the journals grow to their fixed limits whatever the data.
+The LSM tables are shown separately, because the Raft log and the journals follow the rate of writes, not the data.
 The end compares the last quarter of the run with the quarter before. Some disk growth remains, since each transaction adds a history row.
 The run fails if a transaction fails, the balances are wrong, replicas differ, or a cell ends.
 """
@@ -96,7 +96,7 @@ def watch(cluster: Cluster, pgbench: subprocess.Popen[bytes], log: Path, options
         tables = sum(map(disk_mib, cluster.home.glob("*/state/data/keyspaces")))
         intervals.append(Interval(rate, cpu_us_per_txn, max(peaks), disk_mib(cluster.home), tables, collected - collected_before))
         cpu_before, collected_before = cpu, collected
-        print_row(f"{(number + 1) * options.interval / 60:.1f}", means(intervals[-1:]))
+        print_row(f"{(number + 1) * options.interval / 60:.3g}", means(intervals[-1:]))
     return intervals
 
 

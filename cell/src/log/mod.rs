@@ -22,6 +22,7 @@ mod files;
 mod group;
 mod fetch;
 pub(crate) mod inspect;
+mod purge;
 mod writer;
 
 use crate::{
@@ -47,25 +48,24 @@ use std::{
     },
     task::{Wake, Waker},
     thread::JoinHandle,
-    time::Duration,
 };
 use writer::Item;
 
 /// Format of the directory, of the entries and of the values' names.
 pub const LOG_FORMAT: u32 = 1;
-/// Files that hold nothing of use are looked for after this time.
-const PURGE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Sizes, and the switch that a test turns to show that losing syncs loses rows.
+/// Sizes, and two switches for tests.
 #[derive(Clone, Debug)]
 pub struct LogOptions {
     /// Newest entries kept in memory over all groups (those not synced come on top).
     pub cache_bytes: usize,
     /// A log file is closed at this size.
     pub file_bytes: u64,
-    /// What cold groups pin is rewritten above this size.
+    /// Above this size old files are purged, however many live entries must be copied out of them.
     pub purge_bytes: u64,
-    /// Reuse files instead of deleting them: faster syncs, more disk.
+    /// Reuse files instead of deleting them, as releases up to 0.9 do. On only in the test that reads such a log: raft-engine never
+    /// deletes the spare files of a crashed process if it has deleted later ones.
+    #[doc(hidden)]
     pub recycle_files: bool,
     /// Sync each write. Off only in the test of power loss.
     #[doc(hidden)]
@@ -76,21 +76,21 @@ impl Default for LogOptions {
     fn default() -> Self {
         LogOptions {
             cache_bytes: 64 << 20,
-            file_bytes: 64 << 20,
+            file_bytes: 16 << 20,
             purge_bytes: 1 << 30,
-            recycle_files: true,
+            recycle_files: false,
             sync: true,
         }
     }
 }
 
 impl LogOptions {
-    /// Sizes for a disk of `total_bytes`. No file goes before the log has `purge_bytes`, so that must be a small part of the disk.
+    /// Sizes for a disk of `total_bytes`. Under load the log grows to `purge_bytes`, so that must be a small part of the disk.
     pub fn on_disk_of(total_bytes: u64) -> Self {
         let large = LogOptions::default();
         let purge_bytes = (total_bytes / 16).clamp(16 << 20, large.purge_bytes);
         let file_bytes = (purge_bytes / 4).min(large.file_bytes);
-        LogOptions { purge_bytes, file_bytes, recycle_files: file_bytes == large.file_bytes, ..large }
+        LogOptions { purge_bytes, file_bytes, ..large }
     }
 
     /// These sizes, with no more than `bytes` of entries in memory; 0: no such bound.
@@ -101,13 +101,7 @@ impl LogOptions {
 
     /// For several cells in one process that together stay small.
     pub fn small() -> Self {
-        LogOptions {
-            cache_bytes: 4 << 20,
-            file_bytes: 16 << 20,
-            purge_bytes: 64 << 20,
-            recycle_files: false,
-            ..LogOptions::default()
-        }
+        LogOptions { cache_bytes: 4 << 20, purge_bytes: 64 << 20, ..LogOptions::default() }
     }
 }
 
@@ -196,7 +190,7 @@ impl RaftEngineLog {
             recovery_threads: 2,
             batch_compression_threshold: ReadableSize(0), // none: entries are small, and the sync costs more
             target_file_size: ReadableSize(options.file_bytes),
-            purge_threshold: ReadableSize(options.purge_bytes.max(options.file_bytes)),
+            purge_threshold: ReadableSize(options.purge_bytes.min(purge::BYTES_MIN).max(options.file_bytes)),
             enable_log_recycle: options.recycle_files,
             ..Config::default()
         };
@@ -234,7 +228,7 @@ impl RaftEngineLog {
         let threads = vec![
             spawn("log-writer", Box::new(writer::run))?,
             spawn("log-reader", Box::new(move |inner: &Inner| fetch::run(inner, &jobs)))?,
-            spawn("log-purge", Box::new(purge))?,
+            spawn("log-purge", Box::new(purge_regularly))?,
         ];
         Ok(RaftEngineLog { inner, threads, directory })
     }
@@ -262,18 +256,25 @@ impl RaftEngineLog {
 }
 
 /// Looks now and then for files that hold nothing of use.
-fn purge(inner: &Inner) {
+fn purge_regularly(inner: &Inner) {
+    let mut growth = purge::Growth::default();
     loop {
+        let bytes_before = inner.engine.get_used_size() as u64;
         {
             let mut closing = inner.purge.0.lock();
             if !*closing {
-                inner.purge.1.wait_for(&mut closing, PURGE_INTERVAL);
+                inner.purge.1.wait_for(&mut closing, purge::INTERVAL);
             }
             if *closing {
                 return;
             }
         }
-        inner.purge_by(Engine::purge_expired_files);
+
+        let bytes = inner.engine.get_used_size() as u64;
+        growth.note(bytes.saturating_sub(bytes_before));
+        if growth.is_purge_due(bytes, inner.options.purge_bytes) {
+            inner.purge_by(Engine::purge_expired_files);
+        }
     }
 }
 

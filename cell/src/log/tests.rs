@@ -10,6 +10,7 @@ use std::{
     fs,
     io::{Read, Seek, SeekFrom, Write},
     path::PathBuf,
+    time::Duration,
 };
 
 fn open(dir: &Path) -> RaftEngineLog {
@@ -257,7 +258,7 @@ async fn a_submission_does_not_wait_for_a_writer_that_hangs() {
 #[test]
 fn log_journals_and_reserve_leave_half_of_any_disk_for_rows() {
     for disk in [1u64 << 30, 3 << 29, 2 << 30, 3 << 30, 4 << 30, 10 << 30, 1 << 40] {
-        // raft-engine keeps half as many files again for reuse.
+        // A load overshoots the limit between two purges.
         let log = LogOptions::on_disk_of(disk).purge_bytes * 3 / 2;
         let state = crate::store::StoreOptions::default().on_disk_of(disk);
         let reserve = crate::node::reserve::on_disk_of(disk);
@@ -290,7 +291,7 @@ async fn files_that_are_used_again_hold_what_was_synced_after_a_crash() {
     let dir = tempfile::tempdir().unwrap();
     let origin = dir.path().join("origin");
     let options = LogOptions { file_bytes: 30_000, purge_bytes: 90_000, ..LogOptions::default() };
-    let log = RaftEngineLog::open(&origin, options.clone()).unwrap();
+    let log = RaftEngineLog::open(&origin, LogOptions { recycle_files: true, ..options }).unwrap();
     let data = |index: u64| vec![index as u8; 1_000 + (index as usize * 977) % 5_000];
 
     for index in 1..=130 {
