@@ -3,16 +3,23 @@
 //! fjall has no rate limiter. A compaction filter is called for each row while the tree's locks are free, so it can yield and wait there.
 //! A compaction of versions waits for its turns while writers have room in level 0. Otherwise it is awaited: it goes on, and what it
 //! uses holds jobs back. Flushes of the memtable never yield.
+//!
+//! lsm-tree syncs the last table of a compaction under the lock that all readers take. The filter syncs that file just before.
 
 use super::tables::RUNS_MAX;
 use fjall::AbstractTree;
 use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
+use lsm_tree::{SequenceNumberCounter, TableId, file::TABLES_FOLDER};
 use runtime::background::{self, Class, Paced};
-use std::sync::{
-    Arc, OnceLock,
-    atomic::{AtomicUsize, Ordering::Relaxed},
+use std::{
+    fs::File,
+    path::PathBuf,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
 };
 
 /// A few milliseconds of work.
@@ -22,6 +29,9 @@ const NEW_RUNS_MAX: usize = 2;
 /// Threads that waiting compactions leave to flushes and to the compactions of other keyspaces.
 const SPARE_THREADS: usize = 3;
 
+/// Smaller files are synced quickly enough under the lock.
+const EARLY_SYNC_BYTES_MIN: u64 = 4 << 20;
+
 /// Counts the runs of level 0. `None`: the tree is closed.
 type LookAtTree = Box<dyn Fn() -> Option<usize> + Send + Sync>;
 
@@ -29,6 +39,8 @@ type LookAtTree = Box<dyn Fn() -> Option<usize> + Send + Sync>;
 #[derive(Clone, Default)]
 pub(super) struct Compactions {
     look: Arc<OnceLock<LookAtTree>>,
+    /// The folder of the tree's tables, and the id of its next table.
+    files: Arc<OnceLock<(PathBuf, SequenceNumberCounter)>>,
     /// Those that run now.
     running: Arc<AtomicUsize>,
     /// While more than this run, none waits.
@@ -46,6 +58,8 @@ impl Compactions {
 
     /// Only the first call counts.
     pub fn watch(&self, tree: &lsm_tree::Tree) {
+        self.files.get_or_init(|| (tree.config.path.join(TABLES_FOLDER), tree.table_id_counter.clone()));
+
         // The tree owns its filter.
         let tree = Arc::downgrade(&tree.0);
         self.look.get_or_init(|| Box::new(move || Some(lsm_tree::Tree(tree.upgrade()?).l0_run_count())));
@@ -58,6 +72,7 @@ impl Compactions {
             paced: Paced::begin(Class::Background),
             rows: 0,
             fewest_runs: usize::MAX,
+            first_table: self.files.get().map(|(_, next_id)| next_id.get()),
         }
     }
 }
@@ -79,6 +94,8 @@ struct Compaction {
     rows: u32,
     /// In level 0, at any look of this compaction.
     fewest_runs: usize,
+    /// This compaction writes no table with a lower id.
+    first_table: Option<TableId>,
 }
 
 impl Compaction {
@@ -111,6 +128,16 @@ impl CompactionFilter for Compaction {
             self.paced.next_piece(class);
         }
         Ok(Verdict::Keep)
+    }
+
+    fn finish(self: Box<Self>) {
+        let (Some((folder, next_id)), Some(first)) = (self.all.files.get(), self.first_table) else { return };
+        let files = (first..next_id.get()).filter_map(|id| File::open(folder.join(id.to_string())).ok());
+        for file in files.filter(|file| file.metadata().is_ok_and(|file| file.len() >= EARLY_SYNC_BYTES_MIN))
+        {
+            // Linux reports a failed write to each open descriptor, so the writer's own sync fails too.
+            drop(file.sync_data());
+        }
     }
 }
 

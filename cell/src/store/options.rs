@@ -3,7 +3,7 @@
 use crate::seam::VERSIONS_BLOCK_BYTES;
 use fjall::{
     CompressionType, KeyspaceCreateOptions,
-    config::{BlockSizePolicy, CompressionPolicy, FilterPolicy},
+    config::{BlockSizePolicy, CompressionPolicy, FilterPolicy, PartitioningPolicy},
 };
 use kv::command::Keyspace;
 
@@ -39,7 +39,7 @@ impl Default for StoreOptions {
             row_cache_bytes: 256 << 20,
             memtable_bytes: 64 << 20,
             worker_threads: 6,
-            journal_bytes_max: 512 << 20,
+            journal_bytes_max: 128 << 20,
             open_files_max: 900,
         }
     }
@@ -53,7 +53,15 @@ impl StoreOptions {
         }
         let memtable_bytes = (bytes / 8).clamp(PART_BYTES_MIN, 256 << 20);
         let cache_bytes = (bytes.saturating_sub(3 * memtable_bytes) / 2).max(PART_BYTES_MIN);
-        StoreOptions { cache_bytes, row_cache_bytes: cache_bytes, memtable_bytes, ..Self::default() }
+        // Older journals serve only keyspaces that are seldom written, and those are cheap to flush.
+        let journal_bytes_max = (2 * memtable_bytes).max(64 << 20);
+        StoreOptions {
+            cache_bytes,
+            row_cache_bytes: cache_bytes,
+            memtable_bytes,
+            journal_bytes_max,
+            ..Self::default()
+        }
     }
 
     /// The `row_cache_bytes` with which a store that is open with these sizes takes as much as `wanted` in all. fjall can resize neither
@@ -97,8 +105,10 @@ impl StoreOptions {
     /// fjall stores these when it makes the keyspace, and ignores them at later starts.
     pub(super) fn of_keyspace(&self, keyspace: Keyspace) -> KeyspaceCreateOptions {
         // Also level 0 is compressed: the tables of a load move down without being written again.
+        // A compaction keeps input blocks alive until it writes their part of the index, so it writes the index in small parts.
         let options = KeyspaceCreateOptions::default()
             .manual_journal_persist(true)
+            .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
             .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
 
         match keyspace {

@@ -32,13 +32,17 @@ pub(super) const TABLE_BYTES_MIN: usize = 256 << 10;
 const DATA_BLOCK_BYTES: u32 = 8 << 10;
 const OLDEST: SeqNo = 0;
 /// Beyond these bounds of level 0 a block goes into the memtable, whose flush starts a compaction. A read asks every table that
-/// overlaps its key, and `backlog` refuses writers at 16 runs.
+/// overlaps its key, and `backlog` refuses writers at twice `RUNS_MAX`.
 const OVERLAPPING_RUNS_MAX: usize = 10;
 pub(super) const RUNS_MAX: usize = 12;
 const TABLES_MAX: usize = 512;
-/// If no table has come for so long, level 0 may keep only so many runs and tables. That leaves room for the next load.
+/// lsm-tree ranks level 0 by its number of tables, so many small ones would starve all other compactions. The level below would grow
+/// without bound, and be rewritten each time. Blocks go into the memtable while that level exceeds twice its target size.
+const NEXT_LEVEL_BYTES_MAX: u64 = 512 << 20;
+/// If no table has come for so long, level 0 may keep only so many runs. That leaves room for the next load.
 const SETTLED_AFTER: Duration = Duration::from_secs(10);
 const SETTLED_RUNS_MAX: usize = 4;
+/// More tables are compacted even during a load, while there is still room for others.
 const SETTLED_TABLES_MAX: usize = TABLES_MAX / 2;
 
 impl FjallStore {
@@ -85,14 +89,15 @@ impl FjallStore {
     /// Starts the compaction of the runs that a load has left. A store that is only read afterwards would never flush.
     pub(super) fn settle_tables(&self, now: Instant) -> Result<(), StoreError> {
         // fjall forgets a request for a compaction while another has the tables.
-        let is_compacting = self.database().active_compactions() > 0;
-        if is_compacting || self.last_table.lock().take_if(|last| now >= *last + SETTLED_AFTER).is_none() {
+        if self.database().active_compactions() > 0 {
             return Ok(());
         }
 
         let version = self.keyspace(Keyspace::Versions).tree.current_version();
-        let level = version.l0();
-        if level.run_count() > SETTLED_RUNS_MAX || level.table_count() > SETTLED_TABLES_MAX {
+        let has_many_tables = version.l0().table_count() > SETTLED_TABLES_MAX;
+        let is_due =
+            self.last_table.lock().take_if(|last| has_many_tables || now >= *last + SETTLED_AFTER).is_some();
+        if is_due && (has_many_tables || version.l0().run_count() > SETTLED_RUNS_MAX) {
             self.flush_all()?;
         }
         Ok(())
@@ -108,8 +113,24 @@ impl FjallStore {
         };
 
         level.run_count() + coming < RUNS_MAX
-            && level.table_count() < TABLES_MAX
+            && !self.has_too_many_tables()
             && (level.run_count() < OVERLAPPING_RUNS_MAX || overlapping() < OVERLAPPING_RUNS_MAX)
+    }
+
+    /// Whether a block that overlaps all runs would go into the memtable.
+    pub(super) fn is_level_0_full(&self) -> bool {
+        self.keyspace(Keyspace::Versions).tree.l0_run_count() >= OVERLAPPING_RUNS_MAX
+            || self.has_too_many_tables()
+    }
+
+    /// Whether level 0 or the next level that has tables is at its bound.
+    fn has_too_many_tables(&self) -> bool {
+        let version = self.keyspace(Keyspace::Versions).tree.current_version();
+        // The last level has no target size.
+        let next =
+            version.iter_levels().take(version.level_count() - 1).skip(1).find(|next| !next.is_empty());
+        version.l0().table_count() >= TABLES_MAX
+            || next.is_some_and(|next| next.size() > NEXT_LEVEL_BYTES_MAX)
     }
 }
 
@@ -243,8 +264,10 @@ mod tests {
 
         assert_eq!(keys(&store).len(), 80);
         assert!(store.keyspace(Keyspace::Versions).tree.l0_run_count() <= OVERLAPPING_RUNS_MAX);
+        assert!(store.is_level_0_full());
 
         settle(&store);
+        assert!(!store.is_level_0_full());
         assert_eq!(keys(&store).len(), 80);
     }
 

@@ -289,7 +289,7 @@ fn a_store_snapshot_keeps_its_rows_but_not_the_memtables_of_later_writes() {
         snapshots.extend((round % 19 == 0).then(|| (round, store.snapshot())));
     }
 
-    // fjall frees flushed memtables when it seals the next one.
+    // A flushed memtable is freed only after a later write.
     let is_freed = (60..250).any(|round| {
         write(round);
         store.persist().unwrap();
