@@ -54,6 +54,17 @@ impl Footprint {
         at.locks.insert(span);
     }
 
+    /// Forgets a domicile whose first request, for `span`, has locked nothing. It stays if another request has gone there meanwhile.
+    pub fn forget_unlocked(&mut self, domicile: DomicileId, span: &Span) {
+        let is_unused = |own: &DomicileFootprint| {
+            !own.has_intents && !own.has_record && own.locks.iter().all(|asked| span.contains_span(&asked))
+        };
+        if self.domiciles.get(&domicile).is_some_and(is_unused) {
+            self.domiciles.remove(&domicile);
+            self.records_needed_since.remove(&domicile);
+        }
+    }
+
     /// Begins the layer of a savepoint, and returns its number.
     pub fn begin_layer(&mut self) -> u64 {
         let held = self.domiciles.values().flat_map(|d| d.locks.iter());
@@ -188,6 +199,17 @@ mod tests {
         f.lock(row(17, 2), true);
         assert_eq!(f.deciding_domicile(), DomicileId::SYSTEM);
         assert_eq!(f.record_domiciles(), [DomicileId(16), DomicileId(17), DomicileId::SYSTEM]);
+    }
+
+    #[test]
+    fn a_domicile_is_forgotten_only_if_nothing_else_is_there() {
+        let mut f = Footprint::default();
+        (16..20).for_each(|domicile| f.lock(row(domicile, 1), false));
+        f.lock(row(17, 2), false);
+        f.lock(row(18, 1), true);
+        f.set_record(DomicileId(19));
+        (16..20).for_each(|domicile| f.forget_unlocked(DomicileId(domicile), &row(domicile, 1)));
+        assert_eq!(f.domiciles.keys().map(|id| id.0).collect::<Vec<_>>(), [17, 18, 19]);
     }
 
     #[test]

@@ -14,6 +14,7 @@
 //!   nested             statements within a statement
 //!   reads_count        how many keys of each index were read, for whoever asks
 //!   sole_read          a transaction that reads one key and nothing else
+//!   search             reads that ask several regions at once
 //!   presence           reads that ask only whether a key has a value: the parents of foreign keys
 //!   shared_checks      one batch for the new keys and the parents of one or more statements
 //!   sequence           savepoints: sequence numbers that were undone
@@ -90,6 +91,7 @@ mod read_set;
 mod reads_count;
 mod refresh;
 mod release;
+mod search;
 mod sequence;
 mod settle;
 mod shared_checks;

@@ -141,6 +141,7 @@ fn of_regions(
             return SqlResult::Ok(stream::iter(streams).flatten().boxed());
         }
 
+        reader.txn.expect_concurrent_scans(streams.len());
         Ok(once_prepared(reader.txn.clone(), spans, move || {
             let started: Vec<Pieces> = streams.into_iter().map(ahead).collect();
             stream::iter(started).flatten().boxed()
