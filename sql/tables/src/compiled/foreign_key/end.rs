@@ -160,6 +160,11 @@ impl End {
         self.codec.descriptor().primary.domiciles()
     }
 
+    /// Whether rows with the same key can be stored in different regions.
+    pub fn spreads_keys(&self) -> bool {
+        self.index().region().is_some_and(|region| !self.positions.contains(&region))
+    }
+
     /// The key of a row that is laid out as the descriptor.
     pub fn key_of<'r>(&self, row: &'r [Datum]) -> impl Iterator<Item = &'r Datum> {
         self.positions.iter().map(move |at| &row[*at])

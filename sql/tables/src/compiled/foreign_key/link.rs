@@ -223,6 +223,12 @@ impl Link {
             .collect()
     }
 
+    /// Whether `as_child` keeps every value of a parent's key.
+    pub fn is_reversible(&self) -> bool {
+        let mut types = self.child.types.iter().zip(&self.parent.types);
+        types.all(|(child, parent)| compare::is_reversible(child.id, parent.id))
+    }
+
     /// The values by which the child's index is searched for the key; `None`: no child can have it.
     pub fn as_child(&self, side: Side, key: &[Datum]) -> Option<KeyValues> {
         let types = self.end(side).types.iter().zip(&self.child.types);

@@ -9,6 +9,7 @@ use super::task::{self, Answer, Task, Work};
 use super::updates::{Effects, may_move};
 use crate::error::SqlResult;
 use futures::future::try_join_all;
+use kv::DomicileId;
 use txn::Ticket;
 
 /// The number of a key that a child has. Other regions hear of the keys only if no child at home has one.
@@ -30,7 +31,7 @@ pub async fn find(scope: &Scope, link: &Link, side: Side, keys: &[KeyValues]) ->
     Ok(answers.into_iter().flat_map(|answer| answer.numbers).min().map(|number| number as usize))
 }
 
-/// As `children::act_in`, in one region after the other.
+/// As `children::act_in`, in one region after the other. It skips remote regions that have no child.
 ///
 /// # Errors
 /// As `children::act_in`.
@@ -46,7 +47,12 @@ pub async fn act(
     let is_wanted_here = is_fired || effects.arrivals.is_some() && may_move(scope, link, event);
     let fetches = is_wanted_here && !task::is_confined(scope, link);
 
+    let childless =
+        if fetches || is_fired { Vec::new() } else { Box::pin(without_children(scope, link, keys)).await? };
     for domicile in link.child.domiciles() {
+        if childless.contains(&domicile) {
+            continue;
+        }
         if task::is_needed(scope, link, domicile) && !fetches {
             let task = Task { link, domicile, work: work_of(event), side: Side::Parent };
             if let Some(fired) = effects.fired.as_ref().filter(|_| is_fired) {
@@ -59,6 +65,27 @@ pub async fn act(
         }
     }
     Ok(())
+}
+
+/// Asks all remote domiciles at once, and returns those in which no child has one of the keys. An action there would cost a round
+/// trip for each, and would make it part of the commit. Nobody is asked if the keys determine the domicile of their children.
+async fn without_children(scope: &Scope, link: &Link, keys: &[KeyValues]) -> SqlResult<Vec<DomicileId>> {
+    if keys.is_empty() || !link.child.spreads_keys() || !link.is_reversible() {
+        return Ok(Vec::new());
+    }
+
+    // A search with the parent's types would lock the child for KEY SHARE, and two actions on that child could then deadlock.
+    let keys: Vec<KeyValues> = keys.iter().filter_map(|key| link.as_child(Side::Parent, key)).collect();
+
+    let mut far = link.child.domiciles();
+    far.retain(|domicile| task::is_needed(scope, link, *domicile));
+    let tasks: Vec<_> = far
+        .into_iter()
+        .map(|domicile| Task { link, domicile, work: Work::FindChild, side: Side::Child })
+        .collect();
+    let answers = try_join_all(tasks.iter().map(|task| task.send_keys(scope, &keys))).await?;
+    let empty = tasks.iter().zip(answers).filter(|(_, answer)| answer.numbers.is_empty());
+    Ok(empty.map(|(task, _)| task.domicile).collect())
 }
 
 /// Fails if the keys have a child where the task looks.
