@@ -6,7 +6,7 @@
 
 use catalog::{DatabaseDescriptor, IndexDescriptor, TableDescriptor};
 use datum::EvalContext;
-use kv::{DomicileId, SurvivalGoal};
+use kv::{DomicileId, SurvivalGoal, request::WaitPolicy};
 use planner::calls::Calls;
 use planner::plan::{ColumnConstraint, IndexSpan, Insert, JoinStrategy, Scan, Update};
 use planner::{Plan, PlanKind, Rel, RelKind, Scalar};
@@ -122,6 +122,9 @@ impl Gateway<'_> {
         // Before a commit in the future the reads are proved again, and a query that has locked rows frees them.
         let only_locks = matches!(plan.kind, PlanKind::Query(_)) && !plan.read_only;
         let ending = Trips::between(0, ((writes_global || only_locks) && reads != Trips::NONE).into());
+
+        // The commit of an update in the cell reads the row itself.
+        let reads = if may_run_in_cell(plan) && !writes_global { Trips { least: 0, ..reads } } else { reads };
 
         let does_more = plan.calls != Calls::None
             || plan.fires_triggers
@@ -245,8 +248,10 @@ impl Count<'_> {
         }
 
         // A key that is all that a row must meet is read and locked by one request.
-        let is_locked_later =
-            scan.lock.is_some() && (scan.filter.is_some() || scan.index_join || !reach.is_certain);
+        let is_locked_later = scan.lock.is_some_and(|lock| {
+            let search_locks = level == Level::Serializable && lock.wait == WaitPolicy::Block;
+            scan.filter.is_some() || scan.index_join || !(reach.is_certain || search_locks)
+        });
         let row = match scan.index_join {
             true if scan.lock.is_some() => first,
             // The entry brings its row if one cell serves both.
@@ -373,6 +378,12 @@ impl Count<'_> {
             Trips::ANY
         }
     }
+}
+
+/// A necessary condition only: the session and the cell decide at each execution.
+fn may_run_in_cell(plan: &Plan) -> bool {
+    matches!(&plan.kind, PlanKind::Update(update)
+        if update.table.descriptor.primary.partitions.is_empty() && is_one_row(&update.source))
 }
 
 fn must_be_unique_abroad(table: &TableDescriptor, index: &IndexDescriptor) -> bool {

@@ -8,17 +8,19 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Far longer than all that a statement does within regions.
-const ROUND_TRIP: Duration = Duration::from_millis(120);
+pub const ROUND_TRIP: Duration = Duration::from_millis(120);
 /// The router in `ap`.
-const HOME: u64 = 2;
+pub const HOME: u64 = 2;
 /// The first tries find cold caches, sleeping ranges and replicas that are still on their way.
 const TRIES_MAX: u32 = 40;
 const BETWEEN_TRIES: Duration = Duration::from_secs(1);
 
-const SCHEMA: [&str; 14] = [
+const REGIONS: [&str; 3] = [
     "ALTER DATABASE app SET PRIMARY REGION eu",
     "ALTER DATABASE app ADD REGION ap",
     "ALTER DATABASE app ADD REGION us",
+];
+const SCHEMA: [&str; 11] = [
     "CREATE TABLE away (id int PRIMARY KEY, v int) LOCALITY REGIONAL BY TABLE IN eu",
     "CREATE TABLE everywhere (id int PRIMARY KEY, v int) LOCALITY GLOBAL",
     "CREATE TABLE by_row (id int PRIMARY KEY, v int) LOCALITY REGIONAL BY ROW",
@@ -42,21 +44,27 @@ const STATEMENTS: [(&str, u32, &str); 13] = [
     ("SELECT v FROM coded WHERE code = 5", 1, "1 to 2 round trips"),
     ("SELECT v FROM by_row WHERE id = 2", 0, "0 to 1 round trips"),
     ("SELECT v FROM by_row WHERE id = 1", 1, "0 to 1 round trips"),
-    (UPDATE_AT_HOME, 0, "0 to 3 round trips"),
-    ("UPDATE by_row SET v = v + 1 WHERE id = 1", 3, "0 to 3 round trips"),
+    (UPDATE_AT_HOME, 0, "0 to 2 round trips"),
+    ("UPDATE by_row SET v = v + 1 WHERE id = 1", 2, "0 to 2 round trips"),
     ("UPDATE by_row SET v = v + 1 WHERE meridian_region = 'eu' AND id = 1", 2, "2 round trips"),
-    (UPDATE_ABROAD, 2, "2 round trips"),
+    (UPDATE_ABROAD, 2, "1 to 2 round trips"),
     ("SELECT v FROM away WHERE id = 1 FOR UPDATE", 2, "1 to 2 round trips"),
     ("INSERT INTO away VALUES (#, 0)", 1, "1 round trip"),
     ("INSERT INTO by_row VALUES (#, 0)", 1, "1 round trip"),
     ("INSERT INTO child (parent) VALUES (1)", 0, "0 round trips"),
 ];
 
-async fn far_apart(world: &World) -> Client {
+/// Gives the database three regions and a schema, and returns a client in `ap`.
+pub async fn with_regions(world: &World, schema: &[&str]) -> Client {
     let client = world.connect(HOME, "client").await;
-    for sql in SCHEMA {
+    for sql in REGIONS.iter().chain(schema) {
         client.lines(sql).await;
     }
+    client
+}
+
+async fn far_apart(world: &World) -> Client {
+    let client = with_regions(world, &SCHEMA).await;
     world.set_round_trip(ROUND_TRIP);
     client
 }
@@ -81,7 +89,7 @@ async fn settled(wanted: u32, mut try_once: impl AsyncFnMut() -> u32) -> u32 {
 }
 
 /// Holds `step` to at most `wanted` round trips.
-async fn assert_step(client: &Client, [before, step, after]: [&str; 3], wanted: u32) {
+pub async fn assert_step(client: &Client, [before, step, after]: [&str; 3], wanted: u32) {
     let trips = settled(wanted, async || {
         client.lines(before).await;
         let trips = count(client.lines(step)).await;

@@ -66,25 +66,16 @@ impl Work {
     }
 }
 
-/// The program by which the leaseholder can run a statement for a router in `region`.
-fn cell_update(
-    compiled: &Compiled,
-    work: &Work,
-    catalog: &SessionCatalog,
-    region: &str,
-) -> Option<CellUpdate> {
+/// The program by which the leaseholder can run a statement.
+fn cell_update(compiled: &Compiled, work: &Work, catalog: &SessionCatalog) -> Option<CellUpdate> {
     let (Work::Row(source), Some(write)) = (work, compiled.kind.write()) else { return None };
     let (plan, snapshot) = (&compiled.plan, &catalog.snapshot);
     let database = snapshot.database_by_id(catalog.database_id)?;
 
-    // Between regions a declined update would add a round trip, and a lost region would leave the outcome unknown.
-    let domicile = kv::DomicileId(write.codec.descriptor().primary.domicile_id);
-    let home = database.region_of(domicile).unwrap_or(&database.primary_region);
-    let is_near = (home.is_empty() || home == region) && domicile.0 != database.global_domicile_id;
-
+    let is_global = write.codec.descriptor().primary.domicile_id == database.global_domicile_id;
     let is_allowed = snapshot.cluster_version.allows(catalog::Feature::Of0_10("updates in the cell"));
     let needs_session = plan.fires_triggers || plan.calls != planner::calls::Calls::None;
-    if is_allowed && is_near && !needs_session { CellUpdate::of(write, source) } else { None }
+    if is_allowed && !is_global && !needs_session { CellUpdate::of(write, source) } else { None }
 }
 
 impl Session {
@@ -165,7 +156,7 @@ impl Session {
 
         let shortcut = Shortcut {
             compiled: catalog.allow(compiled.clone()).ok()?,
-            in_cell: cell_update(compiled, &work, catalog, &self.services.options.region),
+            in_cell: cell_update(compiled, &work, catalog),
             work,
             since: uses::readable_since(&uses, snapshot),
             uses,
