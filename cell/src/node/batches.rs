@@ -7,7 +7,7 @@ use kv::{
     BatchReply, BatchRequest, KvError, RangeId, Reply, Request, StoreId, Timestamp,
     error::{Message, RangeNotFound},
     figures::FigureSource,
-    report::ReplicaPosition,
+    report::{CellReport, ReplicaPosition},
     request::{Header, Increment},
 };
 use std::sync::Arc;
@@ -46,11 +46,7 @@ impl Inner {
             return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));
         }
         if kv_client::time::asks_for_time(&batch) {
-            let positions = if batch.header.wants_positions { self.positions() } else { Vec::new() };
-            let room_bytes = batch.header.wants_positions.then(|| self.room_bytes());
-            let figures =
-                batch.header.wants_figures.zip(self.figures.get()).map(|(topics, source)| source(topics));
-            return Ok(self.config.clock.tell_time(positions, room_bytes, figures));
+            return Ok(self.config.clock.tell_time(self.survey_report(&batch.header)));
         }
         self.check_clock(&batch)?;
         if batch.header.range_id == 0 {
@@ -116,6 +112,19 @@ impl Inner {
         let stopped =
             |_| Err(KvError::Ambiguous(Message::new("the cell stopped with the request in flight")));
         task.await.unwrap_or_else(stopped)
+    }
+
+    /// The parts of the cell's report that a survey asks for, except the clock.
+    fn survey_report(&self, header: &Header) -> CellReport {
+        let mut report = CellReport::default();
+        if header.wants_positions {
+            report.positions = self.positions();
+            report.room_bytes = Some(self.room_bytes());
+            report.is_compaction_behind = self.config.state.is_compaction_behind();
+        }
+
+        let wanted = header.wants_figures.zip(self.figures.get());
+        CellReport { figures: wanted.map(|(topics, source)| Box::new(source(topics))), ..report }
     }
 
     fn positions(&self) -> Vec<ReplicaPosition> {

@@ -10,11 +10,12 @@ use std::time::Duration;
 const SEALED_MEMTABLES_MAX: usize = 3;
 /// Bulk writers wait earlier, so that they take little memory and cause no refusal of statements.
 const BULK_SEALED_MEMTABLES_MAX: usize = 2;
+const BULK_LEVEL_0_RUNS_MAX: usize = 18;
 /// The pauses before one batch are bounded, so that other writers cannot starve the installation of a snapshot.
 const BULK_PAUSES_MAX: usize = 20;
 const BULK_PAUSE: Duration = Duration::from_millis(5);
-/// fjall slows writers at 20 runs in level 0, and halts them at 30.
-const LEVEL_0_RUNS_MAX: usize = 16;
+/// fjall slows writers at 20 runs in level 0, and halts them at 30. Ingested tables may take half of this bound.
+const LEVEL_0_RUNS_MAX: usize = 24;
 /// Journals pass their bound in ordinary work by the open one and by one that is about to go.
 const JOURNAL_SLACK_BYTES: u64 = 128 << 20;
 /// No keyspace has a row with this key.
@@ -25,6 +26,9 @@ impl FjallStore {
     pub(super) fn find_backlog(&self) -> Option<String> {
         // Only a flush starts a compaction. If none runs, refusing writes would keep level 0 as it is for ever.
         let is_compacting = self.database().active_compactions() > 0;
+        if !is_compacting {
+            self.restart_compactions();
+        }
 
         Keyspace::ALL.into_iter().find_map(|keyspace| {
             let (tree, name) = (&self.keyspace(keyspace).tree, name(keyspace));
@@ -39,11 +43,27 @@ impl FjallStore {
         })
     }
 
+    /// Flushes the keyspaces whose level 0 is full. Writers that fjall has halted would never fill another memtable.
+    fn restart_compactions(&self) {
+        for stored in &self.keyspaces {
+            if stored.tree.l0_run_count() >= LEVEL_0_RUNS_MAX
+                && stored.sealed_memtable_count() == 0
+                && let Err(error) = stored.rotate_memtable()
+            {
+                self.poison(store_error(error));
+            }
+        }
+    }
+
     /// See `StateStore::wait_for_flushes`.
     pub(super) fn pace_bulk_writer(&self) {
         for _ in 0..BULK_PAUSES_MAX {
-            if self.keyspaces.iter().all(|stored| stored.sealed_memtable_count() < BULK_SEALED_MEMTABLES_MAX)
-            {
+            let has_room = |stored: &fjall::Keyspace| {
+                stored.sealed_memtable_count() < BULK_SEALED_MEMTABLES_MAX
+                    && (stored.tree.l0_run_count() < BULK_LEVEL_0_RUNS_MAX
+                        || self.database().active_compactions() == 0)
+            };
+            if self.keyspaces.iter().all(has_room) {
                 return;
             }
             std::thread::sleep(BULK_PAUSE);

@@ -17,6 +17,9 @@ pub struct CellReport {
     /// Absent unless `Header::wants_figures` asks for them.
     #[prost(message, optional, boxed, tag = "600")]
     pub figures: Option<Box<Figures>>,
+    /// Bulk writes should wait for a running compaction of its store. It comes with the positions, and older releases ignore it.
+    #[prost(bool, tag = "1000")]
+    pub is_compaction_behind: bool,
 }
 
 /// One reading of a process's wall clock, with its error.

@@ -13,11 +13,7 @@ pub use guard::ClockFault;
 use guard::SharedGuard;
 use hybrid::HybridTime;
 pub use interval::MAX_OFFSET_SOURCE;
-use kv::{
-    BatchReply, ClockTimestamp, Header, Reply, StoreId, Timestamp,
-    figures::Figures,
-    report::{CellReport, ReplicaPosition},
-};
+use kv::{BatchReply, ClockTimestamp, Header, Reply, StoreId, Timestamp, report::CellReport};
 use parking_lot::Mutex;
 pub use physical::{ClockError, PhysicalClock, SystemClock};
 use std::{
@@ -252,14 +248,8 @@ impl Clock {
 
     /// The answer to a batch that asks for the time. It gives the wall clock, trusted or not, so that cells can confirm a step
     /// that all of them have made.
-    pub fn tell_time(
-        &self,
-        positions: Vec<ReplicaPosition>,
-        room_bytes: Option<u64>,
-        figures: Option<Figures>,
-    ) -> BatchReply {
-        let report =
-            CellReport { clock: self.report(), positions, room_bytes, figures: figures.map(Box::new) };
+    pub fn tell_time(&self, report: CellReport) -> BatchReply {
+        let report = CellReport { clock: self.report(), ..report };
         let replies = vec![Reply::Report(report).into()];
         BatchReply { replies, now: ClockTimestamp::new(self.physical.wall_ns(), 0), ..Default::default() }
     }

@@ -1,4 +1,4 @@
-//! Whether the cells can take a job's bulk writes: their disks have room, and their replicas keep up.
+//! Whether the cells can take a job's bulk writes: their disks have room, and their replicas and compactions keep up.
 //!
 //! It goes by addressing rows and by surveys, which name no key, so it works from any region. A cell that does not answer has no say.
 
@@ -27,6 +27,7 @@ const READ_WAIT: Duration = Duration::from_secs(2);
 pub enum Obstacle {
     Lag { store_id: u64 },
     Room { store_id: u64 },
+    Compaction { store_id: u64 },
 }
 
 /// Completes "waits for".
@@ -35,6 +36,7 @@ impl fmt::Display for Obstacle {
         match self {
             Obstacle::Lag { store_id } => write!(f, "replicas on cell {store_id}, which lag"),
             Obstacle::Room { store_id } => write!(f, "room on the disk of cell {store_id}"),
+            Obstacle::Compaction { store_id } => write!(f, "a compaction on cell {store_id}"),
         }
     }
 }
@@ -91,6 +93,11 @@ impl Holders {
         Some(Obstacle::Room { store_id: *store_id })
     }
 
+    fn overdue_compaction(&self) -> Option<Obstacle> {
+        let (store_id, _) = self.0.iter().find(|(_, report)| report.is_compaction_behind)?;
+        Some(Obstacle::Compaction { store_id: *store_id })
+    }
+
     /// A copy begins beside the original, so each cell needs as much again as it holds. A range that also has other rows counts whole.
     fn check_room(&self) -> SqlResult<()> {
         for (store_id, report) in &self.0 {
@@ -123,7 +130,7 @@ pub async fn check_room(db: &Db, spans: &[Span]) -> SqlResult<()> {
     Box::pin(Holders::of(db, spans)).await.check_room()
 }
 
-/// The obstacles that a `Monitor` reports.
+/// The obstacles that a `Monitor` reports. Lag includes that of compactions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Watched {
     Lag,
@@ -170,7 +177,8 @@ impl Monitor {
         if lag.is_none() {
             self.marks = holders.marks();
         }
-        holders.full_disk().filter(|_| self.watched == Watched::LagAndRoom).or(lag)
+        let full_disk = holders.full_disk().filter(|_| self.watched == Watched::LagAndRoom);
+        full_disk.or(lag).or_else(|| holders.overdue_compaction())
     }
 }
 
@@ -222,6 +230,15 @@ mod tests {
         assert!(!lags(10, STALLED_AFTER));
         assert!(!lags(10, STALLED_AFTER * 2));
         assert!(lags(11, STALLED_AFTER * 3));
+    }
+
+    #[test]
+    fn a_compaction_that_is_behind_is_an_obstacle_but_hides_no_full_disk() {
+        let mut cells = holders(&[(1, 0), (1, u64::MAX)]);
+        cells.0[1].1.is_compaction_behind = true;
+        let obstacle = |watched| Monitor::new(watched).obstacle(&cells, Instant::now());
+        assert_eq!(obstacle(Watched::Lag), Some(Obstacle::Compaction { store_id: 2 }));
+        assert_eq!(obstacle(Watched::LagAndRoom), Some(Obstacle::Room { store_id: 1 }));
     }
 
     #[test]

@@ -19,7 +19,7 @@ use txn::Db;
 const POLL_AFTER: Duration = Duration::from_millis(500);
 /// How often the cells are polled while there is an obstacle.
 const POLL_AGAIN: Duration = Duration::from_millis(250);
-/// How long one write waits for replicas that lag. The wait for room has no limit: a full disk would refuse the writes of clients.
+/// How long one write waits for replicas or compactions. The wait for room has no limit: a full disk would refuse the writes of clients.
 const LAG_WAIT_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy)]
@@ -83,7 +83,7 @@ impl Throttle {
             let has_changed = match verdict {
                 Verdict::Free => return,
                 Verdict::Blocked(Obstacle::Room { .. }) => verdicts.changed().await.is_ok(),
-                Verdict::Unknown | Verdict::Blocked(Obstacle::Lag { .. }) => {
+                Verdict::Unknown | Verdict::Blocked(Obstacle::Lag { .. } | Obstacle::Compaction { .. }) => {
                     matches!(timeout_at(deadline, verdicts.changed()).await, Ok(Ok(())))
                 }
             };
