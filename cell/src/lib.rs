@@ -2,8 +2,8 @@
 
 mod panics;
 mod compress;
-pub mod seam;
 mod prefixes;
+pub mod seam;
 mod cleared;
 mod merge;
 mod blocking;

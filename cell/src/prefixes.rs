@@ -11,8 +11,7 @@
 //! Readers step over these deletions. A block with any other prefix is refused before it is proposed. Apply refuses none, because it
 //! must take whatever an older release has logged.
 
-use crate::seam::{StateReader, StoreError};
-use kv::{KvError, block::Block, command::Keyspace, key, mvcc};
+use kv::{KvError, block::Block, key};
 
 /// The first byte of a primary key's column: ascending, and descending.
 const COLUMN_TAGS: [u8; 2] = [0x01, 0xFE];
@@ -24,21 +23,6 @@ pub fn is_distinct_key(key: &[u8], unique: &[u8]) -> bool {
         && key.starts_with(unique)
         && key::split_prefix(unique)
             .is_ok_and(|(_, table, _, columns)| table >= key::TABLE_FIRST_USER && !columns.is_empty())
-}
-
-/// The key whose distinct key `key` is, or else `key`. A border between the two would part the former from its versions.
-pub fn unique_key<'k>(reader: &dyn StateReader, key: &'k [u8]) -> Result<&'k [u8], StoreError> {
-    let shorter = (0..key.len()).map(|len| &key[..len]);
-    for unique in shorter.filter(|unique| is_distinct_key(key, unique)) {
-        // The seek begins behind all distinct keys, which may be many.
-        let (start, end) = (key::prefix_end(&key[..=unique.len()]), mvcc::after_versions(unique));
-        if let Some((found, _)) = reader.first(Keyspace::Versions, &start, &end)?
-            && mvcc::split_version_key(&found)?.0 == unique
-        {
-            return Ok(unique);
-        }
-    }
-    Ok(key)
 }
 
 /// Each key but the first, with the one before it. Where any of some sorted keys is a prefix of another, it is of the next one.

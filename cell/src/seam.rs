@@ -281,15 +281,6 @@ pub(crate) fn block_ends() -> impl FnMut(usize) -> bool {
     }
 }
 
-/// How to divide the front of a scan among several cores.
-#[derive(Clone, Copy, Debug)]
-pub struct Division {
-    pub pieces: usize,
-    /// The approximate stored size of a piece, before compression. It is not zero.
-    pub piece_bytes: u64,
-    pub reverse: bool,
-}
-
 /// The state of all ranges of one cell. Reads see the newest writes.
 pub trait StateStore: StateReader {
     /// A reader that later writes do not change.
@@ -334,12 +325,6 @@ pub trait StateStore: StateReader {
         _span: &kv::Span,
     ) -> Result<Option<Vec<kv::Key>>, StoreError> {
         Ok(None)
-    }
-
-    /// The stored keys of the versions at which the first pieces of a scan end, in the scan's order. The span is neither empty nor a
-    /// point. The store may ignore recent writes, and returns fewer keys if it knows of no further rows.
-    fn split_points(&self, _span: &kv::Span, _division: Division) -> Result<Vec<kv::Key>, StoreError> {
-        Ok(Vec::new())
     }
 
     /// Drops the files of versions that lie wholly in a span, without reading them. Versions that were deleted may come back there,

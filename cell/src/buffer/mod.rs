@@ -19,7 +19,7 @@ mod read;
 
 use crate::{
     panics,
-    seam::{Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError},
+    seam::{Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError},
 };
 use bytes::Bytes;
 use kv::{
@@ -265,10 +265,6 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
         let buffered = self.inner.layers().block_boundaries(keyspace, span);
         let stored = self.inner.store.block_boundaries(keyspace, span)?;
         Ok(stored.map(|keys| keys.into_iter().chain(buffered).collect()))
-    }
-
-    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
-        self.inner.store.split_points(span, division)
     }
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {

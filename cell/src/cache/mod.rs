@@ -16,8 +16,7 @@ mod last_writes;
 mod key_filters;
 
 use crate::seam::{
-    self, CachedRows, Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError,
-    StoredVersion,
+    self, CachedRows, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion,
 };
 use bytes::Bytes;
 use key_filters::KeyFilters;
@@ -273,10 +272,6 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         span: &kv::Span,
     ) -> Result<Option<Vec<kv::Key>>, StoreError> {
         self.store.block_boundaries(keyspace, span)
-    }
-
-    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
-        self.store.split_points(span, division)
     }
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {

@@ -20,8 +20,8 @@ mod registry;
 use crate::buffer::SMALL_WRITE_BYTES_MAX;
 use crate::faults::Faults;
 use crate::seam::{
-    CachedRows, Cursor, DeadSpan, DeadSpans, Division, Draft, Pair, Pairs, Room, StateReader, StateStore,
-    StoreError, StoredVersion, Strides, TakeIntent, WriteMark,
+    CachedRows, Cursor, DeadSpan, DeadSpans, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError,
+    StoredVersion, Strides, TakeIntent, WriteMark,
 };
 use kv::{
     Bytes, Span, Timestamp,
@@ -196,10 +196,6 @@ impl StateStore for WatchedStore {
         span: &kv::Span,
     ) -> Result<Option<Vec<kv::Key>>, StoreError> {
         self.inner.block_boundaries(keyspace, span)
-    }
-
-    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
-        self.inner.split_points(span, division)
     }
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {

@@ -1,6 +1,6 @@
 //! The state store in memory: every key keeps the versions that a snapshot or a crash may still ask for.
 
-use crate::seam::{Division, Pair, Pairs, Room, StateReader, StateStore, StoreError};
+use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use bytes::Bytes;
 use kv::command::{Keyspace, WriteBatch};
 use parking_lot::Mutex;
@@ -196,21 +196,6 @@ impl StateStore for MemoryStore {
         self.write(&[&block.to_batch()])?;
         self.state.lock().tables.push(block.clone());
         Ok(())
-    }
-    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
-        let (mut points, mut bytes) = (Vec::new(), 0);
-        for row in self.range(Keyspace::Versions, &span.start, &span.end, division.reverse) {
-            let (key, version) = row?;
-            bytes += (key.len() + version.len()) as u64;
-            if bytes >= division.piece_bytes {
-                points.push(key);
-                bytes = 0;
-            }
-            if points.len() == division.pieces {
-                break;
-            }
-        }
-        Ok(points)
     }
     fn used_bytes(&self) -> u64 {
         let state = self.state.lock();

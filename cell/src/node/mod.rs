@@ -61,7 +61,6 @@ mod orders;
 pub mod maintain;
 mod messages;
 mod outsiders;
-mod scan_pieces;
 pub mod persist;
 mod programs;
 pub mod publish;
@@ -488,6 +487,7 @@ impl Host for Inner {
                 return Ok(()); // the rows are durable: the next start makes the replica
             }
             let replica = self.begin(local, concurrency, granted).await.map_err(io::Error::other)?;
+            self.inherit_last_look(&replica.descriptor());
             if granted {
                 self.publish(replica.range_id());
             }

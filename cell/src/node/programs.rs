@@ -10,12 +10,9 @@
 //! Each page is a batch of its own, so locks, uncertainty, lease and timestamp cache are the executor's business, and the program
 //! runs without a latch. A later page that cannot be read soon only ends the answer. The sender asks again from there, and then
 //! meets the obstacle on a first page.
-//!
-//! While the cell has free turns, a long answer reads several pieces of its span at once, and then feeds their pages in order.
 
-use super::{Inner, Slot, admit::txn_of, scan_pieces};
-use crate::{mvcc::packed, panics, seam::Division};
-use futures::future::join_all;
+use super::{Inner, Slot, admit::txn_of};
+use crate::{mvcc::packed, panics};
 use kv::{
     BatchReply, BatchRequest, Header, KvError, Reply, Request, Span, key,
     program::{self, Appetite, AsRow, Program, ProgramRun, RowRef},
@@ -24,7 +21,7 @@ use kv::{
 };
 use runtime::background;
 use std::{sync::Arc, time::Duration};
-use tokio::{sync::OwnedSemaphorePermit, time::Instant};
+use tokio::time::Instant;
 
 /// Bytes of the first page, which is read on a thread that serves statements.
 const FIRST_PAGE_BYTES_MAX: u64 = 128 << 10;
@@ -41,10 +38,6 @@ const LATER_PAGE_WAIT_MS: u64 = 20;
 /// After so long, or so many pages, an answer lets others have a turn and notices if its request was dropped.
 const TURN_TIME: Duration = Duration::from_millis(10);
 const TURN_PAGES_MAX: usize = 16;
-/// Pieces that one answer reads at once. One core feeds them all, so more would gain little.
-const PIECES_MAX: u64 = 8;
-/// A piece is larger than expected if it has recent writes or large values. Its reader stops after so many pages.
-const PIECE_PAGES_MAX: usize = 12;
 
 /// What the programs of a cell may take. No limit but the first may be zero.
 #[derive(Clone, Copy, Debug)]
@@ -54,8 +47,6 @@ pub struct ProgramLimits {
     pub turns_max: usize,
     pub first_page_rows: u64,
     pub page_rows_max: u64,
-    /// The stored bytes that each core reads at a time, when several share an answer.
-    pub piece_bytes: u64,
     /// An answer reads no further page after so long.
     pub answer_time: Duration,
     /// Nor after so many bytes of keys and values.
@@ -68,7 +59,6 @@ impl Default for ProgramLimits {
             turns_max: 0,
             first_page_rows: 512,
             page_rows_max: 4_096,
-            piece_bytes: 512 << 10,
             answer_time: Duration::from_secs(1),
             answer_scanned_bytes: 256 << 20,
         }
@@ -98,8 +88,6 @@ struct Answer {
     rows_max: u64,
     /// A large page up to this row has failed. Small ones come close enough to the obstacle for the next first page to reach it.
     small_pages_until: u64,
-    /// False once the span could not be divided, or a piece was not read to its end.
-    may_divide: bool,
     ends_at: Instant,
     is_cut_short: bool,
 }
@@ -192,7 +180,6 @@ impl Answer {
             rows: 0,
             bytes: 0,
             small_pages_until: 0,
-            may_divide: true,
             is_cut_short: false,
         })
     }
@@ -228,7 +215,7 @@ impl Answer {
     async fn take_turn(mut self: Box<Self>) -> Result<Turn, KvError> {
         let ends_at = Instant::now() + TURN_TIME;
         for _ in 0..TURN_PAGES_MAX {
-            self.read_later_pages().await?;
+            self.read_later_page().await?;
             if self.is_complete() {
                 return self.finish().map(|reply| Turn::Finished(Box::new(reply)));
             }
@@ -239,18 +226,13 @@ impl Answer {
         Ok(Turn::Unfinished(self))
     }
 
-    async fn read_later_pages(&mut self) -> Result<(), KvError> {
+    async fn read_later_page(&mut self) -> Result<(), KvError> {
         let is_serving = !self.cell.is_stopping()
             && self.slot.replica.fault().is_none()
             && self.cell.config.clock.check_for(&self.header).is_ok();
         if !is_serving {
             self.is_cut_short = true;
             return Ok(());
-        }
-
-        let free_turns = self.take_free_turns();
-        if !free_turns.is_empty() {
-            return self.read_pieces(1 + free_turns.len()).await;
         }
 
         let ProgramLimits { first_page_rows, page_rows_max, .. } = *self.limits();
@@ -267,71 +249,24 @@ impl Answer {
         Ok(())
     }
 
-    /// Takes the turns for further cores. The run may have enough at any row, so the pieces cover at most half of what it has taken.
-    fn take_free_turns(&self) -> Vec<OwnedSemaphorePermit> {
-        let limits = self.limits();
-        let pieces = if self.may_divide { (self.bytes / 2 / limits.piece_bytes).min(PIECES_MAX) } else { 1 };
-        (1..pieces).map_while(|_| self.cell.program_turns.try_take(limits.turns())).collect()
-    }
-
-    /// Reads pieces in parallel, and feeds their pages up to the first gap. Whatever fails here is left to a single page.
-    async fn read_pieces(&mut self, pieces: usize) -> Result<(), KvError> {
-        let ProgramLimits { page_rows_max, piece_bytes, .. } = *self.limits();
-        let (span, reverse) = (self.rest.clone().expect("a complete answer reads no page"), self.reverse);
-        let divided =
-            scan_pieces::divide(&*self.cell.shared.state, &span, Division { pieces, piece_bytes, reverse });
-        let Some(pieces) = divided.ok().filter(|pieces| pieces.len() > 1) else {
-            self.may_divide = false;
-            return Ok(());
-        };
-
-        let mut reads = Vec::new();
-        for piece in &pieces {
-            let reader = self.page_reader(page_rows_max, PAGE_BYTES_MAX);
-            reads.push(background::Class::Long.drive(reader.read_piece(piece.clone())));
-        }
-        let read = join_all(reads).await;
-
-        for (piece, pages) in pieces.iter().zip(read) {
-            let is_whole = pages.last().is_some_and(|(_, page)| page.resume.is_none());
-            for (reply, mut page) in pages {
-                page.resume = scan_pieces::rest_after(&span, piece, page.resume.as_ref(), reverse);
-                self.note_reply(reply);
-                self.feed(page, FEED_ROWS_MAX, self.ends_at)?;
-                if self.is_complete() {
-                    return Ok(());
-                }
-            }
-            if !is_whole {
-                self.may_divide = false;
-                break;
-            }
-        }
-        Ok(())
-    }
-
     async fn read_page(&mut self, rows_max: u64, bytes_max: u64) -> Result<ScanReply, KvError> {
         let span = self.rest.clone().expect("a complete answer reads no page");
-        let reader = self.page_reader(rows_max, bytes_max);
-        let (reply, page) = reader.read(span).await?;
-        self.note_reply(reply);
-        Ok(page)
-    }
-
-    fn page_reader(&self, rows_max: u64, bytes_max: u64) -> PageReader {
         let keys_max = rows_max.min(self.rows_max - self.rows);
         // The empty program asks the evaluator for a packed page. No sender can do so, because `start_program` takes its program.
         let program = Some(Program::default());
         let header = Header { keys_max, bytes_max, program, ..self.header.clone() };
-        PageReader { slot: self.slot.clone(), header, reverse: self.reverse }
-    }
+        let scan = Request::Scan(Scan { span, reverse: self.reverse, lock: 0 });
 
-    fn note_reply(&mut self, reply: BatchReply) {
+        let mut reply = self.slot.evaluate(BatchRequest::new(header, [scan])).await?;
+        let Some(Reply::Scan(page)) = reply.replies.pop().and_then(|union| union.reply) else {
+            return Err(KvError::bug("a scan was not answered by rows"));
+        };
         assert!(
             self.reply.timestamp.is_zero() || self.reply.timestamp == reply.timestamp,
             "the pages of one answer are read at one timestamp"
         );
         self.reply = reply;
+        Ok(page)
     }
 
     /// Feeds `rows_max` rows at a time. What is left when `ends_at` has come is read again by the next page.
@@ -342,10 +277,9 @@ impl Answer {
         };
 
         let mut unfed = &all[..];
-        while !unfed.is_empty() && !self.is_cut_short && self.rows < self.rows_max {
-            let wanted = (self.rows_max - self.rows).min(rows_max as u64) as usize;
+        while !unfed.is_empty() && !self.is_cut_short {
             let rows;
-            (rows, unfed) = unfed.split_at(unfed.len().min(wanted));
+            (rows, unfed) = unfed.split_at(unfed.len().min(rows_max));
             self.is_cut_short = contained(|| self.run.feed(rows))? == Appetite::Enough;
             self.rows += rows.len() as u64;
             self.bytes += rows.iter().map(|row| row.size_bytes() as u64).sum::<u64>();
@@ -367,36 +301,6 @@ impl Answer {
         let output = Some(contained(|| self.run.finish())?);
         let scan = Reply::Scan(ScanReply { resume: self.rest, output, ..Default::default() });
         Ok(BatchReply { replies: vec![scan.into()], ..self.reply })
-    }
-}
-
-/// Reads pages of one size. It borrows nothing from its answer, so it can move to another thread.
-struct PageReader {
-    slot: Slot,
-    header: Header,
-    reverse: bool,
-}
-
-impl PageReader {
-    /// The first page of `span`, and the reply that it was taken from.
-    async fn read(&self, span: Span) -> Result<(BatchReply, ScanReply), KvError> {
-        let scan = Request::Scan(Scan { span, reverse: self.reverse, lock: 0 });
-        let mut reply = self.slot.evaluate(BatchRequest::new(self.header.clone(), [scan])).await?;
-        let Some(Reply::Scan(page)) = reply.replies.pop().and_then(|union| union.reply) else {
-            return Err(KvError::bug("a scan was not answered by rows"));
-        };
-        Ok((reply, page))
-    }
-
-    /// The pages of a piece, up to the first that fails.
-    async fn read_piece(self, piece: Span) -> Vec<(BatchReply, ScanReply)> {
-        let (mut pages, mut rest) = (Vec::new(), Some(piece));
-        while let Some(span) = rest.filter(|_| pages.len() < PIECE_PAGES_MAX) {
-            let Ok((reply, page)) = self.read(span).await else { break };
-            rest = page.resume.clone();
-            pages.push((reply, page));
-        }
-        pages
     }
 }
 

@@ -18,8 +18,8 @@ mod write;
 pub(crate) use page::PAGES;
 
 use crate::seam::{
-    CachedRows, Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError,
-    StoredVersion, TakeIntent,
+    CachedRows, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion,
+    TakeIntent,
 };
 use directory::Directory;
 use kv::{
@@ -205,10 +205,6 @@ impl StateStore for PagedStore {
     ) -> Result<Option<Vec<kv::Key>>, StoreError> {
         let paged = self.directory(keyspace).map(|directory| directory.last_keys(span)).unwrap_or_default();
         Ok(self.inner.block_boundaries(keyspace, span)?.map(|keys| keys.into_iter().chain(paged).collect()))
-    }
-
-    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
-        self.inner.split_points(span, division)
     }
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {

@@ -82,7 +82,7 @@ fn measure_versions(
             mvcc::split_version_key(&stored_key).map_err(|e| StoreError::Corrupt(e.to_string()))?;
         bytes += value_bytes_before(key)?;
         if bytes >= stop_at && previous != key && !previous.is_empty() {
-            let border = if mvcc::is_tombstone(&version)? { prefixes::unique_key(reader, key)? } else { key };
+            let border = if mvcc::is_tombstone(&version)? { unique_key(reader, key)? } else { key };
             return Ok((bytes, Some(kv::Key::copy_from_slice(border))));
         }
 
@@ -92,6 +92,21 @@ fn measure_versions(
         }
     }
     Ok((bytes + value_bytes_before(&span.end)?, None))
+}
+
+/// The key whose distinct key `key` is, or else `key`. A border between the two would part the former from its versions (`prefixes`).
+fn unique_key<'k>(reader: &dyn StateReader, key: &'k [u8]) -> Result<&'k [u8], StoreError> {
+    let shorter = (0..key.len()).map(|len| &key[..len]);
+    for unique in shorter.filter(|unique| prefixes::is_distinct_key(key, unique)) {
+        // The seek begins behind all distinct keys, which may be many.
+        let (start, end) = (key::prefix_end(&key[..=unique.len()]), mvcc::after_versions(unique));
+        if let Some((found, _)) = reader.first(Keyspace::Versions, &start, &end)?
+            && mvcc::split_version_key(&found)?.0 == unique
+        {
+            return Ok(unique);
+        }
+    }
+    Ok(key)
 }
 
 /// Bytes of the intents and other locks in `span`. They count in the size of a range, and intents turn into versions.

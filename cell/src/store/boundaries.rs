@@ -7,7 +7,7 @@ use super::{
     blocks::{Blocks, Bounds},
     memtable, read_error, standard,
 };
-use crate::seam::{Division, StateReader, StoreError, VERSIONS_BLOCK_BYTES, block_ends};
+use crate::seam::{StateReader, StoreError, block_ends};
 use kv::{Key, Span, command::Keyspace};
 use lsm_tree::{AbstractTree, Tree};
 use std::{ops::ControlFlow, time::Duration};
@@ -40,34 +40,6 @@ impl FjallStore {
             std::thread::sleep(FLUSH_POLL);
         }
         Ok(None)
-    }
-
-    /// See `StateStore::split_points`. It ignores the memtables.
-    pub(super) fn find_split_points(&self, span: &Span, division: Division) -> Result<Vec<Key>, StoreError> {
-        self.check()?;
-        let tree = standard(self.keyspace(Keyspace::Versions));
-        let Some(blocks) = Blocks::of(tree) else { return Ok(Vec::new()) };
-        let bounds = Bounds { start: &span.start, end: &span.end, reverse: division.reverse };
-        let piece_blocks = division.piece_bytes.div_ceil(VERSIONS_BLOCK_BYTES.into()) as usize;
-
-        // Any one run may hold all of the first blocks.
-        let (version, mut keys) = (tree.current_version(), Vec::new());
-        for run in version.iter_levels().flat_map(|level| level.iter()) {
-            let enough = keys.len() + division.pieces * piece_blocks;
-            let walked = blocks.walk(run, bounds, &mut |_, _, last_key| {
-                if bounds.is_below_end(last_key) {
-                    keys.push(Key::copy_from_slice(last_key));
-                }
-                Ok(if keys.len() < enough { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
-            });
-            walked.map_err(|e| read_error(Keyspace::Versions, e.into()))?;
-        }
-
-        keys.sort();
-        if division.reverse {
-            keys.reverse();
-        }
-        Ok(keys.into_iter().skip(piece_blocks - 1).step_by(piece_blocks).take(division.pieces).collect())
     }
 
     fn boundaries_if_small(&self, keyspace: Keyspace, span: &Span) -> Result<Option<Vec<Key>>, StoreError> {
@@ -120,30 +92,6 @@ mod tests {
     use crate::seam::StateStore;
     use crate::store::StoreOptions;
     use kv::command::WriteBatch;
-
-    #[test]
-    fn split_points_count_the_blocks_of_all_runs() {
-        let key = |n: u32| Key::copy_from_slice(&n.to_be_bytes());
-        let dir = tempfile::tempdir().unwrap();
-        let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
-        for run in 0..2 {
-            let mut batch = WriteBatch::default();
-            (0..2_000).for_each(|n| batch.put(Keyspace::Versions, &key(2 * n + run), &[7; 200]));
-            store.write(&[&batch]).unwrap();
-            store.keyspace(Keyspace::Versions).rotate_memtable_and_wait().unwrap();
-        }
-
-        // A piece has about 800 rows.
-        let span = Span::new(key(500), key(3_500));
-        for (reverse, pieces, found) in [(false, 2, 2), (true, 2, 2), (false, 9, 3), (true, 9, 3)] {
-            let points =
-                store.split_points(&span, Division { pieces, piece_bytes: 160 << 10, reverse }).unwrap();
-            let mut ends = vec![if reverse { 3_500u32 } else { 500 }];
-            ends.extend(points.iter().map(|key| u32::from_be_bytes(key[..].try_into().unwrap())));
-            assert_eq!(points.len(), found, "{ends:?}");
-            assert!(ends.windows(2).all(|pair| (650..950).contains(&pair[0].abs_diff(pair[1]))), "{ends:?}");
-        }
-    }
 
     #[test]
     fn rows_have_boundaries_in_tables_in_the_memtable_and_in_the_buffer() {

@@ -29,7 +29,7 @@ pub(crate) mod inspect;
 pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
 
-use crate::seam::{self, Cursor, Division, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
+use crate::seam::{self, Cursor, Draft, Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use bytes::Bytes;
 use compactions::Compactions;
 use directory::Directory;
@@ -353,10 +353,6 @@ impl StateStore for FjallStore {
         span: &kv::Span,
     ) -> Result<Option<Vec<kv::Key>>, StoreError> {
         self.find_boundaries(keyspace, span)
-    }
-
-    fn split_points(&self, span: &kv::Span, division: Division) -> Result<Vec<kv::Key>, StoreError> {
-        self.find_split_points(span, division)
     }
 
     fn drop_files(&self, within: &kv::Span) -> Result<(), StoreError> {

@@ -22,7 +22,6 @@ pub const LIMITS: ProgramLimits = ProgramLimits {
     turns_max: 2,
     first_page_rows: 1,
     page_rows_max: 3,
-    piece_bytes: 512 << 10,
     answer_time: Duration::from_secs(1),
     answer_scanned_bytes: 1 << 20,
 };

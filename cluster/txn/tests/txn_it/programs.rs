@@ -103,53 +103,6 @@ async fn an_answer_ends_when_its_time_or_its_bytes_are_spent() {
     assert_eq!(sum(&f.begin(), table(), summing()).await.unwrap(), (all(), ROWS.div_ceil(48) as usize));
 }
 
-/// Cells that read up to three pieces of about five rows at once, in pages of three rows.
-async fn with_pieces() -> Fixture {
-    Fixture::start_with(0, |config| {
-        let limits = &mut config.program_limits;
-        (limits.turns_max, limits.page_rows_max, limits.piece_bytes) = (3, 3, 200);
-    })
-    .await
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_answer_in_pieces_can_end_at_any_row() {
-    let f = with_pieces().await;
-    let txn = f.begin();
-    for reverse in [false, true] {
-        for rows in (60..80).chain([ROWS - 1]) {
-            let limited = ScanOptions { reverse, keys_max: rows, ..summing() };
-            let page = txn.scan(table(), limited.clone()).await.unwrap();
-            assert_eq!(Total::of_page(&page), Total::of(if reverse { ROWS - rows..ROWS } else { 0..rows }));
-
-            for options in [limited, ScanOptions { reverse, ..with(program(rows as i64)) }] {
-                assert_eq!(sum(&txn, table(), options).await.unwrap().0, all());
-            }
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn pieces_behind_an_intent_are_discarded() {
-    let f = with_pieces().await;
-    for locked in 90..110 {
-        let writer = f.begin();
-        writer.put(row(D, locked), bytes(-1)).await.unwrap();
-        writer.flush().await.unwrap();
-
-        for (options, before) in both_ways().into_iter().zip([locked, ROWS - 1 - locked]) {
-            let reverse = options.reverse;
-            let total = Total::of_page(&f.begin().scan(table(), options).await.unwrap());
-            let rows = total.count as u64;
-            assert!((before - FIRST_PAGE_ROWS..=before).contains(&rows), "{rows} of {before}");
-            assert_eq!(total, Total::of(if reverse { ROWS - rows..ROWS } else { 0..rows }));
-        }
-
-        writer.rollback().await;
-        assert_eq!(sum(&f.begin(), table(), summing()).await.unwrap().0, all());
-    }
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_split_between_two_pages_ends_the_answer() {
     for options in both_ways() {
