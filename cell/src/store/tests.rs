@@ -17,8 +17,10 @@ pub(crate) fn copy_as_on_disk(from: &Path, to: &Path) {
         let target = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
             copy_as_on_disk(&entry.path(), &target);
-        } else if entry.file_name() != "CLEAN" {
-            fs::copy(entry.path(), target).unwrap();
+        } else if entry.file_name() != "CLEAN"
+            && let Err(error) = fs::copy(entry.path(), target)
+        {
+            assert_eq!(error.kind(), std::io::ErrorKind::NotFound, "only a replaced file may be missing");
         }
     }
 }
@@ -229,6 +231,51 @@ fn an_emptied_keyspace_does_not_keep_journals_for_ever() {
     }
     assert_eq!(store.range(Keyspace::Locks, &[], &[], false).count(), 0);
     assert_eq!(store.get(Keyspace::Local, b"row").unwrap().unwrap(), "kept");
+}
+
+#[test]
+fn a_compacted_file_is_deleted_without_another_flush_once_no_snapshot_reads_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(dir.path());
+    let versions = store.keyspace(Keyspace::Versions);
+    put(&store, Keyspace::Versions, b"row", b"old");
+    versions.rotate_memtable_and_wait().unwrap();
+    let file = versions.tree.current_version().iter_tables().next().unwrap().path.clone();
+
+    let snapshot = store.snapshot();
+    versions.major_compact().unwrap();
+    put(&store, Keyspace::Versions, b"row", b"new");
+    sweeper::sweep(store.database(), &store.keyspaces);
+    assert!(file.exists());
+    assert_eq!(snapshot.get(Keyspace::Versions, b"row").unwrap().unwrap(), "old");
+    drop(snapshot);
+
+    let start = std::time::Instant::now();
+    while file.exists() {
+        assert!(start.elapsed() < Duration::from_secs(120), "the file stays");
+        put(&store, Keyspace::Local, b"row", b"later");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+#[test]
+fn a_writer_that_level_0_has_halted_gets_its_compaction() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = Arc::new(open(dir.path()));
+    for _ in 0..30 {
+        put(&store, Keyspace::Versions, b"key", b"value");
+        // fjall does not know of this flush, so it starts no compaction.
+        store.keyspace(Keyspace::Versions).tree.flush_active_memtable(0).unwrap();
+    }
+
+    let (halted, start) = (store.clone(), std::time::Instant::now());
+    let writer = std::thread::spawn(move || put(&halted, Keyspace::Versions, b"key", b"last"));
+    while !writer.is_finished() {
+        assert!(start.elapsed() < Duration::from_secs(120), "the writer stays halted");
+        store.backlog();
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    writer.join().unwrap();
 }
 
 #[test]
