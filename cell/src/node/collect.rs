@@ -108,6 +108,18 @@ impl Inner {
         (has_changed || last.has_more_later) && at - last.at >= self.config.collect_after / 8
     }
 
+    /// Schedules the right half of a split for the same time as its left half. A load would otherwise have each new range scanned at once.
+    pub(super) fn inherit_last_look(&self, right: &kv::RangeDescriptor) {
+        let mut ranges = self.slots().into_iter().map(|slot| slot.replica.descriptor());
+        let left =
+            ranges.find(|range| range.span.start < right.span.start && right.span.start <= range.span.end);
+
+        let mut collected = self.collected.lock();
+        let last = left.and_then(|left| collected.get(&left.id()).copied());
+        let at = last.map_or_else(tokio::time::Instant::now, |last| last.at);
+        collected.insert(right.id(), Looked { lease_index: 0, at, has_more_later: true });
+    }
+
     /// An empty command is no reason to look at a range again.
     pub(super) fn note_empty_command(&self, range: kv::RangeId) {
         if let Some(looked) = self.collected.lock().get_mut(&range) {

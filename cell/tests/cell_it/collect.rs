@@ -1,10 +1,10 @@
 //! Old versions are collected on every replica, reads of their time are refused, and newer ones see no difference.
 
-use crate::raft_cluster::{FIRST, key, until};
-use crate::raft_executor::cluster;
+use crate::raft_cluster::{Cluster, FIRST, key, until};
+use crate::raft_executor::{Client, cluster};
 use kv::{
     BatchRequest, KvError, Request, Timestamp,
-    request::{Get, Header},
+    request::{AdminSplit, Get, Header},
 };
 use kv_client::Sender;
 use std::time::Duration;
@@ -51,4 +51,18 @@ async fn replaced_versions_go_and_reads_of_their_time_are_refused() {
     tokio::time::sleep(Duration::from_secs(5)).await;
     assert!(matches!(read_at(before, false).await, Err(KvError::BelowCollection(_))));
     assert_eq!(client.get(1).await.unwrap(), value);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_right_half_of_a_split_is_collected_without_another_write() {
+    let c = Cluster::with_executors(|config| config.collect_every = Duration::from_secs(1)).await;
+    let (client, value) = (Client(c.distributor(77)), "v".repeat(1_000));
+    for _ in 0..100 {
+        client.put(9, &value).await.unwrap();
+    }
+    client.send(Request::AdminSplit(AdminSplit { key: key(5) })).await.unwrap();
+
+    let bytes = || c.cell(1).ranges().iter().find(|r| r.descriptor.span.start == key(5)).map(|r| r.bytes);
+    until("the right half has the versions", 5, || bytes().is_some_and(|bytes| bytes > 50_000)).await;
+    until("they are collected", 120, || bytes().is_some_and(|bytes| bytes < 20_000)).await;
 }
