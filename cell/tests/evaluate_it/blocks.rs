@@ -219,7 +219,8 @@ async fn many_locking_gets_see_own_intents_and_take_one_run_of_locks() {
     let mut expected: Vec<_> = (0..600).map(|n| (n % 2 == 0).then(kv::Bytes::new)).collect();
     (expected[4], expected[7]) = (None, Some("a".into()));
     assert_eq!(lock_many(&range, &holder).await.unwrap(), expected);
-    assert_eq!(range.concurrency.locks().len(), 1);
+    let held = range.concurrency.hand_over_locks(&Default::default()).unwrap().locks;
+    assert!(matches!(&held[..], [run] if run.is_run && run.keys.len() == 600));
 
     for (n, is_locked) in [(0, true), (301, true), (599, true), (600, false)] {
         let written = range.one(without_waiting(&txn(2, 3)), block(n, Action::Delete)).await;
