@@ -105,6 +105,12 @@ impl State {
         self.at_or_before(key).filter(|(_, filter)| *key < filter.end[..])
     }
 
+    /// Whether no build runs, and the index with this prefix has no filter. A filter never extends beyond one index.
+    fn ignores_index(&self, prefix: &[u8]) -> bool {
+        let first = self.filters.range::<[u8], _>((Included(prefix), Unbounded)).next();
+        self.build.is_none() && first.is_none_or(|(start, _)| !start.starts_with(prefix))
+    }
+
     fn note(&self, key: &[u8]) {
         if let Some((_, filter)) = self.containing(key) {
             filter.insert(key);
@@ -168,10 +174,21 @@ impl KeyFilters {
 
     /// Adds keys, without their timestamps, after the store has written versions of them.
     pub fn note<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
+        // An index without filters is skipped. A build that begins later scans its keys, because they are already written.
+        let (mut index, mut is_skipped) = (None::<&[u8; INDEX_PREFIX_LEN]>, false);
         for key in keys {
+            let own_index = key.first_chunk::<INDEX_PREFIX_LEN>();
+            if is_skipped && own_index == index {
+                continue;
+            }
+
             let state = self.state.read();
             if state.filters.is_empty() && state.build.is_none() {
                 return;
+            }
+            if own_index != index {
+                (index, is_skipped) =
+                    (own_index, own_index.is_some_and(|prefix| state.ignores_index(prefix)));
             }
             state.note(key);
         }

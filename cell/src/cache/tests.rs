@@ -292,6 +292,16 @@ fn a_key_filter_contains_the_rows_written_during_its_scan() {
 }
 
 #[test]
+fn a_key_filter_gets_the_keys_between_those_of_indexes_without_filters() {
+    let filters = KeyFilters::default();
+    assert!(filters.note_wasted_seek(&MemoryStore::default(), &key(2, 5), usize::MAX));
+
+    let keys = [key(1, 1), key(1, 2), key(2, 1), key(2, 2), key(3, 1), key(2, 3)];
+    filters.note(keys.iter().map(Vec::as_slice));
+    assert_eq!([1, 2, 3, 5].map(|n| filters.lacks(&key(2, n))), [false, false, false, true]);
+}
+
+#[test]
 fn an_overfull_key_filter_is_rebuilt_within_the_budget() {
     let cached = CachedStore::new(MemoryStore::default(), 1 << 20);
     let errors = || (1..3_000).step_by(2).filter(|n| !cached.is_known_absent(&key(1, *n))).count();
