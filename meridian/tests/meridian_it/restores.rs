@@ -352,7 +352,7 @@ const SERIALS: &str = r#"create table pinned (id serial primary key) locality re
 
 async fn after_the_primary_region_has_changed(admin: &Client, shop: &Client) {
     run(shop, "drop table pinned, spread, wages").await;
-    let moved = r#"sequences move to region "us-east": "pinned_id_seq", "spread_id_seq""#;
+    let moved = r#"sequences move to region "us-east": "spread_id_seq""#;
     reports(admin, &restore("pinned, spread", "into_db = 'shop'"), &[moved]).await;
     for (table, count) in [("pinned", "2"), ("spread", "3")] {
         let sql = format!("insert into {table} default values; select count(distinct id) from {table}");

@@ -48,7 +48,7 @@ impl Existing {
         Err(no_database(&destination.name))
     }
 
-    /// From the domiciles of the backup to those of this database. Sequences serve all regions, so they follow a new primary region.
+    /// From the domiciles of the backup to those of this database. Sequences of the primary domicile follow a new primary region.
     ///
     /// # Errors
     /// 55000: one that the tables need is missing, or restricted rows would leave their region.
@@ -117,7 +117,9 @@ impl Existing {
         let primary = &self.database.primary_region;
         if self.database.restricted && region_here(options, &selection.database().primary_region) != primary {
             let sequences = graft.new.iter().filter_map(|own| match &own.kind {
-                Some(DescriptorKind::Sequence(sequence)) => Some(&sequence.name),
+                Some(DescriptorKind::Sequence(own)) if own.domicile_id == self.database.domicile_id => {
+                    Some(&own.name)
+                }
                 _ => None,
             });
             graft.notes.extend(listing(&format!("sequences move to region \"{primary}\""), sequences));

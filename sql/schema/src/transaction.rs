@@ -15,6 +15,7 @@ use kv::request::WaitPolicy;
 use prost::Message;
 use std::sync::Arc;
 use tables::error::SqlResult;
+use tables::sequence::{self, alter::move_counter};
 use tables::snapshot::CatalogSnapshot;
 use txn::{Db, Transaction};
 
@@ -40,6 +41,8 @@ pub struct SchemaTransaction {
     /// The unique indexes, by table id and index id, whose keys PLACEMENT DEFAULT has compared between regions. The commit compares
     /// them again in the name of this role, and by this catalog version.
     pub(crate) compared_keys: OrdMap<(u32, u32), (String, u64)>,
+    /// The domiciles to which the commit moves edited sequences, by id. Until then the transaction shares their counters with others.
+    pub(crate) sequence_moves: OrdMap<u32, u32>,
     /// Where ranges of the changed tables are to begin after the commit.
     pub cuts: OrdSet<kv::Key>,
 }
@@ -126,7 +129,7 @@ impl SchemaTransaction {
 
     /// How the commit publishes the edits.
     pub fn manner(&self) -> Manner {
-        if self.only_begins_job { Manner::Announce } else { Manner::Switch }
+        if self.only_begins_job && self.sequence_moves.is_empty() { Manner::Announce } else { Manner::Switch }
     }
 
     /// What the commit would write of one object.
@@ -168,7 +171,14 @@ impl SchemaTransaction {
             for lock in self.held.iter().cloned().collect::<Vec<_>>() {
                 locks::mark(txn, &lock).await?;
             }
-            Ok(self.changes())
+
+            let mut changes = self.changes();
+            for change in &mut changes {
+                if let Some(domicile_id) = self.sequence_moves.get(&change.id).copied() {
+                    Box::pin(move_sequence(txn, change, domicile_id)).await?;
+                }
+            }
+            Ok(changes)
         })
     }
 
@@ -281,6 +291,23 @@ impl SchemaTransaction {
         }
         self.attached.succeed_in(txn).await
     }
+}
+
+/// Sets the domicile of a sequence. The publisher moves the counter of a stored one, after it has waited for its users.
+async fn move_sequence(txn: &Transaction, change: &mut DescriptorChange, domicile_id: u32) -> SqlResult<()> {
+    let Some(Descriptor { kind: Some(DescriptorKind::Sequence(new)), .. }) = &mut change.after else {
+        return Ok(());
+    };
+    if new.dropped || new.domicile_id == domicile_id {
+        return Ok(());
+    }
+
+    let old = new.clone();
+    new.domicile_id = domicile_id;
+    if change.before.is_none() {
+        move_counter(txn, change.id, &old, sequence::key(change.id, new)).await?;
+    }
+    Ok(())
 }
 
 pub(crate) fn without_scaffolding(table: &TableDescriptor) -> TableDescriptor {

@@ -158,6 +158,7 @@ pub async fn add_identity(
         owner: table.owner,
         owned_by_table: id,
         owned_by_column: column_id,
+        domicile_id: super::sequence_home::domicile_id(edit, &table.locality)?,
         ..sequence::descriptor(edit, table.schema_id, ty, &identity.options)?
     };
     let sequence_id = edit.new_id().await?;

@@ -288,6 +288,7 @@ pub async fn set(
     let state = if fresh { ElementState::Public } else { ElementState::WriteOnly };
     let region_type = region_type(edit, &database);
     let locality = resolve(&database, region_type.as_deref(), &mut table, clause, state)?;
+    Box::pin(super::sequence_home::follow_table(edit, id, &locality)).await?;
     if locality == table.locality {
         return Ok(());
     }

@@ -18,6 +18,7 @@ mod gist;
 mod storage_parameters;
 mod storage;
 mod statistics_object;
+mod sequence_home;
 mod like;
 mod index_keys;
 mod table;
@@ -57,6 +58,7 @@ mod routines;
 
 mod membership;
 mod role;
+mod advisory_locks;
 mod settings;
 mod grant;
 mod usage_grants;

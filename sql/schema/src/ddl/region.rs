@@ -244,6 +244,7 @@ pub async fn alter(
             }
             may_go(edit, id, &database, region)?;
             must_keep_goal(&database, region)?;
+            Box::pin(super::sequence_home::evacuate(edit, (id, &database), region)).await?;
             if by_row {
                 let goes = database.regions.iter_mut().filter(|r| r.name == *region);
                 goes.for_each(|r| (r.closed, r.leaving) = (true, true));

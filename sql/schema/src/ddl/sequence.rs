@@ -162,7 +162,21 @@ pub async fn create(
         SequenceDescriptor { name: name.name.clone(), ..descriptor(edit, schema_id, TypeId::INT8, options)? };
     let id = edit.new_id().await?;
     set_owned_by(edit, id, &mut s, options).await?;
-    edit.put(id, DescriptorKind::Sequence(s)).await
+    put(edit, id, s, options).await
+}
+
+async fn put(
+    edit: &mut Editor<'_>,
+    id: u32,
+    s: SequenceDescriptor,
+    options: &SequenceOptions,
+) -> SqlResult<()> {
+    let table_id = s.owned_by_table;
+    edit.put(id, DescriptorKind::Sequence(s)).await?;
+    if options.owned_by.is_some() {
+        Box::pin(super::sequence_home::follow_owner(edit, id, table_id)).await?;
+    }
+    Ok(())
 }
 
 async fn set_owned_by(
@@ -256,7 +270,7 @@ pub async fn set_options(
         let counter = Counter { db: edit.db, sequences: session.sequences(), id, sequence: &old };
         counter.hand_over(&mut s, restart).await?;
     }
-    edit.put(id, DescriptorKind::Sequence(s)).await
+    put(edit, id, s, options).await
 }
 
 pub async fn drop_all(

@@ -77,6 +77,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             let region_type = locality::region_type(edit, &database);
             locality::resolve(&database, region_type.as_deref(), &mut table, clause, ElementState::Public)?
         };
+        Box::pin(super::sequence_home::place_new(edit, id, &table)).await?;
     }
     if let Some(call) = &create.residency {
         policy_column::residency(edit, &mut table, call)?;
@@ -209,6 +210,7 @@ pub async fn add_column(
             owner: table.owner,
             owned_by_table: table_id,
             owned_by_column: id,
+            domicile_id: super::sequence_home::domicile_id(edit, &table.locality)?,
             ..sequence::descriptor(edit, table.schema_id, def.ty.id, &options)?
         };
         let sequence_id = edit.new_id().await?;

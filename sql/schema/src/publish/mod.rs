@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! classify   whom a change concerns
+//! counters   moves the counters of sequences
 //! deferred   locks that are taken at the commit
 //! fence      keeps new users out
 //! drain      waits for the users that there are
@@ -12,6 +13,7 @@
 //! ```
 
 mod classify;
+mod counters;
 mod deferred;
 mod fence;
 mod drain;

@@ -3,7 +3,7 @@
 use super::commit::{Afterwards, Prepared};
 use super::deferred::DeferredLocks;
 use super::switch::Switch;
-use super::{classify, drain};
+use super::{classify, counters, drain};
 use crate::cache::{self, CatalogCache};
 use crate::change::{DescriptorChange, has_written};
 use crate::lease::{LOOKS_PER_TIMEOUT, Lease, Question, Use, User, Wait, Waiter, ask, promise};
@@ -131,6 +131,10 @@ impl Publisher {
             rows::write(txn, changes, version).await?;
             None
         };
+        match &fence {
+            Some(fence) => Box::pin(fence.keep_during(txn, counters::follow(txn, changes))).await?,
+            None => counters::follow(txn, changes).await?,
+        }
         rows::garbage::note(txn, changes).await?;
         let appended = cache::append(txn, changes, version).await?;
         if version.allows(Feature::ReplicatedLocks) {

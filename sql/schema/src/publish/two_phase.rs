@@ -4,7 +4,7 @@
 //! Its descriptors are intents like its rows, and the commit only has to move the catalog's counter.
 
 use super::publisher::Publisher;
-use super::{classify, drain};
+use super::{classify, counters, drain};
 use crate::cache;
 use crate::change::DescriptorChange;
 use crate::lease::{Question, Use, Wait, Waiter, prepared};
@@ -63,6 +63,7 @@ impl Publisher {
             }
 
             rows::write(txn, changes, catalog.cluster_version).await?;
+            counters::follow(txn, changes).await?;
             rows::garbage::note(txn, changes).await?;
             cache::append(txn, changes, catalog.cluster_version).await.map(drop)
         })

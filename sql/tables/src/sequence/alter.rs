@@ -11,7 +11,7 @@ use crate::snapshot::CatalogSnapshot;
 use catalog::SequenceDescriptor;
 use futures::future::BoxFuture;
 use kv::request::WaitPolicy;
-use kv::{Bytes, KvError};
+use kv::{Bytes, Key, KvError, Span};
 use parking_lot::Mutex;
 use txn::{Db, Transaction, TxnError};
 
@@ -207,6 +207,26 @@ fn check_limit(sequence: &SequenceDescriptor, last: i64) -> SqlResult<()> {
     let text = format!("RESTART value ({last}) cannot be {beyond}");
     Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
         .with_hint("Values that sessions have cached count as used. Add RESTART WITH to the statement."))
+}
+
+/// Before a commit: moves the counter of the sequence `id` to the key `to`. The caller has waited for its users. As a
+/// safeguard against duplicates, the old counter is left exhausted.
+///
+/// # Errors
+/// As writes of the transaction.
+pub async fn move_counter(txn: &Transaction, id: u32, old: &SequenceDescriptor, to: Key) -> SqlResult<()> {
+    // Settling only avoids a gap. After a restart it would wait for this transaction's own lock.
+    let from = key(id, old);
+    if !txn.may_have_written(&Span::point(from.clone())) {
+        txn.db().settle_counter(from.clone()).await?;
+    }
+
+    match txn.get_for_update(from.clone(), WaitPolicy::Block).await?.value {
+        Some(row) => txn.put(to, row).await?,
+        None => txn.delete(to).await?,
+    }
+    let end = if old.increment > 0 { old.max } else { old.min };
+    Ok(txn.put(from, Stand::After(end).row()).await?)
 }
 
 /// Before a commit: writes the restarted counters whose generations are in the transaction's `catalog`.

@@ -319,9 +319,17 @@ impl Session {
     /// Gives a sequence a block of values.
     ///
     /// # Errors
-    /// 2200H at the limit of the sequence.
-    pub(crate) async fn fetch_block(&self, id: u32) -> SqlResult<()> {
-        let sequence = self.shared.catalog().snapshot.sequence(id).map(|s| s.1.clone());
+    /// 2200H at the limit of the sequence; 40001, which asks for another attempt, if it has changed.
+    pub(crate) async fn fetch_block(&mut self, id: u32) -> SqlResult<()> {
+        // Counters move between regions while nobody uses them, and a plan does not list a sequence whose name it computes.
+        let (catalog, used) = (self.shared.catalog(), schema::Use::read(id));
+        let may_move =
+            catalog.snapshot.database_by_id(self.database_id).is_some_and(|own| !own.regions.is_empty());
+        if may_move && !self.txn.schema.has_changed(id) && !self.txn.uses.held().contains(&used) {
+            Box::pin(self.enter(&[used], &catalog.snapshot)).await?;
+        }
+
+        let sequence = catalog.snapshot.sequence(id).map(|s| s.1.clone());
         let sequence = sequence
             .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_TABLE, "the sequence does not exist"))?;
         let (shared, version) = (self.shared.clone(), self.shared.catalog().snapshot.cluster_version);
