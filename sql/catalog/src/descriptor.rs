@@ -173,6 +173,9 @@ pub struct DatabaseDescriptor {
     /// That job has put all rows in, and backups follow them (`standby`).
     #[prost(bool, tag = "642")]
     pub is_on_standby: bool,
+    /// Its advisory locks are stored in its primary domicile instead of the system domicile.
+    #[prost(bool, tag = "770")]
+    pub stores_advisory_locks: bool,
 }
 
 /// A region of a database: the domicile of rows that live there.
@@ -454,6 +457,10 @@ pub fn enum_type(id: u32, members: &[EnumMember]) -> EnumType {
 impl DatabaseDescriptor {
     pub fn region(&self, name: &str) -> Option<&DatabaseRegion> {
         self.regions.iter().find(|r| r.name == name)
+    }
+    /// The `LockTag::domicile_id` of its advisory locks.
+    pub fn advisory_domicile_id(&self) -> u32 {
+        if self.stores_advisory_locks { self.domicile_id } else { 0 }
     }
     /// Takes a region out; says whether it was there.
     pub fn drop_region(&mut self, name: &str) -> bool {

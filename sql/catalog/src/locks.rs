@@ -2,6 +2,9 @@
 
 use prost::{Enumeration, Message};
 
+/// The parameter by which ALTER DATABASE chooses where advisory locks are stored.
+pub const ADVISORY_LOCKS_SETTING: &str = "meridian.advisory_locks";
+
 /// PostgreSQL's eight modes. Advisory locks use `Share` and `Exclusive`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Enumeration)]
 #[repr(i32)]
@@ -88,11 +91,14 @@ pub struct LockTag {
     pub database_id: u32,
     #[prost(sint64, tag = 3)]
     pub key: i64,
+    /// The domicile that stores the lock; 0: the system domicile. Other values exist since release 0.10.
+    #[prost(uint32, tag = 4)]
+    pub domicile_id: u32,
 }
 
 impl LockTag {
     pub fn table(id: u32) -> LockTag {
-        LockTag { kind: LockKind::Table.into(), database_id: 0, key: id.into() }
+        LockTag { kind: LockKind::Table.into(), database_id: 0, key: id.into(), domicile_id: 0 }
     }
 
     pub fn table_id(self) -> Option<u32> {

@@ -15,6 +15,7 @@
 //! /system/21/1/ region, job id, domicile  -> Errand
 //! /system/22/1/ table id                 -> WatchedWrites
 //! /system/63/360/ kind, database, key    -> who holds and wants an advisory or table lock
+//! /domicile/63/360/ kind, database, key  -> the same for a database that stores its advisory locks itself
 //! /system/68/ JobIndex / ...             -> ended jobs, and what workers share
 //! /system/69/1/ id, version              -> what the eraser has to delete
 //! /system/69/2/ due time, span           -> a large dropped table or index that waits to be cleared

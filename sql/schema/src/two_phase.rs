@@ -89,7 +89,7 @@ fn is_temporary(descriptor: &Descriptor, catalog: &CatalogSnapshot) -> bool {
 fn moves_domiciles(change: &DescriptorChange) -> bool {
     let wanted = |database: &DatabaseDescriptor| {
         let homes = database.homes().into_iter().map(|home| database.domicile(home, 0));
-        (database.dropped, homes.collect::<Vec<_>>())
+        (database.dropped, database.stores_advisory_locks, homes.collect::<Vec<_>>())
     };
     let [before, after] = [&change.before, &change.after].map(|side| match side.as_ref()?.kind.as_ref()? {
         DescriptorKind::Database(database) => Some(wanted(database)),

@@ -2,10 +2,11 @@
 //!
 //! The session has checked the value. The isolation level has a field of its own, which release 0.6 reads too.
 
-use super::{database, isolation, role};
+use super::{advisory_locks, database, isolation, role};
 use crate::editor::Editor;
 use catalog::DescriptorKind;
 use catalog::descriptor::StoredSetting;
+use catalog::locks::ADVISORY_LOCKS_SETTING;
 use planner::parse::ddl::SetValue;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -73,6 +74,11 @@ pub async fn set_of_database(edit: &mut Editor<'_>, name: &str, change: &Change<
     let (id, old) = edit.snapshot().database(name).ok_or_else(|| database::undefined(name))?;
     let mut new = (**old).clone();
     change.apply(edit, &mut new.settings, 0)?;
+    if change.concerns(ADVISORY_LOCKS_SETTING) {
+        let stored = new.settings.iter().find(|own| own.name.eq_ignore_ascii_case(ADVISORY_LOCKS_SETTING));
+        let value = stored.map(|own| own.value.clone());
+        Box::pin(advisory_locks::place(edit, id, &mut new, value.as_deref())).await?;
+    }
     edit.put(id, DescriptorKind::Database(new)).await
 }
 

@@ -13,7 +13,7 @@ use kv::{Bytes, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
 use runtime::beat;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use tables::activity::{Backend, Survey};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -233,7 +233,7 @@ impl Lease {
 
     /// Marks the tables that were locked before this router joined.
     async fn load_marks(&self) -> SqlResult<()> {
-        for queue in lock_rows::find(&self.db, LockKind::Table, |_| true).await? {
+        for queue in lock_rows::find(&self.db, 0, LockKind::Table, |_| true).await? {
             if let Some(table_id) = queue.tag.table_id() {
                 self.state.lock().registry.marks.add(Mark { table_id, modes: queue.modes() });
             }
@@ -386,11 +386,26 @@ impl Lease {
         for table_id in marked {
             self.check_mark(table_id).await?;
         }
-        if members.iter().min() == Some(&self.me) {
-            lock_rows::sweep(&self.db, members).await
-        } else {
-            Ok(())
+        if members.iter().min() != Some(&self.me) {
+            return Ok(());
         }
+
+        let mut domicile_ids = BTreeSet::from([0]);
+        if let Some(catalog) = self.cache.current() {
+            domicile_ids.extend(catalog.databases().map(|(_, database)| database.advisory_domicile_id()));
+        }
+        // A region that is down must not keep the others from being swept.
+        let mut outcome = Ok(());
+        for domicile_id in domicile_ids {
+            let swept = lock_rows::sweep(&self.db, domicile_id, members).await;
+            outcome = outcome.and(swept);
+        }
+        outcome
+    }
+
+    /// The `LockTag::domicile_id` of a database's advisory locks, by the newest committed catalog that this router knows.
+    pub fn advisory_domicile_id(&self, database_id: u32) -> Option<u32> {
+        Some(self.cache.current()?.database_by_id(database_id)?.advisory_domicile_id())
     }
 
     async fn poll_forever(&self, poll: Duration) {

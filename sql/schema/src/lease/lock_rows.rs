@@ -1,4 +1,6 @@
-//! Advisory and table locks as they are stored: a row in the system domicile for each lock that somebody holds or wants.
+//! Advisory and table locks as they are stored: a row for each lock that somebody holds or wants.
+//!
+//! The rows are in the system domicile, unless a database stores its advisory locks itself (`ddl::advisory_locks`).
 //!
 //! A claim counts for as long as its router is on the roster. So it needs no renewal of its own, and outlives any leaseholder.
 //! That of a prepared transaction counts until this one has ended.
@@ -19,14 +21,16 @@ const PAGE_ROWS: u64 = 1_000;
 /// A change without a read commits within this time or never.
 const UNREAD_WITHIN_NS: u64 = 2_000_000_000;
 
-fn prefix(kind: LockKind) -> Vec<u8> {
-    let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_ROSTER, INDEX_LOCKS);
+/// `domicile_id`: as in `LockTag`, here and below.
+fn prefix(domicile_id: u32, kind: LockKind) -> Vec<u8> {
+    let domicile = if domicile_id == 0 { DomicileId::SYSTEM } else { DomicileId(domicile_id) };
+    let mut out = key::index_prefix(domicile, TABLE_ROSTER, INDEX_LOCKS);
     encoding::put_u32(&mut out, kind as u32);
     out
 }
 
 fn key_of(tag: LockTag) -> Key {
-    let mut out = prefix(tag.kind());
+    let mut out = prefix(tag.domicile_id, tag.kind());
     encoding::put_u32(&mut out, tag.database_id);
     encoding::put_u64(&mut out, tag.key.cast_unsigned());
     out.into()
@@ -45,8 +49,13 @@ pub async fn read(db: &Db, tag: LockTag) -> SqlResult<Queue> {
 }
 
 /// The locks of a kind for which `is_wanted` holds.
-pub async fn find(db: &Db, kind: LockKind, is_wanted: impl Fn(&Queue) -> bool) -> SqlResult<Vec<Queue>> {
-    let (mut found, mut rest) = (Vec::new(), Some(Span::prefix(&prefix(kind))));
+pub async fn find(
+    db: &Db,
+    domicile_id: u32,
+    kind: LockKind,
+    is_wanted: impl Fn(&Queue) -> bool,
+) -> SqlResult<Vec<Queue>> {
+    let (mut found, mut rest) = (Vec::new(), Some(Span::prefix(&prefix(domicile_id, kind))));
     while let Some(span) = rest {
         let page = db.scan(span, ScanOptions { keys_max: PAGE_ROWS, ..Default::default() }).await?;
         for row in page.rows {
@@ -55,6 +64,23 @@ pub async fn find(db: &Db, kind: LockKind, is_wanted: impl Fn(&Queue) -> bool) -
         rest = page.resume;
     }
     Ok(found)
+}
+
+/// Whether anybody holds or wants an advisory lock of a database. The commit of `txn` proves the answer.
+pub async fn has_advisory(txn: &Transaction, domicile_id: u32, database_id: u32) -> SqlResult<bool> {
+    for kind in [LockKind::Bigint, LockKind::Pair] {
+        let mut start = prefix(domicile_id, kind);
+        encoding::put_u32(&mut start, database_id);
+        let mut rest = Some(Span::prefix(&start));
+        while let Some(span) = rest {
+            let page = txn.scan(span, ScanOptions { keys_max: 1, ..Default::default() }).await?;
+            if !page.rows.is_empty() {
+                return Ok(true);
+            }
+            rest = page.resume;
+        }
+    }
+    Ok(false)
 }
 
 /// Whether a row is written although the change has left it as it was.
@@ -152,13 +178,13 @@ pub async fn change_if(
 }
 
 /// Drops the claims of routers that are gone, from locks that nobody asks for. `members`: the roster of a moment ago.
-pub async fn sweep(db: &Db, members: &[Member]) -> SqlResult<()> {
+pub async fn sweep(db: &Db, domicile_id: u32, members: &[Member]) -> SqlResult<()> {
     let strangers = |queue: &Queue| -> Vec<Member> {
         let named: BTreeSet<_> = queue.claims.iter().map(|claim| claim.owner.member).collect();
         named.into_iter().filter(|member| !members.contains(member)).collect()
     };
     for kind in [LockKind::Table, LockKind::Bigint, LockKind::Pair] {
-        for queue in find(db, kind, |queue| !strangers(queue).is_empty()).await? {
+        for queue in find(db, domicile_id, kind, |queue| !strangers(queue).is_empty()).await? {
             let mut suspects = strangers(&queue);
             let live = prepared_owner::live_among(db, &suspects).await?;
             suspects.retain(|member| !live.contains(member));

@@ -70,8 +70,9 @@ impl Locker {
                 }
             }
 
-            // The last holder may have been a prepared transaction that has changed the table.
-            if want.tag.table_id().is_some() {
+            // The last holder may have been a prepared transaction that has changed the table. A change of the database may have moved
+            // its advisory locks.
+            if want.tag.table_id().is_some() || self.lease.fenced_ids().contains(&want.tag.database_id) {
                 Box::pin(self.lease.cache.refresh()).await?;
             }
 
@@ -89,7 +90,8 @@ impl Locker {
         Box::pin(async move {
             let claim = Claim { owner: self.owner, held: 0, wanted: want.mode.bit(), used: 0 };
             let is_alike = |queue: &Queue| queue.tag.database_id == want.tag.database_id;
-            let queues = lock_rows::find(&self.lease.db, want.tag.kind(), is_alike).await?;
+            let queues =
+                lock_rows::find(&self.lease.db, want.tag.domicile_id, want.tag.kind(), is_alike).await?;
 
             let members: BTreeSet<Member> = queues
                 .iter()

@@ -252,7 +252,11 @@ impl Locker {
         let _writing = self.writing.lock().await;
         let tags: Vec<LockTag> = {
             let stale = &mut self.state.lock().stale;
-            std::iter::from_fn(|| stale.pop_first()).take(RELEASED_TOGETHER_MAX).collect()
+            // Table locks come first, and their release must not depend on the region that stores the advisory locks.
+            let domicile_id = stale.first().map(|tag| tag.domicile_id);
+            let together = stale.iter().take_while(|tag| Some(tag.domicile_id) == domicile_id);
+            let count = together.take(RELEASED_TOGETHER_MAX).count();
+            std::iter::from_fn(|| stale.pop_first()).take(count).collect()
         };
         if tags.is_empty() {
             return Ok(0);

@@ -30,7 +30,7 @@ mod registry;
 pub(crate) mod roster;
 mod queue;
 mod prepared_owner;
-mod lock_rows;
+pub(crate) mod lock_rows;
 pub(crate) mod promise;
 mod mailbox;
 mod holder;

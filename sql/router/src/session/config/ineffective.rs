@@ -12,6 +12,11 @@ const SAFEGUARD_EXTENSIONS: [&str; 7] =
 
 /// Returns the warning for setting `name` to `value`, if it deserves one.
 pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
+    if name.eq_ignore_ascii_case(catalog::locks::ADVISORY_LOCKS_SETTING) {
+        let text = format!("\"{name}\" has no effect on a session, role or function");
+        return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Use ALTER DATABASE ... SET."));
+    }
+
     let prefix = name.split_once('.').map_or("", |(prefix, _)| prefix);
     if prefix.eq_ignore_ascii_case("meridian") && parameter::find(name).is_none() {
         let text = format!("\"{name}\" is no parameter of Meridian, and has no effect on it");

@@ -52,6 +52,11 @@ impl Session {
     pub(crate) fn with_checked_setting(&mut self, ddl: &Ddl) -> SqlResult<Ddl> {
         let mut checked = ddl.clone();
         match &mut checked {
+            // This option of the database is no parameter of its sessions, and the schema change checks its value.
+            Ddl::AlterRoleSet { name: None, variable, value, .. }
+            | Ddl::AlterDatabaseSet { variable, value, .. }
+                if variable.eq_ignore_ascii_case(catalog::locks::ADVISORY_LOCKS_SETTING)
+                    && !matches!(value, Some(SetValue::Current)) => {}
             Ddl::AlterRoleSet { variable, value, .. } | Ddl::AlterDatabaseSet { variable, value, .. } => {
                 self.check_setting(variable, value)?;
             }

@@ -29,6 +29,8 @@ const ATTEMPTS_FOR_HOLDERS_MAX: u32 = 8;
 #[derive(Default)]
 pub(crate) struct Locks {
     pub counts: LockCounts,
+    /// The `LockTag::domicile_id` of its advisory locks. The database cannot change it while the session has one.
+    domicile_id: u32,
     /// While the session has or wants a lock, with the task that ends the session when they are lost.
     locker: Option<(Arc<Locker>, AbortOnDropHandle<()>)>,
 }
@@ -70,7 +72,13 @@ impl Drop for Locks {
 impl SessionShared {
     fn lock_named(&self, named: AdvisoryLock) -> Lock {
         let kind = if named.is_pair { LockKind::Pair } else { LockKind::Bigint };
-        let tag = LockTag { kind: kind.into(), database_id: self.catalog().database_id, key: named.key };
+        let domicile_id = self.locks.lock().domicile_id;
+        let tag = LockTag {
+            kind: kind.into(),
+            database_id: self.catalog().database_id,
+            key: named.key,
+            domicile_id,
+        };
         (tag, if named.is_shared { LockMode::Share } else { LockMode::Exclusive })
     }
 
@@ -103,6 +111,7 @@ impl Session {
     /// 55P03, 40P01, 53200; 55000 until the upgrade is finished.
     pub(crate) async fn take_advisory(&mut self, named: AdvisoryLock, patience: Patience) -> SqlResult<()> {
         self.shared.catalog().snapshot.cluster_version.require(Feature::AdvisoryLocks)?;
+        self.follow_advisory_domicile();
         let lock = self.shared.lock_named(named);
         self.shared.locks.lock().counts.has_asked = true;
         if self.take_lock(lock, Patience::GiveUp).await? {
@@ -123,6 +132,14 @@ impl Session {
         }
 
         self.wait_for_advisory(lock).await
+    }
+
+    /// If the locks have moved during a request, the resumed expression does not find the lock that was granted, and asks again.
+    fn follow_advisory_domicile(&self) {
+        let lease = self.services.catalog.lease();
+        if let Some(id) = lease.and_then(|lease| lease.advisory_domicile_id(self.database_id)) {
+            self.shared.locks.lock().domicile_id = id;
+        }
     }
 
     async fn wait_for_advisory(&self, lock: Lock) -> SqlResult<()> {
@@ -196,6 +213,7 @@ impl Session {
         let is_granted = self.patiently(patience, asking).await?;
         if is_granted {
             self.shared.locks.lock().counts.add(lock);
+            self.follow_advisory_domicile();
         }
         Ok(is_granted)
     }
