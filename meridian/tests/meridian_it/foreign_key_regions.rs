@@ -126,6 +126,37 @@ async fn parents_are_found_at_home_and_children_are_changed_in_their_region() {
     assert_eq!(rows(&us, "select plan from notes").await, "NULL");
 }
 
+/// The simulator counts the round trips of other everyday work (`schema_it::everyday_trips`), but cannot run DataFusion.
+#[tokio::test(flavor = "multi_thread")]
+async fn joins_to_parents_and_other_local_queries_ask_no_other_region() {
+    let (_demo, [_, us, _]) = shop("default").await;
+    let tables = format!(
+        "create table plans (id int primary key, name text) locality global;
+         create table people (id int primary key, plan int references plans) {BY_ROW};
+         create table rides (id int primary key, person int references people) {BY_ROW}"
+    );
+    run(&us, &tables).await;
+    run(&us, "insert into plans values (1, 'a'); insert into people values (1, 1); insert into rides values (1, 1)").await;
+
+    // The tables must be older than the stale read.
+    let stale = "select count(*) from people as of system time follower_read_timestamp()";
+    for _ in 0..ATTEMPTS_MAX {
+        if us.batch_execute(stale).await.is_ok() {
+            break;
+        }
+        tokio::time::sleep(BETWEEN_ATTEMPTS).await;
+    }
+    for sql in [
+        "select * from rides r join people p on p.id = r.person where r.id = 1",
+        "select * from people limit 1",
+        "select exists (select 1 from people where id = 1)",
+        "select * from people p join plans l on l.id = p.plan where p.id = 1",
+        stale,
+    ] {
+        stays_at_home(&us, sql).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn checks_come_in_the_same_order_wherever_the_rows_lie() {
     for placement in ["restricted", "default"] {

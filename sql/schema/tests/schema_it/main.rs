@@ -43,6 +43,8 @@ mod exported;
 mod listening;
 mod listening_faults;
 mod round_trips;
+mod everyday_trips;
+mod regional_state;
 mod index_lookups;
 mod work_counts;
 mod lone_updates;
