@@ -101,12 +101,9 @@ class Client:
         return self.run("WITH gone AS (DELETE FROM child WHERE k > 0 RETURNING k) SELECT array_agg(k ORDER BY k) FROM gone")
 
     def await_wait_of(self, other: "Client") -> None:
-        """Asks until it sees the wait twice in a row, because a shared call also waits for a moment."""
-        deadline, seen = time.monotonic() + WAIT_SECONDS_MAX, 0
-        while seen < 2:
+        deadline = time.monotonic() + WAIT_SECONDS_MAX
+        while not self.run(f"SELECT cardinality(pg_blocking_pids({other.connection.info.backend_pid})) > 0"):
             check("a wait in time", time.monotonic() < deadline, True)
-            is_waiting = self.run(f"SELECT cardinality(pg_blocking_pids({other.connection.info.backend_pid})) > 0")
-            seen = seen + 1 if is_waiting else 0
 
 
 def the_first_failure_counts(a: Client, _: Client) -> None:
@@ -177,10 +174,12 @@ def a_rival_delays_only_the_statement_that_meets_it(a: Client, b: Client) -> Non
     a.expect("a timeout at a parent", batch(21, (22, 2), 0) + SYNC, "bcb[55P03]I")
     a.run("RESET lock_timeout")
 
-    a.send(batch(31, 3, 32) + SYNC)
-    b.await_wait_of(a)
-    a.connection.cancel()
-    a.expect("a cancel request", b"", "bcb[57014]I")
+    # The shared call also meets the rival, for a moment. No wait may show until the first statement is complete.
+    for key in range(100, 110):
+        a.send(batch(key, 3, 32) + SYNC)
+        b.await_wait_of(a)
+        a.connection.cancel()
+        a.expect("a cancel request", b"", "bcb[57014]I")
 
     # The rival would deadlock if the pipeline had locked a later key.
     a.send(batch(41, 3, 42) + SYNC)

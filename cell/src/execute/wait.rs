@@ -19,7 +19,7 @@ use kv::{
     Key, KvError, Request, Span, Timestamp, TxnId, TxnStatus,
     error::{Deadlock, LockConflict, Message},
     reply::TxnReply,
-    request::{PushKind, WaitPolicy},
+    request::{LOCK_ATTEMPT_MS, PushKind, WaitPolicy},
 };
 use runtime::watch::{self, Kind, Subject};
 use std::{sync::Arc, time::Duration};
@@ -118,7 +118,10 @@ impl super::Executor {
         let (range, waiter) = (self.replica.descriptor().id(), passage.asker.txn);
         let _span = runtime::trace::span("lock wait");
         let watched = watch::begin(Kind::Lock, Subject::Lock { range, waiter, holder: None });
-        watched.describe_by(place.describer(BLOCKERS_MAX));
+        if header.lock_timeout_ms != LOCK_ATTEMPT_MS {
+            watched.describe_by(place.describer(BLOCKERS_MAX));
+        }
+
         loop {
             let now = Instant::now();
             let holder = match place.look() {

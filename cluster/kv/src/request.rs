@@ -15,6 +15,10 @@ use crate::{
     wishes::{ColumnarWish, TenantWish},
 };
 
+/// The lock timeout of a batch that gives up at the first rival. Such an attempt is not reported as a lock wait.
+/// [`WaitPolicy::Error`] would first wait for the clean-ups of other transactions.
+pub const LOCK_ATTEMPT_MS: u64 = 1;
+
 /// What a request does when it meets a lock of another transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]

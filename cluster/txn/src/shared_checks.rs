@@ -14,12 +14,9 @@ use crate::{
 use kv::{
     Bytes, Key, KvError, Reply, Request, key,
     mvcc::LockStrength,
-    request::{Get, Presence, PresenceKind, WaitPolicy},
+    request::{Get, LOCK_ATTEMPT_MS, Presence, PresenceKind, WaitPolicy},
 };
 use std::sync::Arc;
-
-/// How long a shared batch waits for a lock. `WaitPolicy::Error` would first wait for the clean-ups of other transactions.
-const SHARED_WAIT_MS: u64 = 1;
 
 impl Transaction {
     /// Tries to end the statement and to hold `parents` as `Hold::Lock` does, in one batch. After `false` the caller must do both
@@ -133,7 +130,7 @@ impl Coordinator {
 
         let (asked, mut found) = (requests.len(), Vec::new());
         if asked > 0 {
-            let lock_timeout_ms = Some(SHARED_WAIT_MS);
+            let lock_timeout_ms = Some(LOCK_ATTEMPT_MS);
             let limits = BatchLimits { values: Values::None, lock_timeout_ms, ..BatchLimits::default() };
             for union in self.read(requests, limits, true, WaitPolicy::Block, view).await?.replies {
                 if let Some(Reply::Get(got)) = union.reply {
