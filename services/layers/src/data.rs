@@ -82,7 +82,7 @@ pub(crate) fn encode(series: &Series, domicile_id: u32, mut versions: Vec<Versio
     versions.sort_unstable_by(|a, b| a.key.cmp(&b.key).then(a.at.cmp(&b.at)));
     versions.dedup_by(|a, b| a.at == b.at && a.key == b.key);
 
-    let mut builder = Builder::new(Content::Data, domicile_id, &series.keys, &*series.entropy);
+    let mut builder = Builder::new(series.format, Content::Data, domicile_id, &series.keys, &*series.entropy);
     let (mut index, mut block, mut block_start) = (Index::default(), Vec::new(), 0);
     for (position, version) in versions.iter().enumerate() {
         Entry { key: &version.key, at: version.at, value: version.value.as_deref() }.append_to(&mut block);

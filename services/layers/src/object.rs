@@ -18,7 +18,7 @@ use runtime::Entropy;
 use zstd::bulk::{Compressor, Decompressor};
 
 const MAGIC: &[u8; 4] = b"MRDB";
-const FORMAT: u8 = 1;
+const FORMAT_MAX: u8 = Format::WithSuperRegions as u8;
 const CIPHER_NONE: u8 = 0;
 const CIPHER_AES_256_GCM: u8 = 1;
 pub(crate) const HEADER_BYTES: usize = 36;
@@ -30,6 +30,14 @@ const FRAME_BYTES_MAX: usize = kv::VALUE_BYTES_MAX + (16 << 20);
 pub const OBJECT_BYTES_MAX: usize = FRAME_BYTES_MAX + (16 << 20);
 /// Plain bytes of a root, a manifest or an index at most.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 16 << 20;
+
+/// Both formats have the same layout. The number only tells which releases may read an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Original = 1,
+    /// Release 0.9 refuses this format. It would ignore the super regions, and restore their rows in all regions.
+    WithSuperRegions = 2,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
@@ -65,13 +73,13 @@ impl Header {
         let key_id = u64::from_be_bytes(self.0[12..20].try_into().expect("8 bytes by the range"));
         match (self.0[4], self.0[6]) {
             // Otherwise, whoever can write to the bucket could replace an encrypted backup by one of their own.
-            (FORMAT, CIPHER_NONE) if keys.for_writing().is_some() => Err(Flaw::NotEncrypted),
-            (FORMAT, CIPHER_NONE) => Ok(None),
-            (FORMAT, CIPHER_AES_256_GCM) => match keys.find(key_id) {
+            (1..=FORMAT_MAX, CIPHER_NONE) if keys.for_writing().is_some() => Err(Flaw::NotEncrypted),
+            (1..=FORMAT_MAX, CIPHER_NONE) => Ok(None),
+            (1..=FORMAT_MAX, CIPHER_AES_256_GCM) => match keys.find(key_id) {
                 Some(key) => Ok(Some(key.of_object(domicile_id, &self.0[20..]))),
                 None => Err(Flaw::WrongKey(key_id)),
             },
-            (format, _) if format > FORMAT => Err(Flaw::LaterFormat(format)),
+            (format, _) if format > FORMAT_MAX => Err(Flaw::LaterFormat(format)),
             _ => Err(Flaw::Damaged("its header names no known format")),
         }
     }
@@ -120,12 +128,18 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
-    pub(crate) fn new(content: Content, domicile_id: u32, keys: &Keys, entropy: &dyn Entropy) -> Builder {
+    pub(crate) fn new(
+        format: Format,
+        content: Content,
+        domicile_id: u32,
+        keys: &Keys,
+        entropy: &dyn Entropy,
+    ) -> Builder {
         let key = keys.for_writing();
         let cipher_id = if key.is_some() { CIPHER_AES_256_GCM } else { CIPHER_NONE };
         let mut header = [0; HEADER_BYTES];
         header[..4].copy_from_slice(MAGIC);
-        header[4..7].copy_from_slice(&[FORMAT, content as u8, cipher_id]);
+        header[4..7].copy_from_slice(&[format as u8, content as u8, cipher_id]);
         header[8..12].copy_from_slice(&domicile_id.to_be_bytes());
         header[12..20].copy_from_slice(&key.map_or(0, |key| key.id).to_be_bytes());
         entropy.fill(&mut header[20..]);

@@ -4,7 +4,7 @@ use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::keys::Keys;
 use crate::location::Location;
-use crate::object::{self, Builder, Content, MESSAGE_BYTES_MAX};
+use crate::object::{self, Builder, Content, Format, MESSAGE_BYTES_MAX};
 use futures::future::BoxFuture;
 use kv::Bytes;
 use runtime::Entropy;
@@ -76,7 +76,14 @@ impl Repository {
             return Err(Error::BadLocation { problem });
         }
         let Repository { bucket, keys } = self.clone();
-        Ok(Series { bucket, keys, name: name.into(), entropy, sizes: Sizes::default() })
+        Ok(Series {
+            bucket,
+            keys,
+            name: name.into(),
+            entropy,
+            sizes: Sizes::default(),
+            format: Format::Original,
+        })
     }
 }
 
@@ -120,6 +127,7 @@ pub struct Series {
     name: Arc<str>,
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) sizes: Sizes,
+    pub(crate) format: Format,
 }
 
 impl Series {
@@ -132,6 +140,11 @@ impl Series {
     pub fn with_sizes(self, sizes: Sizes) -> Series {
         assert!(sizes.file_bytes <= Sizes::default().file_bytes);
         Series { sizes, ..self }
+    }
+
+    /// Sets the format of the objects that are written. Every format is read.
+    pub fn with_format(self, format: Format) -> Series {
+        Series { format, ..self }
     }
 
     pub(crate) fn folder(&self, folder: &str) -> String {
@@ -149,9 +162,9 @@ impl Series {
             return Err(Error::TooLarge { what, size: plain.len(), size_max: MESSAGE_BYTES_MAX });
         }
 
-        let (keys, entropy) = (self.keys.clone(), self.entropy.clone());
+        let (format, keys, entropy) = (self.format, self.keys.clone(), self.entropy.clone());
         let pack = move || {
-            let mut builder = Builder::new(content, domicile_id, &keys, &*entropy);
+            let mut builder = Builder::new(format, content, domicile_id, &keys, &*entropy);
             builder.frame(&plain);
             builder.finish()
         };
