@@ -19,13 +19,13 @@ async fn status(admin: &Client, columns: &str) -> String {
 }
 
 /// The log takes seconds, so this polls slowly.
-async fn until_status(admin: &Client, condition: &str) {
+pub async fn until_status(admin: &Client, condition: &str) {
     let shown = format!("case when {condition} then 'reached' else s::text end");
     until(admin, &format!("select {shown} from pg_sleep(0.2), meridian_catalog.backup_status s"), "reached")
         .await;
 }
 
-async fn now(client: &Client) -> String {
+pub async fn now(client: &Client) -> String {
     rows(client, "select clock_timestamp()").await
 }
 

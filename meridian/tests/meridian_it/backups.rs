@@ -32,16 +32,22 @@ pub async fn add_site(client: &Client, region: &str, folder: &Path) {
     run(client, &format!("create backup location vault {whose} at 'file://{}'", folder.display())).await;
 }
 
-pub fn data_files(folder: &Path) -> Vec<PathBuf> {
+pub fn all_files(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(folder).expect("a folder") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
-            files.extend(data_files(&path));
-        } else if path.extension().is_some_and(|extension| extension == "data") {
+            files.extend(all_files(&path));
+        } else {
             files.push(path);
         }
     }
+    files
+}
+
+pub fn data_files(folder: &Path) -> Vec<PathBuf> {
+    let mut files = all_files(folder);
+    files.retain(|path| path.extension().is_some_and(|extension| extension == "data"));
     files
 }
 

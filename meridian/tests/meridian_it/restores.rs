@@ -6,22 +6,22 @@ use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
 use tokio_postgres::Client;
 
-const BACKUP: &str = "backup database shop into location vault";
+pub const BACKUP: &str = "backup database shop into location vault";
 
-fn restore(tables: &str, options: &str) -> String {
+pub fn restore(tables: &str, options: &str) -> String {
     let tables = if tables.is_empty() { String::new() } else { format!("tables ({tables})") };
     format!("restore database shop {tables} from location vault with {options}")
 }
 
 /// Runs a statement whose answer must contain all these texts.
-async fn reports(client: &Client, sql: &str, texts: &[&str]) {
+pub async fn reports(client: &Client, sql: &str, texts: &[&str]) {
     let answer = rows(client, sql).await;
     for text in texts {
         assert!(answer.contains(text), "{sql} does not report {text}: {answer}");
     }
 }
 
-async fn shop(demo: &Demo, clauses: &str) -> (Client, Client) {
+pub async fn shop(demo: &Demo, clauses: &str) -> (Client, Client) {
     let admin = session(demo, 0, "app").await.0;
     run(&admin, &format!("create database shop {clauses}")).await;
     (admin, session(demo, 0, "shop").await.0)

@@ -2,7 +2,7 @@
 
 use super::ast::{Expr, StatementKind};
 use super::ddl::Session;
-use super::ddl::backup::{BackupStatement, IfTaken, Options, Scope};
+use super::ddl::backup::{BackupStatement, IfTaken, Options, Scope, SiteClause};
 use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -15,7 +15,10 @@ const FORMS: [(&[&str], &str); 8] = [
     (&["show", "backups"], "SHOW BACKUPS IN LOCATION name"),
     (&["show", "backup", "events"], "SHOW BACKUP EVENTS FOR { DATABASE name | CLUSTER } IN LOCATION name"),
     (&["drop", "backup", "series"], "DROP BACKUP SERIES [ IF EXISTS ] 'name' IN LOCATION name"),
-    (&["create", "backup", "location"], "CREATE BACKUP LOCATION name [ FOR REGION \"name\" ] AT 'url'"),
+    (
+        &["create", "backup", "location"],
+        "CREATE BACKUP LOCATION name [ FOR [ SUPER ] REGION \"name\" ] AT 'url'",
+    ),
     (
         &["create", "backup", "schedule"],
         "CREATE BACKUP SCHEDULE name FOR { DATABASE name | CLUSTER } INTO LOCATION name",
@@ -110,10 +113,15 @@ impl Parser<'_> {
             return Ok(BackupStatement::CreateSchedule { name, scope, location, options, if_taken });
         }
 
-        let region = self.region_of_site()?.unwrap_or_default();
+        let mut site = self.site_clause()?.unwrap_or(SiteClause::Default);
+        if let SiteClause::SuperRegion { members, .. } = &mut site
+            && self.eat("values")
+        {
+            *members = self.comma_list(Self::region_of_site)?;
+        }
         self.expect("at")?;
         let (url, options) = (self.string()?, self.backup_options()?);
-        Ok(BackupStatement::CreateLocation { name, region, url, options, if_taken })
+        Ok(BackupStatement::CreateLocation { name, site, url, options, if_taken })
     }
 
     fn drop_backup_object(&mut self) -> Result<BackupStatement> {
@@ -129,21 +137,26 @@ impl Parser<'_> {
 
         self.expect("location")?;
         let (if_exists, name) = (self.eat_if_exists(), self.name()?);
-        Ok(BackupStatement::DropLocation { name, region: self.region_of_site()?, if_exists })
+        Ok(BackupStatement::DropLocation { name, site: self.site_clause()?, if_exists })
     }
 
-    /// Empty for `FOR DEFAULT`.
-    fn region_of_site(&mut self) -> Result<Option<String>> {
-        if self.eat_all(&["for", "default"]) {
-            return Ok(Some(String::new()));
-        }
-        if !self.eat_all(&["for", "region"]) {
-            return Ok(None);
-        }
+    fn site_clause(&mut self) -> Result<Option<SiteClause>> {
+        Ok(if self.eat_all(&["for", "default"]) {
+            Some(SiteClause::Default)
+        } else if self.eat_all(&["for", "region"]) {
+            Some(SiteClause::Region(self.region_of_site()?))
+        } else if self.eat_all(&["for", "super", "region"]) {
+            Some(SiteClause::SuperRegion { name: self.region_of_site()?, members: Vec::new() })
+        } else {
+            None
+        })
+    }
+
+    fn region_of_site(&mut self) -> Result<String> {
         match self.peek() {
             Tok::String(name) if name.is_empty() => self.unexpected(),
-            Tok::String(_) => self.string().map(Some),
-            _ => self.name().map(Some),
+            Tok::String(_) => self.string(),
+            _ => self.name(),
         }
     }
 
@@ -195,7 +208,7 @@ impl Parser<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{BackupStatement, IfTaken, Scope, Session};
+    use super::{BackupStatement, IfTaken, Scope, Session, SiteClause};
     use crate::parse::ast::StatementKind;
 
     /// The statement, and whether it names a time.
@@ -224,7 +237,7 @@ mod tests {
     fn a_site_names_its_region_either_way() {
         let wanted = BackupStatement::CreateLocation {
             name: "main".into(),
-            region: "eu-west".into(),
+            site: SiteClause::Region("eu-west".into()),
             url: "file:///b".into(),
             options: Vec::new(),
             if_taken: IfTaken::Replace,
@@ -254,6 +267,9 @@ mod tests {
     fn malformed_statements_are_refused() {
         for sql in [
             "BACKUP DATABASE shop",
+            "CREATE BACKUP LOCATION main FOR REGION a VALUES b AT 'file:///b'",
+            "CREATE BACKUP LOCATION main FOR SUPER REGION eu VALUES a, '' AT 'file:///b'",
+            "DROP BACKUP LOCATION main FOR SUPER REGION eu VALUES a",
             "BACKUP CLUSTER INTO LOCATION main WITH detached, detached",
             "BACKUP CLUSTER INTO LOCATION main WITH label =",
             "RESTORE CLUSTER TABLES (a) FROM LOCATION main",

@@ -19,7 +19,7 @@ pub struct Chain {
     pub at: Timestamp,
     /// Metadata of the newest backup.
     pub about: About,
-    /// The moment of the full backup at its start, by the region of each site that has the chain.
+    /// The moment of the full backup at its start, by the id of each site that has the chain.
     pub full_backups: BTreeMap<String, Timestamp>,
     /// The oldest restorable moment of the whole series.
     pub first_restorable: Timestamp,
@@ -51,7 +51,7 @@ impl Chain {
 
     /// Whether a step with this metadata finds its base in every site.
     pub fn is_continued_by(&self, about: &About, sites: &[Site]) -> bool {
-        about.continues(&self.about) && sites.iter().all(|site| self.full_backups.contains_key(&site.region))
+        about.continues(&self.about) && sites.iter().all(|site| self.full_backups.contains_key(&site.id()))
     }
 }
 
@@ -76,7 +76,7 @@ fn judge(found: Vec<(&Site, Found)>, at: Timestamp) -> Inspected {
         later.all(|(site, _)| own.first_about.as_ref().is_some_and(|about| !about.needs(site)))
     };
     let first = having.iter().map(|(_, own)| own).filter(is_complete).map(|own| own.first).min();
-    let full_backups = having.iter().map(|(site, own)| (site.region.clone(), own.full)).collect();
+    let full_backups = having.iter().map(|(site, own)| (site.id(), own.full)).collect();
     Ok(Chain { at, about: about.clone(), full_backups, first_restorable: first.unwrap_or(at) })
 }
 

@@ -97,9 +97,9 @@ impl Context {
     /// The site is that of another region. Its rows must not pass through this router.
     pub async fn open(&self, site: &Site) -> SqlResult<Repository> {
         assert!(
-            site.region.is_empty() || site.region == self.region,
+            site.regions().is_empty() || site.has_region(&self.region),
             "a router opens the site of {}",
-            site.region
+            site.id()
         );
         let location = location_of(site)?;
         self.connector.open(&location).await.map_err(of_bucket)

@@ -2,13 +2,14 @@
 
 use crate::context::{Context, location_of};
 use crate::failure::invalid;
-use crate::placement::{site_name, site_of};
+use crate::placement::{area_name, site_name, site_of};
 use crate::records::{self, Subject, no_location};
 use crate::submit::new_job;
 use catalog::backup::{BackupIndex, Schedule, Site, Status, Turns, Work, WorkKind};
 use catalog::job::Job;
+use catalog::{DatabaseDescriptor, Feature};
 use kv::Timestamp;
-use planner::parse::ddl::backup::IfTaken;
+use planner::parse::ddl::backup::{IfTaken, SiteClause};
 use prost::Message;
 use schema::DdlSession;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -45,17 +46,38 @@ async fn schedules_in(txn: &Transaction) -> SqlResult<Vec<Schedule>> {
     Ok(rows.into_iter().map(|(_, schedule)| schedule).collect())
 }
 
-pub async fn create_location(cx: &Context, site: Site, if_taken: IfTaken) -> SqlResult<Notice> {
+/// The site that a statement names, without its bucket.
+pub fn named_site(location: &str, clause: &SiteClause) -> Site {
+    let site = Site { location: location.to_owned(), ..Default::default() };
+    match clause.clone() {
+        SiteClause::Default => site,
+        SiteClause::Region(region) => Site { region, ..site },
+        SiteClause::SuperRegion { name, mut members } => {
+            members.sort();
+            members.dedup();
+            Site { super_region: Some(name), members, ..site }
+        }
+    }
+}
+
+pub async fn create_location(cx: &Context, mut site: Site, if_taken: IfTaken) -> SqlResult<Notice> {
     location_of(&site)?;
-    if !site.region.is_empty() {
-        let regions = cx.domiciles.premises().await?.regions;
-        if !regions.contains(&site.region) {
-            let hint = format!("Regions with cells: {}.", Vec::from_iter(regions).join(", "));
-            return Err(SqlError::new(
-                SqlState::UNDEFINED_OBJECT,
-                format!("region \"{}\" has no cells", site.region),
-            )
-            .with_hint(hint));
+    let mut databases = Vec::new();
+    if let Some(name) = &site.super_region {
+        // Release 0.9 would take it for the default site.
+        schema::cluster_version(&cx.db)
+            .await?
+            .require(Feature::Of0_10("a backup site for a super region"))?;
+        databases = schema::domiciles::databases(&cx.db).await?;
+        if site.members.is_empty() {
+            site.members = members_of(&databases, name)?;
+        }
+    }
+
+    // A member may be down, so it is enough that a database has it.
+    for region in site.regions() {
+        if databases.iter().all(|database| database.region(region).is_none()) {
+            require_cells(cx, region).await?;
         }
     }
 
@@ -63,49 +85,70 @@ pub async fn create_location(cx: &Context, site: Site, if_taken: IfTaken) -> Sql
     records::transact(&cx.db, |txn| Box::pin(put_site(txn, site, if_taken))).await
 }
 
+/// Returns the members on which all databases with a super region of this name agree.
+fn members_of(databases: &[DatabaseDescriptor], name: &str) -> SqlResult<Vec<String>> {
+    let mut all = databases.iter().filter_map(|database| database.super_region(name));
+    let error = match all.next() {
+        Some(first) if all.all(|other| other.regions == first.regions) => return Ok(first.regions.clone()),
+        Some(_) => invalid(format!("super region \"{name}\" has different members in different databases")),
+        None => {
+            SqlError::new(SqlState::UNDEFINED_OBJECT, format!("no database has a super region \"{name}\""))
+        }
+    };
+    Err(error.with_hint(format!("List the members: FOR SUPER REGION \"{name}\" VALUES \"region\", ...")))
+}
+
+async fn require_cells(cx: &Context, region: &str) -> SqlResult<()> {
+    let regions = cx.domiciles.premises().await?.regions;
+    if regions.contains(region) {
+        return Ok(());
+    }
+    let hint = format!("Regions with cells: {}.", Vec::from_iter(regions).join(", "));
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("region \"{region}\" has no cells"))
+        .with_hint(hint))
+}
+
 async fn put_site(txn: Transaction, site: &Site, if_taken: IfTaken) -> SqlResult<Notice> {
     let others = sites_in(&txn, &site.location).await?;
-    if if_taken != IfTaken::Replace && site_of(&others, &site.region).is_some() {
+    if if_taken != IfTaken::Replace && site_of(&others, &site.id()).is_some() {
         return taken(&site_name(site), if_taken);
     }
 
     // Two sites in one folder would take each other's roots for their own, and one region's rows would lie in another's bucket.
     let place = |site: &Site| location_of(site).ok().map(|own| (own.url, own.endpoint, own.account));
-    if let Some(other) =
-        others.iter().find(|other| other.region != site.region && place(other) == place(site))
-    {
+    if let Some(other) = others.iter().find(|other| other.id() != site.id() && place(other) == place(site)) {
         return Err(invalid(format!("{} has this URL already", site_name(other)))
             .with_hint("Each site needs a bucket or a folder of its own."));
     }
 
-    txn.put(BackupIndex::Sites.key(&[&site.location, &site.region]), site.encode_to_vec()).await?;
+    txn.put(BackupIndex::Sites.key(&[&site.location, &site.id()]), site.encode_to_vec()).await?;
     Ok(None)
 }
 
-/// `None` for a region means all sites.
+/// `None` for the id means all sites.
 pub async fn drop_location(
     cx: &Context,
     name: &str,
-    region: Option<&str>,
+    site_id: Option<&str>,
     if_exists: bool,
 ) -> SqlResult<Notice> {
-    records::transact(&cx.db, |txn| Box::pin(delete_sites(txn, name, region, if_exists))).await
+    records::transact(&cx.db, |txn| Box::pin(delete_sites(txn, name, site_id, if_exists))).await
 }
 
 async fn delete_sites(
     txn: Transaction,
     name: &str,
-    region: Option<&str>,
+    site_id: Option<&str>,
     if_exists: bool,
 ) -> SqlResult<Notice> {
     let all = sites_in(&txn, name).await?;
     let (going, staying): (Vec<Site>, Vec<Site>) =
-        all.into_iter().partition(|site| region.is_none_or(|region| site.region == region));
+        all.into_iter().partition(|site| site_id.is_none_or(|id| site.id() == id));
     if going.is_empty() {
-        let what = match region {
+        let what = match site_id {
             None => format!("backup location \"{name}\""),
             Some("") => format!("the default site of backup location \"{name}\""),
-            Some(region) => format!("backup location \"{name}\" for region \"{region}\""),
+            Some(id) => format!("backup location \"{name}\" for {}", area_name(id)),
         };
         return missing(&what, if_exists);
     }
@@ -126,7 +169,7 @@ async fn delete_sites(
         }
     }
     for site in going {
-        txn.delete(BackupIndex::Sites.key(&[name, &site.region])).await?;
+        txn.delete(BackupIndex::Sites.key(&[name, &site.id()])).await?;
     }
     Ok(None)
 }

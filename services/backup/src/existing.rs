@@ -4,6 +4,7 @@
 //! either nothing or the complete tables.
 
 use crate::failure::{no_database, not_now};
+use crate::placement::quoted_list;
 use crate::remarks::listing;
 use crate::selection::region_here;
 use crate::transplant::{self, Graft, Selection, Transplant};
@@ -51,7 +52,7 @@ impl Existing {
     /// From the domiciles of the backup to those of this database. Sequences of the primary domicile follow a new primary region.
     ///
     /// # Errors
-    /// 55000: one that the tables need is missing, or restricted rows would leave their region.
+    /// 55000: one that the tables need is missing, or confined rows would leave the regions that may store them.
     pub fn domiciles(
         &self,
         selection: &Selection,
@@ -80,15 +81,24 @@ impl Existing {
                 )));
             }
 
-            let region = region_here(options, &from.home_region);
+            let reach: Vec<String> =
+                from.regions.iter().map(|own| region_here(options, own).to_owned()).collect();
             if from.hides_keys
-                && region != to.home_region
+                && let Some(outside) = to.regions.iter().find(|region| !reach.contains(region))
                 && !destination.lost_domiciles.contains(&from.domicile_id)
                 && let Some(table) = selection.table_stored_in(from.id())
             {
+                let conflict = match (&reach[..], to.regions.len()) {
+                    ([region], 1) => {
+                        format!("region \"{region}\", which is not the primary region of database \"{name}\"")
+                    }
+                    _ => format!(
+                        "{}, and database \"{name}\" would copy them to \"{outside}\"",
+                        quoted_list(&reach)
+                    ),
+                };
                 return Err(not_now(format!(
-                    "the rows of \"{}\" are restricted to region \"{region}\", which is not the primary region of database \"{name}\"; \
-                     restore with new_db_name and copy the rows",
+                    "the rows of \"{}\" are restricted to {conflict}; restore with new_db_name and copy the rows",
                     table.name
                 )));
             }
@@ -115,7 +125,9 @@ impl Existing {
 
         let mut graft = transplant::graft(selection, transplant, &self.descriptors, &options.new_table_name)?;
         let primary = &self.database.primary_region;
-        if self.database.restricted && region_here(options, &selection.database().primary_region) != primary {
+        if self.database.confines_any()
+            && region_here(options, &selection.database().primary_region) != primary
+        {
             let sequences = graft.new.iter().filter_map(|own| match &own.kind {
                 Some(DescriptorKind::Sequence(own)) if own.domicile_id == self.database.domicile_id => {
                     Some(&own.name)

@@ -8,8 +8,8 @@ use crate::restore::Restore;
 use crate::sites::{Asker, Sites};
 use crate::source::with_remedy;
 use crate::{moment, records, transplant};
-use catalog::DatabaseDescriptor;
 use catalog::backup::{Destination, Work};
+use kv::DomicileDescriptor;
 use schema::{Restoring, ServiceWorker};
 use std::collections::BTreeMap;
 use tables::error::{SqlResult, SqlState};
@@ -38,8 +38,8 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
             let goal = restore.first_goal(selection.database());
             restore.note_goal(&destination, selection.database(), goal);
             lines.push(format!("Creates database \"{}\"", destination.name));
-            let (database, voters) = restore.layout(selection.database(), &destination.name, goal).await?;
-            lines.extend(lack_of_cells(cx, &database, voters).await?);
+            let wanted = restore.first_ranges(selection.database(), &destination, goal).await?;
+            lines.extend(lack_of_cells(cx, &wanted).await?);
         } else {
             // These ids must differ from those of the existing objects.
             destination.first_id = Restoring::new(&cx.jobs, worker).take_ids(selection.ids_needed()).await?;
@@ -57,13 +57,9 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
 }
 
 /// Returns a warning if the restore would find too few cells for the database.
-async fn lack_of_cells(
-    cx: &Context,
-    database: &DatabaseDescriptor,
-    voters: u32,
-) -> SqlResult<Option<String>> {
-    for home in database.homes() {
-        match cx.domiciles.check_cells(&database.domicile(home, voters)).await {
+async fn lack_of_cells(cx: &Context, wanted: &[DomicileDescriptor]) -> SqlResult<Option<String>> {
+    for domicile in wanted {
+        match cx.domiciles.check_cells(domicile).await {
             Err(error) if error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {
                 return Ok(Some(format!(
                     "Would fail: {}; or lower the goal with the option survive",

@@ -1,6 +1,7 @@
 //! Predicts what a BACKUP would do, and how a change of regions affects schedules. It reads the catalog and the status, and no bucket.
 
 use crate::backup::require_this_epoch;
+use crate::borders::BorderChange;
 use crate::context::Context;
 use crate::history::counters_span;
 use crate::moment;
@@ -8,6 +9,7 @@ use crate::placement::{site_for, site_name, site_of};
 use crate::records::{self, Subject};
 use catalog::backup::{Schedule, Site, Status, Work, WorkKind};
 use catalog::region::Home;
+use catalog::super_region::{SuperRegionAction, SuperRegionChange};
 use catalog::{DatabaseDescriptor, DatabaseRegion};
 use kv::Timestamp;
 use planner::parse::ddl::RegionChange;
@@ -63,24 +65,63 @@ fn kind_of(work: &Work, status: &Status, at: Timestamp) -> String {
     }
 }
 
-/// Returns the warnings for a change of a database's regions or placement.
+/// Returns the warnings for a change of a database's regions, super regions or placement.
+///
+/// # Errors
+/// 55000: the sites of a location do not allow the new members of a super region.
 pub async fn region_change(
     cx: &Context,
     before: &DatabaseDescriptor,
     change: &RegionChange,
 ) -> SqlResult<Vec<SqlError>> {
-    let (after, mut warnings) = (changed(before, change), Vec::new());
+    let after = changed(before, change);
     if after == *before {
-        return Ok(warnings);
+        return Ok(Vec::new());
     }
-    for schedule in records::all_schedules(&cx.db).await? {
-        if schedule.database.is_empty() || schedule.database == before.name {
-            let sites = records::sites(&cx.db, &schedule.location).await?;
-            let texts = effects(&schedule, &sites, before, &after);
-            warnings.extend(texts.into_iter().map(|text| SqlError::warning(SqlState::WARNING, text)));
+    let mut schedules = records::all_schedules(&cx.db).await?;
+    schedules.retain(|schedule| schedule.database.is_empty() || schedule.database == before.name);
+
+    let mut texts = Vec::new();
+    for schedule in &schedules {
+        let sites = records::sites(&cx.db, &schedule.location).await?;
+        texts.extend(effects(schedule, &sites, before, &after));
+    }
+    if let RegionChange::Super(change) = change {
+        texts.extend(border_effects(cx, &schedules, before, &after, change).await?);
+    }
+    Ok(texts.into_iter().map(|text| SqlError::warning(SqlState::WARNING, text)).collect())
+}
+
+/// Checks a change of super regions against each location that has backups of the database, or one of its `schedules`.
+async fn border_effects(
+    cx: &Context,
+    schedules: &[Schedule],
+    before: &DatabaseDescriptor,
+    after: &DatabaseDescriptor,
+    change: &SuperRegionChange,
+) -> SqlResult<Vec<String>> {
+    let (all_sites, mut statuses) = (records::all_sites(&cx.db).await?, records::all_statuses(&cx.db).await?);
+    statuses.retain(|status| status.database.is_empty() || status.database == before.name);
+
+    let mut texts = Vec::new();
+    for sites in all_sites.chunk_by(|a, b| a.location == b.location) {
+        let location = &sites[0].location;
+        let schedule = schedules.iter().find(|schedule| schedule.location == *location);
+        let has_backups = statuses.iter().any(|own| own.location == *location && !own.last_backup.is_zero());
+        if schedule.is_none() && !has_backups {
+            continue;
         }
+
+        // The site of a new super region is usually created afterwards, so ADD only warns.
+        let border = BorderChange { sites, before, after };
+        if matches!(change.action, SuperRegionAction::SetMembers { .. }) {
+            border.require_undivided_sites()?;
+            schedule.map_or(Ok(()), |schedule| border.require_sites(&schedule.name))?;
+        }
+        texts.extend(border.backups_outside());
+        texts.extend(border.partial_site(&change.name));
     }
-    Ok(warnings)
+    Ok(texts)
 }
 
 /// Applies a change as far as the choice of sites depends on it, including what its job does after the commit.
@@ -92,9 +133,12 @@ fn changed(before: &DatabaseDescriptor, change: &RegionChange) -> DatabaseDescri
         after.regions.push(DatabaseRegion { name: name.clone(), ..Default::default() });
     }
     match change {
-        RegionChange::Drop { name, .. } => after.regions.retain(|region| region.name != *name),
+        RegionChange::Drop { name, .. } => {
+            after.drop_region(name);
+        }
         RegionChange::SetPrimary(name) => after.primary_region.clone_from(name),
-        RegionChange::Place { restricted } => after.restricted = *restricted,
+        RegionChange::Place { restricted } => after.is_placement_restricted = *restricted,
+        RegionChange::Super(change) => after.change_super_region(change),
         RegionChange::Add { .. } | RegionChange::Survive(_) => {}
     }
     after
@@ -111,11 +155,15 @@ fn effects(
         let is_new = matches!(home, Home::Region(region) if before.region(region).is_none());
         let old = site_for(sites, &before.domicile(home, 0)).ok().filter(|_| !is_new);
         let domicile = after.domicile(home, 0);
+        let (location, region) = (&schedule.location, &domicile.home_region);
+        let remedy = match after.super_region_of(region) {
+            Some(own) => {
+                format!("CREATE OR REPLACE BACKUP LOCATION \"{location}\" FOR SUPER REGION \"{}\"", own.name)
+            }
+            None => format!("CREATE BACKUP LOCATION \"{location}\" FOR REGION \"{region}\""),
+        };
         texts.extend(match site_for(sites, &domicile) {
-            Err(_) => Some(format!(
-                "{name} stops in all regions until you run CREATE BACKUP LOCATION \"{}\" FOR REGION \"{}\"",
-                schedule.location, domicile.home_region
-            )),
+            Err(_) => Some(format!("{name} stops in all regions until you run {remedy}")),
             Ok(new) if old.is_some_and(|old| old != new) => Some(format!(
                 "{name} must take a full backup before later moments can be restored, because rows move to {}",
                 site_name(new)

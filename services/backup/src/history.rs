@@ -238,11 +238,13 @@ impl History {
         pairs.filter_map(|pair| Some((pair[1].at, pair[0].kind()?, pair[1].kind())))
     }
 
-    /// Returns the last whole microsecond before a database changes its regions or its placement, or else the end of the window.
+    /// Returns the last whole microsecond before a database changes its regions or their borders, or else the end of the window.
     /// Changes within the window's first microsecond do not count.
     pub fn last_moment_in_same_regions(&self) -> Timestamp {
-        let layout =
-            |own: &DatabaseDescriptor| (domiciles_of(own), own.primary_region.clone(), own.restricted);
+        let layout = |own: &DatabaseDescriptor| {
+            let members: Vec<_> = own.super_regions.iter().map(|it| it.regions.clone()).collect();
+            (domiciles_of(own), own.primary_region.clone(), own.is_placement_restricted, members)
+        };
         let changes = self.changes().filter(|(_, old, new)| match (old, new) {
             (DescriptorKind::Database(old), Some(DescriptorKind::Database(new))) => {
                 layout(old) != layout(new)
@@ -251,6 +253,13 @@ impl History {
         });
         let ends = changes.map(|(at, ..)| moment::rounded_down(at.prev()));
         ends.filter(|end| *end > self.from).min().unwrap_or(self.to)
+    }
+
+    /// Whether any database has a super region at some time within the window.
+    pub fn has_super_regions(&self) -> bool {
+        self.stages().any(|(_, kind, _)| {
+            matches!(kind, DescriptorKind::Database(own) if !own.dropped && !own.super_regions.is_empty())
+        })
     }
 
     /// Returns each domicile as its database last described it within the window.
@@ -584,6 +593,21 @@ mod tests {
         let history = history(DATABASE, versions);
         assert_eq!(life_of(&history, 1), None);
         assert!(!history.objects.contains_key(&TABLE));
+    }
+
+    #[test]
+    fn a_log_segment_ends_before_a_border_changes() {
+        let DescriptorKind::Database(mut confined) = database("shop", 0) else { unreachable!() };
+        confined.super_regions.push(catalog::SuperRegion::default());
+        let mut versions = vec![(DATABASE, 1, database("shop", 0))];
+        assert!(!history(0, versions.clone()).has_super_regions());
+
+        versions.extend([
+            (DATABASE, 50, DescriptorKind::Database(confined)),
+            (DATABASE, 60, database("shop", 0)),
+        ]);
+        let history = history(0, versions);
+        assert_eq!((history.last_moment_in_same_regions(), history.has_super_regions()), (t(49), true));
     }
 
     #[test]

@@ -21,7 +21,7 @@ const ROOTS_AT_ONCE: usize = 16;
 async fn open_own_site(cx: &Context, location: &str) -> SqlResult<Repository> {
     let sites = records::sites(&cx.db, location).await?;
     let site = site_near(&sites, &cx.region).ok_or_else(|| {
-        let regions: Vec<&str> = sites.iter().map(|site| site.region.as_str()).collect();
+        let regions: Vec<&str> = sites.iter().flat_map(|site| site.regions()).map(String::as_str).collect();
         not_now(format!("backup location \"{location}\" has no site for region \"{}\"", cx.region))
             .with_hint(format!("Connect to a router in one of these regions: {}.", regions.join(", ")))
     })?;

@@ -19,7 +19,7 @@ pub struct About {
     pub database_id: u32,
     #[prost(string, tag = "3")]
     pub database: String,
-    /// The region of the site that has each domicile's rows; empty: the default site.
+    /// The id of the site that has each domicile's rows; empty: the default site.
     #[prost(btree_map = "uint32, string", tag = "4")]
     pub homes: BTreeMap<u32, String>,
     /// The cluster's epoch, which a repair with data loss raises. All roots of a series have the same one.
@@ -70,7 +70,7 @@ impl About {
 
     /// Whether this site stores any of the backup's domiciles.
     pub fn needs(&self, site: &Site) -> bool {
-        self.homes.values().any(|home| *home == site.region)
+        self.homes.values().any(|home| *home == site.id())
     }
 
     /// Whether a backup with these homes finds the earlier rows of each domicile in the bucket where it puts its own.
@@ -172,7 +172,7 @@ pub struct Step {
     /// Finished copies of the rows that become public in its window.
     #[prost(message, repeated, tag = "6")]
     pub standby_copies: Vec<StandbyCopy>,
-    /// For a piece of the log, the moment of the full backup that it builds on, by the region of each site.
+    /// For a piece of the log, the moment of the full backup that it builds on, by the id of each site.
     #[prost(btree_map = "string, message", tag = "7")]
     pub full_backups: BTreeMap<String, Timestamp>,
     /// The window of the preceding piece of the log, if the worker wrote it.
@@ -345,7 +345,7 @@ pub struct Found {
     /// The end of its newest root. If that lies after `last`, a root is missing.
     #[prost(message, required, tag = "7")]
     pub reached: Timestamp,
-    /// The region of the site that wrote that root, as in `About::homes`. `None`: it has only the catalog.
+    /// The id of the site that wrote that root, as in `About::homes`. `None`: it has only the catalog.
     #[prost(string, optional, tag = "8")]
     pub home: Option<String>,
     /// After an inspection, the moment of the full backup that `moment` builds on.

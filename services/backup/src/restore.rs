@@ -14,19 +14,20 @@ use crate::context::Context;
 use crate::existing::Existing;
 use crate::failure::{invalid, name_taken, not_now};
 use crate::history::database_of;
+use crate::layout::{self, has_higher_goal, lower, moved};
 use crate::order::{Answer, Check, Order, Part, Task};
 use crate::roles::{Roles, roles_in};
-use crate::selection::{self, region_here};
+use crate::selection::{self, omitted_regions, region_here};
 use crate::sites::{Asker, Sites};
 use crate::source::{Source, with_remedy};
 use crate::transplant::{self, Graft, Lineage, Selection, Transplant};
 use crate::{catch_up, records, remarks, standby};
-use catalog::backup::{Destination, RestoreOptions, RestoredGoal, Site, Work, WorkKind};
+use catalog::backup::{Destination, RestoredGoal, Site, Work, WorkKind};
 use catalog::descriptor::StoredSetting;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, Feature, reserved};
 use futures::future::try_join_all;
-use kv::{Bytes, DomicileId, Span, SurvivalGoal};
-use schema::{Restoring, ServiceWorker};
+use kv::{Bytes, DomicileDescriptor, DomicileId, Span, SurvivalGoal};
+use schema::{Premises, Restoring, ServiceWorker};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -228,6 +229,20 @@ impl<'a> Restore<'a> {
         standby::copy_ahead(cx, self.sites.worker.job().id, "", age).await
     }
 
+    /// Returns a remark if new databases would store rows beyond the borders that their originals have now.
+    pub async fn narrowed_borders(&self) -> SqlResult<Option<String>> {
+        if !matches!(self.lineage, Lineage::SameCluster) || !self.creates_databases() {
+            return Ok(None);
+        }
+        let mut names = Vec::new();
+        for (id, old) in &self.source.databases {
+            if self.catalog.database(*id).await?.is_some_and(|present| layout::is_narrowed(old, &present)) {
+                names.push(old.name.clone());
+            }
+        }
+        Ok(remarks::listing("the backup has wider borders than these databases have now", names))
+    }
+
     fn check_regions(&self) -> SqlResult<()> {
         let (options, source) = (&self.work.restore, &self.source);
         let is_known = |region: &String| {
@@ -237,7 +252,7 @@ impl<'a> Restore<'a> {
         if let Some(region) = options.regions.keys().find(|region| !is_known(region)) {
             return Err(invalid(format!("region_map names \"{region}\", which is no region of the backup")));
         }
-        let has_site = |region: &String| self.sites.all.iter().any(|site| site.region == *region);
+        let has_site = |region: &String| self.sites.all.iter().any(|site| site.has_region(region));
         if let Some(region) =
             options.without_regions.iter().find(|region| !is_known(region) && !has_site(region))
         {
@@ -258,6 +273,9 @@ impl<'a> Restore<'a> {
 
     /// Decides where the databases go that are not made yet. It looks at all of them first, so that a refusal leaves nothing behind.
     pub async fn plan(&mut self) -> SqlResult<Vec<Destination>> {
+        let narrowed = self.narrowed_borders().await?;
+        remarks::add(&mut self.work.remarks, narrowed);
+
         let mut planned = Vec::new();
         for (source_id, database) in self.source.databases.clone() {
             if self.is_made(source_id).await? {
@@ -348,7 +366,7 @@ impl<'a> Restore<'a> {
 
         let available = match &existing {
             Some(existing) => existing.database.regions.iter().map(|own| own.name.clone()).collect(),
-            None => self.live_regions().await?,
+            None => self.available_regions(database).await?,
         };
         for region in database
             .regions
@@ -392,17 +410,27 @@ impl<'a> Restore<'a> {
         Ok(destination)
     }
 
-    /// The regions with cells. An omitted one must also answer, since its loss may be too recent for the heartbeats.
-    async fn live_regions(&self) -> SqlResult<BTreeSet<String>> {
-        let (maker, options) = (&self.sites.cx.domiciles, &self.work.restore);
-        let mut regions = maker.premises().await?.regions;
-        let omitted: Vec<String> =
-            options.without_regions.iter().map(|own| region_here(options, own).to_owned()).collect();
-        if !omitted.is_empty() {
-            let missing = maker.missing_regions(&omitted).await;
-            regions.retain(|region| !missing.contains(region));
+    /// The cells for a database in its new regions. An omitted region or a member of a super region must also answer, since its loss
+    /// may be too recent for the heartbeats.
+    async fn live_cells(&self, database: &DatabaseDescriptor) -> SqlResult<Premises> {
+        let (maker, mut doubtful) = (&self.sites.cx.domiciles, omitted_regions(&self.work.restore));
+        let mut live = maker.premises().await?;
+        doubtful.extend(database.super_regions.iter().flat_map(|own| own.regions.clone()));
+        doubtful.retain(|region| live.regions.contains(region));
+        if !doubtful.is_empty() {
+            let missing = maker.missing_regions(&doubtful).await;
+            live.regions.retain(|region| !missing.contains(region));
+            live.zones.retain(|(region, _), _| !missing.contains(region));
         }
-        Ok(regions)
+        Ok(live)
+    }
+
+    /// The regions that a new database can have: those with cells, and absent members that are not omitted.
+    async fn available_regions(&self, old: &DatabaseDescriptor) -> SqlResult<BTreeSet<String>> {
+        let database = moved(old, &old.name, &self.work.restore);
+        let (live, omitted) = (self.live_cells(&database).await?, omitted_regions(&self.work.restore));
+        let absent = layout::absent_members(&database, &live);
+        Ok(absent.into_iter().filter(|member| !omitted.contains(member)).chain(live.regions).collect())
     }
 
     /// Forgets a destination that an earlier worker has recorded and not made, since its domiciles may have been removed.
@@ -442,8 +470,7 @@ impl<'a> Restore<'a> {
         let code = self.code(selection.module_digests()).await?;
         let mut goal = RestoredGoal::Original;
         if self.creates_databases() {
-            (destination.domiciles, goal) =
-                self.make_domiciles(selection.database(), &destination.name).await?;
+            (destination.domiciles, goal) = self.make_domiciles(selection.database(), &destination).await?;
             self.note_goal(&destination, selection.database(), goal);
         }
         if self.work.destinations.is_empty() {
@@ -487,7 +514,7 @@ impl<'a> Restore<'a> {
         database: &DatabaseDescriptor,
         goal: RestoredGoal,
     ) {
-        if goal != RestoredGoal::Original && database.survival_goal() != SurvivalGoal::Zone {
+        if goal != RestoredGoal::Original && has_higher_goal(database) {
             self.note(destination, vec!["the survival goal is lowered to SURVIVE ZONE FAILURE".to_owned()]);
         }
         if goal == RestoredGoal::OneReplica {
@@ -498,33 +525,37 @@ impl<'a> Restore<'a> {
         }
     }
 
-    /// Returns a database of the backup as it is created for `goal`, and the number of voters with which its ranges start.
-    pub async fn layout(
-        &self,
+    /// Describes the first ranges of a database that is created for `goal`, and remarks on absent members.
+    pub async fn first_ranges(
+        &mut self,
         old: &DatabaseDescriptor,
-        name: &str,
+        destination: &Destination,
         goal: RestoredGoal,
-    ) -> SqlResult<(DatabaseDescriptor, u32)> {
-        let mut database = moved(old, name, &self.work.restore);
+    ) -> SqlResult<Vec<DomicileDescriptor>> {
+        let mut database = moved(old, &destination.name, &self.work.restore);
         lower(&mut database, goal);
-        let voters = match goal {
-            RestoredGoal::OneReplica => 1,
-            _ => self.sites.cx.domiciles.premises().await?.voters,
-        };
-        Ok((database, voters))
+        let live = self.live_cells(&database).await?;
+
+        let absent = remarks::listing(
+            "regions have no cells, so other members store their rows and the survival goal may not be met",
+            layout::absent_members(&database, &live),
+        );
+        self.note(destination, Vec::from_iter(absent));
+        let voters = if goal == RestoredGoal::OneReplica { 1 } else { live.voters };
+        Ok(layout::first_ranges(&database, &live, voters))
     }
 
     /// Returns the new ids by the old ones, and the goal that they meet. A verification takes any goal, since its rows are thrown away.
     async fn make_domiciles(
-        &self,
+        &mut self,
         old: &DatabaseDescriptor,
-        name: &str,
+        destination: &Destination,
     ) -> SqlResult<(BTreeMap<u32, u32>, RestoredGoal)> {
         let mut goal = self.first_goal(old);
         loop {
-            let (database, voters) = self.layout(old, name, goal).await?;
+            let wanted = self.first_ranges(old, destination, goal).await?;
             let is_lowest = goal == RestoredGoal::OneReplica;
-            let error = match self.catalog.make_domiciles(&database, voters).await {
+            let error = match self.catalog.make_domiciles(&wanted).await {
                 Err(error) if !is_lowest && error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE => {
                     error
                 }
@@ -532,9 +563,10 @@ impl<'a> Restore<'a> {
             };
 
             let value;
-            (goal, value) = match database.survival_goal() {
-                SurvivalGoal::Zone => (RestoredGoal::OneReplica, "none"),
-                _ => (RestoredGoal::Zone, "zone"),
+            (goal, value) = if wanted.iter().all(|domicile| domicile.survival() == SurvivalGoal::Zone) {
+                (RestoredGoal::OneReplica, "none")
+            } else {
+                (RestoredGoal::Zone, "zone")
             };
             if self.work.kind() != WorkKind::Verify {
                 return Err(not_now(format!(
@@ -624,11 +656,11 @@ impl<'a> Restore<'a> {
         let mut asked = Vec::new();
         for (site, part) in self.parts(destination)? {
             let new = destination.domiciles[&part.domicile_id];
-            let region = if self.creates_databases() || tables.contains_key(&new) {
-                region_for(&database, DomicileId(new), &site.region)?
+            let regions = if self.creates_databases() || tables.contains_key(&new) {
+                layout::restoring_regions(&database, DomicileId(new), &site)?
             } else {
                 // The domicile gets only sequences, which a router of any region may write.
-                site.region.clone()
+                site.regions().to_vec()
             };
             let task = match pass {
                 Pass::Fill => Task::Fill(part),
@@ -643,7 +675,7 @@ impl<'a> Restore<'a> {
             let order = Order { site: site.clone(), series: self.source.series.clone(), task: Some(task) };
             asked.push(async move {
                 sites
-                    .ask_in(&region, new, order)
+                    .ask_in(&regions, new, order)
                     .await
                     .map_err(|error| with_remedy(error, &sites.all, &site, options))
             });
@@ -691,36 +723,5 @@ impl<'a> Restore<'a> {
             }
         }
         Ok(tables)
-    }
-}
-
-fn lower(database: &mut DatabaseDescriptor, goal: RestoredGoal) {
-    if goal != RestoredGoal::Original {
-        database.survival = SurvivalGoal::Zone as i32;
-    }
-}
-
-/// A database of the backup under its new name and in its new regions, with its old domiciles.
-fn moved(old: &DatabaseDescriptor, name: &str, options: &RestoreOptions) -> DatabaseDescriptor {
-    let primary_region = region_here(options, &old.primary_region).to_owned();
-    let mut database = DatabaseDescriptor { name: name.to_owned(), primary_region, ..old.clone() };
-    for region in &mut database.regions {
-        region.name = region_here(options, &region.name).to_owned();
-    }
-    database
-}
-
-/// The region whose routers restore a domicile from the site of `site_region`; empty: any router may.
-///
-/// # Errors
-/// 55000: the rows would pass through a region in which they may not be.
-fn region_for(database: &DatabaseDescriptor, domicile: DomicileId, site_region: &str) -> SqlResult<String> {
-    match database.region_of(domicile).filter(|_| database.restricted) {
-        None => Ok(site_region.to_owned()),
-        Some(home) if site_region.is_empty() || site_region == home => Ok(home.to_owned()),
-        Some(home) => Err(not_now(format!(
-            "the rows of region \"{home}\" lie at the site of region \"{site_region}\", and may not pass through there; \
-             give \"{home}\" a site with that bucket"
-        ))),
     }
 }

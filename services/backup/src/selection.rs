@@ -28,3 +28,8 @@ pub fn transplant(
 pub fn region_here<'a>(options: &'a RestoreOptions, region: &'a str) -> &'a str {
     options.regions.get(region).map_or(region, String::as_str)
 }
+
+/// The names here of the regions in `without_regions`.
+pub fn omitted_regions(options: &RestoreOptions) -> Vec<String> {
+    options.without_regions.iter().map(|region| region_here(options, region).to_owned()).collect()
+}

@@ -119,13 +119,14 @@ impl Service {
                 let (work, waiting) = Given::new(options)?.drop_series(series, location)?;
                 self.start(session, (Work { if_exists: *if_exists, ..work }, waiting), None).await?
             }
-            S::CreateLocation { name, region, url, options, if_taken } => {
+            S::CreateLocation { name, site, url, options, if_taken } => {
                 let options = options.iter().cloned().collect();
-                let site = Site { location: name.clone(), region: region.clone(), url: url.clone(), options };
-                noted(definitions::create_location(cx, site, *if_taken).await?)
+                let site = Site { url: url.clone(), options, ..definitions::named_site(name, site) };
+                noted(Box::pin(definitions::create_location(cx, site, *if_taken)).await?)
             }
-            S::DropLocation { name, region, if_exists } => {
-                noted(definitions::drop_location(cx, name, region.as_deref(), *if_exists).await?)
+            S::DropLocation { name, site, if_exists } => {
+                let id = site.as_ref().map(|site| definitions::named_site(name, site).id());
+                noted(definitions::drop_location(cx, name, id.as_deref(), *if_exists).await?)
             }
             S::CreateSchedule { name, scope, location, options, if_taken } => {
                 let schedule = Given::new(options)?.schedule(name, scope, location)?;

@@ -25,6 +25,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 const NOTE_EVERY: Duration = Duration::from_secs(1);
 /// Surveys by which sites agree on a moment. They differ only by a step that is being committed, or whose commit was cut off.
 pub const ROUNDS_MAX: usize = 8;
+/// One slot for each `Asker`.
+const SLOTS_PER_SITE: u32 = Asker::Standby as u32 + 1;
 
 /// Who asks.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,10 +61,16 @@ impl<'a> Sites<'a> {
         Ok(Sites { cx, worker, all: records::sites(&cx.db, location).await?, asker, notes: Mutex::default() })
     }
 
-    /// Has a router of the site's region do a task; this one, for the default site.
+    /// Has a router of one of the site's regions do a task; this one, for the default site.
     pub async fn ask(&self, site: &Site, series: &str, task: Task) -> SqlResult<Answer> {
         let order = Order { site: site.clone(), series: series.to_owned(), task: Some(task) };
-        self.ask_in(&site.region, self.asker as u32, order).await
+        self.ask_in(site.regions(), self.slot_of(site), order).await
+    }
+
+    /// A region may serve its own site and those of super regions at the same time, so each of these has its own slots.
+    fn slot_of(&self, site: &Site) -> u32 {
+        let position = self.all.iter().filter(|own| own.super_region.is_some()).position(|own| own == site);
+        position.map_or(0, |position| (position as u32 + 1) * SLOTS_PER_SITE) + self.asker as u32
     }
 
     /// Asks all sites at once. `tasks` are in their order, and so are the answers.
@@ -76,31 +84,31 @@ impl<'a> Sites<'a> {
         self.ask_each(series, vec![task; self.all.len()]).await
     }
 
-    /// Orders that run side by side in one region need different slots. An empty region means this router.
+    /// Orders that run side by side in one region need different slots. Without regions, this router does the work.
     pub fn ask_in<'s>(
         &'s self,
-        region: &'s str,
+        regions: &'s [String],
         slot: u32,
         order: Order,
     ) -> BoxFuture<'s, SqlResult<Answer>> {
-        Box::pin(self.ask_patiently(region, slot, order))
+        Box::pin(self.ask_patiently(regions, slot, order))
     }
 
-    async fn ask_patiently(&self, region: &str, slot: u32, order: Order) -> SqlResult<Answer> {
+    async fn ask_patiently(&self, regions: &[String], slot: u32, order: Order) -> SqlResult<Answer> {
         let reads_rows = matches!(
             order.task,
             Some(Task::Write(_) | Task::Verify(_) | Task::Fill(_) | Task::Check(_) | Task::Compare(_))
         );
         let report =
             if reads_rows && self.asker == Asker::Job { self.worker.new_report() } else { Report::default() };
-        let (order, place) = (Bytes::from(order.encode_to_vec()), (region.to_owned(), slot));
+        let (order, place) = (Bytes::from(order.encode_to_vec()), (regions.join(","), slot));
 
         let (mut failing_since, mut pause, mut setback) = (None::<Instant>, PAUSE_FIRST, String::new());
         loop {
             let (begun, rows_before) = (Instant::now(), report.rows_done());
             let done = tokio::select! {
                 biased;
-                done = Box::pin(self.worker.ask((!region.is_empty()).then_some(region), slot, order.clone(), &report)) => done,
+                done = Box::pin(self.worker.ask(regions, slot, order.clone(), &report)) => done,
                 never = self.watch(&place, &report, &setback) => match never {},
             };
             self.note(&place, String::new());

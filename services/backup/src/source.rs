@@ -7,13 +7,13 @@ use crate::failure::not_now;
 use crate::history::{descriptor_id, domiciles_of, is_open};
 use crate::moment;
 use crate::order::{About, Entry, Found, ReadCatalog, Survey, Task, Wanted};
-use crate::placement::{site_name, site_near, site_of};
+use crate::placement::{area_name, site_name, site_near, site_serving};
 use crate::records;
 use crate::remarks::listing;
-use crate::selection::region_here;
+use crate::selection::{omitted_regions, region_here};
 use crate::sites::{ROUNDS_MAX, Sites};
 use crate::transplant;
-use catalog::backup::{Destination, RestoreOptions, Site, Work};
+use catalog::backup::{Destination, RestoreOptions, SUPER_REGION_SITE_PREFIX, Site, Work};
 use catalog::region::Home;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
 use kv::{DomicileId, Span, Timestamp};
@@ -42,10 +42,8 @@ impl Source {
         let asked = [work.moment, work.asked_moment].into_iter().find(|at| !at.is_zero());
         let near = site_near(&sites.all, &sites.cx.region);
         let options = &work.restore;
-        let is_omitted = |site: &Site| {
-            options.without_regions.iter().any(|region| region_here(options, region) == site.region)
-        };
-        let mut in_order: Vec<&Site> = sites.all.iter().filter(|site| !is_omitted(site)).collect();
+        let omitted = omitted_regions(options);
+        let mut in_order: Vec<&Site> = sites.all.iter().filter(|site| !site.is_within(&omitted)).collect();
         in_order.sort_by_key(|site| Some(*site) != near);
 
         // Every site has the catalog. The tables may not need the nearest one, or it may have been added after the moment.
@@ -173,11 +171,11 @@ impl Source {
         domicile: DomicileId,
     ) -> SqlResult<Option<&'a Site>> {
         let Some(home) = self.about.homes.get(&domicile.0) else { return Ok(None) };
-        let region = region_here(options, home);
+        let id = region_here(options, home);
         let is_one_bucket = self.about.homes.values().all(|other| other == home);
 
-        site_of(all, region).or(is_one_bucket.then_some(&self.site)).map(Some).ok_or_else(|| {
-            let site = if region.is_empty() { "default site".to_owned() } else { format!("site for region \"{region}\"") };
+        site_serving(all, id).or(is_one_bucket.then_some(&self.site)).map(Some).ok_or_else(|| {
+            let site = if id.is_empty() { "default site".to_owned() } else { format!("site for {}", area_name(id)) };
             not_now(format!(
                 "backup location \"{}\" has no {site}, where a part of the backup lies; CREATE BACKUP LOCATION adds it, and the option without_regions omits a region",
                 self.site.location
@@ -186,13 +184,26 @@ impl Source {
     }
 
     /// The domiciles of a database that `without_regions` omits: those at the sites of these regions, and those bound to them.
+    /// The site of a super region, and the tables of its primary region, are omitted only with all its members.
     pub fn lost_domiciles(&self, database: &DatabaseDescriptor, options: &RestoreOptions) -> Vec<u32> {
         let is_omitted = |region: &String| options.without_regions.contains(region);
+        let is_site_omitted = |id: &String| match id.strip_prefix(SUPER_REGION_SITE_PREFIX) {
+            Some(name) => {
+                let mut named = self.databases.iter().filter_map(|(_, own)| own.super_region(name));
+                named.any(|super_region| super_region.regions.iter().all(is_omitted))
+            }
+            None => is_omitted(id),
+        };
         let lost = |home: Home<'_>| {
             let domicile = database.domicile(home, 0);
-            let is_bound = domicile.hides_keys || matches!(home, Home::Region(_));
-            let lacks_site = self.about.homes.get(&domicile.domicile_id).is_some_and(is_omitted);
-            (lacks_site || is_bound && is_omitted(&domicile.home_region)).then_some(domicile.domicile_id)
+            let is_bound = match home {
+                Home::Region(_) => is_omitted(&domicile.home_region),
+                Home::Primary | Home::Global => {
+                    domicile.hides_keys && domicile.regions.iter().all(is_omitted)
+                }
+            };
+            let lacks_site = self.about.homes.get(&domicile.domicile_id).is_some_and(is_site_omitted);
+            (lacks_site || is_bound).then_some(domicile.domicile_id)
         };
         database.homes().into_iter().filter_map(lost).collect()
     }
@@ -289,13 +300,15 @@ pub fn with_remedy(error: SqlError, all: &[Site], site: &Site, options: &Restore
 }
 
 fn suggest_omission(error: SqlError, site: &Site, options: &RestoreOptions) -> SqlError {
-    let region =
-        options.regions.iter().find(|(_, new)| **new == site.region).map_or(&site.region, |(old, _)| old);
-    if region.is_empty() {
+    let in_backup = |here: &String| {
+        options.regions.iter().find(|(_, new)| *new == here).map_or(here, |(old, _)| old).clone()
+    };
+    let regions = site.regions().iter().map(in_backup).collect::<Vec<_>>().join(", ");
+    if regions.is_empty() {
         return error;
     }
     let text = format!(
-        "{}; if this site is lost, the option without_regions = '{region}' omits its rows",
+        "{}; if this site is lost, the option without_regions = '{regions}' omits its rows",
         error.0.message
     );
     SqlError::new(error.code(), text)
@@ -304,7 +317,7 @@ fn suggest_omission(error: SqlError, site: &Site, options: &RestoreOptions) -> S
 fn rows_of(home: &str) -> String {
     match home {
         "" => "the rows of the default site".to_owned(),
-        region => format!("the rows of region \"{region}\""),
+        id => format!("the rows of {}", area_name(id)),
     }
 }
 

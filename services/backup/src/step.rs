@@ -54,7 +54,7 @@ pub async fn plan(
         match rows.get(&domicile).filter(|row| !row.abandoned) {
             Some(row) => {
                 let site = site_for_past(&sites.all, past.get(&domicile).unwrap_or(row), row)?;
-                step.about.homes.insert(domicile.0, site.region.clone());
+                step.about.homes.insert(domicile.0, site.id());
             }
             None if lives.is_empty() => {}
             None => return Ok(None),

@@ -81,6 +81,14 @@ async fn read_files(sites: &Sites<'_>, restore: &mut Restore<'_>) -> SqlResult<(
 }
 
 async fn rehearse(sites: &Sites<'_>, restore: &mut Restore<'_>) -> SqlResult<()> {
+    // A schedule verifies unattended, and must not copy rows across a border that was drawn after the backup.
+    if let Some(reason) = restore.narrowed_borders().await? {
+        restore.work.level = VerifyLevel::Decode as i32;
+        read_files(sites, restore).await?;
+        restore.work.detail += &format!("; not restored, because {reason}");
+        return Ok(());
+    }
+
     let (cx, source) = (sites.cx, &restore.source);
     let is_own = source.about.origin == records::origin(&cx.db).await?;
     if is_own && moment::seconds_between(source.moment, cx.now()) < HELD_AGE_MAX_S {

@@ -1,7 +1,7 @@
 //! What the system domicile holds of backups. All regions have these rows, so they hold neither secrets nor values of rows.
 //!
 //! ```text
-//! /system/74/1/ location, region     -> Site
+//! /system/74/1/ location, site id    -> Site
 //! /system/74/2/ name                 -> Schedule
 //! /system/74/3/ location, database   -> Status
 //! /system/74/4/ label                -> Label
@@ -39,18 +39,51 @@ impl BackupIndex {
     }
 }
 
-/// The bucket that a location has for one region.
+/// The id of a super region's site is this text and the name. It is stored in the roots of backups.
+pub const SUPER_REGION_SITE_PREFIX: &str = "super region ";
+
+/// The bucket that a location has for one region or super region, or its default bucket.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Site {
     #[prost(string, tag = "1")]
     pub location: String,
-    /// Only its routers touch the bucket. Empty: the default site, which any router may.
+    /// Empty for the default site and for the site of a super region.
     #[prost(string, tag = "2")]
     pub region: String,
     #[prost(string, tag = "3")]
     pub url: String,
     #[prost(btree_map = "string, string", tag = "4")]
     pub options: BTreeMap<String, String>,
+    #[prost(string, optional, tag = "5")]
+    pub super_region: Option<String>,
+    /// The members of that super region, sorted. The site has its own list, because a restore needs it before the
+    /// database exists.
+    #[prost(string, repeated, tag = "6")]
+    pub members: Vec<String>,
+}
+
+impl Site {
+    /// Identifies the site within its location. A region's site has the region's name, and the default site has "".
+    pub fn id(&self) -> String {
+        match &self.super_region {
+            Some(name) => format!("{SUPER_REGION_SITE_PREFIX}{name}"),
+            None => self.region.clone(),
+        }
+    }
+
+    /// The regions whose routers may access the bucket. Empty for the default site, which any router may access.
+    pub fn regions(&self) -> &[String] {
+        if self.region.is_empty() { &self.members } else { std::slice::from_ref(&self.region) }
+    }
+
+    pub fn has_region(&self, region: &str) -> bool {
+        self.regions().iter().any(|own| own == region)
+    }
+
+    /// Whether only routers of these regions access the bucket.
+    pub fn is_within(&self, regions: &[String]) -> bool {
+        !self.regions().is_empty() && self.regions().iter().all(|own| regions.contains(own))
+    }
 }
 
 /// The job that a statement with a label has started.

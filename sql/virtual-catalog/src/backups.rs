@@ -3,7 +3,7 @@
 //! Their rows are for those who may observe a superuser.
 
 use super::cluster::{BackupRows, micros};
-use super::definition::{Rows, row};
+use super::definition::{Rows, row, texts};
 use catalog::backup::{Status, Work, WorkKind};
 use catalog::job::Job;
 use catalog::reserved::ROOT_ROLE_ID;
@@ -30,7 +30,8 @@ pub(super) fn locations(rows: &mut Rows<'_>, all: &BackupRows) {
             name: &site.location, region: text(&site.region), url: &site.url, endpoint: option("endpoint"),
             bucket_region: option("bucket_region"), account: option("account"), credentials_file: option("credentials_file"),
             ambient_identity: option("ambient_identity").is_some_and(|value| value == "true"), ca_file: option("ca_file"),
-            key_file: option("key_file"),
+            key_file: option("key_file"), super_region: site.super_region.as_deref(),
+            members: site.super_region.is_some().then(|| texts(site.members.clone())),
         });
     }
 }

@@ -8,6 +8,18 @@ pub enum Scope {
     Cluster,
 }
 
+/// The FOR clause, which names one site of a location.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SiteClause {
+    Default,
+    Region(String),
+    /// `members` is empty without VALUES.
+    SuperRegion {
+        name: String,
+        members: Vec<String>,
+    },
+}
+
 /// What CREATE does if the name is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfTaken {
@@ -23,8 +35,7 @@ pub type Options = Vec<(String, String)>;
 pub enum BackupStatement {
     CreateLocation {
         name: String,
-        /// Empty: the default site.
-        region: String,
+        site: SiteClause,
         url: String,
         options: Options,
         if_taken: IfTaken,
@@ -32,7 +43,7 @@ pub enum BackupStatement {
     DropLocation {
         name: String,
         /// `None`: all its sites.
-        region: Option<String>,
+        site: Option<SiteClause>,
         if_exists: bool,
     },
     CreateSchedule {

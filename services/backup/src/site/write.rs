@@ -11,18 +11,20 @@
 
 use crate::context::Context;
 use crate::events::DeletionCounter;
-use crate::failure::of_bucket;
+use crate::failure::{not_now, of_bucket};
 use crate::history::{History, counters_span};
 use crate::life::{Life, Lives, Return};
 use crate::order::{Answer, Commit, CopyStandby, Order, Step, layers_of};
+use crate::placement::{is_displaced, site_name};
 use crate::records;
 use catalog::backup::Site;
 use catalog::reserved;
 use futures::future::try_join;
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use kv::changes::Version;
-use kv::key::INDEX_PREFIX_LEN;
-use kv::{DomicileId, Key, Span, Timestamp};
+use kv::key::{INDEX_PREFIX_LEN, domicile_row};
+use kv::{DomicileDescriptor, DomicileId, Key, Span, Timestamp};
+use layers::object::Format;
 use layers::{ErrorKind, Kind, LayerRef, LayerWriter, Root, RootName, Series, Stack, Window};
 use parking_lot::Mutex;
 use prost::Message;
@@ -44,6 +46,8 @@ const READ_AHEAD_BYTES: usize = 8 << 20;
 const NEW_INDEX_BYTES_MAX: usize = 1 << 20;
 /// How often a reader is asked what it waits for.
 const NOTE_EVERY: Duration = Duration::from_secs(1);
+/// How often a long copy checks that its site is still within the border.
+const BORDER_CHECK_EVERY: Duration = Duration::from_secs(2);
 /// A full backup that takes longer estimates how many rows it has.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(2);
 
@@ -162,10 +166,11 @@ impl<'a> Writing<'a> {
 
         let (site, series) = (&order.site, cx.series(&order.site, &order.series).await?);
         let history = cx.histories.read(&cx.db, step.about.database_id, step.start(), step.window.to).await?;
+        let format = if history.has_super_regions() { Format::WithSuperRegions } else { Format::Original };
         Ok(Writing {
             cx,
             site,
-            series,
+            series: series.with_format(format),
             step,
             report,
             takes_turns: false,
@@ -183,7 +188,7 @@ impl<'a> Writing<'a> {
             return repository.probe(&**cx.db.entropy()).await.map_err(of_bucket);
         }
 
-        let full = step.full_backups.get(&site.region).filter(|at| !at.is_zero());
+        let full = step.full_backups.get(&site.id()).filter(|at| !at.is_zero());
         let mut ends =
             Vec::from_iter(full.map(|at| RootName { window: Window::copy(*at), kind: Kind::Full }));
         ends.extend(step.previous.map(|window| RootName { window, kind: Kind::Log }));
@@ -192,8 +197,7 @@ impl<'a> Writing<'a> {
 
     /// The domiciles of this site.
     fn shares(&self) -> Vec<(DomicileId, Lives)> {
-        let is_own =
-            |domicile: &DomicileId| self.step.about.homes.get(&domicile.0) == Some(&self.site.region);
+        let is_own = |domicile: &DomicileId| self.step.about.homes.get(&domicile.0) == Some(&self.site.id());
         self.history
             .lives_for(self.step.window)
             .into_iter()
@@ -403,6 +407,7 @@ impl<'a> Writing<'a> {
         tokio::select! {
             biased;
             written = written => written?,
+            error = Box::pin(self.until_displaced(domicile)) => return Err(error),
             never = self.show(&hindered, otherwise) => match never {},
         }
 
@@ -410,6 +415,22 @@ impl<'a> Writing<'a> {
         let Sink { writer, mut position, turn: _turn, .. } = sink;
         position.layers.push(writer.finish().await.map_err(of_bucket)?);
         Ok(position.layers)
+    }
+
+    /// Returns an error once a new border forbids this site, so that a long backup does not go on sending rows there.
+    async fn until_displaced(&self, domicile: DomicileId) -> SqlError {
+        loop {
+            sleep(BORDER_CHECK_EVERY).await;
+            let row = records::get::<DomicileDescriptor>(&self.cx.db, domicile_row(domicile)).await;
+            let Ok(Some(now)) = row else { continue };
+            if is_displaced(self.site, self.history.domiciles().get(&domicile).unwrap_or(&now), &now) {
+                let site = site_name(self.site);
+                return not_now(format!(
+                    "{site} is outside the new border of {}; start the backup again",
+                    now.name
+                ));
+            }
+        }
     }
 
     async fn turn(&self) -> Option<OwnedSemaphorePermit> {

@@ -34,7 +34,7 @@ pub struct Graft {
 ///
 /// # Errors
 /// 42P07: the name of a table is taken. 55000: an object that the tables need has changed. 42P16: a materialized view would store
-/// restricted rows abroad.
+/// restricted rows abroad, or a key would cross a border.
 pub fn graft(
     selection: &Selection,
     transplant: &Transplant,
@@ -49,7 +49,7 @@ pub fn graft(
     let mut grafting = Grafting { transplant, database, live, new, notes: Vec::new() };
 
     grafting.check_shared(selection)?;
-    grafting.fit_tables()?;
+    grafting.fit_tables(selection.database())?;
     grafting.choose_names(selection, new_name)?;
     grafting.follow_sequence_names(selection);
     grafting.link();
@@ -130,12 +130,17 @@ impl Grafting<'_> {
         Ok(())
     }
 
-    fn fit_tables(&mut self) -> SqlResult<()> {
+    /// `original` is the database in the backup.
+    fn fit_tables(&mut self, original: &DatabaseDescriptor) -> SqlResult<()> {
+        let has_super_regions = !original.super_regions.is_empty() || !self.database.super_regions.is_empty();
         let (mut unchecked, mut omitted, mut ungrouped) = (Vec::new(), Vec::new(), Vec::new());
         let tables: Vec<_> = settle::tables(&self.new).map(|(id, table)| (id, table.clone())).collect();
         for (id, mut table) in tables {
             self.refresh_copies(&mut table)?;
             follow_regions(&mut table, &self.database);
+            if has_super_regions && self.database.has_inner_border() {
+                schema::settle_unique_keys(&self.database, &mut table)?;
+            }
 
             for key in std::mem::take(&mut table.foreign_keys) {
                 let name = format!("{}.{}", table.name, key.name);
@@ -192,14 +197,14 @@ impl Grafting<'_> {
         Ok(())
     }
 
-    /// A foreign key that stayed within one region in the backup may cross regions now.
+    /// A foreign key that stayed within one border in the backup may cross a border now.
     fn check_confinement(
         &self,
         child: &TableDescriptor,
         parent: &TableDescriptor,
         key: &ForeignKey,
     ) -> SqlResult<()> {
-        if !self.database.restricted || self.database.regions.len() < 2 {
+        if !self.database.has_inner_border() {
             return Ok(());
         }
         if !parent.is_partitioned() {

@@ -80,10 +80,19 @@ pub fn drop_regions(objects: &mut Objects, database_id: u32, dropped: &[String],
 
     notes.extend(listing("regions are dropped", dropped));
     if dropped.contains(&database.primary_region) {
-        let first = database.regions.first().expect("the restore has checked that a region remains");
+        // The tables of the primary region keep their rows if another member remains, and must stay within the border.
+        let members = database.super_region_of(&database.primary_region);
+        let member =
+            database.regions.iter().find(|region| members.is_some_and(|it| it.contains(&region.name)));
+        let first =
+            member.or(database.regions.first()).expect("the restore has checked that a region remains");
         database.primary_region = first.name.clone();
         notes.push(format!("the primary region is now \"{}\"", database.primary_region));
     }
+    for super_region in &mut database.super_regions {
+        super_region.regions.retain(|member| !dropped.contains(member));
+    }
+    database.super_regions.retain(|super_region| !super_region.regions.is_empty());
 
     let (database, mut moved) = (database.clone(), Vec::new());
     for object in objects.values_mut() {

@@ -28,5 +28,6 @@ mod tests;
 
 pub use counterparts::{Lineage, Owners, counterparts};
 pub use graft::{Graft, graft};
+pub use regions::rename_in_database;
 pub use selection::{Selection, select};
 pub use target::{Target, Transplant, transplant};

@@ -71,10 +71,7 @@ pub fn rename(
         let finder = RegionLiterals { region_type, columns: BTreeSet::new() };
         let mut literals = Literals { names: &names, finder, filled: BTreeSet::new(), has_unmapped: false };
         match object {
-            DescriptorKind::Database(own) => {
-                names.rename(&mut own.primary_region);
-                own.regions.iter_mut().for_each(|region| names.rename(&mut region.name));
-            }
+            DescriptorKind::Database(own) => rename_in_database(own, map),
             DescriptorKind::Table(table) => {
                 literals.learn(*id, table, &columns);
                 rename_in_table(table, &names, region_type);
@@ -90,6 +87,23 @@ pub fn rename(
         unmapped.extend(literals.has_unmapped.then(|| settle::name_of(object).to_owned()));
     }
     Ok(listing("region_map has left literals with old region names in", unmapped))
+}
+
+/// Renames the regions of a database and the members of its super regions.
+pub fn rename_in_database(database: &mut DatabaseDescriptor, map: &BTreeMap<String, String>) {
+    let names = Names(map.clone());
+    names.rename(&mut database.primary_region);
+    database.regions.iter_mut().for_each(|region| names.rename(&mut region.name));
+
+    let taken: Vec<String> = database.super_regions.iter().map(|own| own.name.clone()).collect();
+    for own in &mut database.super_regions {
+        if own.is_lone_region() && map.get(&own.name).is_some_and(|new| !taken.contains(new)) {
+            names.rename(&mut own.name);
+        }
+        own.regions.iter_mut().for_each(|member| names.rename(member));
+        own.regions.sort();
+    }
+    database.super_regions.sort_by(|a, b| a.name.cmp(&b.name));
 }
 
 fn check(objects: &Objects, database: &DatabaseDescriptor, names: &Names) -> SqlResult<()> {

@@ -13,7 +13,7 @@ use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DatabaseDescriptor, DatabaseRegion, Descriptor, DescriptorKind,
     EnumDescriptor, EnumMember, ForeignKey, IndexColumn, IndexDescriptor, Locality, PolicyKind,
     PolicyModuleDescriptor, PolicySetting, RoleDescriptor, RoutineDescriptor, SchemaDescriptor,
-    SequenceDescriptor, TableDescriptor,
+    SequenceDescriptor, SuperRegion, TableDescriptor,
 };
 use datum::range_types::RangeType;
 use datum::{Array, Datum, Record, TypeId, TypeKind};
@@ -358,4 +358,22 @@ fn a_lost_primary_region_leaves_no_trace_in_the_catalog() {
     let done = transplant(&selection, &target).unwrap();
     assert_eq!(table(&done, ORDERS).primary.domiciles(), [DomicileId(119)]);
     assert!(table(&done, ORDERS).foreign_keys[0].not_valid && done.spans(DomicileId(16)).is_empty());
+}
+
+#[test]
+fn the_primary_region_stays_within_its_super_region_when_it_is_omitted() {
+    let mut old = database();
+    old.regions.push(DatabaseRegion { name: "uk".to_owned(), domicile_id: 20, ..Default::default() });
+    let (regions, leaving) = (vec!["eu".to_owned(), "uk".to_owned()], vec!["us".to_owned()]);
+    old.super_regions.push(SuperRegion { name: "europe".to_owned(), regions, leaving, ..Default::default() });
+    let mut all = catalog_with(orders());
+    all[0] = Descriptor::new(DATABASE, DescriptorKind::Database(old));
+
+    let destination =
+        Destination { source_id: DATABASE, dropped_regions: vec!["eu".to_owned()], ..Default::default() };
+    let selection = super::select(&all, &destination, &RestoreOptions::default()).unwrap();
+    let new = selection.database();
+    assert_eq!(new.primary_region, "uk");
+    assert_eq!(new.super_regions[0].regions, ["uk"]);
+    assert!(new.super_regions[0].leaving.is_empty());
 }

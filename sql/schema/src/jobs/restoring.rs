@@ -59,23 +59,25 @@ impl Restoring {
         Ok((last - count).next_multiple_of(2))
     }
 
-    /// Makes a domicile for each one that `database` names, and returns their ids by the old ones. They are removed again unless
-    /// `create` follows soon. Where a zone's failure is to be survived, their first ranges have so many `voters`.
+    /// Makes the `wanted` domiciles, and returns their ids by the old ones. They are removed again unless `create` follows soon,
+    /// which also replaces their descriptors by those of the database.
     ///
     /// # Errors
     /// 55000: there are too few cells.
     pub fn make_domiciles<'a>(
         &'a self,
-        database: &'a DatabaseDescriptor,
-        voters: u32,
+        wanted: &'a [DomicileDescriptor],
     ) -> BoxFuture<'a, SqlResult<BTreeMap<u32, u32>>> {
         Box::pin(async move {
             let mut made = Vec::new();
-            for home in database.homes() {
-                let wanted = database.domicile(home, voters);
+            for wanted in wanted {
                 made.push(async move {
                     let old = wanted.domicile_id;
-                    let new = self.cx.domiciles.make(DomicileDescriptor { domicile_id: 0, ..wanted }).await?;
+                    let new = self
+                        .cx
+                        .domiciles
+                        .make(DomicileDescriptor { domicile_id: 0, ..wanted.clone() })
+                        .await?;
                     Ok::<_, SqlError>((old, new.0))
                 });
             }
