@@ -170,6 +170,7 @@ fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
         lines.push(format!("retired cells, whose disks nobody has searched: {}", retired.join(", ")));
     }
 
+    lines.extend(evidence::super_region_verdicts(report));
     lines.push(format!("verdict: {verdict}. {}", evidence::meaning(verdict)));
     for finding in findings.iter().take(PRINTED_MAX) {
         lines.push(format!("  {}: {}", finding.verdict(), evidence::describe(report, finding)));

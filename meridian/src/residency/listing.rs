@@ -55,7 +55,7 @@ pub async fn unverified(
     database: &DatabaseDescriptor,
 ) -> SqlResult<Option<Unverified>> {
     let has_rules =
-        database.restricted || catalog.tables(database_id).any(|(_, table)| residency::has_policy(table));
+        database.confines_any() || catalog.tables(database_id).any(|(_, table)| residency::has_policy(table));
     if !has_rules || !catalog.cluster_version.allows(residency::CHECKED_COPIES) {
         return Ok(None);
     }
@@ -161,6 +161,7 @@ pub async fn backups(db: &Db, database: &DatabaseDescriptor) -> SqlResult<Vec<Ba
                 domicile: domicile.domicile_id,
                 region,
                 restorable,
+                super_region: site.super_region.clone(),
             });
         }
     }

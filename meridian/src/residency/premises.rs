@@ -5,7 +5,7 @@
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
 use control::registry::{self, Order};
 use evidence::Time;
-use evidence::subject::{Cell, Domicile, Premises};
+use evidence::subject::{Cell, Domicile, Premises, SuperRegion};
 use kv::{CellDescriptor, DomicileDescriptor, DomicileId, StoreId, Timestamp, key};
 use prost::Message;
 use std::fmt::Display;
@@ -51,10 +51,11 @@ pub async fn read(db: &Db, database_id: u32, at: Time) -> SqlResult<(DatabaseDes
         database: database.name.clone(),
         database_id,
         regions: database.regions.iter().map(|region| region.name.clone()).collect(),
-        is_restricted: database.restricted,
+        is_restricted: database.is_placement_restricted,
         domiciles,
         cells,
         retired_cells,
+        super_regions: super_regions(&database),
     };
     Ok((database, premises))
 }
@@ -64,15 +65,33 @@ pub fn present_domiciles(database: &DatabaseDescriptor) -> Vec<DomicileDescripto
     database.homes().into_iter().map(|home| database.domicile(home, 0)).collect()
 }
 
+fn super_regions(database: &DatabaseDescriptor) -> Vec<SuperRegion> {
+    let listed = |own: &catalog::SuperRegion| {
+        let mut domiciles = database.domiciles();
+        domiciles.retain(|id| database.region_of(*id).is_some_and(|home| own.contains(home)));
+        // The descriptor does not say which former domicile was that of a dropped member, so all of them count.
+        if own.leaving.iter().any(|former| database.region(former).is_none()) {
+            domiciles.extend(database.former_domicile_ids.iter().copied().map(DomicileId));
+        }
+        SuperRegion {
+            name: own.name.clone(),
+            regions: own.regions.clone(),
+            leaving: own.leaving.clone(),
+            domiciles: domiciles.into_iter().map(u32::from).collect(),
+        }
+    };
+    database.super_regions.iter().map(listed).collect()
+}
+
 fn rule_of(domicile: DomicileDescriptor) -> Domicile {
     let regions = Some(domicile.regions).filter(|regions| !regions.is_empty());
     Domicile { id: domicile.domicile_id, name: domicile.name, regions }
 }
 
-/// The domicile of a dropped region keeps its rule for as long as it keeps its past. After that no region may hold restricted rows of it.
+/// The domicile of a dropped region keeps its rule for as long as it keeps its past. After that no region may hold confined rows of it.
 async fn domiciles(reader: &Transaction, database: &DatabaseDescriptor) -> SqlResult<Vec<Domicile>> {
     let mut all: Vec<Domicile> = present_domiciles(database).into_iter().map(rule_of).collect();
-    let if_removed = if database.restricted {
+    let if_removed = if database.confines_any() {
         Some(Vec::new())
     } else {
         all.first().and_then(|primary| primary.regions.clone())

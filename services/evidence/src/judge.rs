@@ -1,7 +1,7 @@
 //! The findings and the verdict that follow from a subject and its attestations. The router and every later check call the same code.
 
 use crate::attestation::{Attestation, Find, Place, Scan};
-use crate::subject::{CopyKind, Subject};
+use crate::subject::{CopyKind, Subject, SuperRegion};
 use crate::traffic::{self, Counters, Traffic};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -68,6 +68,11 @@ pub enum Finding {
     UnplacedRows {
         table: String,
     },
+    /// A region has left a super region, and the disks on both sides have not been purged.
+    FormerMember {
+        super_region: String,
+        region: String,
+    },
 }
 
 impl Finding {
@@ -81,7 +86,23 @@ impl Finding {
             | Finding::UnverifiedView { .. }
             | Finding::UnverifiedJobError { .. }
             | Finding::UnlistedRanges { .. } => Verdict::Incomplete,
-            Finding::Leaving { .. } | Finding::UnplacedRows { .. } => Verdict::Leaving,
+            Finding::Leaving { .. } | Finding::UnplacedRows { .. } | Finding::FormerMember { .. } => {
+                Verdict::Leaving
+            }
+        }
+    }
+
+    /// Whether the finding may affect the rows of a super region. A finding that names no domicile may affect all rows.
+    fn concerns(&self, own: &SuperRegion) -> bool {
+        match self {
+            Finding::Stray { find, .. } | Finding::Leaving { find, .. } => {
+                own.domiciles.contains(&find.domicile)
+            }
+            Finding::UnlistedRanges { domicile } => own.domiciles.contains(domicile),
+            Finding::FormerMember { super_region, region } => {
+                *super_region == own.name || own.regions.contains(region)
+            }
+            _ => true,
         }
     }
 }
@@ -93,6 +114,16 @@ pub struct Summary {
     /// The gravest first.
     pub findings: Vec<Finding>,
     pub traffic: Traffic,
+    /// In the order of `Premises::super_regions`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub super_regions: Vec<SuperRegionVerdict>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SuperRegionVerdict {
+    pub name: String,
+    pub verdict: Verdict,
 }
 
 /// By cell and domicile, the ranges that list a replica there.
@@ -119,13 +150,27 @@ pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation]) -> Summ
             findings.push(Finding::UnplacedRows { table: table.name.clone() });
         }
     }
+    for own in &subject.premises.super_regions {
+        let former = |region| Finding::FormerMember { super_region: own.name.clone(), region };
+        findings.extend(own.leaving.iter().cloned().map(former));
+    }
     findings.sort_by_key(|finding| Reverse(finding.verdict()));
+
+    let judged = |own: &SuperRegion| SuperRegionVerdict {
+        name: own.name.clone(),
+        verdict: findings
+            .iter()
+            .find(|finding| finding.concerns(own))
+            .map_or(Verdict::Clean, Finding::verdict),
+    };
+    let super_regions = subject.premises.super_regions.iter().map(judged).collect();
 
     let (heard, silent) = counters(subject, attestations);
     Summary {
         verdict: findings.first().map_or(Verdict::Clean, Finding::verdict),
         findings,
         traffic: traffic::since(subject.earlier.as_ref(), &heard, silent),
+        super_regions,
     }
 }
 

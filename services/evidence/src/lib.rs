@@ -29,7 +29,7 @@ pub use report::{FORMAT, Report, Silence};
 pub use signing::Signature;
 pub use time::Time;
 pub use verify::{Forgery, Verified, verify};
-pub use words::{LIMITS, describe, meaning, printable};
+pub use words::{LIMITS, describe, meaning, printable, super_region_verdicts};
 
 #[cfg(test)]
 mod tests;

@@ -2,9 +2,11 @@
 
 use crate::judge::Verdict;
 use crate::report::Report;
-use crate::subject::{Cell, CopyKind, RangeCopy, Table};
+use crate::subject::{Cell, CopyKind, Premises, RangeCopy, Table};
 use crate::verify::Verified;
-use crate::words::{LIMITS, NOTHING, counted, describe, domicile_name, joined, meaning, printable};
+use crate::words::{
+    LIMITS, NOTHING, counted, describe, domicile_name, joined, meaning, printable, super_region_verdicts,
+};
 use std::collections::BTreeMap;
 
 const HEAD: &str = concat!(
@@ -80,15 +82,13 @@ fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
         Verdict::Violated => "p class=\"violated\"",
     };
     html.element(tag, &format!("Verdict: {verdict}. {}", meaning(verdict)));
+    if !premises.super_regions.is_empty() {
+        html.list(super_region_verdicts(report));
+    }
 
     let unchecked = "The signatures were not checked for this page. Its last section says how to do that.";
     let mut cautions = verified.map_or_else(|| vec![unchecked.to_owned()], Verified::cautions);
-    if !premises.is_restricted {
-        cautions.push(
-            "The database is not PLACEMENT RESTRICTED, so its rules let copies lie outside a row's region."
-                .to_owned(),
-        );
-    }
+    cautions.extend(unconfined_rows(premises));
     cautions.iter().for_each(|caution| html.element("p class=\"caution\"", caution));
 
     let cluster = verified.and_then(|verified| verified.cluster.clone());
@@ -119,6 +119,27 @@ fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
             findings.map(|finding| [finding.verdict().to_string(), describe(report, finding)]),
         );
     }
+}
+
+/// Returns a caution if the rules let the rows of some region be copied to all others.
+fn unconfined_rows(premises: &Premises) -> Option<String> {
+    if premises.is_restricted {
+        return None;
+    }
+    if premises.super_regions.is_empty() {
+        let text =
+            "The database is not PLACEMENT RESTRICTED, so its rules let copies lie outside a row's region.";
+        return Some(text.to_owned());
+    }
+
+    let mut outside = premises.regions.clone();
+    outside.retain(|region| premises.super_regions.iter().all(|own| !own.regions.contains(region)));
+    (!outside.is_empty()).then(|| {
+        format!(
+            "These regions are in no super region, so their rows may be copied to all others: {}.",
+            joined(outside)
+        )
+    })
 }
 
 fn rules(html: &mut Html, report: &Report) {
@@ -243,7 +264,12 @@ fn copies(html: &mut Html, report: &Report) {
         };
         let of_kind = |kind: CopyKind| joined(copies.iter().filter(|copy| copy.kind == kind).map(place));
         let backups = subject.backups.iter().filter(|backup| backup.domicile == domicile).map(|backup| {
-            let site = backup.region.as_deref().unwrap_or("its default site, which names no region");
+            let shared = backup.super_region.as_ref().map(|name| format!("super region {name}"));
+            let site = backup
+                .region
+                .as_deref()
+                .or(shared.as_deref())
+                .unwrap_or("its default site, which names no region");
             let state = backup
                 .restorable
                 .map_or_else(|| "nothing to restore yet".to_owned(), |at| format!("up to {at}"));

@@ -9,7 +9,7 @@ use proto::TlsFiles;
 use proto::signature::SignatureError;
 use serde::{Deserialize, Serialize};
 
-/// The newest format, which adds `Subject::unverified`. A report without that field keeps format 1, so release 0.9 can verify it.
+/// The newest format, which adds `Subject::unverified` and super regions. A report without them keeps format 1, so release 0.9 can verify it.
 pub const FORMAT: u32 = 2;
 
 /// Why the router has no attestation of a cell.
@@ -44,7 +44,7 @@ impl Report {
     ) -> Result<Report, SignatureError> {
         let summary = judge::summarize(&subject, &attestations);
         let seal = Signature { certificates: Vec::new(), value: String::new() };
-        let format = if subject.unverified.is_some() { FORMAT } else { 1 };
+        let format = if subject.needs_format_2() { FORMAT } else { 1 };
         Report { format, summary, subject, attestations, silences, seal }.sealed_by(tls)
     }
 

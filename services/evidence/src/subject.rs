@@ -20,6 +20,21 @@ pub struct Premises {
     pub cells: Vec<Cell>,
     /// Decommissioned, or given up by a repair. Nobody has looked at their disks.
     pub retired_cells: Vec<Cell>,
+    /// Needs format 2.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub super_regions: Vec<SuperRegion>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SuperRegion {
+    pub name: String,
+    /// The members.
+    pub regions: Vec<String>,
+    /// Former members, whose disks may still hold bytes of removed replicas.
+    pub leaving: Vec<String>,
+    /// The ids of the domiciles that it confines.
+    pub domiciles: Vec<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +99,7 @@ pub struct Subject {
     pub routers: Vec<Counters>,
     /// Routers, and cells at which some may listen, that have not answered for `routers`.
     pub silent_routers: u64,
-    /// Present exactly in reports of format 2.
+    /// Needs format 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unverified: Option<Unverified>,
 }
@@ -100,6 +115,13 @@ pub struct Unverified {
 }
 
 impl Subject {
+    /// Whether it has a field that format 1 lacks.
+    pub(crate) fn needs_format_2(&self) -> bool {
+        self.unverified.is_some()
+            || !self.premises.super_regions.is_empty()
+            || self.backups.iter().any(|backup| backup.super_region.is_some())
+    }
+
     /// It names the report.
     pub fn digest(&self) -> String {
         digest(self)
@@ -175,8 +197,11 @@ pub enum CopyKind {
 pub struct Backup {
     pub location: String,
     pub domicile: u32,
-    /// That of the site; `None`: the default site, which names none.
+    /// That of the site; `None`: the default site, or the site of a super region.
     pub region: Option<String>,
     /// The newest moment that can be restored.
     pub restorable: Option<Time>,
+    /// The super region of the site. Needs format 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub super_region: Option<String>,
 }

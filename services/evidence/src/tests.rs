@@ -1,7 +1,9 @@
 //! Verdicts, and what becomes of a report that is changed by somebody without a key, with a router's, or with one region's.
 
 use crate::attestation::{Attestation, Find, Place, Scan};
-use crate::subject::{Cell, CopyKind, Domicile, Policy, Premises, Range, RangeCopy, Subject, Table};
+use crate::subject::{
+    Cell, CopyKind, Domicile, Policy, Premises, Range, RangeCopy, Subject, SuperRegion, Table,
+};
 use crate::traffic::Counters;
 use crate::{Finding, Forgery, LIMITS, Report, Time, Verdict, Verified, describe, page, verify};
 use proto::TlsFiles;
@@ -77,6 +79,7 @@ fn subject() -> Subject {
         domiciles: vec![Domicile { id: EU, name: "shop/eu".into(), regions: Some(vec!["eu".into()]) }],
         cells: vec![cell(1, "eu"), cell(2, "us")],
         retired_cells: Vec::new(),
+        super_regions: Vec::new(),
     };
     let policy = Policy {
         module: "by_country".into(),
@@ -394,4 +397,61 @@ fn the_page_keeps_names_as_text_and_says_what_is_not_proven() {
         assert!(checked.contains(shown), "{shown}");
     }
     assert!(!checked.contains("not checked") && page(&report, None).contains("were not checked"));
+}
+
+/// The super region `europe` confines `EU`, and `america` confines another domicile.
+fn with_super_regions() -> Subject {
+    let mut subject = subject();
+    for (name, region, id) in [("america", "us", EU + 1), ("europe", "eu", EU)] {
+        let own = SuperRegion {
+            name: name.into(),
+            regions: vec![region.into()],
+            leaving: Vec::new(),
+            domiciles: vec![id],
+        };
+        subject.premises.super_regions.push(own);
+    }
+    subject
+}
+
+fn verdicts(report: &Report) -> Vec<Verdict> {
+    report.summary.super_regions.iter().map(|own| own.verdict).collect()
+}
+
+#[test]
+fn each_super_region_has_a_verdict_that_a_router_cannot_change() {
+    let world = World::new();
+    let report = world.report(with_super_regions(), &[Place::Store]);
+    assert_eq!((report.format, verdicts(&report)), (2, vec![Verdict::Clean, Verdict::Violated]));
+    assert!(
+        page(&report, Some(&world.verify(&report).unwrap())).contains("super region europe (eu): violated")
+    );
+
+    let mut forged = report.clone();
+    forged.summary.super_regions[1].verdict = Verdict::Clean;
+    assert_eq!(world.verify(&forged.sealed_by(&world.router()).unwrap()), Err(Forgery::Summary));
+
+    let mut shortened = report;
+    shortened.attestations.pop();
+    assert_eq!(verdicts(&world.judged_anew(shortened)), [Verdict::Incomplete; 2]);
+}
+
+#[test]
+fn a_former_member_keeps_both_sides_leaving() {
+    let (world, mut subject) = (World::new(), with_super_regions());
+    subject.premises.super_regions[1].leaving.push("us".into());
+    let mut report = world.report(subject, &[]);
+    assert_eq!((report.summary.verdict, verdicts(&report)), (Verdict::Leaving, vec![Verdict::Leaving; 2]));
+
+    report.subject.premises.super_regions[1].leaving.clear();
+    assert_eq!(world.verify(&world.judged_anew(report)), Err(Forgery::OtherReport(1)));
+}
+
+#[test]
+fn a_report_without_super_regions_signs_the_same_fields_as_in_release_0_9() {
+    let mut subject = subject();
+    let backup = r#"{"location":"main","domicile":16,"region":"eu","restorable":null}"#;
+    subject.backups.push(serde_json::from_str(backup).unwrap());
+    let report = World::new().report(subject, &[]);
+    assert!(report.format == 1 && !report.to_json().contains("super_region"));
 }

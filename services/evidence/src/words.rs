@@ -77,6 +77,9 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
         Finding::UnplacedRows { table } => {
             format!("Not all rows of {table} are known to lie where its policy wants them.")
         }
+        Finding::FormerMember { super_region, region } => format!(
+            "The region {region} has left the super region {super_region}. Disks on both sides may still hold bytes of removed replicas."
+        ),
         Finding::SilentCell { cell: id } => {
             let silence = report.silences.iter().find(|silence| silence.cell == *id);
             let why = silence.map_or("it is no member of the cluster", |silence| silence.why.as_str());
@@ -94,6 +97,15 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
         }
     };
     printable(&sentence)
+}
+
+/// One line for each super region, with its members and its verdict.
+pub fn super_region_verdicts(report: &Report) -> Vec<String> {
+    let all = report.subject.premises.super_regions.iter().zip(&report.summary.super_regions);
+    all.map(|(own, judged)| {
+        printable(&format!("super region {} ({}): {}", own.name, own.regions.join(", "), judged.verdict))
+    })
+    .collect()
 }
 
 fn held(premises: &Premises, find: &Find) -> String {
