@@ -4,6 +4,7 @@ use crate::domiciles::VOTERS;
 use crate::error::{ControlError, ControlResult};
 use crate::registry;
 use crate::view::View;
+use catalog::{ClusterVersion, Feature};
 use cell::placement::CellState;
 use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 use std::collections::BTreeMap;
@@ -16,7 +17,20 @@ use txn::Db;
 pub(crate) async fn follow(db: &Db, view: &View) -> ControlResult<()> {
     let Some(goal) = new_goal(view) else { return Ok(()) };
 
-    let usual = registry::cluster(db).await?.map(|cluster| cluster.voters).filter(|voters| *voters > 0);
+    // A driver of release 0.9 would undo any goal but the default and a database's six voters.
+    let is_new = match goal {
+        SurvivalGoal::Zone => false,
+        SurvivalGoal::Region => true,
+        SurvivalGoal::ZoneAndNode => view.domiciles().all(|domicile| domicile.survival() != goal),
+    };
+    let cluster = registry::cluster(db).await?;
+    let version = cluster.as_ref().and_then(|cluster| ClusterVersion::parse(&cluster.version));
+    let feature = Feature::Of0_10("five voters for the catalog");
+    if is_new && version.is_some_and(|version| !version.allows(feature)) {
+        return Ok(());
+    }
+
+    let usual = cluster.map(|cluster| cluster.voters).filter(|voters| *voters > 0);
     let voters = goal.voters().or(usual).unwrap_or(VOTERS as u32);
     let change = move |row: DomicileDescriptor| async move {
         Ok::<_, ControlError>(Some(DomicileDescriptor { voters, survival: goal as i32, ..row }))
@@ -36,21 +50,31 @@ pub(crate) fn new_goal(view: &View) -> Option<SurvivalGoal> {
             _ => goals.push(domicile.survival()),
         }
     }
+
+    // In a cluster that is configured for six voters, the goal to survive a region must not cost the catalog one of them.
+    let has_six = |domicile: &DomicileDescriptor| domicile.id() != DomicileId::SYSTEM && domicile.voters >= 6;
+    if goals.contains(&SurvivalGoal::Region) && view.domiciles().any(has_six) {
+        goals.push(SurvivalGoal::ZoneAndNode);
+    }
+
     let goal = wanted(&goals, &view.cells);
     (has? != goal).then_some(goal)
 }
 
-/// Six voters survive a region only if none holds more than two. A database that must survive one never loses that for them.
+/// Five or six voters survive a region only if none holds more than two. A database that must survive one never loses that for a
+/// sixth voter. With too few cells for five, the usual number of voters spreads over the regions.
 fn wanted(goals: &[SurvivalGoal], cells: &[CellState]) -> SurvivalGoal {
     let mut by_region: BTreeMap<&str, usize> = BTreeMap::new();
     for cell in cells.iter().filter(|cell| !cell.is_columnar()) {
         *by_region.entry(&cell.region).or_default() += 1;
     }
-    let six_survive_a_region = by_region.values().map(|cells| (*cells).min(2)).sum::<usize>() >= 6;
+    let voters_max: usize = by_region.values().map(|cells| (*cells).min(2)).sum();
 
-    let may_have_six = six_survive_a_region || !goals.contains(&SurvivalGoal::Region);
-    if goals.contains(&SurvivalGoal::ZoneAndNode) && may_have_six {
+    let must_survive_region = goals.contains(&SurvivalGoal::Region);
+    if goals.contains(&SurvivalGoal::ZoneAndNode) && (voters_max >= 6 || !must_survive_region) {
         SurvivalGoal::ZoneAndNode
+    } else if must_survive_region && voters_max >= 5 {
+        SurvivalGoal::Region
     } else {
         SurvivalGoal::Zone
     }
@@ -76,9 +100,16 @@ mod tests {
 
     #[test]
     fn the_catalog_gets_six_voters_unless_that_costs_it_the_survival_of_a_region() {
-        assert_eq!(wanted(&[Zone, Region], &cells("aaabbbccc")), Zone);
         assert_eq!(wanted(&[Zone, ZoneAndNode], &cells("aaaaaa")), ZoneAndNode);
         assert_eq!(wanted(&[Region, ZoneAndNode], &cells("aaaaaabbcc")), ZoneAndNode);
-        assert_eq!(wanted(&[Region, ZoneAndNode], &cells("aaaaaabbc")), Zone);
+        assert_eq!(wanted(&[Region, ZoneAndNode], &cells("aaaaaabbc")), Region);
+    }
+
+    #[test]
+    fn the_catalog_gets_five_voters_if_a_domicile_must_survive_a_region_and_they_fit() {
+        assert_eq!(wanted(&[Zone], &cells("aaabbbccc")), Zone);
+        assert_eq!(wanted(&[Zone, Region], &cells("aaabbbccc")), Region);
+        assert_eq!(wanted(&[Region], &cells("aabbc")), Region);
+        assert_eq!(wanted(&[Region], &cells("aaabc")), Zone);
     }
 }

@@ -84,6 +84,7 @@ impl Story {
             tokio::spawn(self.rows.clone().keep_writing(writer.db, id));
         }
 
+        self.await_five_catalog_voters().await?;
         self.come_to_rest().await?;
         let all = losses(&self.layout().await?);
         assert_eq!(all.len() as u64, 3 * SEEDS_FOR_ALL);
@@ -100,7 +101,21 @@ impl Story {
         self.cluster.failure().map_or(Ok(()), |failure| Err(Failure::Wrong(failure)))
     }
 
-    async fn layout(&self) -> Result<ClusterLayout, Failure> {
+    /// The driver adds them because a domicile must survive a region.
+    pub(super) async fn await_five_catalog_voters(&self) -> Result<(), Failure> {
+        let check = async || {
+            let ranges = self.cluster.newest_ranges();
+            for range in ranges.values().filter(|range| range.domicile() == DomicileId::SYSTEM) {
+                if range.replicas.iter().filter(|replica| replica.votes()).count() != 5 {
+                    return Err(format!("{} has {:?}", range.id(), range.replicas));
+                }
+            }
+            Ok(())
+        };
+        self.eventually("the catalog does not get five voters", check).await
+    }
+
+    pub(super) async fn layout(&self) -> Result<ClusterLayout, Failure> {
         let read = async || {
             let view = View::read(&self.admin.db, None, NEVER).await.map_err(text)?;
             ClusterLayout::read(&self.admin.db, view, Detail::Replicas).await.map_err(text)
@@ -160,9 +175,9 @@ impl Story {
             self.cluster.tally.count(outlook.service.name());
         }
 
-        // Every database stops with the catalog, whatever its own ranges could do.
+        // Every database stops with the catalog, so it must survive all that `SPREAD` is promised to survive.
         if said[0].service != Service::GoesOn {
-            return Ok(());
+            return Err(Failure::Wrong(wrong(&said[0], "the catalog must go on")));
         }
         let is_whole = |region: &&str| hosts.iter().all(|host| self.cluster.region(*host) != *region);
         let reader = self
