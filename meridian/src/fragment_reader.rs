@@ -158,7 +158,9 @@ impl TaskReader for FragmentReader {
 
 /// Whether it is meant for this region, and sends no row where it must not go. The gateway may have gone by an older catalog.
 async fn may_run(fragment: &Fragment, leaf: &Transaction) -> bool {
-    let is_here = fragment.region.is_empty() || fragment.region == leaf.gateway_region();
+    let is_here = fragment.region.is_empty()
+        || fragment.region == leaf.gateway_region()
+        || may_stand_in(fragment, leaf).await;
     let Some(exported) = fragment.exported().filter(|_| is_here) else { return false };
     for domicile in exported {
         if leaf.task_cells().confine(domicile, &fragment.delivery.destination).await {
@@ -166,6 +168,21 @@ async fn may_run(fragment: &Fragment, leaf: &Transaction) -> bool {
         }
     }
     true
+}
+
+/// Whether this region and the fragment's are members of the super region whose rows it reads.
+async fn may_stand_in(fragment: &Fragment, leaf: &Transaction) -> bool {
+    let (cells, mut is_confined) = (leaf.task_cells(), false);
+    for domicile in fragment.movable_domiciles().unwrap_or_default() {
+        if cells.confine(domicile, leaf.gateway_region()).await
+            || cells.confine(domicile, &fragment.region).await
+        {
+            return false;
+        }
+        // No member has an empty name.
+        is_confined |= cells.confine(domicile, "").await;
+    }
+    is_confined
 }
 
 fn refused(reason: String) -> Findings {

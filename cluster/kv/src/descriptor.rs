@@ -491,6 +491,10 @@ impl DomicileDescriptor {
     pub fn home(&self) -> Option<&str> {
         Some(&*self.home_region).filter(|home| !self.global && !home.is_empty())
     }
+    /// Whether it is confined to several regions, which can then stand in for its home.
+    pub fn spans_super_region(&self) -> bool {
+        self.hides_keys && self.regions.len() > 1
+    }
     /// Whether a process in `region` may not learn its keys.
     pub fn is_hidden_from(&self, region: &str) -> bool {
         self.hides_keys && !self.regions.is_empty() && !self.regions.iter().any(|r| r == region)

@@ -14,7 +14,7 @@ const MEMORY_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Clone)]
 pub struct Fragment {
-    /// A cell of another region does not run it. Empty: any cell does.
+    /// A cell of another region does not run it, unless it stands in for a member of its super region. Empty: any cell does.
     pub region: String,
     /// Whether the cell may write its rows to disk.
     pub may_spill: bool,
@@ -102,6 +102,16 @@ impl Fragment {
             return Some(Vec::new());
         }
         let scans = scans(&self.rel).filter(|_| !reads_by_residency_policy(&self.rel))?;
+        Some(scans.into_iter().flat_map(domiciles_of).collect())
+    }
+
+    /// The domiciles that it reads. `None`: no other region may stand in for `region`, because a shuffle or a policy depends on it.
+    pub fn movable_domiciles(&self) -> Option<Vec<DomicileId>> {
+        let is_movable = matches!(self.delivery.output, Output::Rows | Output::States)
+            && self.delivery.received.is_empty()
+            && self.ctes.is_empty()
+            && !reads_by_residency_policy(&self.rel);
+        let scans = scans(&self.rel).filter(|_| is_movable)?;
         Some(scans.into_iter().flat_map(domiciles_of).collect())
     }
 

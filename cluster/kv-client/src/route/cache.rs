@@ -2,7 +2,7 @@
 //!
 //! Invariant: no two entries overlap. Where a new descriptor overlaps old ones, the greater generation stays.
 
-use kv::{Key, Lease, RangeDescriptor, RangeId};
+use kv::{DomicileId, Key, Lease, RangeDescriptor, RangeId};
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
@@ -149,6 +149,18 @@ impl RangeCache {
         {
             inner.by_start.remove(&start);
             inner.starts.remove(&id);
+        }
+    }
+
+    /// Forgets all ranges of a domicile.
+    pub(super) fn forget_domicile(&self, domicile: DomicileId) {
+        let (inner, span) = (&mut *self.inner.lock(), kv::key::domicile_span(domicile));
+        let starts: Vec<Key> =
+            inner.by_start.range(span.start..span.end).map(|(start, _)| start.clone()).collect();
+        for start in starts {
+            if let Some(entry) = inner.by_start.remove(&start) {
+                inner.starts.remove(&entry.cached.range.id());
+            }
         }
     }
 }

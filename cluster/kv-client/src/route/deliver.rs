@@ -23,7 +23,7 @@ use super::{
 };
 use kv::{
     BatchReply, BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, KvError, Lease,
-    RangeDescriptor, RangeId, Reply, Request, StoreId, WIRE_VERSION,
+    RangeDescriptor, RangeId, Reply, Request, StoreId, SurvivalGoal, WIRE_VERSION,
     error::{ErrorKind, Message},
     task::{Task, TaskOrder},
 };
@@ -237,7 +237,8 @@ impl Distributor {
     }
 
     /// Gives a batch whole to a cell inside a domicile that hides its keys; that cell routes it.
-    /// Gateways are tried in a fixed order, so the first live cell of a region gets all such batches and remote tasks.
+    /// Gateways are tried in a fixed order, so the first live cell of a region gets all such batches and remote tasks. The home
+    /// region comes first, and the witnesses of a super region come last.
     async fn send_to_gateway(
         &self,
         call: &Call,
@@ -252,7 +253,11 @@ impl Distributor {
                 self.transport.cells().into_iter().filter(|c| domicile.regions.contains(&c.region)).collect();
             let is_silent =
                 |cell: &CellDescriptor| self.silences.silent_for(StoreId(cell.store_id)).is_some();
-            gateways.sort_by_cached_key(|c| (is_silent(c), c.region != domicile.home_region, c.store_id));
+            let is_shared = domicile.spans_super_region();
+            let rank = |c: &CellDescriptor| {
+                (is_silent(c), is_shared && c.is_witness, c.region != domicile.home_region, c.store_id)
+            };
+            gateways.sort_by_cached_key(rank);
 
             let missing = |cell: &CellDescriptor| self.outages.missing_region(StoreId(cell.store_id));
             if !gateways.is_empty()
@@ -264,17 +269,38 @@ impl Distributor {
             }
             gateways.retain(|cell| missing(cell).is_none());
 
-            for cell in &gateways {
-                let batch = batch_of(header, 0, 0, pieces);
-                match self.attempt_among(call, StoreId(cell.store_id), gateways.len(), batch, pieces).await {
+            let count = gateways.len();
+            while !gateways.is_empty() {
+                let (cell, batch) = (gateways.remove(0), batch_of(header, 0, 0, pieces));
+                let next = tokio::select! {
+                    biased;
+                    next = self.attempt_among(call, StoreId(cell.store_id), count, batch, pieces) => next,
+                    never = self.probe_if_slow(&gateways, &cell.region), if is_shared => match never {},
+                };
+                match next {
                     Next::Done(reply) => return Ok(reply),
                     Next::Failed(e) => return Err(e),
                     Next::Elsewhere(e) | Next::Later(e) => last = e,
+                }
+
+                if is_shared {
+                    // If this process misses a member too, the gateway is not just cut off, and the others would say the same.
+                    if outage::names_missing_region(&last.to_string()) && self.misses_region_of(domicile) {
+                        return Err(call.give_up(last));
+                    }
+                    gateways.sort_by_cached_key(rank);
                 }
             }
             call.waits_for(runtime::watch::Subject::Domicile(domicile.id()));
             call.backoff(&*self.entropy, &last).await?;
         }
+    }
+
+    fn misses_region_of(&self, domicile: &DomicileDescriptor) -> bool {
+        self.transport.cells().iter().any(|cell| {
+            domicile.regions.contains(&cell.region)
+                && self.outages.missing_region(StoreId(cell.store_id)).is_some()
+        })
     }
 
     /// Gives a remote task to a cell at the home of a domicile, or else to one of another region that may hold its rows.
@@ -317,11 +343,23 @@ impl Distributor {
     }
 
     /// The cells at the home of a domicile that seem to be up. Without a home, those of this region stand in, and `wanted`.
+    /// If a super region has survived the loss of the home, the cells of its other members do.
     pub(super) fn cells_for_tasks(&self, domicile: &DomicileDescriptor, wanted: StoreId) -> Vec<StoreId> {
         let has_home = !domicile.home_region.is_empty();
         let region = if has_home { &domicile.home_region } else { &self.options.region };
         let suits = |cell: &CellDescriptor| cell.region == *region || !has_home && cell.store_id == wanted.0;
 
+        let at_home = self.available_cells(suits);
+        let has_stand_ins = domicile.spans_super_region() && domicile.survival() == SurvivalGoal::Region;
+        if has_stand_ins && at_home.iter().all(|store| self.silences.silent_for(*store).is_some()) {
+            return self.available_cells(|cell| {
+                cell.region != *region && domicile.regions.contains(&cell.region) && !cell.is_witness
+            });
+        }
+        at_home
+    }
+
+    fn available_cells(&self, suits: impl Fn(&CellDescriptor) -> bool) -> Vec<StoreId> {
         let cells = self.transport.cells().into_iter().filter(suits);
         let mut stores: Vec<StoreId> = cells.map(|cell| StoreId(cell.store_id)).collect();
         stores.retain(|store| {

@@ -8,7 +8,8 @@
 //! Only a replica of the range forwards, so rows and keys pass no cell that may not hold them.
 
 use super::{distributor::Distributor, retry::Call};
-use kv::{RangeDescriptor, StoreId};
+use kv::{CellDescriptor, RangeDescriptor, StoreId};
+use std::convert::Infallible;
 use tokio::time::{Duration, Instant, sleep};
 
 /// An attempt that takes longer has its cell probed.
@@ -37,6 +38,16 @@ impl Distributor {
             Some(_) => self.outages.disabling(range).is_none(),
             None => self.passes_over(range, holder),
         }
+    }
+
+    /// Runs beside an attempt at a gateway in `region`, and probes the region's other gateways if it is slow. A batch may leave only a
+    /// few attempts, so it could not get past a silent region one cell at a time.
+    pub(super) async fn probe_if_slow(&self, gateways: &[CellDescriptor], region: &str) -> Infallible {
+        sleep(SLOW).await;
+        for cell in gateways.iter().filter(|cell| cell.region == region) {
+            self.silences.watch(StoreId(cell.store_id));
+        }
+        std::future::pending().await
     }
 
     /// Runs beside an attempt, and ends if that should be left.

@@ -277,6 +277,7 @@ impl Sender for Distributor {
 
     fn follow_restriction(&self, current: &kv::DomicileDescriptor) {
         self.domiciles.follow_restriction(current);
+        self.forget_hidden_ranges(current);
     }
 
     fn transport(&self) -> Option<&dyn CellTransport> {

@@ -141,10 +141,21 @@ impl Distributor {
                 let row = row.map(DomicileDescriptor::decode).transpose();
                 let row = row.map_err(|e| KvError::bug(format!("row of domicile {id}: {e}")))?.map(Arc::new);
                 self.domiciles.learn(id, row.clone(), epoch);
+                if let Some(row) = &row {
+                    self.forget_hidden_ranges(row);
+                }
                 return Ok(row);
             }
         }
     }
+
+    /// Range boundaries are values of rows, so a process drops them when its region may no longer store the domicile.
+    pub(super) fn forget_hidden_ranges(&self, domicile: &DomicileDescriptor) {
+        if domicile.is_hidden_from(&self.options.region) {
+            self.cache.forget_domicile(domicile.id());
+        }
+    }
+
     /// Reads a row of the system domicile; the outer `None`: ask again.
     async fn system_row(&self, call: &Call, key: Key) -> Result<Option<Option<Bytes>>, KvError> {
         let range = self.locate(call, &key).await?;

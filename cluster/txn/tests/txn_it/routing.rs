@@ -144,3 +144,97 @@ async fn a_replica_near_by_is_not_asked_before_it_has_its_rows() {
         assert_eq!(witness.seen.lock()[0].0 == StoreId(2), near_is_asked, "{kind:?}");
     }
 }
+
+/// Adds the gateways of a super region to a cluster. Those of its home never answer, and the others reject every batch.
+struct SilentHome(Arc<dyn CellTransport>);
+
+const WITNESS_STORE: u64 = 10;
+const HOME_STORES: [u64; 4] = [11, 12, 13, 14];
+const MEMBER_STORE: u64 = 20;
+
+#[async_trait]
+impl CellTransport for SilentHome {
+    async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if HOME_STORES.contains(&store.0) {
+            return std::future::pending().await;
+        }
+        if store.0 >= WITNESS_STORE {
+            return Err(KvError::invalid("it has arrived"));
+        }
+        self.0.send(store, batch).await
+    }
+
+    fn cells(&self) -> Vec<CellDescriptor> {
+        let cell = |store_id: u64, region: &str| CellDescriptor {
+            store_id,
+            region: region.to_owned(),
+            is_witness: store_id == WITNESS_STORE,
+            ..Default::default()
+        };
+        let mut cells = self.0.cells();
+        cells.extend([cell(WITNESS_STORE, "ch"), cell(MEMBER_STORE, "fr")]);
+        cells.extend(HOME_STORES.map(|store| cell(store, "de")));
+        cells
+    }
+
+    fn root_range(&self) -> Option<RangeDescriptor> {
+        self.0.root_range()
+    }
+}
+
+fn super_region() -> DomicileDescriptor {
+    DomicileDescriptor {
+        domicile_id: 17,
+        hides_keys: true,
+        regions: ["ch", "de", "fr"].map(str::to_owned).to_vec(),
+        home_region: "de".to_owned(),
+        survival: kv::SurvivalGoal::Region as i32,
+        ..Default::default()
+    }
+}
+
+fn distributor_in(region: &str, transport: Arc<dyn CellTransport>) -> Arc<Distributor> {
+    let clock = Clock::new(Arc::new(SystemClock), u64::MAX / 2);
+    let options = RouteOptions { region: region.to_owned(), ..Default::default() };
+    Distributor::new(transport, clock, Arc::new(SeededEntropy::new(5)), options)
+}
+
+#[tokio::test(start_paused = true)]
+async fn batches_and_tasks_get_past_a_silent_home_to_a_member_that_is_no_witness() {
+    let cluster = Cluster::new(&[17]);
+    cluster.db().put(key::domicile_row(DomicileId(17)), super_region().encode_to_vec()).await.unwrap();
+    let observer =
+        Arc::new(Witness { inner: Arc::new(SilentHome(cluster.server.clone())), seen: Mutex::default() });
+    let outside = distributor_in("r2", observer.clone());
+    assert_eq!(outside.task_cells(DomicileId(17)).await, HOME_STORES.map(StoreId));
+
+    let header = Header { timestamp: kv::Timestamp::new(1, 0), timeout_ms: 20_000, ..Default::default() };
+    let sent =
+        outside.send(BatchRequest::new(header, [Request::Get(Get { key: row(17, 1), lock: 0 })])).await;
+    assert!(matches!(sent, Err(KvError::InvalidRequest(_))), "{sent:?}");
+
+    let mut asked: Vec<u64> = observer.seen.lock().iter().map(|(store, _)| store.0).collect();
+    assert_eq!(asked.pop(), Some(MEMBER_STORE));
+    assert!(asked == HOME_STORES[..1] || asked == HOME_STORES[..2], "{asked:?}");
+    assert_eq!(outside.task_cells(DomicileId(17)).await, [StoreId(MEMBER_STORE)]);
+}
+
+#[tokio::test]
+async fn only_a_region_that_has_left_forgets_the_boundaries_of_ranges() {
+    let cluster = Cluster::new(&[16, 17]);
+    cluster.db().put(key::domicile_row(DomicileId(17)), super_region().encode_to_vec()).await.unwrap();
+    for (region, is_told) in [("fr", true), ("uk", true), ("uk", false)] {
+        let process = distributor_in(region, cluster.server.clone());
+        for domicile in [16, 17] {
+            assert!(process.cache().learn(cluster.server.range_of(&row(domicile, 1))));
+        }
+
+        if is_told {
+            process.follow_restriction(&super_region());
+        } else {
+            assert!(process.hides(DomicileId(17), region).await);
+        }
+        assert_eq!(process.cache().find(&row(17, 1)).is_some(), region == "fr");
+        assert!(process.cache().find(&row(16, 1)).is_some());
+    }
+}
