@@ -69,7 +69,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335,560,600,800")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150,335,560,600,771,800")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -199,6 +199,9 @@ pub struct Errand {
     /// What the work on the order waits for; empty: nothing.
     #[prost(string, tag = "602")]
     pub note: String,
+    /// The members of a super region, whose routers may all claim it. Empty: only those of the region in its key. Since release 0.10.
+    #[prost(string, repeated, tag = "1077")]
+    pub regions: Vec<String>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -248,6 +251,21 @@ pub enum JobDetails {
     /// Watches cells build columnar copies.
     #[prost(message, tag = "800")]
     BuildCopies(BuildCopies),
+    /// Waits until replicas have followed a change of super regions.
+    #[prost(message, tag = "771")]
+    MoveReplicas(MoveReplicas),
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct MoveReplicas {
+    #[prost(uint32, tag = "1")]
+    pub database_id: u32,
+    /// The domiciles whose border or survival goal has changed.
+    #[prost(uint32, repeated, tag = "2")]
+    pub domicile_ids: Vec<u32>,
+    /// Whether one of them has lost a region.
+    #[prost(bool, tag = "3")]
+    pub is_narrowing: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

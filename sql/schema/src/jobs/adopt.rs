@@ -4,8 +4,8 @@ use super::claim::Claimable;
 use super::context::Context;
 use super::errand::{self, EXPECTED_FOR, LOOK_EVERY, LOOK_SOON};
 use super::kinds::kind_of_job;
-use super::{record, run};
-use catalog::reserved;
+use super::{errand_row, record, run};
+use catalog::job::JobDetails;
 use runtime::beat;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -75,6 +75,7 @@ async fn look_at_jobs(cx: &Arc<Context>, adopted: &mut InWork<Option<SqlResult<(
     for job in orphans {
         let room = match job.service() {
             Some(_) => adopted.room_for_service(cx),
+            None if matches!(job.details, Some(JobDetails::MoveReplicas(_))) => adopted.room_for_endless(),
             None if job.is_awaited() => adopted.room_for_schema(),
             None => adopted.room_for_endless(),
         };
@@ -118,7 +119,7 @@ pub async fn run_errands(cx: &Arc<Context>) {
     }
 }
 
-/// Whether a database is restricted, as of the last catalog that was searched. There may be thousands.
+/// Whether a database confines rows, as of the last catalog that was searched. There may be thousands.
 #[derive(Default)]
 struct Restricted {
     searched: Weak<CatalogSnapshot>,
@@ -129,7 +130,7 @@ impl Restricted {
     fn is_any(&mut self, cx: &Context) -> bool {
         let Some(catalog) = cx.cache.current() else { return false };
         if self.searched.as_ptr() != Arc::as_ptr(&catalog) {
-            self.is_any = catalog.databases().any(|(_, database)| database.restricted);
+            self.is_any = catalog.databases().any(|(_, database)| database.confines_any());
             self.searched = Arc::downgrade(&catalog);
         }
         self.is_any
@@ -137,8 +138,8 @@ impl Restricted {
 }
 
 async fn look_at_errands(cx: &Arc<Context>, in_work: &mut InWork<()>) -> SqlResult<()> {
-    let mut errands = errand::list(&cx.db, reserved::errands_span(&cx.options.region)).await?;
-    errands.retain(|(_, errand)| !errand.done && errand.is_free(cx.now()));
+    let mut errands = errand::list(&cx.db).await?;
+    errands.retain(|(key, errand)| errand_row::is_offered_to(&cx.options.region, key, errand, cx.now()));
 
     for (key, seen) in errands {
         let service = cx.service().filter(|_| seen.order.is_some());

@@ -1,4 +1,4 @@
-//! Errands: a router of the region that alone may read a domicile's rows does a job's pass over them.
+//! Errands: a router of a region that may read a confined domicile's rows does a job's pass over them.
 //!
 //! ```text
 //! the job's worker                /system/errand                a router of the region
@@ -17,7 +17,7 @@ use super::service_worker::{JobService, Report};
 use super::{failure, record};
 use catalog::job::{Errand, Job, JobState};
 use catalog::reserved;
-use kv::{DomicileId, Key, Span};
+use kv::{DomicileId, Key};
 use std::time::Duration;
 use tables::error::SqlResult;
 use txn::{Db, ScanOptions};
@@ -29,15 +29,22 @@ pub const EXPECTED_FOR: Duration = Duration::from_secs(10);
 /// An errand that met a transient error is tried again after this.
 const RETRY_AFTER_NS: u64 = 1_000_000_000;
 
-pub async fn list(db: &Db, span: Span) -> SqlResult<Vec<(Key, Errand)>> {
-    let page = db.scan(span, ScanOptions::default()).await?;
-    page.rows.into_iter().map(|row| Ok((row.key, claim::decode(&row.value)?))).collect()
+pub async fn list(db: &Db) -> SqlResult<Vec<(Key, Errand)>> {
+    let (mut errands, mut unread) = (Vec::new(), Some(reserved::all_errands_span()));
+    while let Some(span) = unread {
+        let page = db.scan(span, ScanOptions::default()).await?;
+        for row in page.rows {
+            errands.push((row.key, claim::decode(&row.value)?));
+        }
+        unread = page.resume;
+    }
+    Ok(errands)
 }
 
 /// Ends all errands of a job, and returns when nobody works on one any more.
 pub async fn recall(cx: &Context, job_id: u64) -> SqlResult<()> {
     loop {
-        let mut errands = list(&cx.db, reserved::all_errands_span()).await?;
+        let mut errands = list(&cx.db).await?;
         errands.retain(|(_, errand)| errand.job_id == job_id);
 
         let (now, mut over) = (cx.now(), Vec::new());

@@ -8,9 +8,8 @@ use super::progress::{Count, Meter};
 use super::worker::Worker;
 use super::{errand_row, failure, record};
 use catalog::job::{Errand, Job};
-use catalog::reserved;
 use futures::future::try_join_all;
-use kv::{DomicileDescriptor, DomicileId, Key, Timestamp};
+use kv::{DomicileDescriptor, DomicileId, Key, SurvivalGoal, Timestamp};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tables::error::{MessageSource, SqlError, SqlResult, SqlState};
@@ -22,13 +21,36 @@ const RECORDED_AFTER: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(5);
 /// An older pass begins anew if its hold has expired: cells keep old versions for four hours.
 const READABLE_NS: u64 = 3 * 3_600 * 1_000_000_000;
+/// How often a pass checks that the regions which do it may still read the rows.
+const CHECK_BORDERS_EVERY: Duration = Duration::from_secs(2);
 
-/// Rows that only routers of one region may read.
+/// Rows that only routers of other regions may read.
 struct Elsewhere {
-    region: String,
+    /// The home comes first.
+    regions: Vec<String>,
+    survives_home: bool,
     key: Key,
     errand: Errand,
     meter: Meter,
+}
+
+impl Elsewhere {
+    fn new(row: DomicileDescriptor, part: Part, now: Timestamp) -> Elsewhere {
+        let survives_home = row.survival() == SurvivalGoal::Region;
+        let DomicileDescriptor { mut regions, home_region, .. } = row;
+        regions.sort_by_key(|region| *region != home_region);
+
+        let trace = runtime::trace::Parent::current().to_message();
+        let errand = Errand {
+            job_id: part.job,
+            domicile_id: part.domicile.0,
+            read_at: part.at,
+            trace,
+            ..Default::default()
+        };
+        let (key, errand) = errand_row::addressed_to(&regions, errand, now);
+        Elsewhere { regions, survives_home, key, errand, meter: part.meter }
+    }
 }
 
 /// Calls `JobKind::work_in` for each domicile, with one timestamp for all. It resumes the pass that the job's row records, so a kind
@@ -48,20 +70,27 @@ pub async fn everywhere(
     domiciles.retain(|domicile| !is_resumed || !job.done_domiciles.contains(&domicile.0));
 
     let rows = try_join_all(domiciles.iter().map(|domicile| cx.domicile(*domicile))).await?;
-    let (mut here, mut elsewhere) = (Vec::new(), Vec::new());
+    let (mut here, mut elsewhere, mut readers) = (Vec::new(), Vec::new(), Vec::new());
     worker.progress.lock().begin_pass();
     for (domicile, row) in domiciles.into_iter().zip(rows) {
         let (row, meter) = (row.unwrap_or_default(), worker.progress.lock().new_meter());
-        match row.regions.first().filter(|_| row.is_hidden_from(&cx.options.region)) {
-            None => here.push(work_here(worker, kind, Part::new(&job, domicile, read_at, meter), row)),
-            Some(region) => {
-                let key = reserved::errand_key(region, job.id, domicile);
-                let trace = runtime::trace::Parent::current().to_message();
-                let errand =
-                    Errand { job_id: job.id, domicile_id: domicile.0, read_at, trace, ..Default::default() };
-                elsewhere.push(Elsewhere { region: region.clone(), key, errand, meter });
-            }
+        let (part, is_hidden) =
+            (Part::new(&job, domicile, read_at, meter), row.is_hidden_from(&cx.options.region));
+        if row.regions.len() > 1 {
+            readers.push((
+                domicile,
+                if is_hidden { row.regions.clone() } else { vec![cx.options.region.clone()] },
+            ));
         }
+        if is_hidden {
+            elsewhere.push(Elsewhere::new(row, part, cx.now()));
+        } else {
+            here.push(work_here(worker, kind, part, row));
+        }
+    }
+
+    if !job.read_at.is_zero() {
+        recall_outdated(worker, &elsewhere).await?;
     }
 
     let mut here = try_join_all(here);
@@ -82,7 +111,16 @@ pub async fn everywhere(
         }
         await_errands(worker, &elsewhere, read_at).await
     };
-    txn::history::keep(&cx.db, read_at, Box::pin(async { tokio::try_join!(recorded, here) })).await?;
+    let pass = txn::history::keep(&cx.db, read_at, Box::pin(async { tokio::try_join!(recorded, here) }));
+    let passed = tokio::select! {
+        biased;
+        passed = pass => Some(passed),
+        () = Box::pin(until_excluded(worker, &readers)) => None,
+    };
+    if passed.transpose()?.is_none() {
+        errand::recall(cx, job.id).await?;
+        return Err(failure::try_again("a region that took part in the job may no longer read its rows"));
+    }
 
     if !job.read_at.is_zero() {
         // An earlier worker in another region may have left other errands.
@@ -91,6 +129,31 @@ pub async fn everywhere(
     let errands: Vec<Key> = elsewhere.into_iter().map(|asked| asked.key).collect();
     let ended = worker.update(|job| record::end_pass(job, read_at));
     tokio::try_join!(ended, claim::delete_rows(&cx.db, &errands)).map(drop)
+}
+
+/// Recalls the job's errands if an earlier worker has asked other members of a super region. One of those may have left it since.
+async fn recall_outdated(worker: &Worker, wanted: &[Elsewhere]) -> SqlResult<()> {
+    for (key, filed) in errand::list(&worker.cx.db).await? {
+        let is_open_to_members = filed.job_id == worker.job.id && !filed.done && !filed.regions.is_empty();
+        if is_open_to_members && wanted.iter().all(|one| one.key != key) {
+            return errand::recall(&worker.cx, filed.job_id).await;
+        }
+    }
+    Ok(())
+}
+
+/// Returns when a domicile has become hidden from one of the regions that read it for this pass.
+async fn until_excluded(worker: &Worker, readers: &[(DomicileId, Vec<String>)]) {
+    loop {
+        sleep(CHECK_BORDERS_EVERY).await;
+        for (domicile, regions) in readers {
+            if let Ok(Some(row)) = worker.cx.domicile(*domicile).await
+                && regions.iter().any(|region| row.is_hidden_from(region))
+            {
+                return;
+            }
+        }
+    }
 }
 
 /// Whether the row records a pass whose timestamp can still be read.
@@ -168,7 +231,7 @@ async fn await_errands(worker: &Worker, asked: &[Elsewhere], read_at: Timestamp)
 /// Lets SHOW JOBS name the regions in which nobody works.
 ///
 /// # Errors
-/// 57P03: no cell of such a region answers, or it has had no router for as long as the pass can be kept.
+/// 57P03: no cell of a region that the rows need answers, or there has been no router for as long as the pass can be kept.
 async fn note_trouble(
     worker: &Worker,
     asked: &[Elsewhere],
@@ -177,9 +240,10 @@ async fn note_trouble(
 ) -> SqlResult<()> {
     let (db, now) = (&worker.cx.db, worker.cx.now());
     let (mut regions, mut texts) = (Vec::new(), BTreeSet::new());
-    for (Elsewhere { region, .. }, errand) in asked.iter().zip(errands) {
+    for (one, errand) in asked.iter().zip(errands) {
         if !errand.done && errand.is_free(now) {
-            regions.push(region.clone());
+            regions.extend(one.regions.first().filter(|_| !one.survives_home).cloned());
+            let region = one.regions.join(" or ");
             texts.insert(match errand.error.is_empty() {
                 true => format!("waits for a router in {region}"),
                 false => format!("{region} tries again: {}", errand.error),

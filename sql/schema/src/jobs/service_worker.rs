@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! the job's worker                      /system/errand               a router of the region
-//! JobService::run -> ask(region, slot)  ---> order  ---------------> JobService::work
+//! JobService::run -> ask(regions, slot) ---> order  ---------------> JobService::work
 //!                                       <--- progress, note, answer <--
 //! ```
 //! The framework keeps the claim, follows PAUSE and CANCEL JOB, and begins `run` anew at any router after a crash. Orders, answers, notes
@@ -13,7 +13,6 @@ use super::progress::{Count, Meter, Progress};
 use super::throttle::Throttle;
 use super::{errand_row, failure, record};
 use catalog::job::{Errand, Job, JobDetails, JobState};
-use catalog::reserved;
 use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId, Key, Timestamp};
 use parking_lot::Mutex;
@@ -204,30 +203,33 @@ impl ServiceWorker {
         Ok(history::place(&self.db, &hold).await?)
     }
 
-    /// Has `JobService::work` done by a router of `region`; `None`: by this one. It waits for as long as the region has no router, and
-    /// the `report` says so.
+    /// Has `JobService::work` done by a router of any of `regions`, or by this one if there are none. It waits for as long as they have
+    /// no router, and the `report` says so.
     ///
-    /// A slot of a region has one order at a time. The next worker that asks the same joins the errand that is under way. Another order,
+    /// A slot of a list of regions has one order at a time. The next worker that asks the same joins the errand that is under way. Another order,
     /// or dropping the future, recalls it.
     ///
     /// # Errors
     /// That of the work, with only its code and message if another router has done it.
     pub async fn ask(
         &self,
-        region: Option<&str>,
+        regions: &[String],
         slot: u32,
         order: Bytes,
         report: &Report,
     ) -> SqlResult<Bytes> {
-        let Some(region) = region else { return self.service.work(order, report).await };
+        if regions.is_empty() {
+            return self.service.work(order, report).await;
+        }
+
         let job_id = self.job().id;
-        let key = reserved::errand_key(region, job_id, DomicileId(slot));
         let trace = runtime::trace::Parent::current().to_message();
         let wanted =
             Errand { job_id, domicile_id: slot, order: Some(order.clone()), trace, ..Default::default() };
+        let (key, wanted) = errand_row::addressed_to(regions, wanted, self.db.clock().now().to_timestamp());
 
         // An earlier worker in another region may have filed an errand.
-        if region == self.region {
+        if regions.contains(&self.region) {
             let filed: Option<Errand> = claim::read_row(&self.db, key.clone()).await?;
             if !filed.as_ref().is_some_and(|errand| errand_row::is_for(errand, &wanted)) {
                 if filed.is_some() {
@@ -238,7 +240,7 @@ impl ServiceWorker {
         }
 
         let mut recall = Recall { worker: self, errand: Some((key.clone(), wanted.clone())) };
-        let done = self.await_errand(region, &key, &wanted, report).await?;
+        let done = self.await_errand(regions, &key, &wanted, report).await?;
         claim::delete_rows(&self.db, std::slice::from_ref(&key)).await?;
         recall.errand.take();
 
@@ -252,7 +254,7 @@ impl ServiceWorker {
     /// Returns the errand when it is done, and shows its progress in `report` meanwhile.
     async fn await_errand(
         &self,
-        region: &str,
+        regions: &[String],
         key: &Key,
         wanted: &Errand,
         report: &Report,
@@ -268,7 +270,7 @@ impl ServiceWorker {
                     };
                     let is_unattended = !errand.done && errand.is_free(self.db.clock().now().to_timestamp());
                     report.set_note(match is_unattended && begun.elapsed() > PATIENCE {
-                        true => format!("waits for a router in {region}"),
+                        true => format!("waits for a router in {}", regions.join(" or ")),
                         false => errand.note.clone(),
                     });
                     if errand.done {

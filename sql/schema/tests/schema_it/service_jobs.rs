@@ -28,6 +28,8 @@ const FAIL: &[u8] = b"fail";
 /// What the services of all routers share.
 #[derive(Default)]
 struct Outside {
+    /// The regions besides `REGION` that may do the one order of a job.
+    members: Vec<String>,
     /// The region of each router that has begun an order.
     begun: Mutex<Vec<&'static str>>,
     /// Each order that waits holds a clone.
@@ -62,7 +64,7 @@ impl Service {
 
             let to = now(&self.db).max(from);
             let order = [from.encode(), to.encode()].concat();
-            worker.ask(Some(REGION), 0, order.into(), &worker.new_report()).await?;
+            worker.ask(&[REGION.to_owned()], 0, order.into(), &worker.new_report()).await?;
             worker.save(to.encode().to_vec().into()).await?;
         }
     }
@@ -91,7 +93,8 @@ impl JobService for Service {
             }
 
             worker.hold(&[OPEN], job.created, history::AGE_MAX).await?;
-            let answer = worker.ask(Some(REGION), 1, state_of(&job), &worker.new_report()).await?;
+            let regions = [vec![REGION.to_owned()], self.outside.members.clone()].concat();
+            let answer = worker.ask(&regions, 1, state_of(&job), &worker.new_report()).await?;
             worker.save(answer).await
         })
     }
@@ -163,6 +166,26 @@ async fn becomes(world: &World, id: u64, wanted: impl Fn(&Job) -> bool) -> Job {
 async fn until_tidy(world: &World) {
     until(async || history::all(&world.db).await.unwrap().is_empty()).await;
     until(async || world.scan(reserved::all_errands_span()).await.is_empty()).await;
+}
+
+#[test]
+fn another_member_takes_an_order_over_only_when_its_router_dies() {
+    in_peace(THREE_REGIONS, async |world| {
+        let outside = Arc::new(Outside { members: vec!["ap".to_owned()], ..Default::default() });
+        let id = begin(world, &outside, false, WAIT).await;
+        serve(world, 1, &outside);
+        becomes(world, id, |job| job.rows_done == 7).await;
+        serve(world, 2, &outside);
+        sleep(Duration::from_secs(5)).await;
+        assert_eq!(*outside.begun.lock(), [REGION]);
+
+        world.router(1).1.end();
+        until(async || outside.begun.lock().len() > 1).await;
+        outside.go_on.notify_waiters();
+        becomes(world, id, |job| job.state() == JobState::Succeeded).await;
+        assert_eq!(*outside.begun.lock(), [REGION, "ap"]);
+        until_tidy(world).await;
+    });
 }
 
 #[test]
