@@ -55,6 +55,7 @@ SEARCHED = dict.fromkeys(SHORT_SEEDS, 1) | {
     "sim_it external::timestamps_agree_with_real_time": 1,
     "sim_it no_aborts::read_committed_never_fails_while_ranges_move_split_and_merge": 1,
     "sim_it pauses::seeds_with_long_pauses_keep_every_promise": 1,
+    "sim_it regions::seeds_of_a_super_region_go_on_without_the_home": 1,
     "sim_it regions::seeds_of_a_witness_lose_no_row_with_a_region": 1,
     "sim_it regions::seeds_of_whatif_say_what_then_happens": 1,
     "sim_it uncertainty::no_read_misses_an_acknowledged_commit": 1,
@@ -62,13 +63,16 @@ SEARCHED = dict.fromkeys(SHORT_SEEDS, 1) | {
     "schema_it service_jobs::a_standing_job_misses_no_change_whatever_happens_to_routers": 1,
 }
 
-# These tests of meridian_it run for minutes under load. `make test` has shorter tests of the same features.
+# These tests of meridian_it run for minutes under load, or repeat a scenario. `make test` has other tests of the same features.
 STRESS = [
     "backup_chains::the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_key",
     "online::a_generated_column_is_filled_while_others_write",
     "pauses::jobs_go_on_whenever_they_are_paused",
     "repairs::a_command_that_stops_every_replica_is_skipped_or_its_range_recreated",
     "repairs::a_database_without_any_replica_is_recreated_empty",
+    "super_region_leaks::audit_rows_stay_inside_under_placement_restricted",
+    "super_region_leaks::exchanges_and_spills_stay_inside_under_placement_restricted",
+    "super_region_leaks::foreign_keys_stay_inside_under_placement_restricted",
     "triggers::a_counting_trigger_stays_right_while_cells_and_routers_die",
 ]
 
@@ -97,11 +101,13 @@ LONG = {
     "work": 'scripts/test-work.sh "$@"',
     "backup": '[ $# != 0 ] || scripts/test-backup-repair.sh; scripts/test-backup.sh "$@"',
     "reshard": 'scripts/test-reshard.sh "$@"',
+    "super-regions": 'scripts/test-super-regions.sh "$@"',
     "copies": "scripts/test-copies.sh",
     "chaos": 'scripts/test-chaos.sh "$@"',
     "healing": 'scripts/test-healing.sh "$@"',
     "leases": "scripts/test-leases.sh",
     "cuts": "scripts/test-cuts.sh",
+    "wan": "scripts/test-wan.sh",
     "alerts": "scripts/test-alerts.sh",
     "chrony": "scripts/test-chrony.sh",
     "coming-from": f"{PAGE_TEST} docs/start/coming-from.md",
@@ -121,7 +127,7 @@ ON_REQUEST = {
     "drivers": 'scripts/test-drivers.sh "$@"',
     "regress": 'scripts/test-regress.sh "$@"',
     "e2e": 'e2e-kind/run "$@"',
-    "e2e-clusters": "e2e-kind/run ${*:-20 21 22 23 24 25}",
+    "e2e-clusters": "e2e-kind/run ${*:-20 21 22 23 24 25 26}",
     "release": 'scripts/release.sh; MERIDIAN="${CARGO_TARGET_DIR:-target}/release/meridian" scripts/test.sh',
 }
 

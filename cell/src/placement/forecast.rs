@@ -201,6 +201,34 @@ mod tests {
     }
 
     #[test]
+    fn a_region_that_leaves_loses_its_voters_non_voters_and_columnar_replicas() {
+        let mut cells = cells();
+        let class = kv::wishes::COLUMNAR_CLASS.to_owned();
+        cells.push(CellState { store: StoreId(10), class: class.clone(), ..cells[0].clone() });
+        cells.push(CellState { store: StoreId(11), class, ..cells[8].clone() });
+        let settle = |ranges: Vec<RangeDescriptor>, wanted: &DomicileDescriptor| {
+            forecast(Budget::of(CHANGES_MAX), &Steering::default(), &cells, ranges, &[], |_| wanted).ranges
+        };
+        let in_ap = |range: &RangeDescriptor| {
+            range.replicas.iter().filter(|r| [7, 8, 9, 11].contains(&r.store_id)).count()
+        };
+
+        let wide = DomicileDescriptor { hides_keys: true, non_voters: true, ..at_home("eu") };
+        let narrow = DomicileDescriptor { regions: vec!["eu".to_owned(), "us".to_owned()], ..wide.clone() };
+        let spread = DomicileDescriptor { voters: 5, survival: SurvivalGoal::Region as i32, ..wide.clone() };
+        for before in [wide, spread] {
+            let mut ranges = end_with(&cells, &before).ranges;
+            let wish = kv::wishes::ColumnarWish { copies: 2, ..Default::default() };
+            ranges[0].edit_wishes(|wishes| wishes.columnar = Some(wish));
+            let ranges = settle(ranges, &before);
+            assert!(ranges[0].keeps_columns_on(StoreId(11)) && in_ap(&ranges[0]) >= 2);
+
+            let ranges = settle(ranges, &narrow);
+            assert!(ranges.iter().all(|range| in_ap(range) == 0 && !range.keeps_columns_on(StoreId(11))));
+        }
+    }
+
+    #[test]
     fn a_voter_that_has_nowhere_to_go_stays() {
         let mut cells = cells();
         cells[0].standing = Standing::Leaving;

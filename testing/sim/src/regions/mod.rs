@@ -6,7 +6,7 @@
 //! members    a cell is decommissioned, or started on an old copy of its disk; it is refused, and joins anew with an empty one
 //! death      a region dies and domiciles are sent there; the region comes back, or its cells are decommissioned
 //! ```
-//! `six`, `witness`, `whatif` and `combined` are stories of their own with the same means.
+//! `six`, `witness`, `whatif`, `super_region` and `combined` are stories of their own with the same means.
 
 mod rows;
 mod members;
@@ -15,6 +15,7 @@ mod repair_tool;
 pub mod six;
 pub mod witness;
 pub mod whatif;
+pub mod super_region;
 pub mod combined;
 
 use crate::{
@@ -233,7 +234,7 @@ impl Story {
     async fn check_rest(&self) -> Result<(), String> {
         let view = View::read(&self.admin.db, None, NEVER).await.map_err(text)?;
         let states: Vec<_> = view.descriptors.iter().map(|cell| view.state(cell)).collect();
-        if states != ["live"; LAYOUT.regions.len()] || !view.silent.is_empty() {
+        if states != vec!["live"; self.cluster.layout.regions.len()] || !view.silent.is_empty() {
             return Err(format!("the cells are {states:?}, and {:?} do not answer", view.silent));
         }
 

@@ -2,7 +2,7 @@
 
 use sim::{
     planted::Planted,
-    regions::{Report, run, six, whatif, witness},
+    regions::{Report, run, six, super_region, whatif, witness},
     seeds,
     story::Failure,
 };
@@ -60,4 +60,14 @@ fn seeds_of_a_witness_lose_no_row_with_a_region() {
 #[test]
 fn seeds_of_whatif_say_what_then_happens() {
     assert_seeds_pass(1, whatif::run);
+}
+
+#[test]
+fn seeds_of_a_super_region_go_on_without_the_home() {
+    assert_seeds_pass(1, |seed| super_region::run(seed, super_region::THREE_MEMBERS));
+}
+
+#[test]
+fn seeds_of_a_super_region_with_a_witness_go_on_without_the_home() {
+    assert_seeds_pass(1, |seed| super_region::run(seed, super_region::TWO_MEMBERS_AND_WITNESS));
 }
