@@ -1,7 +1,8 @@
 //! Hands each remote task that reaches a cell to the code of its kind. The kinds' messages share no tags, so each knows its own.
 
 use crate::inspect;
-use crate::jobs::{CellPasses, kinds::fill_index};
+use crate::jobs::CellPasses;
+use crate::jobs::kinds::{compare_regions, fill_index};
 use crate::statistics::{self, LongPasses};
 use crate::tenants;
 use futures::future::BoxFuture;
@@ -48,6 +49,9 @@ impl TaskRunner for CellTasks {
                 return answer;
             }
             if let Some(answer) = tenants::serve(&self.db, work.clone()).await {
+                return answer;
+            }
+            if let Some(answer) = compare_regions::serve(&self.db, work.clone()).await {
                 return answer;
             }
             self.foreign_keys.run(txn, work).await

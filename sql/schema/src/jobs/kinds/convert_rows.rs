@@ -58,7 +58,7 @@ impl JobKind for ConvertRows {
                 .step_without_wait(&[self.table_id], |all| advance(all, worker.job.id, RewriteStage::Filled))
                 .await?;
             everywhere(worker, self, domiciles).await?;
-            rewrite_rows::check_over_regions(&worker.cx.db, &conversion).await?;
+            rewrite_rows::check_over_regions(&worker.cx, &conversion).await?;
 
             // A transaction block may have locked rows, whose other writers must not wait for a bucket.
             if conversion.old.codec.descriptor().primary.id != conversion.new.codec.descriptor().primary.id {

@@ -8,6 +8,7 @@
 //! entries of their own rows (`compiled::write`), and the range names every key at which it found more than the entry: those
 //! few are settled by a transaction that looks at the rows as they are now.
 
+use super::compare_regions;
 use crate::jobs::context::Context;
 use crate::jobs::everywhere::everywhere;
 use crate::jobs::kind::JobKind;
@@ -31,9 +32,7 @@ use planner::TableRef;
 use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::exclusion;
-use tables::compiled::span::Target as Wanted;
 use tables::compiled::stored::{contains_nulls, of_table};
 use tables::compiled::table::IndexEntry;
 use tables::error::{SqlError, SqlResult};
@@ -133,14 +132,29 @@ pub async fn check_exclusions(worker: &Worker, kind: &dyn JobKind, fill: &Fill) 
     // A writer may have searched for rivals before their entries were there.
     worker.outwait_writers(fill.table.id).await?;
 
-    let domiciles = fill.table.descriptor.primary.domiciles();
-    for domicile in domiciles.clone() {
-        if hides_keys(&worker.cx, domicile).await? {
-            // Only routers of their region may read these entries, and they check them at the end of a pass.
-            return everywhere(worker, kind, domiciles).await;
+    let cx = &worker.cx;
+    let (mut confined, mut unconfined) = (Vec::new(), Vec::new());
+    for domicile in fill.table.descriptor.primary.domiciles() {
+        match hides_keys(cx, domicile).await? {
+            true => confined.push(domicile),
+            false => unconfined.push(domicile),
         }
     }
-    fill.refuse_conflicts(&worker.cx, None).await
+    if confined.is_empty() {
+        return fill.refuse_conflicts(cx, None).await;
+    }
+
+    // Only routers inside the border may read confined entries, and they check them at the end of a pass.
+    everywhere(worker, kind, confined).await?;
+    for domicile in unconfined {
+        fill.refuse_conflicts(cx, Some(domicile)).await?;
+    }
+    for Target { index, .. } in &fill.targets {
+        if index.is_searched {
+            fill.check_over_regions(cx, index).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Checks the keys that must differ between regions, once all of these are filled.
@@ -154,9 +168,8 @@ pub async fn check_over_regions(worker: &Worker, table_id: u32, fill: &Fill) -> 
         worker.outwait_writers(table_id).await?;
     }
 
-    let cx = &worker.cx;
     for target in targets {
-        txn::history::keep(&cx.db, cx.now(), Box::pin(fill.check_over_regions(&cx.db, target))).await?;
+        fill.check_over_regions(&worker.cx, &fill.targets[target].index).await?;
     }
     Ok(())
 }
@@ -213,7 +226,7 @@ impl Target {
         let is_primary = table.new_primary.as_ref().is_some_and(|p| p.id == index.id);
         let unique = entry.unique && !table.is_kept_apart(index);
         // SET LOCALITY keeps the primary key, and with it what is known of it.
-        let is_known = is_primary && build.old_locality.is_some();
+        let is_known = is_primary && build.old_locality.is_some() && !table.primary.unique_by_region;
         let key = entry.codec.declared_columns().iter().map(|k| k.position);
         Ok(Target {
             not_null: if is_primary { key.collect() } else { Vec::new() },
@@ -403,33 +416,12 @@ impl Fill {
     ///
     /// # Errors
     /// 23505.
-    async fn check_over_regions(&self, db: &Db, target: usize) -> SqlResult<()> {
-        let codec = &self.targets[target].index.codec;
-        let now = db.clock().now().to_timestamp();
-        let reader = db.begin(TxnOptions {
-            name: "unique over regions".into(),
-            start: Some(now),
-            ..Default::default()
-        });
-        let mut entries = Entries::new(codec, codec.spans().map(Wanted::of).collect(), "", false, true);
-        let mut last: Option<(Key, Bytes)> = None;
-        while let Some(page) = entries.next(&reader, PageOptions::all()).await? {
-            for entry in page.entries {
-                let same = |(key, _): &&(Key, Bytes)| {
-                    codec.split(key).map(|k| k.1) == codec.split(&entry.0).map(|k| k.1)
-                };
-                if let Some((other, _)) = last.as_ref().filter(same) {
-                    let both = [other.clone(), entry.0.clone()];
-                    let still = db.begin(Default::default()).get_many(&both).await?;
-                    if still.iter().all(Option::is_some) {
-                        return Err(self.duplicate(target, &entry.0));
-                    }
-                }
-                last = Some(entry);
-            }
-        }
-        Ok(())
+    async fn check_over_regions(&self, cx: &Context, index: &IndexEntry) -> SqlResult<()> {
+        let Some(found) = compare_regions::compare(cx, &self.table, index).await? else { return Ok(()) };
+        let error = index.duplicated(&self.table, found.key.as_ref(), &EvalContext::default());
+        Err(of_table(&self.table.descriptor, error))
     }
+
     /// Gives each key to the one row that has it now.
     ///
     /// # Errors

@@ -1,5 +1,6 @@
 //! The kinds of jobs, each in a file, after the work on rows that they share.
 
+pub(crate) mod compare_regions;
 pub(crate) mod fill_index;
 mod fill_column;
 mod move_rows;
@@ -14,6 +15,7 @@ mod foreign_key;
 mod fit_rows;
 mod replace_module;
 mod region;
+mod move_replicas;
 mod rewrite_tables;
 pub(crate) mod reshard;
 mod convert_rows;
@@ -41,6 +43,7 @@ pub fn kind_of(details: &JobDetails) -> &dyn JobKind {
         JobDetails::ReplaceModule(kind) => kind,
         JobDetails::ValidateForeignKey(kind) => kind,
         JobDetails::BuildCopies(kind) => kind,
+        JobDetails::MoveReplicas(kind) => kind,
         JobDetails::Service(kind) => kind,
     }
 }

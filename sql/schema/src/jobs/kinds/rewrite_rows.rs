@@ -6,6 +6,7 @@
 //! Counting is needless if the fill has compared all keys and met no writer at any: from then on, a writer finds the entry of each
 //! key that is taken.
 
+use super::compare_regions;
 use crate::jobs::context::Context;
 use crate::jobs::pass::{self, Part};
 use crate::jobs::runs::{Build, Encoded, Runs};
@@ -16,14 +17,12 @@ use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId, Key, Span, Timestamp, reply::Row, request::Ingest};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::exclusion::refuse_conflicts;
 use tables::compiled::rewrite::conversion::Conversion;
 use tables::compiled::rewrite::draft::Pages;
-use tables::compiled::span::Target;
 use tables::compiled::table::IndexEntry;
 use tables::error::SqlResult;
-use txn::{Db, Transaction, TxnOptions};
+use txn::{Db, Transaction};
 
 /// Indexes of which a router remembers that they need no count.
 const PROVED_MAX: usize = 256;
@@ -154,10 +153,6 @@ async fn check_moved(reader: &Transaction, source: Option<Span>, conversion: &Co
     Ok(())
 }
 
-fn reader_at(db: &Db, at: Timestamp) -> Transaction {
-    db.begin(TxnOptions { name: "check of a rewrite".to_owned(), start: Some(at), ..Default::default() })
-}
-
 fn span_in(index: &IndexCodec, part: &Part) -> Option<Span> {
     index.spans().find(|span| kv::key::domicile_of(&span.start).is_ok_and(|d| d == part.domicile))
 }
@@ -208,30 +203,10 @@ async fn contested_key(
 ///
 /// # Errors
 /// 23505.
-pub async fn check_over_regions(db: &Db, conversion: &Conversion) -> SqlResult<()> {
-    let reader = reader_at(db, db.clock().now().to_timestamp());
+pub async fn check_over_regions(cx: &Context, conversion: &Conversion) -> SqlResult<()> {
     for index in conversion.new_indexes() {
-        let table = &conversion.new.codec.table;
-        if index.is_searched
-            && table.descriptor.index(index.id).is_some_and(|own| own.is_unique_over_regions())
-        {
-            Box::pin(refuse_conflicts(&reader, table, index, None)).await?;
-        }
-        if !index.over_regions {
-            continue;
-        }
-        let codec = &index.codec;
-        let parts = codec.spans().map(Target::of).collect();
-        let (mut merged, mut last) = (Entries::new(codec, parts, "", false, true), Key::new());
-        while let Some(page) = merged.next(&reader, PageOptions::all()).await? {
-            for (key, _) in page.entries {
-                if codec.split(&key).map(|(_, columns)| columns)
-                    == codec.split(&last).map(|(_, columns)| columns)
-                {
-                    return Err(conversion.new.duplicate(index, Some(&key)));
-                }
-                last = key;
-            }
+        if let Some(found) = compare_regions::compare(cx, &conversion.new.codec.table, index).await? {
+            return Err(conversion.new.duplicate(index, found.key.as_ref()));
         }
     }
     Ok(())

@@ -70,7 +70,7 @@ impl JobKind for RewriteTables {
                     RewriteStage::Filled => {
                         in_all_domiciles(worker, self, &tables).await?;
                         for table in &tables {
-                            rewrite_rows::check_over_regions(&cx.db, &Conversion::new(table)?).await?;
+                            rewrite_rows::check_over_regions(cx, &Conversion::new(table)?).await?;
                         }
 
                         let keeps_keys = tables.iter().all(|table| endangered(&catalog, table).is_empty());
