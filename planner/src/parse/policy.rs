@@ -78,9 +78,10 @@ impl Parser<'_> {
     /// What ALTER TABLE does with policies, if it is that.
     pub(super) fn residency_action(&mut self) -> Result<Option<AlterTable>> {
         if self.eat_all(&["set", "residency"]) {
-            let call = self.policy_call()?;
+            let call = self.residency_call()?;
             let monitor = self.eat("mode") && {
-                let monitor = self.eat("monitor");
+                // A watched policy is never asked about reads, so it has no border.
+                let monitor = !call.is_within_super_region && self.eat("monitor");
                 if !monitor {
                     self.expect("enforce")?;
                 }
@@ -94,7 +95,7 @@ impl Parser<'_> {
             return Ok(None);
         }
         if self.eat_all(&["drop", "residency"]) {
-            let call = if ends(self.peek()) { None } else { Some(self.policy_call()?) };
+            let call = if ends(self.peek()) { None } else { Some(self.residency_call()?) };
             return Ok(Some(AlterTable::DropResidency(call)));
         }
         let is_of_shard_key = |verb| self.are(&[verb, "shard", "by"]);
@@ -118,6 +119,11 @@ impl Parser<'_> {
     pub(super) fn policy_call(&mut self) -> Result<PolicyCall> {
         let at = self.at();
         let module = self.name()?;
-        Ok(PolicyCall { module, columns: self.paren_names()?, at })
+        Ok(PolicyCall { module, columns: self.paren_names()?, at, is_within_super_region: false })
+    }
+    /// `module(column, ...) [WITHIN SUPER REGION]`
+    pub(super) fn residency_call(&mut self) -> Result<PolicyCall> {
+        let call = self.policy_call()?;
+        Ok(PolicyCall { is_within_super_region: self.eat_all(&["within", "super", "region"]), ..call })
     }
 }

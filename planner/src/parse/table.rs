@@ -116,7 +116,7 @@ impl Parser<'_> {
             } else if table.locality.is_none() && self.eat("locality") {
                 table.locality = Some(self.locality()?);
             } else if table.residency.is_none() && self.eat("residency") {
-                table.residency = Some(self.policy_call()?);
+                table.residency = Some(self.residency_call()?);
             } else if !self.table_layout(&mut table.layout)? {
                 break;
             }

@@ -119,6 +119,9 @@ pub struct ResidencyChange {
     pub generated_sql: Option<String>,
     #[prost(string, optional, tag = "4")]
     pub default_sql: Option<String>,
+    /// The policy of `generated_sql` has WITHIN SUPER REGION.
+    #[prost(bool, tag = "5")]
+    pub is_within_super_region: bool,
 }
 
 impl PolicyModuleDescriptor {

@@ -82,20 +82,24 @@ pub fn watched_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog, counted: 
 
 /// RESIDENCY or SHARD BY of CREATE TABLE, with a space in front; empty: the table has none.
 pub fn clause(catalog: &SessionCatalog, table: &TableDescriptor, purpose: Purpose) -> String {
-    let words = match purpose {
-        Purpose::Region => "RESIDENCY",
-        Purpose::ShardKey => "SHARD BY",
+    let (words, border) = match purpose {
+        Purpose::Region => ("RESIDENCY", border_clause(table)),
+        Purpose::ShardKey => ("SHARD BY", ""),
     };
     let mut uses = policy::uses(table).map(|(_, used)| used).filter(|used| used.purpose == purpose);
     let call = uses.find_map(|used| call(catalog, &used));
-    call.map_or(String::new(), |call| format!(" {words} {call}"))
+    call.map_or(String::new(), |call| format!(" {words} {call}{border}"))
+}
+
+fn border_clause(table: &TableDescriptor) -> &'static str {
+    if table.is_residency_within_super_region { " WITHIN SUPER REGION" } else { "" }
 }
 
 /// The residency policy in force and the one that is watched, as `"module"("column", ...)`: with all quotes, so that it can be compared.
 pub fn residency(catalog: &SessionCatalog, table: &TableDescriptor) -> (Option<String>, Option<String>) {
     let in_force = policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == Purpose::Region);
     let text = |used: Option<Use>| call_with(catalog, &used?, quoted);
-    (text(in_force), text(policy::watched(table)))
+    (text(in_force).map(|call| call + border_clause(table)), text(policy::watched(table)))
 }
 
 /// The SHARD BY that is in force, written as by `residency`.

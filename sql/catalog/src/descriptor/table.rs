@@ -126,6 +126,9 @@ pub struct TableDescriptor {
     pub watched_residency: Option<String>,
     #[prost(message, optional, boxed, tag = "22")]
     pub residency_change: Option<Box<ResidencyChange>>,
+    /// The residency policy in force is not asked about reads between the members of a super region.
+    #[prost(bool, tag = "1077")]
+    pub is_residency_within_super_region: bool,
     /// The last job of SET or DROP RESIDENCY that has succeeded; 0: none is known.
     #[prost(uint64, tag = "150")]
     pub residency_job_id: u64,

@@ -84,7 +84,9 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
 /// The rules that span objects, and that any statement may break.
 fn check(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
     foreign_key_regions::check_confinement(edit)?;
-    views::check_copies(edit, ddl)
+    views::check_copies(edit, ddl)?;
+    policy::warn_of_denied_replicas(edit);
+    Ok(())
 }
 
 fn tagged<'a>(tag: &'static str, edits: impl Future<Output = SqlResult<()>> + Send + 'a) -> Edits<'a> {

@@ -351,3 +351,26 @@ pub fn warn_of_names(
     }
     Ok(())
 }
+
+/// Warns of deny lists that replicas bypass, if the statement has changed such a module or the super regions of its database.
+pub fn warn_of_denied_replicas(edit: &mut Editor<'_>) {
+    let (catalog, mut warnings) = (edit.snapshot(), Vec::new());
+    for (id, module) in catalog.loaded_modules() {
+        let module = &module.other.as_ref().unwrap_or(module).descriptor;
+        if !edit.touched.contains(&id) && !edit.touched.contains(&module.database_id) {
+            continue;
+        }
+        let Some(database) = catalog.database_by_id(module.database_id) else { continue };
+
+        let before = edit.run.committed.database_by_id(module.database_id);
+        if edit.touched.contains(&id) || before.is_none_or(|old| old.super_regions != database.super_regions)
+        {
+            let found = policy::denied_replicas(database, module);
+            warnings.extend(found.iter().map(|text| format!("policy \"{}\": {text}", module.name)));
+        }
+    }
+
+    for text in warnings {
+        edit.warn(text, "A deny list restricts only the home of a row. Deny the values in all members.");
+    }
+}

@@ -31,6 +31,7 @@ fn follow(edit: &Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall, sql
     region.default_sql = None;
     region.generated_sql = Some(format!("{sql}::{}", TypeId(region.type_oid)));
     table.watched_residency = None;
+    table.is_residency_within_super_region = call.is_within_super_region;
     // A job that changes what the policy says has not announced itself to this table.
     let module = edit.snapshot().policy_module_named(table.database_id, &call.module);
     let rests = module.is_some_and(|(id, _)| version_must_rest(edit, id).is_ok());
@@ -99,7 +100,12 @@ pub async fn set_residency(
     let job_id = edit.add_job(JobDetails::PlaceRows(details)).await?;
     table.job_ids.push(job_id);
     let generated_sql = Some(generated_sql);
-    table.residency_change = Some(Box::new(ResidencyChange { job_id, generated_sql, ..Default::default() }));
+    table.residency_change = Some(Box::new(ResidencyChange {
+        job_id,
+        generated_sql,
+        is_within_super_region: call.is_within_super_region,
+        ..Default::default()
+    }));
     edit.put_table(id, table).await
 }
 
@@ -149,6 +155,7 @@ pub async fn drop_residency(
     let default_sql = Some(locality::home_region_sql(TypeId(region.type_oid)));
     if edit.schema.has_made(id) {
         (region.generated_sql, region.default_sql) = (None, default_sql);
+        table.is_residency_within_super_region = false;
         return edit.put_table(id, table).await;
     }
     // Nobody may go by the policy to find rows any more when the first one is put elsewhere.

@@ -3,7 +3,7 @@
 use super::entries::Guard;
 use super::table::TableCodec;
 use crate::error::SqlResult;
-use crate::policy::{self, Purpose};
+use crate::policy::{self, Border, Purpose};
 use catalog::row::Part;
 use datum::EvalContext;
 use kv::request::ColumnIds;
@@ -13,6 +13,7 @@ use kv::request::ColumnIds;
 #[derive(Clone)]
 pub struct Travel {
     module: u32,
+    border: Border,
     columns: Vec<String>,
 }
 
@@ -24,14 +25,20 @@ impl Travel {
         let (_, used) = policy::uses(table).find(|(_, used)| used.purpose == Purpose::Region)?;
         let carried =
             |at| reads.iter().any(|(i, wanted)| codec.indexes[*i].codec.carries(at, Some(&wanted.ids)));
-        Some(Travel { module: used.module, columns: policy::named_columns(table, carried) })
+        Some(Travel {
+            module: used.module,
+            border: Border::of(table),
+            columns: policy::named_columns(table, carried),
+        })
     }
     /// For a read that comes from `home` and does not know yet how far it goes.
     pub fn guard(self, home: &str, ctx: &EvalContext) -> Guard {
         let (home, session) = (home.to_owned(), ctx.session.clone());
         Box::new(move |region| match region == home {
             true => Ok(()),
-            false => policy::check_travel(session.as_ref(), self.module, &self.columns, region, &home),
+            false => {
+                policy::check_travel(session.as_ref(), self.module, self.border, &self.columns, region, &home)
+            }
         })
     }
     /// `parts`: where the read goes; `home`: where it comes from.
@@ -45,7 +52,14 @@ impl Travel {
         ctx: &EvalContext,
     ) -> SqlResult<()> {
         for region in parts.filter_map(|part| part.region.label()).filter(|region| *region != home) {
-            policy::check_travel(ctx.session.as_ref(), self.module, &self.columns, region, home)?;
+            policy::check_travel(
+                ctx.session.as_ref(),
+                self.module,
+                self.border,
+                &self.columns,
+                region,
+                home,
+            )?;
         }
         Ok(())
     }

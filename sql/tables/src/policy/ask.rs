@@ -1,6 +1,7 @@
 //! What generated columns call to ask a policy: `policy_region(module, columns...)` and `policy_shard_key(module, columns...)`. The
 //! module stands there by its id.
 
+use super::border::{Border, denied_replicas};
 use super::modules::PolicyModule;
 use super::{no_answer, value};
 use crate::error::{SqlError, SqlResult, SqlState, read_there_hint};
@@ -71,8 +72,8 @@ pub fn unmatched_names(
     Ok(columns.chain(regions).collect())
 }
 
-/// What the settings of a residency module name, and none of the tables that use it has, nor the database: a sentence for each. Blocks
-/// the thread for up to 200 ms.
+/// What the settings of a residency module name, and none of the tables that use it has, nor the database: a sentence for each.
+/// Then come those of `denied_replicas`. Blocks the thread for up to 200 ms.
 ///
 /// # Errors
 /// It could not be loaded here.
@@ -87,7 +88,9 @@ pub fn warnings(catalog: &CatalogSnapshot, id: u32, module: &PolicyModule) -> Sq
     let found = unmatched(catalog, module, &tables, &asked)?;
     let column = |name| format!("column \"{name}\" is in no table that uses the policy");
     let region = |name| format!("region \"{name}\" is none of the database's");
-    Ok(found.columns.iter().map(column).chain(found.domiciles.iter().map(region)).collect())
+    let database = catalog.database_by_id(module.descriptor.database_id);
+    let replicas = database.into_iter().flat_map(|database| denied_replicas(database, &module.descriptor));
+    Ok(found.columns.iter().map(column).chain(found.domiciles.iter().map(region)).chain(replicas).collect())
 }
 
 fn unmatched(
@@ -129,7 +132,8 @@ fn no_module(id: u32) -> DatumError {
 pub const NEW_SHARD_KEY: &str = "policy_new_shard_key";
 /// As `policy_region`, but a refusal is an answer: `!` and the reason.
 const VERDICT: &str = "policy_verdict";
-/// Of a module's id, a region where rows lie, that which reads them, and the columns' names. Expressions cannot call it.
+/// Takes a module's id, whether its border is the super region, the home of the rows, the region that reads them, and the columns'
+/// names. Expressions cannot call it.
 const TRAVEL: &str = "policy_may_travel";
 
 /// Answers one of the functions for the arguments of each row; `None`: it is another function. Blocks the thread while the module
@@ -271,10 +275,19 @@ fn verdicts(
     Ok(place(catalog, module, rows)?.into_iter().map(text).collect())
 }
 
-fn travel(_: &CatalogSnapshot, module: &PolicyModule, rows: &[&[Datum]]) -> Result<Vec<Datum>, DatumError> {
+fn travel(
+    catalog: &CatalogSnapshot,
+    module: &PolicyModule,
+    rows: &[&[Datum]],
+) -> Result<Vec<Datum>, DatumError> {
+    let database = catalog.database_by_id(module.descriptor.database_id).map(Arc::as_ref);
     let one = |row: &&[Datum]| {
-        let texts: Vec<&str> = row.iter().skip(1).filter_map(Datum::as_str).collect();
+        let texts: Vec<&str> = row.iter().skip(2).filter_map(Datum::as_str).collect();
         let [source, destination, columns @ ..] = &texts[..] else { return Ok(Datum::Null) };
+        let is_within = matches!(row.get(1), Some(Datum::Bool(true)));
+        if is_within && !Border::SuperRegion.separates(database, source, destination) {
+            return Ok(Datum::Bool(true));
+        }
         may_travel(module, columns, source, destination).map(|()| Datum::Bool(true))
     };
     rows.iter().map(one).collect()
@@ -337,13 +350,15 @@ pub fn check_rename(module: &PolicyModule, regions: &[&str], from: &str, to: &st
 pub fn check_travel(
     session: Option<&Arc<dyn datum::context::SessionInfo>>,
     module: u32,
+    border: Border,
     columns: &[String],
     source: &str,
     destination: &str,
 ) -> SqlResult<()> {
     let session = session.ok_or_else(|| SqlError::internal("a policy is asked outside a session"))?;
     let names = [source, destination].into_iter().chain(columns.iter().map(String::as_str));
-    let arguments: Vec<Datum> = std::iter::once(Datum::Oid(module)).chain(names.map(Datum::text)).collect();
+    let policy = [Datum::Oid(module), Datum::Bool(border == Border::SuperRegion)];
+    let arguments: Vec<Datum> = policy.into_iter().chain(names.map(Datum::text)).collect();
     let refused = |e| SqlError::from(e).with_hint(read_there_hint(source));
     session.catalog_function(TRAVEL, &arguments).map_err(refused)?;
     Ok(())

@@ -4,6 +4,7 @@
 //! value      a row's values as the contract has them
 //! modules    the modules of a catalog, each loaded before a statement can ask it
 //! functions  SQL functions of LANGUAGE wasm, which the same host runs
+//! border     where a policy is asked in a database with super regions
 //! ask        rows to shard keys and regions, through functions that generated columns call
 //! monitor    what a policy that is only watched would have done with written rows
 //! travel     whether rows may leave their region, for cells that are asked for them
@@ -15,6 +16,7 @@
 mod value;
 mod modules;
 mod functions;
+mod border;
 mod ask;
 mod monitor;
 mod travel;
@@ -24,6 +26,7 @@ pub use ask::{
     NEW_SHARD_KEY, accepts, check_columns, check_rename, check_travel, function, is_same_key, keys_by, place,
     shard_keys, shard_shape, unmatched_names, warnings,
 };
+pub use border::{Border, denied_replicas};
 pub use functions::load_function;
 pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load, shard_key_module};
 pub use monitor::{Monitor, WRITTEN, Watch};

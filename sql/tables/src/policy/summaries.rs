@@ -4,11 +4,12 @@
 //! catalog, and only that answer counts.
 
 use super::ask::{may_travel, residency};
+use super::border::Border;
 use super::modules::{PolicyModule, compute};
 use super::travel::{TravelPolicies, named_columns};
 use super::{Purpose, no_answer, uses};
 use crate::snapshot::CatalogSnapshot;
-use catalog::{Feature, TableDescriptor};
+use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
 use datum::DatumError;
 use kv::{KvError, Timestamp};
 use planner::distribute::{Gateway, Portion, Summary, Terms, portions, summarised_scans};
@@ -21,6 +22,7 @@ const SUMMARIES: Feature = Feature::Of0_9("aggregates of columns that stay in th
 /// From where to where a summary goes.
 #[derive(Clone, Copy)]
 struct Way<'a> {
+    database: Option<&'a DatabaseDescriptor>,
     source: &'a str,
     destination: &'a str,
 }
@@ -42,7 +44,11 @@ pub fn summarise(
     let (mut all, mut is_needed) = (Vec::new(), false);
     for portion in portions(plan, rel, gateway, env)? {
         let table = &portion.summary.table.descriptor;
-        let way = Way { source: &portion.home.region, destination: gateway.region };
+        let way = Way {
+            database: Some(gateway.database),
+            source: &portion.home.region,
+            destination: gateway.region,
+        };
         let demanded = terms(module_of(catalog, table)?, table, &portion.summary, way).ok()?;
         is_needed |= demanded.is_some();
         all.push((portion, demanded.unwrap_or(Terms::FREE)));
@@ -60,9 +66,11 @@ pub fn needs_summary(
 ) -> bool {
     let table = &summary.table.descriptor;
     let Some(module) = module_of(catalog, table) else { return false };
+    let database = catalog.database_by_id(table.database_id).map(|database| &**database);
 
-    let has_terms =
-        |source: &str| matches!(terms(module, table, summary, Way { source, destination }), Ok(Some(_)));
+    let has_terms = |source: &str| {
+        matches!(terms(module, table, summary, Way { database, source, destination }), Ok(Some(_)))
+    };
     catalog.cluster_version.allows(SUMMARIES) && sources.iter().copied().any(has_terms)
 }
 
@@ -91,7 +99,7 @@ impl TravelPolicies {
         };
 
         let decide = move || {
-            let way = Way { source: &source, destination: &destination };
+            let way = Way { database: guarded.database.as_ref(), source: &source, destination: &destination };
             let demanded = terms(&guarded.module, &guarded.table, &summary, way);
             demanded.map(|terms| terms.unwrap_or(Terms::FREE)).map_err(|error| error.to_string())
         };
@@ -111,8 +119,8 @@ fn terms(
     summary: &Summary,
     way: Way<'_>,
 ) -> Result<Option<Terms>, DatumError> {
-    let Way { source, destination } = way;
-    if source == destination {
+    let Way { database, source, destination } = way;
+    if !Border::of(table).separates(database, source, destination) {
         return Ok(None);
     }
     let refusal = |reason: &str| {

@@ -2,14 +2,16 @@
 //! that of the gateway which wants them.
 //!
 //! A table's descriptor is read when a gateway names a newer catalog than the one by which it is known, and a module is loaded when
-//! its table is first read from elsewhere. Both lie in the system domicile, of which no cell asks.
+//! its table is first read from elsewhere. Both lie in the system domicile, of which no cell asks. The members of super
+//! regions are read together with the table, and its verdicts are dropped with them.
 
 use super::ask::may_travel;
+use super::border::Border;
 use super::modules::{PolicyModule, read_module};
 use super::{Purpose, Reader, uses};
 use catalog::{
-    CatalogError, ColumnDescriptor, Descriptor, DescriptorKind, PolicyModuleDescriptor, TableDescriptor,
-    reserved,
+    CatalogError, ColumnDescriptor, DatabaseDescriptor, Descriptor, DescriptorKind, PolicyModuleDescriptor,
+    TableDescriptor, reserved,
     row::{self, IndexCodec},
 };
 use datum::DatumError;
@@ -52,6 +54,8 @@ pub(super) struct Guarded {
     id: TableId,
     pub table: TableDescriptor,
     pub module: PolicyModule,
+    /// Read only for a policy WITHIN SUPER REGION.
+    pub database: Option<DatabaseDescriptor>,
     /// What a module that failed would have said is not among them.
     verdicts: Mutex<HashMap<Route, Result<(), TravelRefused>>>,
 }
@@ -133,7 +137,7 @@ impl TravelPolicies {
             let text = "a policy is asked, and it is not known from where to where the rows would go";
             return Err(KvError::TravelRefused(no_answer(text, &home)));
         }
-        if home == journey.destination {
+        if !Border::of(&guarded.table).separates(guarded.database.as_ref(), &home, &journey.destination) {
             return Ok(());
         }
         let (from, to) = (home, journey.destination);
@@ -183,6 +187,15 @@ impl TravelPolicies {
             let text = format!("policy module {module} of table \"{}\" does not exist", table.name);
             return Err(KvError::TravelRefused(no_answer(text, "")));
         };
+
+        let mut database = None;
+        if Border::of(&table) == Border::SuperRegion
+            && let (Some(DescriptorKind::Database(found)), _) =
+                self.descriptor(reader, table.database_id, read_ts).await?
+        {
+            database = Some(found);
+        }
+
         let _one_at_a_time = self.loading.lock().await;
         let module = match self.loaded(&module) {
             Some(module) => module,
@@ -191,7 +204,7 @@ impl TravelPolicies {
                 PolicyModule::loaded(module, read.map_err(unasked)?)
             }
         };
-        let guarded = Guarded { id, table, module, verdicts: Mutex::default() };
+        let guarded = Guarded { id, table, module, database, verdicts: Mutex::default() };
         Ok(self.keep(id, Known { as_of, guarded: Some(Arc::new(guarded)) }, is_current))
     }
     /// A module that another table, or an older version of this one, has.

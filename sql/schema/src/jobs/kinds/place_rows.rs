@@ -203,6 +203,7 @@ fn exchange(table: &mut TableDescriptor, job: u64, [from, to]: [ResidencyStage; 
     let (region, Some(change)) = (&mut table.columns[at], &mut table.residency_change) else { return };
     std::mem::swap(&mut region.generated_sql, &mut change.generated_sql);
     std::mem::swap(&mut region.default_sql, &mut change.default_sql);
+    std::mem::swap(&mut table.is_residency_within_super_region, &mut change.is_within_super_region);
     if region.generated_sql.is_some() {
         table.watched_residency = None; // what was only watched is over with a policy in force, not before
     }
