@@ -111,7 +111,7 @@ impl Values {
 
     /// The value of a slot may come from a region whose rows no other disk may hold.
     pub fn may_spill(&self, database: &DatabaseDescriptor) -> bool {
-        !(database.restricted && self.reads_slots)
+        !(database.confines_any() && self.reads_slots)
     }
 }
 

@@ -230,10 +230,14 @@ impl Slicing<'_> {
     /// Whether an exchange may bring the rows of a subtree to a region. No policy is asked about that way, so its rows stay out.
     fn may_travel(self, rel: &Rel, region: &str) -> bool {
         let database = self.0.database;
-        let stays =
-            |domicile: DomicileId| self.is_global(domicile) || database.region_of(domicile) == Some(region);
+        let stays = |domicile: DomicileId| {
+            self.is_global(domicile)
+                || database
+                    .region_of(domicile)
+                    .is_some_and(|home| database.reach_of_region(home).allows(region))
+        };
         let all_stay = |scans: Vec<&Scan>| scans.into_iter().flat_map(domiciles_of).all(stays);
-        !reads_by_residency_policy(rel) && (!database.restricted || scans(rel).is_some_and(all_stay))
+        !reads_by_residency_policy(rel) && (!database.confines_any() || scans(rel).is_some_and(all_stay))
     }
 
     /// Whether what `rel` yields would not fit into a hash table at the gateway.

@@ -1,6 +1,6 @@
 //! How a subtree is cut into slices, and which rows may be broadcast or shuffled.
 
-use crate::fragments::{US, database, gateway, plan};
+use crate::fragments::{US, database, gateway, plan, with_super_region};
 use catalog::DatabaseDescriptor;
 use datum::{Datum, EvalContext, TypeId};
 use kv::{DomicileId, Span, StoreId, key};
@@ -91,7 +91,7 @@ fn a_statement_with_steps_stays_at_the_gateway() {
 
 #[test]
 fn no_exchange_takes_rows_where_they_must_not_go() {
-    let restricted = DatabaseDescriptor { restricted: true, ..database() };
+    let restricted = DatabaseDescriptor { is_placement_restricted: true, ..database() };
     for (from, database, expected) in [
         ("u x join u y on x.v = y.v", &restricted, "shuffle"),
         ("r x join r y on x.region = y.region", &restricted, "co-located"),
@@ -242,4 +242,14 @@ fn answers_and_requests_read_back_and_are_refused_when_cut_off() {
         assert_eq!(Request::decode(&bytes), Some((u64::MAX, request)));
         assert!((0..bytes.len()).all(|len| Request::decode(&bytes[..len]).is_none()));
     }
+}
+
+#[test]
+fn a_shuffle_stays_within_the_super_region() {
+    // The rows of both regions meet in "eu".
+    let sql = "select count(*) from r x full join r y on x.v = y.v";
+    let of = |members: &[&str]| with_super_region(members).map(|own| methods(sql, Exchanges::Shuffle, &own));
+    assert_eq!(of(&["eu", "us"]), ["shuffle", "shuffle"]);
+    assert_eq!(of(&["us"]), ["", ""]);
+    assert_eq!(of(&["eu"]), ["shuffle", ""]);
 }

@@ -1,7 +1,7 @@
 //! Which parts of a plan run in the region of their rows, and their bytes on the wire.
 
 use crate::catalog_view::Small;
-use catalog::{DatabaseDescriptor, DatabaseRegion};
+use catalog::{DatabaseDescriptor, DatabaseRegion, SuperRegion};
 use datum::{Datum, EvalContext};
 use planner::distribute::{Delivery, Exchanges, Fragment, Gateway, Part, parts};
 use planner::explain::{Costs, Fragments, place, tree};
@@ -67,6 +67,15 @@ pub fn database() -> DatabaseDescriptor {
         regions: vec![region("eu", EU), region("us", US)],
         ..Default::default()
     }
+}
+
+/// The database with one super region, under each placement.
+pub fn with_super_region(members: &[&str]) -> [DatabaseDescriptor; 2] {
+    [false, true].map(|is_placement_restricted| {
+        let regions = members.iter().map(ToString::to_string).collect();
+        let super_regions = vec![SuperRegion { name: "west".into(), regions, ..Default::default() }];
+        DatabaseDescriptor { is_placement_restricted, super_regions, ..database() }
+    })
 }
 
 pub fn gateway<'a>(region: &'a str, database: &'a DatabaseDescriptor) -> Gateway<'a> {
@@ -181,7 +190,7 @@ fn the_fragment_of_an_exists_ends_at_its_first_row() {
 
 #[test]
 fn values_of_other_restricted_regions_reach_no_disk() {
-    let restricted = DatabaseDescriptor { restricted: true, ..database() };
+    let restricted = DatabaseDescriptor { is_placement_restricted: true, ..database() };
     let with_slot = format!("{JOIN} where x.a > (select max(a) from t)");
     let may_spill = |sql: &str, database: &DatabaseDescriptor| fragments(sql, "eu", database)[0].may_spill;
     assert!(
@@ -189,6 +198,9 @@ fn values_of_other_restricted_regions_reach_no_disk() {
             && may_spill(&with_slot, &database())
             && !may_spill(&with_slot, &restricted)
     );
+    for database in with_super_region(&["eu"]) {
+        assert!(may_spill(JOIN, &database) && !may_spill(&with_slot, &database));
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! the number depends on more than the plan, it gives only the least. The simulator holds it to what statements take
 //! (`sql/schema/tests/schema_it/round_trips.rs`).
 
+use catalog::region::Home;
 use catalog::{DatabaseDescriptor, IndexDescriptor, TableDescriptor};
 use datum::EvalContext;
 use kv::{DomicileId, SurvivalGoal, request::WaitPolicy};
@@ -148,7 +149,14 @@ impl Gateway<'_> {
     fn is_served_near(&self, domicile: DomicileId, level: Level) -> bool {
         let is_global = domicile.0 == self.database.global_domicile_id;
         self.database.region(self.region).is_some()
-            && (is_global || level == Level::BoundedStaleness && !self.database.restricted)
+            && (is_global
+                || level == Level::BoundedStaleness && self.database.reach(domicile).allows(self.region))
+    }
+
+    /// Whether the voters of a domicile are spread over regions.
+    fn survives_region(&self, domicile: DomicileId) -> bool {
+        let home = self.database.region_of(domicile).map_or(Home::Global, Home::Region);
+        self.database.domicile(home, 0).survival == SurvivalGoal::Region as i32
     }
 
     /// The parts of an index for these values of its region column. `None`: one is known only when the statement runs.
@@ -289,15 +297,22 @@ impl Count<'_> {
     fn commit(&mut self, Written { reach, is_one_row }: Written) -> Trips {
         let gateway = self.gateway;
         let is_delegated = reach.domiciles.len() > 1 && !is_one_row;
+        let spread: Vec<DomicileId> =
+            reach.domiciles.iter().copied().filter(|domicile| gateway.survives_region(*domicile)).collect();
+        let is_surely_spread = reach.is_certain || spread.len() == reach.domiciles.len();
+
         let sent = self.ask(reach.domiciles, reach.is_certain);
         let sent = if is_delegated { Trips::between(sent.least, DELEGATED_COMMIT_TRIPS) } else { sent };
-        if gateway.database.survival_goal() != SurvivalGoal::Region {
+        if spread.is_empty() {
             return sent;
         }
 
         // A majority needs another region than the leaseholder's.
-        self.ask(gateway.database.regions.iter().map(|region| DomicileId(region.domicile_id)), true);
-        sent.then(Trips::between(1, 1))
+        let database = gateway.database;
+        let may_vote = |region: &str| spread.iter().any(|domicile| database.reach(*domicile).allows(region));
+        let voting = database.regions.iter().filter(|region| may_vote(&region.name));
+        self.ask(voting.map(|region| DomicileId(region.domicile_id)), true);
+        sent.then(Trips::between(is_surely_spread.into(), 1))
     }
 
     fn checks_of_insert(&mut self, insert: &Insert) -> Trips {

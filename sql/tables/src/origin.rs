@@ -1,8 +1,8 @@
 //! Where the rows lie whose values a trigger's function gets, and what follows from that for its writes.
 //!
 //! Triggers run at the gateway. Without these rules an audit trigger would copy a European row into whichever region its client has
-//! connected to. So the function's default region is that of its row. If `residency` keeps the row's values at home, the function
-//! may write only there.
+//! connected to. So the function's default region is that of its row. If `residency` keeps the row's values in a region or
+//! a super region, the function may write only there.
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::residency::{self, Rule};
@@ -27,7 +27,7 @@ pub struct Confinement {
     /// The table that the values come from.
     table: Arc<str>,
     rule: Rule,
-    /// The domicile of the rows, then the others of their region. Empty: they lie in several regions.
+    /// The domicile of the rows, then the others that may store their values. Empty: a border runs between the rows.
     domiciles: Vec<DomicileId>,
 }
 
@@ -39,11 +39,15 @@ impl Origin {
         domicile: DomicileId,
     ) -> Option<Origin> {
         let region = database.region_of(domicile)?;
-        let mut regions = database.regions.iter();
-        let rule = regions.find_map(|other| residency::rule_against(database, table, domicile, &other.name));
+        let against = |other: &str| residency::rule_against(database, table, domicile, other);
 
-        let beside =
-            database.domiciles().into_iter().filter(|other| database.region_of(*other) == Some(region));
+        // A policy may be stricter than the super region. The empty name is outside of every border.
+        let members = database.super_region_of(region).map_or(&[][..], |own| &own.regions[..]);
+        let rule = members.iter().find_map(|member| against(member)).or_else(|| against(""));
+
+        let may_store =
+            |other: &DomicileId| database.region_of(*other).is_some_and(|home| against(home).is_none());
+        let beside = database.domiciles().into_iter().filter(may_store);
         let domiciles = std::iter::once(domicile).chain(beside).collect();
         let confinement = rule.map(|rule| Confinement { table: table.name.as_str().into(), rule, domiciles });
         Some(Origin { region: Some(region.into()), confinement })
@@ -94,9 +98,13 @@ impl Origin {
     pub fn check_write(&self, table: &str, domicile: DomicileId) -> SqlResult<()> {
         match &self.confinement {
             Some(confinement) if !confinement.domiciles.contains(&domicile) => {
-                let place = match self.region().filter(|_| !confinement.domiciles.is_empty()) {
-                    Some(region) => format!("outside of region \"{region}\""),
-                    None => "with values that may come from several regions".to_owned(),
+                let has_place = !confinement.domiciles.is_empty();
+                let place = match self.region() {
+                    _ if has_place && confinement.rule == Rule::SuperRegion => {
+                        "outside of the super region of its rows".to_owned()
+                    }
+                    Some(region) if has_place => format!("outside of region \"{region}\""),
+                    _ => "with values that may come from several regions".to_owned(),
                 };
                 Err(confinement.refusal(&format!("write to table \"{table}\" {place}")))
             }
@@ -131,6 +139,10 @@ impl Origin {
 }
 
 fn stricter(a: Option<&Confinement>, b: Option<&Confinement>) -> Option<Confinement> {
+    // The result keeps the rule of the first, and a policy is the strictest rule.
+    let is_policy = |own: Option<&Confinement>| own.is_some_and(|own| own.rule == Rule::Policy);
+    let (a, b) = if is_policy(b) && !is_policy(a) { (b, a) } else { (a, b) };
+
     let mut both = a.or(b)?.clone();
     both.domiciles.retain(|domicile| b.is_none_or(|other| other.domiciles.contains(domicile)));
     Some(both)
@@ -140,6 +152,11 @@ impl Confinement {
     /// Where the values may be stored. `None`: nowhere.
     pub fn domicile(&self) -> Option<DomicileId> {
         self.domiciles.first().copied()
+    }
+
+    /// A domicile that is hidden from every region which must not see the values. A policy hides no domicile.
+    pub fn hiding_domicile(&self) -> Option<DomicileId> {
+        self.domicile().filter(|_| self.rule != Rule::Policy)
     }
 
     /// 42501. `action` completes "may not".

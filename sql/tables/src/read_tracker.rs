@@ -51,23 +51,23 @@ impl Reads {
         domiciles: &[kv::DomicileId],
         command: &str,
     ) -> SqlResult<()> {
-        let Some(database) = catalog.snapshot.database_by_id(catalog.database_id).filter(|d| d.restricted)
+        let Some(database) =
+            catalog.snapshot.database_by_id(catalog.database_id).filter(|d| d.confines_any())
         else {
             return Ok(());
         };
 
-        // A GLOBAL domicile has no region, and all restricted rows are hidden from the empty name.
+        // A GLOBAL domicile has no region, and all confined rows are hidden from the empty name.
         let mut regions = domiciles.iter().map(|domicile| database.region_of(*domicile).unwrap_or_default());
-        let table = regions.find_map(|region| self.leak_of_rows(catalog, region, &[Rule::Placement])?.table);
+        let table = regions.find_map(|region| self.leak_of_rows(catalog, region, &Rule::OF_DATABASE)?.table);
         let source = match (self.system_views.first(), table) {
             (Some(view), _) => view.to_string(),
             (None, Some(table)) => format!("table \"{table}\""),
             (None, None) => return Ok(()),
         };
 
-        let text = format!(
-            "{command} could take values of {source} to another region, which PLACEMENT RESTRICTED forbids"
-        );
+        let rule = Rule::of(database);
+        let text = format!("{command} could take values of {source} to another region, which {rule} forbids");
         let hint = format!("Give the values as constants, in a statement that does not read {source}.");
         Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(hint))
     }
@@ -97,7 +97,7 @@ impl Fill {
     pub fn leak_into(&self, catalog: &SessionCatalog, region: &str) -> Option<Leak> {
         catalog.snapshot.database_by_id(catalog.database_id).filter(|database| database.regions.len() > 1)?;
         let reads = self.reads.lock();
-        match reads.leak_of_rows(catalog, region, &[Rule::Placement, Rule::Policy]) {
+        match reads.leak_of_rows(catalog, region, &[Rule::Placement, Rule::SuperRegion, Rule::Policy]) {
             None if region != &*catalog.gateway_region => reads.leak_of_system_views(catalog, region),
             leak => leak,
         }

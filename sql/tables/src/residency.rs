@@ -2,9 +2,12 @@
 //!
 //! Materialized views, CREATE TABLE AS, statistics and spill files all copy values of rows, and all ask here. What a client copies by
 //! INSERT ... SELECT is its own decision. Views and partitioned tables have no rows, so they are judged by the tables below them.
+//!
+//! Two confined reaches are equal or disjoint. So if a value may be stored in the home region of a copy, all replicas of that copy
+//! may store it too, and the rules need to test only that one region.
 
 use crate::error::{SqlError, SqlState};
-use crate::policy::{self, Purpose};
+use crate::policy::{self, Border, Purpose};
 use crate::snapshot::CatalogSnapshot;
 use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -19,8 +22,24 @@ pub const CHECKED_COPIES: Feature = Feature::Of0_10("checked materialized views 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     Placement,
-    /// No policy is asked: under one, all values stay at home.
+    /// No policy is asked: under one, all values stay inside its border.
     Policy,
+    SuperRegion,
+}
+
+impl Rule {
+    /// The rules that confine replicas, whatever their table.
+    pub const OF_DATABASE: [Rule; 2] = [Rule::Placement, Rule::SuperRegion];
+
+    /// The rule to name for a database that confines rows.
+    pub fn of(database: &DatabaseDescriptor) -> Rule {
+        if database.is_placement_restricted { Rule::Placement } else { Rule::SuperRegion }
+    }
+
+    /// The rule that keeps the rows of some region out of another region of the database, if any does.
+    pub fn between_regions(database: &DatabaseDescriptor) -> Option<Rule> {
+        database.has_inner_border().then(|| Rule::of(database))
+    }
 }
 
 impl fmt::Display for Rule {
@@ -28,6 +47,7 @@ impl fmt::Display for Rule {
         f.write_str(match self {
             Rule::Placement => "PLACEMENT RESTRICTED",
             Rule::Policy => "its residency policy",
+            Rule::SuperRegion => "a super region",
         })
     }
 }
@@ -39,10 +59,14 @@ pub fn rule_against(
     domicile: DomicileId,
     region: &str,
 ) -> Option<Rule> {
-    if database.hides(domicile, region) {
-        return Some(Rule::Placement);
+    let home = database.region_of(domicile);
+    if !database.reach(domicile).allows(region) {
+        let is_member = home.is_some_and(|home| database.super_region_of(home).is_some());
+        return Some(if is_member { Rule::SuperRegion } else { Rule::Placement });
     }
-    (database.region_of(domicile) != Some(region) && has_policy(table)).then_some(Rule::Policy)
+
+    let crosses = home.is_none_or(|home| Border::of(table).separates(Some(database), home, region));
+    (crosses && has_policy(table)).then_some(Rule::Policy)
 }
 
 /// Whether a policy says where the table's rows live, or a job makes that change.
@@ -52,7 +76,7 @@ pub fn has_policy(table: &TableDescriptor) -> bool {
 
 /// Whether values that the statements of a database name may have to stay in their region. In doubt they do.
 pub fn may_confine(catalog: &CatalogSnapshot, database_id: u32) -> bool {
-    catalog.database_by_id(database_id).is_none_or(|database| database.restricted)
+    catalog.database_by_id(database_id).is_none_or(|database| database.confines_any())
         || !catalog.covers(&crate::snapshot::Lack::Outline(database_id))
         || catalog.loaded_modules().any(|(_, module)| module.descriptor.database_id == database_id)
 }
@@ -80,11 +104,9 @@ impl Leak {
         database_id: u32,
         region: &str,
     ) -> Option<Leak> {
-        let rule = if catalog.database_by_id(database_id)?.restricted {
-            Rule::Placement
-        } else {
-            catalog.tables(database_id).any(|(_, table)| has_policy(table)).then_some(Rule::Policy)?
-        };
+        let rule = Rule::between_regions(catalog.database_by_id(database_id)?).or_else(|| {
+            catalog.tables(database_id).any(|(_, table)| has_policy(table)).then_some(Rule::Policy)
+        })?;
         Some(Leak { table: None, view, region: region.to_owned(), rule })
     }
 

@@ -39,7 +39,8 @@ impl Lane {
         let lanes = domiciles(database).flat_map(|domicile| {
             [Audience::All, Audience::Confined].map(|audience| Lane { database_id, domicile, audience })
         });
-        let is_written = |lane: &Lane| lane.audience == Audience::All || database.restricted;
+        let is_written =
+            |lane: &Lane| lane.audience == Audience::All || database.reach(lane.domicile).is_confined();
         lanes.filter(|lane| is_written(lane) && lane.is_readable(database, region)).collect()
     }
 
@@ -142,4 +143,37 @@ pub fn rows_of(pid: i32, notifications: impl Iterator<Item = (Lane, Notification
         value: row.encode_to_vec().into(),
     };
     rows.into_iter().map(dated).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::{DatabaseRegion, SuperRegion};
+
+    #[test]
+    fn only_members_read_the_confined_lanes_of_a_super_region() {
+        for (is_placement_restricted, of_outsider) in [(false, vec![]), (true, vec![13])] {
+            let region = |name: &str, domicile_id| DatabaseRegion {
+                name: name.into(),
+                domicile_id,
+                ..Default::default()
+            };
+            let members = vec!["de".to_owned(), "fr".to_owned()];
+            let database = DatabaseDescriptor {
+                domicile_id: 10,
+                primary_region: "de".into(),
+                regions: vec![region("de", 11), region("fr", 12), region("us", 13)],
+                super_regions: vec![SuperRegion { regions: members, ..Default::default() }],
+                is_placement_restricted,
+                ..Default::default()
+            };
+
+            let confined = |region: &str| -> Vec<u32> {
+                let lanes = Lane::all_for(1, &database, region).into_iter();
+                lanes.filter(|lane| lane.audience == Audience::Confined).map(|lane| lane.domicile.0).collect()
+            };
+            assert_eq!(confined("fr"), [10, 11, 12]);
+            assert_eq!(confined("us"), of_outsider);
+        }
+    }
 }

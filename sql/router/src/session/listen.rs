@@ -65,22 +65,15 @@ impl SessionShared {
         self.notifications.lock().notify(notification, confined_to)
     }
 
-    /// The domicile in which a trigger's notifications must stay. Only a restricted database has lanes for that.
+    /// The domicile in which a trigger's notifications must stay. Only confined domiciles have a lane for that.
     fn home_of_notifications(&self) -> Result<Option<kv::DomicileId>, DatumError> {
         let origin = self.within().origin;
         let Some(confinement) = origin.as_ref().and_then(|origin| origin.confinement.as_ref()) else {
             return Ok(None);
         };
-        let catalog = self.catalog();
-        let has_lanes =
-            catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|database| database.restricted);
 
         let refusal = || confinement.refusal("send notifications to other regions").0.message.clone();
-        confinement
-            .domicile()
-            .filter(|_| has_lanes)
-            .map(Some)
-            .ok_or_else(|| DatumError::InsufficientPrivilege(refusal()))
+        confinement.hiding_domicile().map(Some).ok_or_else(|| DatumError::InsufficientPrivilege(refusal()))
     }
 
     /// The rows of `pg_listening_channels`.

@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use kv::{Timestamp, timestamp::CLOSED_LAG_NS};
 use schema::statistics::store::{Present, Stored, Updates};
 use schema::statistics::{Analyst, Request, Trigger, turn};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SqlResult;
@@ -27,11 +28,22 @@ pub fn upkeep(services: Arc<Services>) -> BoxFuture<'static, ()> {
         let age = async {
             loop {
                 sleep(AGE_MAX).await;
+                forget_hidden_values(&services);
                 services.analyses.have_plans_checked();
             }
         };
         tokio::join!(age, analyse_due_tables(&services));
     })
+}
+
+/// Frees the values that a narrower border has left in this router's memory. Plans and `pg_stats` ignore them from the start.
+fn forget_hidden_values(services: &Services) {
+    let Some(catalog) = services.catalog.cache().and_then(|cache| cache.current()) else { return };
+    let (region, mut hidden) = (&services.options.region, BTreeSet::new());
+    for (_, database) in catalog.databases() {
+        hidden.extend(database.domiciles().into_iter().filter(|id| !database.reach(*id).allows(region)));
+    }
+    services.analyses.forget_values_of(&hidden);
 }
 
 fn now(services: &Services) -> Timestamp {

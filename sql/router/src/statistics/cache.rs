@@ -1,8 +1,9 @@
 //! The statistics that a router has in memory. Planning reads them without a wait.
 
+use kv::DomicileId;
 use parking_lot::Mutex;
 use schema::statistics::store::Updates;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -153,6 +154,19 @@ impl Cache {
         }
     }
 
+    /// Drops the statistics that hold values of these domiciles. The next use loads their counts again.
+    pub fn forget_values_of(&self, hidden: &BTreeSet<DomicileId>) {
+        let mut state = self.state.lock();
+        let State { slots, bytes, .. } = &mut *state;
+        slots.retain(|_, slot| {
+            let stays = slot.analysis.iter().flat_map(|own| own.values.keys()).all(|id| !hidden.contains(id));
+            if !stays {
+                *bytes -= slot.bytes;
+            }
+            stays
+        });
+    }
+
     fn replace(&self, state: &mut State, id: u32, new: Option<Arc<Analysis>>) {
         let Some(slot) = state.slots.get_mut(&id) else { return };
         let [before, after] = [&slot.analysis, &new].map(|a| a.as_ref().map(|a| (&a.counts, &a.values)));
@@ -211,6 +225,20 @@ mod tests {
         cache.put(&updates());
         cache.outdate(&[3]);
         assert_eq!(cache.version(), version);
+    }
+
+    #[test]
+    fn values_of_a_domicile_that_has_become_hidden_are_dropped() {
+        let with_values = |id| {
+            let values = BTreeMap::from([(DomicileId(id), Default::default())]);
+            (id, Some(Arc::new(Analysis::new(TableCounts::default(), values, ""))))
+        };
+        let cache = Cache::default();
+        cache.put(&Updates::from([with_values(7), with_values(8)]));
+
+        cache.forget_values_of(&BTreeSet::from([DomicileId(7)]));
+        assert!(cache.get(7).is_none() && cache.get(8).is_some());
+        assert_eq!(cache.begin_load(&[7, 8]).1, [7]);
     }
 
     #[test]

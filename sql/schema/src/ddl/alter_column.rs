@@ -24,9 +24,7 @@ pub async fn set_default(
     let at = position(&table, column)?;
     not_generated(&table, at)?;
     table.columns[at].default_sql = Some(sql.to_owned());
-    locality::settle_all(&*edit.database()?, &mut table)?;
-
-    edit.put_table(id, table).await
+    Box::pin(locality::put_settled(edit, id, table)).await
 }
 
 pub async fn drop_default(
@@ -39,9 +37,7 @@ pub async fn drop_default(
     not_generated(&table, at)
         .map_err(|e| e.with_hint("Use ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION instead."))?;
     table.columns[at].default_sql = None;
-    locality::settle_all(&*edit.database()?, &mut table)?;
-
-    edit.put_table(id, table).await
+    Box::pin(locality::put_settled(edit, id, table)).await
 }
 
 pub async fn drop_expression(

@@ -1,7 +1,7 @@
 //! Which foreign keys go with the places of their tables.
 //!
-//! A check takes the child's key to the parent, and the removal of a parent takes its key to the children. Under PLACEMENT RESTRICTED
-//! that key must be known everywhere (the parent is GLOBAL), or both rows must live in one region.
+//! A check takes the child's key to the parent, and the removal of a parent takes its key to the children. If a border runs between
+//! the regions, that key must be known everywhere (the parent is GLOBAL), or both rows must have the same reach.
 
 use crate::editor::Editor;
 use catalog::{DatabaseDescriptor, ForeignKey, IndexDescriptor, TableDescriptor};
@@ -9,6 +9,7 @@ use datum::functions::string_any::quote_ident;
 use kv::DomicileId;
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::residency::Rule;
 use tables::snapshot::Object;
 
 /// Where the rows of a primary index live.
@@ -20,21 +21,21 @@ enum Place<'d> {
     ByRow(u32),
 }
 
-/// Checks the foreign keys at what the statement has changed in restricted databases.
+/// Checks the foreign keys at what the statement has changed in databases with a border between their regions.
 ///
 /// # Errors
 /// 42P16: one of them would take keys out of their region.
 pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
     let catalog = edit.snapshot();
-    let restricted = |id| catalog.database_by_id(id).filter(|d| d.restricted && d.regions.len() > 1);
+    let with_border = |id| catalog.database_by_id(id).filter(|d| d.has_inner_border());
 
     let mut children = BTreeSet::<u32>::new();
     for entry in edit.touched.iter().filter_map(|id| catalog.entry(*id)) {
         match &entry.object {
-            Object::Database(_) if restricted(entry.id).is_some() => {
+            Object::Database(_) if with_border(entry.id).is_some() => {
                 children.extend(catalog.tables(entry.id).map(|(id, _)| id));
             }
-            Object::Table(table) if restricted(table.database_id).is_some() => {
+            Object::Table(table) if with_border(table.database_id).is_some() => {
                 children.extend(table.referenced_by.iter().copied().chain([entry.id]));
                 for above in table.referenced_above().iter().filter_map(|id| catalog.table(*id)) {
                     children.extend(&above.descriptor.referenced_by);
@@ -45,7 +46,7 @@ pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
     }
 
     for child in children.into_iter().filter_map(|id| Some(catalog.table(id)?.descriptor)) {
-        let Some(database) = restricted(child.database_id) else { continue };
+        let Some(database) = with_border(child.database_id) else { continue };
         for key in &child.foreign_keys {
             let tables = catalog.subtree(key.parent_id);
             for parent in tables.iter().filter(|parent| !parent.descriptor.is_partitioned()) {
@@ -68,14 +69,17 @@ pub fn check_key_confinement(
     parent: &TableDescriptor,
     key: &ForeignKey,
 ) -> SqlResult<()> {
+    let Some(rule) = Rule::between_regions(database) else { return Ok(()) };
     let refers_to_itself = std::ptr::eq(child, parent);
 
     for (n, of_child) in places(database, child).enumerate() {
         // The rows of one table move all at once.
         let of_parents = places(database, parent).enumerate().filter(|(m, _)| !refers_to_itself || *m == n);
-        if let Some((_, of_parent)) = of_parents.into_iter().find(|(_, p)| !stays_home(key, of_child, *p)) {
+        if let Some((_, of_parent)) =
+            of_parents.into_iter().find(|(_, p)| !stays_home(database, key, of_child, *p))
+        {
             let text = format!(
-                "foreign key constraint \"{}\" would take keys out of their region, which PLACEMENT RESTRICTED forbids",
+                "foreign key constraint \"{}\" would take keys out of their region, which {rule} forbids",
                 key.name
             );
             let detail = format!(
@@ -85,7 +89,7 @@ pub fn check_key_confinement(
                 parent.name,
                 of_parent.told()
             );
-            let hint = remedy(key, (child, of_child), (parent, of_parent));
+            let hint = remedy(database, key, (child, of_child), (parent, of_parent));
             return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
                 .with_detail(detail)
                 .with_hint(hint));
@@ -103,10 +107,13 @@ fn places<'d>(database: &'d DatabaseDescriptor, table: &TableDescriptor) -> impl
     std::iter::once(&table.primary).chain(table.new_primary.as_deref()).map(place)
 }
 
-fn stays_home(key: &ForeignKey, child: Place<'_>, parent: Place<'_>) -> bool {
+fn stays_home(database: &DatabaseDescriptor, key: &ForeignKey, child: Place<'_>, parent: Place<'_>) -> bool {
     match (child, parent) {
         (_, Place::Everywhere) => true,
-        (Place::Region(own), Place::Region(other)) => own == other,
+        (Place::Region(own), Place::Region(other)) => {
+            database.reach_of_region(own) == database.reach_of_region(other)
+        }
+        (Place::Everywhere, Place::Region(other)) => !database.reach_of_region(other).is_confined(),
         (Place::ByRow(own), Place::ByRow(other)) => {
             key.column_ids.iter().zip(&key.parent_column_ids).any(|pair| pair == (&own, &other))
         }
@@ -125,14 +132,16 @@ impl Place<'_> {
 }
 
 fn remedy(
+    database: &DatabaseDescriptor,
     key: &ForeignKey,
     (child, of_child): (&TableDescriptor, Place<'_>),
     (parent, of_parent): (&TableDescriptor, Place<'_>),
 ) -> String {
     let name = quote_ident(&parent.name);
     let (Place::ByRow(own), Place::ByRow(other)) = (of_child, of_parent) else {
+        let place = if database.super_regions.is_empty() { "region" } else { "region or super region" };
         return format!(
-            "Make {name} GLOBAL, keep both tables in one region, or make both REGIONAL BY ROW with their region columns in the foreign \
+            "Make {name} GLOBAL, keep both tables in one {place}, or make both REGIONAL BY ROW with their region columns in the foreign \
              key. To move both, drop the constraint first and add it again afterwards."
         );
     };

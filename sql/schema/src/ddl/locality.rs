@@ -6,6 +6,7 @@
 use super::{draft, index};
 use crate::attached;
 use crate::editor::Editor;
+use crate::inspect::{Widening, refuse_widened_duplicates, widened};
 use catalog::{
     ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
     descriptor::ElementState,
@@ -18,6 +19,7 @@ use planner::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy::{self, Purpose};
+use tables::residency::Rule;
 
 /// What the region column holds unless a statement says otherwise.
 pub fn home_region_sql(ty: TypeId) -> String {
@@ -152,7 +154,7 @@ pub fn place(
     settle_uniqueness(database, locality, &table.columns, &table.name, index)
 }
 
-/// Under PLACEMENT RESTRICTED no other region is asked whether it has a key: a unique index must not need that.
+/// If a border runs between the regions, no other region is asked whether it has a key: a unique index must not need that.
 ///
 /// # Errors
 /// It does.
@@ -171,32 +173,30 @@ pub fn settle_uniqueness(
         return Ok(());
     }
     let region = columns.iter().find(|c| c.id == locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
+    let border = Rule::between_regions(database);
     if index.is_searched() && !index.unique && !index.is_leaving() {
+        let Some(rule) = border else { return Ok(()) };
         let text = format!(
-            "exclusion constraint \"{}\" of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which PLACEMENT RESTRICTED forbids",
+            "exclusion constraint \"{}\" of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which {rule} forbids",
             index.name
         );
-        let refusal = SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text);
-        return if database.restricted {
-            Err(refusal.with_hint(format!("Add \"{region}\" WITH = to it.")))
-        } else {
-            Ok(())
-        };
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
+            .with_hint(format!("Add \"{region}\" WITH = to it.")));
     }
 
     let in_key = |c: &&ColumnDescriptor| index.columns.iter().any(|k| k.column_id == c.id);
     // Row ids are never given by hand, and an index that leaves promises nothing.
     let by_row_id = index.over_row_ids || index.is_leaving();
     let made_unique = by_row_id || columns.iter().filter(in_key).any(ColumnDescriptor::makes_unique_values);
-    if !database.restricted || made_unique {
-        index.unique_by_region = by_row_id || database.restricted;
+    let Some(rule) = border.filter(|_| !made_unique) else {
+        index.unique_by_region = by_row_id || border.is_some();
         return Ok(());
-    }
+    };
     let expressions = index.columns.iter().filter_map(|key| key.expression.as_ref()).map(|e| e.name.as_str());
     let names: Vec<&str> =
         columns.iter().filter(in_key).map(|c| c.name.as_str()).chain(expressions).collect();
     let text = format!(
-        "unique ({}) of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which PLACEMENT RESTRICTED forbids",
+        "unique ({}) of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which {rule} forbids",
         names.join(", ")
     );
     Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(format!(
@@ -206,6 +206,7 @@ pub fn settle_uniqueness(
 }
 
 /// Says anew how far the uniqueness of a table's indexes reaches: its database or its columns have changed.
+/// Call `verify_widened_keys` before the table is written.
 ///
 /// # Errors
 /// As `settle_uniqueness`.
@@ -216,6 +217,57 @@ pub fn settle_all(database: &DatabaseDescriptor, table: &mut TableDescriptor) ->
         .chain(indexes)
         .filter(|i| !i.partitions.is_empty());
     parted.try_for_each(|index| settle_uniqueness(database, locality, columns, name, index))
+}
+
+/// Compares the keys between regions that were unique only within each region in `old`. The commit compares them again.
+///
+/// # Errors
+/// 23505; 55000: this router must not read the keys.
+pub async fn verify_widened_keys(
+    edit: &mut Editor<'_>,
+    database: &DatabaseDescriptor,
+    id: u32,
+    old: &TableDescriptor,
+    new: &TableDescriptor,
+) -> SqlResult<()> {
+    if edit.is_dry_run() || widened(old, new).is_empty() {
+        return Ok(());
+    }
+
+    // The comparison must see the writes of this transaction, so it cannot run elsewhere.
+    let region = edit.txn.gateway_region();
+    if new.domiciles().into_iter().any(|domicile| database.hides(domicile, region)) {
+        let text = format!(
+            "the keys of table \"{}\" must be compared between regions, and may not come to region \"{region}\"",
+            new.name
+        );
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+            .with_hint("Run the statement through a router in the super region."));
+    }
+
+    let before = edit.snapshot().database_by_id(new.database_id);
+    let cause = before.map_or(Widening::SuperRegions, |before| Widening::of(before, database));
+    let outside = edit.outside_reader();
+    let compared =
+        Box::pin(refuse_widened_duplicates(edit.db, (edit.txn, &outside), cause, id, old, new)).await?;
+
+    let client = (edit.session.catalog.user.to_string(), edit.session.catalog.snapshot.version);
+    for index_id in compared {
+        edit.schema.compared_keys.insert((id, index_id), client.clone());
+    }
+    Ok(())
+}
+
+/// Writes a table whose defaults have changed. Its keys may widen too, because the job of DROP REGION can remove the last border
+/// without comparing them.
+///
+/// # Errors
+/// As `settle_all` and `verify_widened_keys`.
+pub async fn put_settled(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
+    let (database, old) = (edit.database()?, Box::new(table.clone()));
+    settle_all(&database, &mut table)?;
+    verify_widened_keys(edit, &database, id, &old, &table).await?;
+    edit.put_table(id, table).await
 }
 
 /// # Errors

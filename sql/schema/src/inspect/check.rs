@@ -69,12 +69,17 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
         ..Default::default()
     });
     let table = &subject.table.descriptor;
-    let is_restricted =
-        subject.catalog.database_by_id(table.database_id).is_none_or(|database| database.restricted);
+    let is_hidden = subject.catalog.database_by_id(table.database_id).is_none_or(|database| {
+        table.domiciles().into_iter().any(|domicile| database.hides(domicile, client.gateway_region()))
+    });
 
     for (index, finding) in indexes.into_iter().zip(&mut findings) {
         finding.has_prefix_keys = index.has_prefix_keys() && !table.is_partitioned();
         if !index.keeps_rows_apart() || index.over_row_ids || !index.is_unique_over_regions() {
+            continue;
+        }
+        if is_hidden {
+            finding.gap = Some(NOT_COMPARED.to_owned());
             continue;
         }
         if index.is_searched() {
@@ -89,7 +94,7 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
             continue;
         }
         let codec = IndexCodec::new(subject.table.id, table, index)?;
-        match if is_restricted { None } else { repeated_keys(&client, &codec).await? } {
+        match repeated_keys(&client, &codec).await? {
             Some(repeated) => finding.duplicate += repeated,
             None => finding.gap = Some(NOT_COMPARED.to_owned()),
         }

@@ -1,6 +1,6 @@
-//! Compares unique keys between regions for PLACEMENT DEFAULT.
+//! Compares unique keys between regions when PLACEMENT DEFAULT or a change of super regions removes the last border.
 //!
-//! A restricted database checks a client's UUID only in its own region, so two regions may hold the same one. The statement
+//! A database with a border checks a client's UUID only in its own region, so two regions may hold the same one. The statement
 //! compares the keys in its client's name, and fails on a duplicate. Writers go on meanwhile, so the commit compares the keys
 //! again behind its fence. Keys that a policy or an outage hides from the client are compared after the commit, which can only warn.
 
@@ -9,7 +9,7 @@ use crate::change::DescriptorChange;
 use crate::publish::Prepared;
 use crate::transaction::SchemaTransaction;
 use catalog::row::IndexCodec;
-use catalog::{Descriptor, IndexDescriptor, TableDescriptor};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, IndexDescriptor, TableDescriptor};
 use futures::future::BoxFuture;
 use planner::TableRef;
 use std::sync::Arc;
@@ -21,6 +21,50 @@ use txn::{Db, Transaction, TxnOptions};
 const REMEDY: &str =
     "Find duplicates with GROUP BY and HAVING count(*) > 1, and delete or change the rows that share a key.";
 
+/// The change that makes keys unique across regions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Widening {
+    Placement,
+    SuperRegions,
+}
+
+impl Widening {
+    pub fn of(old: &DatabaseDescriptor, new: &DatabaseDescriptor) -> Widening {
+        let is_lifted = old.is_placement_restricted && !new.is_placement_restricted;
+        if is_lifted { Widening::Placement } else { Widening::SuperRegions }
+    }
+
+    fn among(changes: &[DescriptorChange], database_id: u32) -> Widening {
+        let change = changes.iter().find(|change| change.id == database_id);
+        let kinds =
+            change.and_then(|own| own.before.as_ref()?.kind.as_ref().zip(own.after.as_ref()?.kind.as_ref()));
+        match kinds {
+            Some((DescriptorKind::Database(old), DescriptorKind::Database(new))) => Widening::of(old, new),
+            _ => Widening::SuperRegions,
+        }
+    }
+
+    fn detail(self) -> &'static str {
+        match self {
+            Widening::Placement => "PLACEMENT DEFAULT makes the keys unique across regions.",
+            Widening::SuperRegions => {
+                "Without a border between the regions, the keys are unique across them."
+            }
+        }
+    }
+
+    fn restart_reason(self) -> &'static str {
+        match self {
+            Widening::Placement => {
+                "another transaction has written what this one read before PLACEMENT DEFAULT"
+            }
+            Widening::SuperRegions => {
+                "another transaction has written what this one read before it removed a border"
+            }
+        }
+    }
+}
+
 /// Checks the unique indexes that span regions in `new` but not in `old`. `outside` reads the present beside `txn`.
 /// Returns the ids of the indexes that it could compare.
 ///
@@ -29,6 +73,7 @@ const REMEDY: &str =
 pub async fn refuse_widened_duplicates(
     db: &Db,
     (txn, outside): (&Transaction, &Transaction),
+    cause: Widening,
     id: u32,
     old: &TableDescriptor,
     new: &TableDescriptor,
@@ -42,7 +87,7 @@ pub async fn refuse_widened_duplicates(
             // An outage must not prevent the change. The comparison after the commit reports it.
             count_duplicates(db, outside, id, new, index).await.unwrap_or(None)
         };
-        refuse_duplicates(count, new, index)?;
+        refuse_duplicates(count, cause, new, index)?;
         compared.extend(count.map(|_| index.id));
     }
     Ok(compared)
@@ -65,12 +110,10 @@ pub fn recheck_widened_keys<'a>(
             else {
                 continue;
             };
+            let cause = Widening::among(changes, table.database_id);
             let compare = async {
                 let reader = if has_written(txn, id, table, index)? {
-                    txn.refresh(
-                        "another transaction has written what this one read before PLACEMENT DEFAULT",
-                    )
-                    .await?;
+                    txn.refresh(cause.restart_reason()).await?;
                     txn.clone()
                 } else {
                     db.begin(TxnOptions { principal, catalog_version, ..reading_now(db) })
@@ -79,7 +122,7 @@ pub fn recheck_widened_keys<'a>(
             };
 
             let count = prepared.while_fenced(txn, Box::pin(compare)).await.transpose()?.flatten();
-            refuse_duplicates(count, table, index)?;
+            refuse_duplicates(count, cause, table, index)?;
             if count.is_none() {
                 schema.compared_keys.remove(&(id, index.id));
             }
@@ -113,15 +156,18 @@ pub async fn check_widened_keys(
         .then(|| SqlError::warning(SqlState::WARNING, problems.join("; ")).with_hint(REMEDY))
 }
 
-fn refuse_duplicates(count: Option<u64>, table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()> {
+fn refuse_duplicates(
+    count: Option<u64>,
+    cause: Widening,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+) -> SqlResult<()> {
     let Some(count @ 1..) = count else { return Ok(()) };
     let text = format!(
         "unique index \"{}\" of table \"{}\" has duplicate keys in different regions ({count})",
         index.name, table.name
     );
-    Err(SqlError::new(SqlState::UNIQUE_VIOLATION, text)
-        .with_detail("PLACEMENT DEFAULT makes the keys unique across regions.")
-        .with_hint(REMEDY))
+    Err(SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_detail(cause.detail()).with_hint(REMEDY))
 }
 
 fn reading_now(db: &Db) -> TxnOptions {
@@ -154,7 +200,8 @@ fn widened_by(changes: &[DescriptorChange]) -> Vec<(u32, &TableDescriptor, &Inde
     found
 }
 
-fn widened<'t>(old: &TableDescriptor, new: &'t TableDescriptor) -> Vec<&'t IndexDescriptor> {
+/// The unique indexes that span regions in `new` but not in `old`.
+pub fn widened<'t>(old: &TableDescriptor, new: &'t TableDescriptor) -> Vec<&'t IndexDescriptor> {
     let was_regional = |index: &IndexDescriptor| old.index(index.id).is_some_and(|old| old.unique_by_region);
     new.all_indexes().filter(|index| index.is_unique_over_regions() && was_regional(index)).collect()
 }

@@ -190,7 +190,7 @@ pub async fn write(db: &Db, database_id: u32, region: &str, updates: Updates) ->
         let table = &stored.table;
         match (update, stored.counts.clone()) {
             // Another region stores its values before the counts exist, and these may never come.
-            (None, None) if present.database.restricted || residency::has_policy(table) => {
+            (None, None) if present.database.confines_any() || residency::has_policy(table) => {
                 for domicile in table.primary.domiciles() {
                     values.entry(domicile).or_default().push(values_write(id, table, domicile, None));
                 }

@@ -1,6 +1,6 @@
 //! The domiciles that a plan reads, and whether a query may put its rows on the disks of a region.
 //!
-//! Under PLACEMENT RESTRICTED a client's statement may take rows out of their region, but no disk elsewhere may hold them. A spilled
+//! A client's statement may take confined rows out of their region or super region, but no disk elsewhere may hold them. A spilled
 //! value may come from any scan, parameter or function of the query, so one of these that can reach such rows decides.
 
 use super::eval::Env;
@@ -77,7 +77,7 @@ impl SpillGuard {
 fn check_spill(reads: &Reads, query: &QueryContext, region: &str) -> SqlResult<()> {
     // Rows under a policy have come here only if it let them.
     let Some(Leak { table: Some(table), .. }) =
-        reads.leak_of_rows(&query.catalog, region, &[Rule::Placement])
+        reads.leak_of_rows(&query.catalog, region, &Rule::OF_DATABASE)
     else {
         return Ok(());
     };

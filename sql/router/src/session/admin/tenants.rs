@@ -157,7 +157,7 @@ fn owned_group(
     Ok(count)
 }
 
-/// A restricted region must not learn of another one's tenants. So of a table in several, only the router's own part is meant.
+/// The name of a tenant must not cross a border. So of a table in several regions, only the parts on the router's side are meant.
 fn domiciles_of(
     database: &DatabaseDescriptor,
     table: &TableDescriptor,
@@ -165,7 +165,11 @@ fn domiciles_of(
 ) -> SqlResult<Vec<DomicileId>> {
     let mut domiciles = table.primary.domiciles();
     if !table.primary.partitions.is_empty() {
-        domiciles.retain(|domicile| !database.hides(*domicile, region));
+        let own = database.super_region_of(region).map(|own| catalog::Reach::Within(&own.regions));
+        domiciles.retain(|domicile| {
+            let reach = database.reach(*domicile);
+            reach.allows(region) && own.is_none_or(|own| own.covers(reach))
+        });
     }
     if domiciles.is_empty() {
         let text = format!("table \"{}\" has no rows in this router's region \"{region}\"", table.name);

@@ -6,7 +6,7 @@
 use super::dependents::views_of;
 use crate::editor::Editor;
 use crate::rows::locks::{Fact, Lock};
-use catalog::TableDescriptor;
+use catalog::{DatabaseDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use planner::parse::ddl::{AlterTable, Ddl};
 use planner::parse::view::ViewStatement;
@@ -60,7 +60,8 @@ pub fn check_copies(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
             }
             Err(leak)
                 if !(is_refresh && edit.touched.contains(&id))
-                    && has_leaked_before(edit, id, &leak.region) =>
+                    && has_leaked_before(edit, id, &leak.region)
+                    && !gets_more_replicas(edit, table.database_id, database) =>
             {
                 let hint =
                     format!("Drop it, or run REFRESH MATERIALIZED VIEW {} WITH NO DATA.", quote_ident(name));
@@ -97,4 +98,13 @@ fn has_leaked_before(edit: &Editor<'_>, id: u32, region: &str) -> bool {
     let before = &edit.run.committed;
     let leak = before.table(id).and_then(|view| residency::leak_of_view(before, &view.descriptor));
     leak.is_some_and(|leak| leak.region == region)
+}
+
+/// Whether a change of super regions lets more regions store the rows of the primary region than before the transaction.
+fn gets_more_replicas(edit: &Editor<'_>, database_id: u32, new: &DatabaseDescriptor) -> bool {
+    let primary = &new.primary_region;
+    edit.run.committed.database_by_id(database_id).is_some_and(|old| {
+        old.super_regions != new.super_regions
+            && !old.reach_of_region(primary).covers(new.reach_of_region(primary))
+    })
 }

@@ -45,15 +45,16 @@ pub async fn act(
     // A task moves no row to another partition and fires no trigger, so this process fetches such rows if they may travel.
     let is_fired = effects.fired.as_ref().is_some_and(Fired::reads_rows);
     let is_wanted_here = is_fired || effects.arrivals.is_some() && may_move(scope, link, event);
-    let fetches = is_wanted_here && !task::is_confined(scope, link);
+    let fetches = |domicile: DomicileId| is_wanted_here && !task::is_confined(scope, link, domicile);
 
+    let sends_no_action = is_fired || link.child.domiciles().into_iter().all(fetches);
     let childless =
-        if fetches || is_fired { Vec::new() } else { Box::pin(without_children(scope, link, keys)).await? };
+        if sends_no_action { Vec::new() } else { Box::pin(without_children(scope, link, keys)).await? };
     for domicile in link.child.domiciles() {
         if childless.contains(&domicile) {
             continue;
         }
-        if task::is_needed(scope, link, domicile) && !fetches {
+        if task::is_needed(scope, link, domicile) && !fetches(domicile) {
             let task = Task { link, domicile, work: work_of(event), side: Side::Parent };
             if let Some(fired) = effects.fired.as_ref().filter(|_| is_fired) {
                 refuse_fired(scope, Task { work: Work::FindChild, ..task }, keys, fired).await?;
@@ -110,7 +111,7 @@ pub async fn act_on_parked(
         let answers = task::send_parked(scope, link, work_of(event), Side::Parent, tickets).await?;
         return answers.into_iter().try_for_each(|answer| take_over(answer, &mut effects.changes));
     };
-    if task::is_confined(scope, link) {
+    if tickets.iter().any(|ticket| task::is_confined(scope, link, ticket.domicile)) {
         return Err(fired.refusal(link));
     }
 

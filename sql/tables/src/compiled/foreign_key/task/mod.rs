@@ -10,7 +10,7 @@ pub use failure::Failure;
 use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Links, Scope, Side};
 use crate::error::{SqlError, SqlResult};
-use crate::policy::{self, Purpose};
+use crate::policy::{self, Border, Purpose};
 use crate::snapshot::{CatalogSnapshot, Object};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
 use datum::EvalContext;
@@ -176,7 +176,7 @@ impl Task<'_> {
             constraint_oid: link.key.oid,
             keys,
             are_of_child: side == Side::Child,
-            is_confined: is_confined(scope, link),
+            is_confined: is_confined(scope, link, domicile),
             descriptors: descriptors(&scope.links.catalog, &self.table_ids(&scope.links.catalog)),
             session: TaskSession::of(&scope.eval, &child.descriptor),
             partition_id: if link.parent_id() == link.key.parent_id { 0 } else { link.parent_id() },
@@ -290,18 +290,22 @@ pub fn is_needed(scope: &Scope, link: &Link, domicile: DomicileId) -> bool {
     let home = database(scope, link).and_then(|database| database.region_of(domicile));
     let lie_together = || link.child.domiciles() == [domicile] && link.parent.domiciles() == [domicile];
     home.is_some_and(|home| home != scope.txn.gateway_region())
-        && (is_confined(scope, link) || !lie_together())
+        && (is_confined(scope, link, domicile) || !lie_together())
 }
 
-/// Whether PLACEMENT RESTRICTED or a residency policy keeps rows of the constraint in their regions.
+/// Whether their reach or a residency policy keeps the constraint's rows in a domicile from coming to this region.
 ///
 /// The policy of any partition of the parent counts, whichever the link goes through: one pass carries the keys of all of them.
-pub fn is_confined(scope: &Scope, link: &Link) -> bool {
-    let catalog = &scope.links.catalog;
-    let has_policy =
-        |table: &TableDescriptor| policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region);
+pub fn is_confined(scope: &Scope, link: &Link, domicile: DomicileId) -> bool {
+    let (catalog, here) = (&scope.links.catalog, scope.txn.gateway_region());
+    let database = database(scope, link);
+    let home = database.and_then(|database| database.region_of(domicile));
+    let has_policy = |table: &TableDescriptor| {
+        policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region)
+            && home.is_none_or(|home| Border::of(table).separates(database, home, here))
+    };
 
-    database(scope, link).is_some_and(|database| database.restricted)
+    database.is_some_and(|database| !database.reach(domicile).allows(here))
         || [&link.child, &link.parent].into_iter().any(|end| has_policy(end.codec.descriptor()))
         || catalog.subtree(link.key.parent_id).iter().any(|table| has_policy(&table.descriptor))
         // A partition that is not loaded may have one.
