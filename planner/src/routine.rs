@@ -180,6 +180,17 @@ pub trait Program: Send + Sync {
     /// # Errors
     /// The body needs a session.
     fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure>;
+
+    /// `None`: the body uses OLD or NEW as a whole, other than by returning it, or returns another row.
+    fn trigger_fields(&self) -> Option<TriggerFields>;
+}
+
+/// The fields of OLD and NEW that a trigger's function uses. It returns all others unchanged, without looking at them.
+#[derive(Default)]
+pub struct TriggerFields {
+    /// The fields that it reads or assigns.
+    pub named: Vec<String>,
+    pub assigned: Vec<String>,
 }
 
 /// The reason why a body cannot run without a session. Each text is a sentence for a DETAIL.

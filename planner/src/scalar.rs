@@ -610,6 +610,11 @@ impl Scalar {
         f(self) || self.any_child(|child| child.any(f))
     }
 
+    /// Whether the expression names one of these columns of its input row.
+    pub fn reads_any(&self, columns: &[usize]) -> bool {
+        self.any(&mut |part| matches!(part, Scalar::Column { index, .. } if columns.contains(index)))
+    }
+
     pub fn has_subquery(&self) -> bool {
         self.any(&mut |s| matches!(s, Scalar::Subquery(_)))
     }

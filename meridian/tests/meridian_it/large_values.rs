@@ -123,17 +123,14 @@ async fn joins_and_upserts_read_only_the_documents_that_they_use() {
     .await;
     run(client, "analyze docs, hits").await;
 
-    let before = ["read", "written"].map(|verb| large_values(&demo, verb));
-    for sql in [
+    let statements = [
         "update docs set views = views + 1 from hits where hits.id = docs.id",
         "update docs set views = views + 1 from hits where hits.id = docs.id + 0",
         "update docs set views = views + n from (values (1, 2), (99, 3)) v (id, n) where v.id = docs.id",
         "update docs set views = views + (select count(*) from hits where hits.id = docs.id)",
         "begin; delete from docs using hits where hits.id = docs.id; rollback",
-    ] {
-        run(client, sql).await;
-        assert_eq!(["read", "written"].map(|verb| large_values(&demo, verb)), before, "{sql}");
-    }
+    ];
+    run_without_documents(&demo, client, &statements).await;
 
     for sql in [
         "update docs set views = views + 1 from hits where start = left(body, 32)",
@@ -146,4 +143,144 @@ async fn joins_and_upserts_read_only_the_documents_that_they_use() {
     let intact =
         format!("select count(*), sum(views) from docs where {IS_INTACT} and raw = {raw} and tags = {tags}");
     assert_eq!(rows(client, &intact).await, "100|75");
+}
+
+/// Runs statements that must neither read nor write a large value.
+async fn run_without_documents(demo: &Demo, client: &Client, statements: &[&str]) {
+    let counts = || ["read", "written"].map(|verb| large_values(demo, verb));
+    let before = counts();
+    for sql in statements {
+        run(client, sql).await;
+        assert_eq!(counts(), before, "{sql}");
+    }
+}
+
+/// Creates `docs`, whose definition ends with `rest`, and fills it.
+async fn with_documents(demo: &Demo, rest: &str) -> Client {
+    let client = session(demo, 0, "app").await.0;
+    run(&client, &format!("create table docs ({COLUMNS}) {rest}")).await;
+    run(&client, INSERT).await;
+    run(&client, "analyze docs").await;
+    client
+}
+
+async fn define_touch(client: &Client, body: &str) {
+    let head = "create or replace function touch() returns trigger language plpgsql";
+    run(client, &format!("{head} as $$ declare n alias for new; r docs; begin {body}; end $$")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn triggers_read_only_the_documents_that_they_use() {
+    let demo = Demo::start();
+    let client = &with_documents(&demo, "").await;
+    define_touch(client, "new.country := old.country || new.views; return new").await;
+    let setup = "create trigger early before update on docs for each row execute function touch();
+        create trigger late after update or delete on docs for each row when (old.id = 2) execute function touch();
+        create procedure negate(inout id int) language plpgsql as 'begin id := -id; end';
+        prepare visit as update docs set views = 1 where id in (1, -1) returning id, country";
+    run(client, setup).await;
+    let upsert = "insert into docs (id) values (2) on conflict (id) do update set views = 1";
+    run_without_documents(
+        &demo,
+        client,
+        &["execute visit", upsert, "begin; delete from docs where id = 2; rollback"],
+    )
+    .await;
+
+    // The prepared statement must follow each new body.
+    for (body, expected) in [
+        ("new.country := length(n.body); return new", "1|9600"),
+        ("new.country := left(to_jsonb(old) ->> 'body', 4); return new", "1|c4ca"),
+        ("execute 'select left($1, 2)' into new.country using old.body; return new", "1|c4"),
+        ("new.id := -1; return new", "-1|c4"),
+        ("call negate(new.id); return new", "1|c4"),
+        ("select * into r from docs where id = old.id; r.country := 'DE'; return r", "1|DE"),
+    ] {
+        define_touch(client, body).await;
+        assert_eq!(rows(client, "execute visit").await, expected, "{body}");
+    }
+
+    define_touch(client, "new.country := 'long'; return new").await;
+    let conditional = "create or replace trigger early before update on docs for each row
+        when (length(new.body) = 9600) execute function touch()";
+    run(client, conditional).await;
+    assert_eq!(rows(client, "execute visit").await, "1|long");
+    assert_intact(client, "docs").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn views_and_row_policies_read_only_the_documents_that_they_test() {
+    let demo = Demo::start();
+    let client = &with_documents(&demo, "").await;
+    let setup =
+        "create view quiet with (security_barrier) as select * from docs where views < 5 with check option;
+        create view lengthy as select * from docs where length(body) > views with check option;
+        create role editor; grant all on docs to editor; alter table docs enable row level security;
+        create policy german on docs using (country = 'DE')";
+    run(client, setup).await;
+    let edit = "set role editor; update docs set views = 3 where id = 1; reset role";
+    let statements = [
+        "update quiet set views = 1 where id < 3",
+        "insert into quiet (id) values (2) on conflict (id) do update set views = 2",
+        "begin; delete from quiet where id = 2; rollback",
+        edit,
+    ];
+    run_without_documents(&demo, client, &statements).await;
+
+    let error = client.batch_execute("update quiet set views = 5 where id = 1").await.unwrap_err();
+    let detail = error.as_db_error().and_then(|error| error.detail()).unwrap();
+    assert!(detail.starts_with("Failing row contains (1, DE, 5, c4ca4238"), "{detail}");
+    run(client, "insert into lengthy (id) values (2) on conflict (id) do update set views = 9599").await;
+    run(client, "alter policy german on docs with check (length(body) = 9600)").await;
+    run(client, edit).await;
+    assert_intact(client, "docs").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partitions_read_documents_only_for_their_own_checks_and_for_moves() {
+    let demo = Demo::start();
+    let partitions = "partition by range (id); create table low partition of docs for values from (0) to (50);
+        create table high (body text, id int not null, country text, views int constraint docs_views_check check (views >= 0));
+        alter table docs attach partition high default";
+    let client = &with_documents(&demo, partitions).await;
+    let statements = [
+        "update docs set views = views + 1 where id in (1, 99)",
+        "update docs set views = n from (values (2, 2), (98, 3)) v (id, n) where v.id = docs.id",
+        "insert into docs (id) values (3), (97) on conflict (id) do update set views = 1",
+        "merge into docs using (values (4), (96)) v (id) on v.id = docs.id when matched then update set views = 1",
+        "begin; delete from docs where id in (1, 99); rollback",
+    ];
+    run_without_documents(&demo, client, &statements).await;
+
+    run(client, "alter table high add check (length(body) = 9600)").await;
+    for sql in statements {
+        run(client, sql).await;
+    }
+    define_touch(client, "new.id := 101; return new").await;
+    run(client, "create trigger move before update on low for each row execute function touch()").await;
+    run(client, "update docs set views = 0 where id = 1; update docs set id = 1 where id = 101").await;
+    assert_intact(client, "docs").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn merge_reads_documents_only_if_one_of_its_clauses_uses_them() {
+    let demo = Demo::start();
+    let client = &with_documents(&demo, "").await;
+    let merge = |clauses: &str| {
+        format!("merge into docs using (values (1), (2), (200)) v (id) on v.id = docs.id {clauses}")
+    };
+    let toggle = merge(
+        "when matched and v.id = 200 then delete when matched then update set views = views + 1
+        when not matched then insert values (v.id, 'DE', 0, 'short')",
+    );
+    run_without_documents(&demo, client, &[&toggle, &toggle]).await;
+
+    for clauses in [
+        "when matched and length(body) = 9600 then update set views = views + 1",
+        "when matched and v.id = 1 then update set views = views + 1 when matched then update set views = length(body)",
+    ] {
+        run(client, &merge(clauses)).await;
+    }
+    assert_eq!(rows(client, "select count(*), sum(views) from docs").await, "100|9604");
+    assert_intact(client, "docs").await;
 }

@@ -14,6 +14,7 @@ mod parse;
 mod bind;
 mod machine;
 mod check;
+mod trigger_fields;
 mod program;
 
 pub use error::Describe;

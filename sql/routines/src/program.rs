@@ -5,8 +5,9 @@ use crate::check::{check_signature, check_sql, expressions};
 use crate::error::Describe;
 use crate::machine::{Compiled, Running};
 use crate::parse::{Options, Strictness, parse};
+use crate::trigger_fields::trigger_fields;
 use planner::routine::{
-    Definition, Failure, Impure, Invocation, Language, Languages, Machine, Program, Report,
+    Definition, Failure, Impure, Invocation, Language, Languages, Machine, Program, Report, TriggerFields,
 };
 use planner::{CatalogView, Scalar};
 use std::sync::Arc;
@@ -58,5 +59,9 @@ impl Program for Compiled {
 
     fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure> {
         expressions(self, catalog)
+    }
+
+    fn trigger_fields(&self) -> Option<TriggerFields> {
+        trigger_fields(&self.code)
     }
 }

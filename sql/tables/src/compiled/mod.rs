@@ -41,9 +41,9 @@ use datum::{Datum, EvalContext};
 use modify::Write;
 use operators::SmallQuery;
 use pipeline::{Cursor, Pipeline};
-use planner::Scalar;
 use planner::plan::{CopyFrom, Plan, PlanKind, Rel, RelKind, Road, Scan};
 use planner::rules::for_each_scalar_mut;
+use planner::{CatalogView, Scalar};
 use std::sync::Arc;
 use table::{TableCodec, Tables};
 use txn::Transaction;
@@ -94,9 +94,15 @@ pub enum CompiledKind {
 }
 
 impl Compiled {
+    /// The result is valid only while `catalog` gives the same answers. Without a catalog, row triggers get all large values.
+    ///
     /// # Errors
     /// A descriptor is malformed.
-    pub fn new(mut plan: Arc<Plan>, fields: Vec<Field>) -> SqlResult<Compiled> {
+    pub fn new(
+        mut plan: Arc<Plan>,
+        fields: Vec<Field>,
+        catalog: Option<&dyn CatalogView>,
+    ) -> SqlResult<Compiled> {
         let mut tables = Tables::default();
         let mut slots = Vec::with_capacity(plan.slots.len());
         for slot in &plan.slots {
@@ -107,7 +113,7 @@ impl Compiled {
             slots.push(SlotReader { reader: reader(&plan, &slot.rel, &mut tables)?, uses_slots });
         }
 
-        let writes = compile_writes(&mut plan, &mut tables)?;
+        let writes = compile_writes(&mut plan, &mut tables, catalog)?;
         let mut steps = plan
             .parts()
             .zip(writes)
@@ -121,7 +127,11 @@ impl Compiled {
 }
 
 /// Compiles the write of each of `Plan::parts`, and notes in its source which large values it does not need.
-fn compile_writes(plan: &mut Arc<Plan>, tables: &mut Tables) -> SqlResult<Vec<Option<Write>>> {
+fn compile_writes(
+    plan: &mut Arc<Plan>,
+    tables: &mut Tables,
+    catalog: Option<&dyn CatalogView>,
+) -> SqlResult<Vec<Option<Write>>> {
     let mut writes = Vec::with_capacity(1);
     for kind in plan.parts() {
         writes.push(match kind {
@@ -133,12 +143,7 @@ fn compile_writes(plan: &mut Arc<Plan>, tables: &mut Tables) -> SqlResult<Vec<Op
     }
 
     if writes.iter().any(Option::is_some) {
-        let Plan { steps, kind, .. } = Arc::make_mut(plan);
-        for (kind, write) in steps.iter_mut().map(|step| &mut step.kind).chain([kind]).zip(&mut writes) {
-            if let (Some(write), Some(source)) = (write, kind.source_mut()) {
-                write.skip_large_values(source);
-            }
-        }
+        modify::skip_large_values(Arc::make_mut(plan), &mut writes, catalog);
     }
     Ok(writes)
 }

@@ -10,6 +10,7 @@ mod triggered;
 
 pub use in_cell::CellUpdate;
 pub(crate) use in_cell::VALUE_BYTES_MAX;
+pub(super) use large::skip_large_values;
 pub use triggered::{begin_statement, end_statement};
 
 use super::changed_rows::ChangedRows;
@@ -575,7 +576,8 @@ impl Write {
         for check in self.view_checks.as_deref().unwrap_or_default() {
             let row = cx.with_values(check.query.as_ref(), row).await?;
             if !passes_hosted(Some(&check.condition), &row, cx.env()).await? {
-                return Err(self.codec.check_option_violation(&check.view, full, &cx.eval));
+                let whole = Box::pin(self.whole_row(cx, full)).await?;
+                return Err(self.codec.check_option_violation(&check.view, &whole, &cx.eval));
             }
         }
         Ok(())

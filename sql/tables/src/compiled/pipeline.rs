@@ -9,7 +9,7 @@ mod single;
 mod sorted_keys;
 mod union;
 
-pub(super) use carry::carry_column;
+pub(super) use carry::{ColumnSource, carry_column, column_sources};
 pub use single::SingleRow;
 
 use super::entries::{Entries, Entry, PageOptions, get, get_first};

@@ -5,6 +5,7 @@ use super::eval::{Env, passes_hosted};
 use crate::error::{SqlError, SqlResult, SqlState};
 use datum::Datum;
 use futures::future::BoxFuture;
+use planner::Scalar;
 use planner::row_check::{CheckedRow, RowCheck, RowTest};
 
 /// Runs queries about single rows of a write. They read what the statement reads, and none of its writes.
@@ -25,7 +26,7 @@ impl RowChecks {
         for check in checks {
             let query = match &check.test {
                 RowTest::Condition(_) => None,
-                RowTest::Query { plan, .. } => Some(Compiled::new(plan.clone(), Vec::new())?),
+                RowTest::Query { plan, .. } => Some(Compiled::new(plan.clone(), Vec::new(), None)?),
             };
             all.push((check.clone(), query));
         }
@@ -34,6 +35,11 @@ impl RowChecks {
 
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// The checks that are not queries.
+    pub fn conditions(&self) -> impl Iterator<Item = &Scalar> {
+        self.0.iter().filter_map(|(check, _)| check.condition())
     }
 
     pub fn has_queries(&self) -> bool {

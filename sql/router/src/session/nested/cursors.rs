@@ -91,8 +91,11 @@ impl Session {
         let rest = match rows.source {
             Some(rest) => rest,
             None => {
-                let compiled =
-                    Compiled::new(bound.prepared.plan(&catalog)?.plan.clone(), fields.unwrap_or_default())?;
+                let compiled = Compiled::new(
+                    bound.prepared.plan(&catalog)?.plan.clone(),
+                    fields.unwrap_or_default(),
+                    None,
+                )?;
                 let source = Source::Rows(Some(rows.at_hand.collect()));
                 Box::new(Suspended::new(
                     &catalog.allow(Arc::new(compiled))?,

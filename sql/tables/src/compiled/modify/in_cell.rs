@@ -3,7 +3,6 @@
 //! A statement qualifies if the row's own entry is all that it reads and writes, whatever the values are. It must also be free of
 //! side effects, because the router runs it from the start when the cell declines.
 
-use super::leaf::reads_any;
 use super::{Conflict, Kind, Write};
 use crate::compiled::eval::{Env, eval};
 use crate::compiled::pipeline::SingleRow;
@@ -82,7 +81,7 @@ impl CellUpdate {
         let unused = unused_columns(codec, |position| {
             let assigned = program.assignments.iter().map(|(_, value)| value);
             let mut exprs = assigned.chain(&program.filter).chain(&program.checks).chain(&returning);
-            exprs.any(|expr| reads_any(expr, &[position]))
+            exprs.any(|expr| expr.reads_any(&[position]))
         });
         let arguments = program.extract_arguments()?;
         let code = wire::update::encode(&program)?.into();

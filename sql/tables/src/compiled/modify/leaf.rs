@@ -84,11 +84,6 @@ impl OwnColumns {
     }
 }
 
-/// Whether an expression names one of these positions.
-pub(super) fn reads_any(expr: &Scalar, positions: &[usize]) -> bool {
-    expr.any(&mut |part| matches!(part, Scalar::Column { index, .. } if positions.contains(index)))
-}
-
 impl Leaf {
     /// `statement`: a write to the first level of `tree`, whose rows are `columns` of `named`.
     ///
@@ -166,7 +161,7 @@ impl Leaf {
                         checks.extend(
                             bounds
                                 .into_iter()
-                                .filter(|bound| may_change_all || reads_any(&bound.condition, &assigned)),
+                                .filter(|bound| may_change_all || bound.condition.reads_any(&assigned)),
                         );
                     }
                 }
@@ -192,7 +187,7 @@ impl Leaf {
                 let is_due = |generated: &&Generated| {
                     may_change_all
                         || changed.contains(&generated.column)
-                        || reads_any(&generated.value, &changed)
+                        || generated.value.reads_any(&changed)
                 };
                 let (generated, checks) =
                     (generated.iter().filter(is_due).cloned().collect(), checks.clone());

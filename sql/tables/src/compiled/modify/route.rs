@@ -1,6 +1,6 @@
 //! A write to a partitioned table: hands each row to the write of its partition, and moves those whose keys change.
 
-use super::leaf::{Carried, Leaf, reads_any};
+use super::leaf::{Carried, Leaf};
 use super::triggered::{Fired, Proposed};
 use super::{Progress, RowUpdate, Write, WriteContext, give};
 use crate::compiled::eval::{eval, eval_hosted};
@@ -38,7 +38,7 @@ pub(super) struct Routes {
     carried: Carried,
     /// The assignments of an update that may move rows. They are computed here, and the partitions find them behind the row.
     moving: Vec<(usize, Scalar)>,
-    /// Prepared when their first row comes.
+    /// Prepared on first use.
     leaves: Vec<OnceLock<Leaf>>,
     by_id: HashMap<u32, usize>,
 }
@@ -102,9 +102,8 @@ impl Routes {
         let mut moving = Vec::new();
         if let PlanKind::Update(update) = &mut statement {
             let assigned: Vec<usize> = update.assignments.iter().map(|(at, _)| *at).collect();
-            let mut deciding = keys.iter().flatten().chain(bound.iter().map(|bound| &bound.condition));
             let mut leaves = tree.leaves.iter().map(|leaf| &leaf.table.descriptor);
-            if deciding.any(|key| reads_any(key, &assigned))
+            if decides_partition(&keys, bound.as_ref(), &assigned)
                 || leaves.any(|leaf| leaf.has_row_trigger(Moment::Before, Operation::Update))
             {
                 moving = update.assignments.clone();
@@ -126,6 +125,30 @@ impl Routes {
             columns,
             moving,
         })
+    }
+
+    /// Whether one of these columns of the statement's row has a say in its partition.
+    pub fn depend_on(&self, columns: &[usize]) -> bool {
+        decides_partition(&self.keys, self.bound.as_ref(), columns)
+    }
+
+    pub fn leaf_position(&self, table_id: u32) -> Option<usize> {
+        self.by_id.get(&table_id).copied()
+    }
+
+    /// # Errors
+    /// As `Leaf::new`.
+    pub fn leaf(&self, named: &Write, at: usize) -> SqlResult<&Leaf> {
+        if let Some(leaf) = self.leaves[at].get() {
+            return Ok(leaf);
+        }
+
+        let mut leaf = Leaf::new(&self.statement, &named.codec.table, &self.columns, &self.tree, at)?;
+        leaf.write.has_extra = named.has_extra;
+        if named.skips_in_conflicts() {
+            leaf.write.skip_in_conflicts(None);
+        }
+        Ok(self.leaves[at].get_or_init(|| leaf))
     }
 
     /// As `Write::run` of `named`, the write to the table that the statement names.
@@ -168,6 +191,10 @@ impl Routes {
     }
 }
 
+fn decides_partition(keys: &[Vec<Scalar>], bound: Option<&Check>, columns: &[usize]) -> bool {
+    keys.iter().flatten().chain(bound.map(|bound| &bound.condition)).any(|key| key.reads_any(columns))
+}
+
 /// The work on one batch.
 struct Pass<'a> {
     routes: &'a Routes,
@@ -183,13 +210,7 @@ struct Pass<'a> {
 
 impl<'a> Pass<'a> {
     fn leaf(&self, at: usize) -> SqlResult<&'a Leaf> {
-        let Routes { leaves, statement, columns, tree, .. } = self.routes;
-        if let Some(leaf) = leaves[at].get() {
-            return Ok(leaf);
-        }
-        let mut leaf = Leaf::new(statement, &self.named.codec.table, columns, tree, at)?;
-        leaf.write.has_extra = self.named.has_extra;
-        Ok(leaves[at].get_or_init(|| leaf))
+        self.routes.leaf(self.named, at)
     }
 
     /// The leaf that takes a row.

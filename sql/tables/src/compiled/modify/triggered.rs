@@ -1,6 +1,6 @@
 //! Where a write meets its triggers. They take rows as the descriptor lays them out, and the write has them as its plan does.
 
-use super::leaf::{ABSENT, reads_any};
+use super::leaf::ABSENT;
 use super::{Kind, Outcome, Progress, Write, WriteContext, give};
 use crate::compiled::eval::eval_hosted;
 use crate::compiled::generate::compute;
@@ -93,7 +93,7 @@ impl Write {
     }
 
     /// The ids of the columns that UPDATE OF counts as assigned. As in PostgreSQL, these include the generated ones that may change.
-    fn assigned(&self) -> Vec<u32> {
+    pub(super) fn assigned(&self) -> Vec<u32> {
         let (table, Some(assignments)) = (self.codec.descriptor(), self.assignments()) else {
             return Vec::new();
         };
@@ -103,7 +103,7 @@ impl Write {
 
         let named: Vec<usize> = assignments.iter().map(|(at, _)| *at).collect();
         let may_change_all = table.has_row_trigger(Moment::Before, Operation::Update);
-        let following = self.generated.iter().filter(|own| may_change_all || reads_any(&own.value, &named));
+        let following = self.generated.iter().filter(|own| may_change_all || own.value.reads_any(&named));
         let all = named.iter().copied().chain(following.map(|own| own.column));
         all.filter_map(|at| Some(table.columns.get(self.positions[at])?.id)).collect()
     }

@@ -5,29 +5,51 @@ use crate::compiled::table::{TableCodec, unused_columns};
 use datum::TypeId;
 use kv::large::UnusedColumns;
 use planner::Scalar;
+use planner::partitions::AppendOrder;
 use planner::plan::{Apply, ApplyKind, Join, Rel, RelKind, Scan};
 use planner::rules::for_each_scalar_mut;
 
-/// Follows column `at` of a write's source down to the scan that locks its rows. If no operator on the way uses it, that scan may yield
-/// references for it, and the result is true.
-pub(crate) fn carry_column(rel: &mut Rel, at: usize, table_id: u32, column_id: u32) -> bool {
-    let is_carried = match &mut rel.kind {
+/// The place from which an operator's column takes its values unchanged.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ColumnSource {
+    LockingScan { table_id: u32, column_id: u32 },
+    Cte { cte: usize, at: usize },
+}
+
+/// Follows column `at` down to its sources, of which each partition has one. `None`: an operator on the way uses or computes it.
+pub(crate) fn column_sources(rel: &mut Rel, at: usize) -> Option<Vec<ColumnSource>> {
+    match &mut rel.kind {
         RelKind::Scan(scan) => {
-            let is_carried = scan.lock.is_some()
-                && scan.table.id == table_id
-                && sole_use(&scan.output, at).is_some_and(|fetched| {
-                    scan.fetch[fetched] == column_id && !any_reads(&scan.filter, fetched)
-                });
-            scan.carried_ids.extend(is_carried.then_some(column_id));
-            is_carried
+            let fetched = sole_use(&scan.output, at)?;
+            let source =
+                ColumnSource::LockingScan { table_id: scan.table.id, column_id: scan.fetch[fetched] };
+            (scan.lock.is_some() && !any_reads(&scan.filter, fetched)).then(|| vec![source])
+        }
+        RelKind::CteScan { cte, fetch } => {
+            Some(vec![ColumnSource::Cte { cte: *cte, at: sole_use(fetch, at)? }])
         }
         other => {
-            passed_input(other, at).is_some_and(|(input, at)| carry_column(input, at, table_id, column_id))
+            let (inputs, at) = passed_inputs(other, at)?;
+            let mut sources = Vec::new();
+            for input in inputs {
+                sources.extend(column_sources(input, at)?);
+            }
+            Some(sources)
         }
-    };
+    }
+}
+
+/// Lets column `at` hold references, from its sources up. The caller has checked `column_sources`.
+pub(crate) fn carry_column(rel: &mut Rel, at: usize) {
+    if let RelKind::Scan(scan) = &mut rel.kind {
+        let column_id = scan.fetch[scan.output[at]];
+        scan.carried_ids.push(column_id);
+    } else if let Some((inputs, below)) = passed_inputs(&mut rel.kind, at) {
+        inputs.iter_mut().for_each(|input| carry_column(input, below));
+    }
 
     // DataFusion's columns of text or bytes cannot hold a reference. A column of this type holds any datum.
-    if is_carried && rel.columns[at].ty.id.info().is_some_and(|info| info.len < 0) {
+    if rel.columns[at].ty.id.info().is_some_and(|info| info.len < 0) {
         rel.columns[at].ty = TypeId::ANYELEMENT.plain();
         if let RelKind::Project { exprs, .. } = &mut rel.kind
             && let Scalar::Column { ty, .. } = &mut exprs[at]
@@ -35,19 +57,30 @@ pub(crate) fn carry_column(rel: &mut Rel, at: usize, table_id: u32, column_id: u
             *ty = TypeId::ANYELEMENT.plain();
         }
     }
-    is_carried
 }
 
-/// The input and its column that an operator yields as column `at`, unless the operator has another use for that column.
+/// The inputs and their column that an operator yields as column `at`, unless the operator has another use for that column.
+fn passed_inputs(kind: &mut RelKind, at: usize) -> Option<(&mut [Rel], usize)> {
+    match kind {
+        RelKind::Append(append) => {
+            let is_merged = matches!(append.order, AppendOrder::Merged(_));
+            (!is_merged).then_some((append.inputs.as_mut_slice(), at))
+        }
+        other => passed_input(other, at).map(|(input, at)| (std::slice::from_mut(input), at)),
+    }
+}
+
+/// As `passed_inputs`, for the operators that take a column from only one input.
 fn passed_input(kind: &mut RelKind, at: usize) -> Option<(&mut Rel, usize)> {
     match kind {
-        RelKind::Filter { input, predicate } => (!reads(predicate, at)).then_some((&mut **input, at)),
-        RelKind::Sort { input, keys, .. } => {
+        RelKind::Filter { input, predicate } => (!predicate.reads_any(&[at])).then_some((&mut **input, at)),
+        RelKind::Sort { input, keys, .. } | RelKind::Limit { input, ties: keys, .. } => {
             (!any_reads(keys.iter().map(|key| &key.expr), at)).then_some((&mut **input, at))
         }
         RelKind::Project { input, exprs } => {
             let Scalar::Column { index, .. } = *exprs.get(at)? else { return None };
-            (exprs.iter().filter(|expr| reads(expr, index)).count() == 1).then_some((&mut **input, index))
+            (exprs.iter().filter(|expr| expr.reads_any(&[index])).count() == 1)
+                .then_some((&mut **input, index))
         }
         RelKind::Join(join) => {
             let Join { left, right, on, residual, output, .. } = &mut **join;
@@ -104,7 +137,7 @@ impl Pipeline {
         let consumer = self.stages.iter().find(|stage| !matches!(stage, Stage::Limit { .. }));
         for (column, at) in op.output.iter().enumerate() {
             let is_used = match consumer {
-                Some(Stage::Project(exprs)) => exprs.iter().any(|expr| reads(expr, column)),
+                Some(Stage::Project(exprs)) => exprs.iter().any(|expr| expr.reads_any(&[column])),
                 _ => true,
             };
             if is_used {
@@ -120,14 +153,10 @@ impl Pipeline {
 impl ScanOp {
     pub(super) fn filtered_positions(&self) -> Vec<usize> {
         let Some(filter) = &self.filter else { return Vec::new() };
-        (0..self.fetch.len()).filter(|at| reads(filter, *at)).map(|at| self.fetch[at]).collect()
+        (0..self.fetch.len()).filter(|at| filter.reads_any(&[*at])).map(|at| self.fetch[at]).collect()
     }
 }
 
 fn any_reads<'a>(exprs: impl IntoIterator<Item = &'a Scalar>, column: usize) -> bool {
-    exprs.into_iter().any(|expr| reads(expr, column))
-}
-
-fn reads(expr: &Scalar, column: usize) -> bool {
-    expr.any(&mut |part| matches!(part, Scalar::Column { index, .. } if *index == column))
+    exprs.into_iter().any(|expr| expr.reads_any(&[column]))
 }

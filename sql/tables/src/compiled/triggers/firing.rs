@@ -42,6 +42,14 @@ impl Target<'_> {
     pub fn of(table: &TableRef, operation: Operation) -> Target<'_> {
         Target { table, operation, assigned: &[] }
     }
+
+    /// Whether a trigger is declared for this operation and these columns.
+    pub(super) fn matches(&self, trigger: &Trigger) -> bool {
+        let is_listed = self.operation != Operation::Update
+            || trigger.column_ids.is_empty()
+            || trigger.column_ids.iter().any(|id| self.assigned.contains(id));
+        trigger.is_on(self.operation) && is_listed
+    }
 }
 
 /// A row that is about to be written, for its BEFORE or INSTEAD OF triggers.
@@ -90,10 +98,7 @@ impl Firing {
 
     /// Whether a trigger fires for a target if its condition holds.
     fn concerns(&self, trigger: &Trigger, target: Target<'_>) -> bool {
-        let is_listed = target.operation != Operation::Update
-            || trigger.column_ids.is_empty()
-            || trigger.column_ids.iter().any(|id| target.assigned.contains(id));
-        trigger.is_on(target.operation) && is_listed && self.is_enabled(trigger)
+        target.matches(trigger) && self.is_enabled(trigger)
     }
 
     /// Whether the target has row triggers of that moment.

@@ -6,6 +6,7 @@
 //! queue      the AFTER events of one statement, and its transition tables
 //! waiting    the events of deferred constraint triggers
 //! firing     what a statement does before and after each row, and before and after all of them
+//! columns    the columns that the triggers of a write read and assign
 //! ```
 //!
 //! A row goes through defaults, BEFORE triggers, generated columns, policies and checks, and is written. Its AFTER events are queued.
@@ -18,7 +19,9 @@ mod built_in;
 mod queue;
 mod waiting;
 mod firing;
+mod columns;
 
+pub(crate) use columns::ColumnUses;
 pub use firing::{Firing, RowChange, Target};
 pub use prepared::Triggers;
 pub use queue::Queue;

@@ -1,12 +1,13 @@
 //! One plan of a statement, with what it depends on and what is kept for its executions.
 
 use crate::session::catalog_access::loading::{look_ahead, relation_named};
+use crate::session::config::parameter::{self, Parameter};
 use crate::session::monitoring::tracking::Tracked;
 use crate::session::plans::dependencies::{Dependencies, Recorder};
 use crate::session::plans::shortcut::Shortcut;
 use parking_lot::Mutex;
 use planner::CatalogView;
-use planner::parse::ddl::Ddl;
+use planner::parse::ddl::{Ddl, Session};
 use planner::plan::{Column, Plan, PlanKind};
 use std::sync::{Arc, Weak};
 use tables::SessionCatalog;
@@ -59,7 +60,7 @@ impl Planned {
         };
         let planned = Planned {
             tenant: planner::tenant::tenant_of(&plan).map(Box::new),
-            compiled: Arc::new(Compiled::new(Arc::new(plan), fields)?),
+            compiled: Arc::new(Compiled::new(Arc::new(plan), fields, Some(&recorder))?),
             made_for,
             size_bytes: runtime::heap::of_thread().grown_since(before).try_into().unwrap_or(0),
             tracked: Mutex::default(),
@@ -112,9 +113,15 @@ impl Planned {
 fn may_use_any_object(plan: &Plan) -> bool {
     match &plan.kind {
         PlanKind::Ddl(ddl) if matches!(**ddl, Ddl::CreateTableAs(_)) => true,
+        PlanKind::Session(command) if shows_database_option(command) => true,
         PlanKind::Session(_) | PlanKind::Ddl(_) | PlanKind::Empty => !plan.columns.is_empty(),
         _ => plan.versions.is_empty() || plan.lookups.by_rows,
     }
+}
+
+fn shows_database_option(command: &Session) -> bool {
+    let Session::Show { name } = command else { return false };
+    name.as_deref().is_none_or(|name| parameter::find(name).is_some_and(Parameter::is_of_database))
 }
 
 /// As RowDescription shows the columns of a plan.
