@@ -205,7 +205,7 @@ pub(super) fn is_doubtful_date(literal: &OpenLiteral, view: &dyn CatalogView) ->
 }
 
 /// Whether it is a literal that is read when the statement runs.
-pub(super) fn is_open(expr: &Scalar) -> bool {
+pub(crate) fn is_open(expr: &Scalar) -> bool {
     matches!(expr, Scalar::CastViaText { arg, .. } if arg.as_const().is_some() && arg.ty().id == TypeId::UNKNOWN)
 }
 

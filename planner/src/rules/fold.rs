@@ -4,6 +4,7 @@
 //! seconds.
 
 use crate::bind::collate::collate_clause;
+use crate::bind::literals::is_open;
 use crate::eval::eval;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
@@ -61,15 +62,27 @@ fn fold_one(s: &mut Scalar) {
         Scalar::Coalesce { args, ty } => {
             let nulls = args.iter().take_while(|arg| arg.as_const().is_some_and(Datum::is_null)).count();
             args.drain(..nulls.min(args.len().saturating_sub(1)));
-            if args.len() == 1 || args.first().is_some_and(|first| first.as_const().is_some()) {
+            if args.len() == 1
+                || args.first().is_some_and(|first| first.as_const().is_some() || is_open_datetime(first))
+            {
                 *s = args.swap_remove(0).relabeled(*ty);
             }
         }
+        Scalar::IsNull { arg, negated } if is_open_datetime(arg) => *s = Scalar::bool(*negated),
         _ => {
             if let Some(Ok(value)) = constant_value(s) {
                 *s = Scalar::Const { value, ty: s.ty() };
             }
         }
+    }
+}
+
+/// Whether it is a literal of dates, times or intervals whose value depends on the session. That value is never NULL, and
+/// `Plan::check_constants` reports an invalid literal even if it is folded away.
+fn is_open_datetime(s: &Scalar) -> bool {
+    match s {
+        Scalar::Typmod { arg, .. } | Scalar::Relabel { arg, .. } => is_open_datetime(arg),
+        _ => is_open(s) && matches!(s.ty().id.innermost().category(), 'D' | 'T'),
     }
 }
 

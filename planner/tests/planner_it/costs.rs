@@ -262,6 +262,26 @@ fn an_aggregate_that_may_fail_is_computed_only_for_the_few_rows_that_ask() {
 }
 
 #[test]
+fn a_computed_key_asks_only_for_its_groups() {
+    let view = Warehouse::new();
+    let highest = "(select max(o_totalprice) from orders where o_custkey = r_regionkey + 1)";
+    assert_lacks(&view, &format!("select {highest} from region"), "Seq Scan on orders");
+}
+
+#[test]
+fn a_null_test_of_a_zoned_literal_does_not_hide_an_index() {
+    let (view, start) = (Warehouse::new(), "'2018-02-17 23:30'::timestamptz");
+    for filter in [
+        format!("v_day = '2018-01-01' or ({start} is null or v_start = {start})"),
+        format!("v_start = coalesce({start}, v_start)"),
+    ] {
+        let sql = format!("select * from visit where {filter}");
+        assert_lacks(&view, &sql, "Seq Scan");
+        assert!(!view.plan(&sql).open_literals.is_empty(), "{sql}");
+    }
+}
+
+#[test]
 fn a_node_prints_estimates_and_what_a_hook_adds() {
     let plan = Warehouse::new().plan("select r_name from region where r_name <> 'a\"b'");
     let root = tree(&plan, Costs::Shown, &mut |rel, node| {

@@ -13,6 +13,7 @@ use super::graph::{Graph, Key};
 use super::method::Plans;
 use super::readings::{is_plain_reading, may_ask, reads_table};
 use super::{Set, key_places, members};
+use crate::calls::has_calls;
 use crate::plan::*;
 use crate::rules::split_or::cannot_fail;
 use crate::rules::{Rules, is_volatile, prune_columns, used_by};
@@ -108,8 +109,15 @@ fn asker(graph: &Graph, plans: &Plans, at: usize, repeatable: Set) -> Option<(Se
     };
     let keys = |set: Set| -> Vec<JoinKey> {
         let has = |id: &usize| members(set).any(|m| graph.leaves[m].rel.columns.iter().any(|c| c.id == *id));
+        // Unless a third leaf can reject rows of the set, the join computes its keys for all of them anyway, and raises the same errors.
+        let is_unfiltered = graph.leaves.iter().enumerate().all(|(other, own)| {
+            other == at
+                || members(set).any(|member| member == other)
+                || own.attachment.as_ref().is_some_and(|a| a.kind == JoinKind::Left)
+        });
         let is_fit = |key: &&Key<'_>| {
-            (cannot_fail(key.left) || key_places::column_of(key.left).is_some())
+            let is_safe = cannot_fail(key.left) || key_places::column_of(key.left).is_some();
+            (is_safe || is_unfiltered && !has_calls(key.left))
                 && used_by(key.left).iter().all(has)
                 && (1..=PLACES_MAX).contains(&key_places::count(&leaf.rel, key.right))
         };
