@@ -94,6 +94,19 @@ fn no_row_of_an_earlier_writer_survives() {
     });
 }
 
+/// A paused router looks like a dead one, but can commit until its lease ends.
+#[test]
+fn no_row_of_a_writer_at_a_silent_router_survives() {
+    in_peace_with(ONE_REGION, three_rows_are_small, async |world| {
+        let (emptier, writer) = two_clients(world).await;
+        writer.lines("BEGIN; INSERT INTO t VALUES (8, 8)").await;
+        world.router(1).1.pause(PAUSE / 2);
+
+        tokio::join!(emptier.lines("TRUNCATE t"), after_pause(&writer, "COMMIT"));
+        assert_eq!(writer.lines(IDS).await, [""; 0]);
+    });
+}
+
 #[test]
 fn a_later_writer_keeps_its_row_however_the_truncate_ends() {
     in_peace_with(ONE_REGION, three_rows_are_small, async |world| {
