@@ -2,6 +2,7 @@
 
 mod panics;
 mod compress;
+mod bloom;
 mod prefixes;
 pub mod seam;
 mod cleared;

@@ -9,19 +9,16 @@
 //!
 //! Invariant: if a filter's span contains all possible versions of a key, and a write of that key has returned, the filter contains the key.
 
+use crate::bloom::BloomFilter;
 use crate::seam::{Pairs, StateReader, StoreError};
 use kv::{Key, Span, command::Keyspace, key::INDEX_PREFIX_LEN, mvcc};
 use parking_lot::{Mutex, RwLock};
 use std::{
     collections::BTreeMap,
     ops::Bound::{Excluded, Included, Unbounded},
-    sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
 };
-use xxhash_rust::xxh3::xxh3_64;
 
-/// A new filter errs for one absent key in 700, and for one in 140 when it has gained half as many keys again.
-const BITS_PER_KEY: usize = 16;
-const PROBES: u64 = 5;
 const CAPACITY_MIN: usize = 256;
 /// The memory of a filter besides its bits and bounds.
 const ENTRY_BYTES: usize = 256;
@@ -38,47 +35,30 @@ const CONCURRENT_WRITES_MAX: usize = 16 << 10;
 
 struct Filter {
     end: Key,
-    words: Box<[AtomicU64]>,
+    bloom: BloomFilter,
     keys: AtomicUsize,
     was_used: AtomicBool,
 }
 
 impl Filter {
     fn new(end: Key, capacity: usize) -> Filter {
-        let words = (capacity.max(CAPACITY_MIN) * BITS_PER_KEY).div_ceil(64);
-        let words = (0..words).map(|_| AtomicU64::new(0)).collect();
-        Filter { end, words, keys: AtomicUsize::new(0), was_used: AtomicBool::new(true) }
-    }
-
-    /// The word and mask of each of a key's bits, by double hashing.
-    fn bits(&self, key: &[u8]) -> impl Iterator<Item = (&AtomicU64, u64)> {
-        let (hash, len) = (xxh3_64(key), self.words.len() as u64 * 64);
-        (0..PROBES).map(move |probe| {
-            let bit = ((hash.wrapping_add(probe.wrapping_mul(hash << 32)) >> 32) * len) >> 32;
-            (&self.words[(bit / 64) as usize], 1u64 << (bit % 64))
-        })
-    }
-
-    fn may_contain(&self, key: &[u8]) -> bool {
-        self.bits(key).all(|(word, mask)| word.load(Relaxed) & mask != 0)
+        let bloom = BloomFilter::new(capacity.max(CAPACITY_MIN), []);
+        Filter { end, bloom, keys: AtomicUsize::new(0), was_used: AtomicBool::new(true) }
     }
 
     fn insert(&self, key: &[u8]) {
-        if self.may_contain(key) {
-            return;
+        if !self.bloom.may_contain(key) {
+            self.bloom.insert(key);
+            self.keys.fetch_add(1, Relaxed);
         }
-        for (word, mask) in self.bits(key) {
-            word.fetch_or(mask, Relaxed);
-        }
-        self.keys.fetch_add(1, Relaxed);
     }
 
     fn is_overfull(&self) -> bool {
-        2 * self.keys.load(Relaxed) * BITS_PER_KEY > 3 * 64 * self.words.len()
+        2 * self.keys.load(Relaxed) > 3 * self.bloom.capacity()
     }
 
     fn bytes(&self) -> usize {
-        ENTRY_BYTES + 2 * self.end.len() + 8 * self.words.len()
+        ENTRY_BYTES + 2 * self.end.len() + self.bloom.bytes()
     }
 }
 
@@ -169,7 +149,7 @@ impl KeyFilters {
         filter.was_used.store(true, Relaxed);
 
         // A span may end among the versions of the key.
-        !filter.end.starts_with(key) && !filter.may_contain(key)
+        !filter.end.starts_with(key) && !filter.bloom.may_contain(key)
     }
 
     /// Adds keys, without their timestamps, after the store has written versions of them.

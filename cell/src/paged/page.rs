@@ -1,5 +1,6 @@
 //! One page: what memory holds of it, and its two rows.
 
+use crate::bloom::BloomFilter;
 use crate::compress::{compress, expand};
 use crate::seam::{StateReader, StoreError};
 use kv::{
@@ -13,8 +14,6 @@ use std::sync::OnceLock;
 pub(crate) const PAGES: &[u8] = &[0xFF; 4];
 const CONTENT: u8 = 0;
 const GONE: u8 = 1;
-/// Sixteen bits for each key let one in two hundred other keys through.
-const KEYS_PER_FILTER_WORD: usize = 4;
 
 pub(super) struct Page {
     pub id: u64,
@@ -25,7 +24,7 @@ pub(super) struct Page {
     /// What its intents add to the size of their range, before any is gone.
     pub record_bytes: u64,
     /// A Bloom filter, made when a key is first looked for.
-    filter: OnceLock<Box<[u64]>>,
+    filter: OnceLock<BloomFilter>,
 }
 
 /// A page as the store has it.
@@ -92,28 +91,13 @@ impl Page {
 
     /// Whether `key`, which lies between the first and the last, may be among the keys.
     pub fn may_have(&self, key: &[u8]) -> bool {
-        self.filter.get().is_none_or(|filter| {
-            let (word, bits) = filter_bits(key, filter.len());
-            filter[word] & bits == bits
-        })
+        self.filter.get().is_none_or(|filter| filter.may_contain(key))
     }
 
     pub fn make_filter(&self, content: &Content) {
-        self.filter.get_or_init(|| {
-            let mut filter = vec![0; self.count.div_ceil(KEYS_PER_FILTER_WORD)];
-            // Also of the keys that are gone: a snapshot shares the filter.
-            for intent in content.all() {
-                let (word, bits) = filter_bits(intent.key, filter.len());
-                filter[word] |= bits;
-            }
-            filter.into()
-        });
+        // Also of the keys that are gone: a snapshot shares the filter.
+        self.filter.get_or_init(|| BloomFilter::new(self.count, content.all().map(|intent| intent.key)));
     }
-}
-
-fn filter_bits(key: &[u8], words: usize) -> (usize, u64) {
-    let hash = xxhash_rust::xxh3::xxh3_64(key);
-    ((hash >> 32) as usize % words, (0..5).fold(0, |bits, n| bits | 1 << (hash >> (6 * n) & 63)))
 }
 
 impl Content {
