@@ -1,5 +1,5 @@
-//! `meridian demo`: a whole database in one process. Three regions, three cells in each, a router for each region; the data
-//! lies in a directory and survives a restart.
+//! `meridian demo`: a whole database in one process. Three or four regions, each with three cells and a router. The data
+//! is stored in a directory and survives a restart.
 
 use crate::consoles::ConsolePort;
 use crate::domiciles::CatalogDomiciles;
@@ -8,6 +8,7 @@ use crate::health::{self, Readiness};
 use crate::local::{LocalCluster, Place};
 use crate::local_relays::LocalRelays;
 use crate::residency::DemoReports;
+use crate::sample::Layout;
 use crate::traffic::Counted;
 use crate::{load_history, sample, sql, wan};
 use anstream::println;
@@ -27,7 +28,6 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-const REGIONS: [&str; 3] = ["eu-west", "us-east", "ap-south"];
 const ZONES: [&str; 3] = ["a", "b", "c"];
 const DATABASE: &str = "app";
 const USER: &str = "root";
@@ -49,6 +49,9 @@ pub struct Options {
     /// [default: 127.0.0.1:26281, or free ports if those are taken or --listen-http has another port]
     #[arg(long)]
     listen_console: Option<SocketAddr>,
+    /// Run frankfurt, paris, dublin and virginia. The sample's European rows stay in the first three, and survive the loss of one
+    #[arg(long)]
+    super_region: bool,
     /// Do not load the sample tables into a new database
     #[arg(long)]
     no_sample: bool,
@@ -86,7 +89,7 @@ struct Remembered {
     password: String,
     /// The sample was loaded, or not wanted.
     sampled: bool,
-    /// It has what `sample::TO_TRY` asks for.
+    /// It has what `Layout::to_try` asks for.
     #[serde(default)]
     to_try: bool,
     /// The directory that the location of its backups names. That follows when the directory is moved.
@@ -102,9 +105,11 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     cell::store::make_private_directory(&options.data_dir)
         .with_context(|| format!("cannot make the data directory {}", options.data_dir.display()))?;
     let _lock = lock(&options.data_dir)?;
+    let layout = choose_layout(&options)?;
+
     // Addresses first: a taken port is found before anything is made.
     let (mut listeners, mut consoles) = (Vec::new(), Vec::new());
-    for (i, region) in (0u16..).zip(REGIONS) {
+    for (i, region) in (0u16..).zip(layout.regions.iter().copied()) {
         let port = match options.listen_sql.port() {
             0 => 0,
             first => first.checked_add(i).context("--listen-sql: the ports that follow exceed 65535")?,
@@ -119,8 +124,24 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     tokio::select! {
         biased;
         () = stop.cancelled() => Ok(()),
-        started = start(&options, listeners, stop.clone()) => started?.serve(consoles, stop).await,
+        started = start(&options, layout, listeners, stop.clone()) => started?.serve(consoles, stop).await,
     }
+}
+
+/// A directory keeps the regions that it was created with.
+fn choose_layout(options: &Options) -> anyhow::Result<&'static Layout> {
+    let is_stored =
+        |layout: &Layout| layout.regions.iter().any(|region| options.data_dir.join(region).exists());
+    if is_stored(&sample::CONTINENTS) {
+        anyhow::ensure!(
+            !options.super_region,
+            "{} holds a demo with other regions; choose a new --data-dir for --super-region",
+            options.data_dir.display()
+        );
+    } else if options.super_region || is_stored(&sample::SUPER_REGION) {
+        return Ok(&sample::SUPER_REGION);
+    }
+    Ok(&sample::CONTINENTS)
 }
 
 /// Holds the directory for this process.
@@ -153,6 +174,7 @@ fn lock(dir: &Path) -> anyhow::Result<File> {
 }
 
 struct Running {
+    layout: &'static Layout,
     cluster: Arc<LocalCluster>,
     routers: Vec<(&'static str, Router, TcpListener)>,
     background: Vec<tokio::task::JoinHandle<()>>,
@@ -167,10 +189,12 @@ struct Running {
 
 async fn start(
     options: &Options,
+    layout: &'static Layout,
     listeners: Vec<(&'static str, TcpListener)>,
     stop: CancellationToken,
 ) -> anyhow::Result<Running> {
-    let places: Vec<Place> = REGIONS
+    let places: Vec<Place> = layout
+        .regions
         .iter()
         .flat_map(|region| {
             ZONES.map(|z| Place { region: (*region).to_owned(), zone: format!("{region}-{z}") })
@@ -257,7 +281,7 @@ async fn start(
     if !remembered.sampled {
         // Over its own protocol, as any client would.
         let (_, router, listener) = &routers[0];
-        sample::load(router, listener.local_addr()?, &remembered.password)
+        sample::load(router, listener.local_addr()?, &remembered.password, layout)
             .await
             .context("the sample was not loaded")?;
         (remembered.sampled, remembered.to_try) = (true, true);
@@ -266,8 +290,7 @@ async fn start(
     let data_dir = std::fs::canonicalize(&options.data_dir)?;
     if wants_backups || remembered.backups_in.as_ref().is_some_and(|earlier| *earlier != data_dir) {
         let (_, router, listener) = &routers[0];
-        match sample::back_up(router, listener.local_addr()?, &remembered.password, &data_dir, &REGIONS).await
-        {
+        match sample::back_up(router, listener.local_addr()?, &remembered.password, &data_dir, layout).await {
             Ok(()) => {
                 println!(
                     "each region backs itself up into {}",
@@ -289,7 +312,7 @@ async fn start(
         background.push(tokio::spawn(async move { stop.run_until_cancelled(load).await.unwrap_or(()) }));
     }
     let _closing = closing.drop_guard();
-    Ok(Running { cluster, routers, background, password, to_try, http, readiness, _closing })
+    Ok(Running { layout, cluster, routers, background, password, to_try, http, readiness, _closing })
 }
 
 /// Writes what must survive; readable by its owner only, since it holds a password.
@@ -354,8 +377,8 @@ impl Running {
             println!("  {region:<9} {}", port.serve_demo(router, tls.clone(), credentials, stop.clone()));
         }
         if self.to_try {
-            println!("\nTry, in any region:\n");
-            for (sql, shows) in sample::TO_TRY {
+            println!("\nTry, in {}:\n", self.layout.try_in);
+            for (sql, shows) in self.layout.to_try {
                 println!("  -- {shows}\n  {sql}");
             }
         }

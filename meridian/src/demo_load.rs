@@ -104,7 +104,9 @@ fn new_order_id() -> u64 {
 
 fn country_in(region: &str) -> &'static str {
     match region {
-        "us-east" => "US",
+        "us-east" | "virginia" => "US",
+        "paris" => "FR",
+        "dublin" => "IE",
         "ap-south" => "IN",
         _ => "DE",
     }

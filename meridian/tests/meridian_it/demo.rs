@@ -9,8 +9,6 @@ use std::time::Duration;
 /// How long the demo may take until it prints its URL.
 const START: Duration = Duration::from_secs(90);
 
-const REGIONS: usize = 3;
-
 /// The running program; killed when dropped, so also when a test fails.
 pub struct Demo {
     child: Child,
@@ -105,7 +103,8 @@ impl Demo {
             }
         });
         let next = || url.recv_timeout(START).expect("the demo prints its URLs in time");
-        demo.urls = (0..REGIONS).map(|_| next()).collect();
+        let regions = if options.contains(&"--super-region") { 4 } else { 3 };
+        demo.urls = (0..regions).map(|_| next()).collect();
         demo.url = demo.urls[0].clone();
         demo.http = next().trim_start_matches("http://").trim_end_matches("/metrics").to_owned();
         demo

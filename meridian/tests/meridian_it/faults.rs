@@ -37,3 +37,20 @@ async fn only_superusers_inject_faults_and_no_row_is_lost() {
     assert_eq!(answer(&root, "select meridian_inject_fault('cut_off', 'us-east', '1 hour')").await, "3");
     until(&root, "insert into t values (3) on conflict do nothing; select count(*) from t", "3").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_sample_with_a_super_region_outlasts_frankfurt() {
+    let data = tempfile::tempdir().unwrap();
+    let demo = Demo::with_sample(data.path(), &["--super-region"], std::process::Stdio::inherit());
+    let (paris, virginia) = (connect(&demo.urls[1]).await, connect(&demo.urls[3]).await);
+    let sites = "select coalesce(super_region, region) from meridian_catalog.backup_locations order by 1";
+    assert_eq!(answer(&paris, sites).await, "eu virginia");
+
+    assert_eq!(answer(&paris, "select meridian_inject_fault('crash', 'frankfurt', '1 hour')").await, "3");
+    let insert = "insert into customers (name, country) values ('Clara', 'DE') returning meridian_region";
+    until(&paris, insert, "frankfurt").await;
+
+    let card = "select number from cards where meridian_region = 'frankfurt'";
+    until(&paris, card, "4000 0027 6000 0016").await;
+    until(&virginia, card, "42501").await;
+}
