@@ -7,6 +7,7 @@ import { guardCases } from './guards.js';
 import { outageCases } from './outage.js';
 import { pageCases } from './pages.js';
 import { residencyCases } from './residency.js';
+import { superRegionCases } from './super-region.js';
 
 describe('the console', () => {
   const fixture = new Fixture();
@@ -19,4 +20,5 @@ describe('the console', () => {
   describe('pages', () => pageCases(fixture));
   describe('residency', () => residencyCases(fixture));
   describe('a region that is cut off', () => outageCases(fixture));
+  describe('a super region', () => superRegionCases(fixture));
 });

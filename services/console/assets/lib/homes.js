@@ -14,6 +14,20 @@ WHERE t.database = current_database() AND t.locality IS NOT NULL`,
   everyMs: 60_000,
 };
 
+export const SUPER_REGIONS = {
+  sql: `
+SELECT super_region_name, regions, survival_goal FROM meridian_catalog.super_regions
+WHERE database_name = current_database() ORDER BY super_region_name`,
+};
+
+/**
+ * @param {string} region
+ * @param {Row[]} superRegions The rows of `SUPER_REGIONS`.
+ */
+export function superRegionOf(region, superRegions) {
+  return superRegions.find((row) => elements(row.regions).includes(region));
+}
+
 /**
  * @param {string} locality As `meridian_catalog.tables` has it.
  * @param {string} primary

@@ -1,7 +1,9 @@
 // Draws the map: a territory for each region, and in it a lane for each domicile. Copies have the colour of their home region.
+// The members of a super region stand side by side, inside its border.
 
 import { html } from './dom.js';
-import { and, bytes, count, groupBy, number, sum } from './format.js';
+import { and, bytes, count, elements, groupBy, number, sum } from './format.js';
+import { superRegionOf } from './homes.js';
 import { copiesIn } from './placement.js';
 import { badge, colourOf, icon } from './widgets.js';
 
@@ -19,22 +21,41 @@ const KINDS = /** @type {const} */ ([
 
 /**
  * @param {Region[]} regions
+ * @param {Row[]} superRegions
  * @param {Domicile[]} domiciles
  * @param {Row[] | undefined} traffic Bytes by `from_region`, `to_region` and `class`.
  * @param {string} gateway
  */
-export function drawMap(regions, domiciles, traffic, gateway) {
+export function drawMap(regions, superRegions, domiciles, traffic, gateway) {
+  const firstMember = (/** @type {Region} */ { name }) => elements(superRegionOf(name, superRegions)?.regions ?? '')[0] ?? name;
+  const groups = [...groupBy(regions, firstMember).values()];
+  const drawGroup = (/** @type {Region[]} */ members) => {
+    const superRegion = superRegionOf(members[0].name, superRegions);
+    const territories = members.map((region) => territory(region, domiciles, gateway));
+    return superRegion ? enclosed(superRegion, territories) : territories[0];
+  };
+
   const style = { '--regions': regions.length, '--lanes': domiciles.length + 2 };
   return html(
     'div',
     { class: regions.length > IN_LINE_MAX ? 'map many' : 'map', style },
-    html(
-      'div',
-      { class: 'territories' },
-      regions.map((region) => territory(region, domiciles, gateway)),
-    ),
-    traffic && html('ul', { class: 'borders', 'aria-label': 'Bytes across each border' }, borders(regions, traffic)),
+    html('div', { class: 'territories' }, groups.map(drawGroup)),
+    traffic && html('ul', { class: 'borders', 'aria-label': 'Bytes across each border' }, borders(groups.flat(), traffic)),
     legend(domiciles),
+  );
+}
+
+/**
+ * @param {Row} superRegion
+ * @param {HTMLElement[]} territories
+ */
+function enclosed({ super_region_name: name, survival_goal: goal }, territories) {
+  const label = `Super region ${name}`;
+  return html(
+    'section',
+    { class: 'super-region', 'aria-label': label, style: { '--members': territories.length } },
+    html('p', {}, html('strong', {}, label), ` survives the loss of a ${goal}`),
+    territories,
   );
 }
 

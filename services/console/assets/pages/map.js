@@ -4,6 +4,7 @@ import { CELLS, SILENT, ZONES } from '../lib/cells.js';
 import { Slot, changes, html, replace } from '../lib/dom.js';
 import { bytes, groupBy, sum, tableName } from '../lib/format.js';
 import { Grid } from '../lib/grid.js';
+import { SUPER_REGIONS } from '../lib/homes.js';
 import { follow, panel } from '../lib/panel.js';
 import { domicilesOf, regionsOf } from '../lib/placement.js';
 import { drawMap } from '../lib/territories.js';
@@ -117,6 +118,7 @@ function placementPanel(signal, gateway, chooser, ids) {
     queries: {
       copies: { sql: copiesWhere(condition), parameters },
       rules: { sql: DOMICILES },
+      superRegions: SUPER_REGIONS,
       zones: ZONES,
       cells: CELLS,
       silent: SILENT,
@@ -125,7 +127,7 @@ function placementPanel(signal, gateway, chooser, ids) {
     draw(rows, answers) {
       const traffic = answers.traffic?.rows;
       const domiciles = domicilesOf(rows.copies, rows.rules);
-      replace(drawing, drawMap(regionsOf(rows), domiciles, traffic, gateway));
+      replace(drawing, drawMap(regionsOf(rows), rows.superRegions, domiciles, traffic, gateway));
       grid.show(byWay(rows.traffic, classes));
       replace(body, drawing, rows.traffic.length > 0 && details);
       return body;

@@ -3,7 +3,7 @@
 import { html } from '../lib/dom.js';
 import { and, bytes, elements, groupBy, number, sum, tableName } from '../lib/format.js';
 import { Grid } from '../lib/grid.js';
-import { homeOf } from '../lib/homes.js';
+import { SUPER_REGIONS, homeOf, superRegionOf } from '../lib/homes.js';
 import { panel } from '../lib/panel.js';
 import { badge, byRegion, colourOf, empty, facts, icon, regionTag } from '../lib/widgets.js';
 
@@ -148,8 +148,9 @@ function joined({ tables, places, sizes, columnar }) {
 /**
  * Why the rows of a table lie where they lie.
  * @param {Row} table
+ * @param {Row[]} superRegions
  */
-function reason({ locality, residency, primary_region: primary, regions: listed, survival_goal: goal, placement }) {
+function reason({ locality, residency, primary_region: primary, regions: listed, survival_goal: goal, placement }, superRegions) {
   if (!locality) return 'The database has no regions, so copies may lie in any cell. They are spread over the zones.';
 
   const { kind, regions } = homeOf(locality, primary, elements(listed));
@@ -158,9 +159,40 @@ function reason({ locality, residency, primary_region: primary, regions: listed,
   const chooser = residency ? `the policy ${unquoted(residency)}` : 'its region column';
   const home =
     kind === 'row' ? `Each row lives in the region that ${chooser} names, among ${and(regions)}.` : `All rows live in ${regions[0]}.`;
-  if (placement === 'restricted') return `${home} The database has PLACEMENT RESTRICTED, so no other region has a copy.`;
-  if (goal === 'region') return `${home} The database is to survive the loss of a region, so other regions have copies that vote.`;
-  return `${home} The copies that vote lie there, and each other region has one for reading.`;
+  const borders = superRegions
+    .filter((row) => regions.some((region) => superRegionOf(region, superRegions) === row))
+    .map((row) => `Rows of super region ${row.super_region_name} have copies only in ${and(elements(row.regions))}.`);
+  const others = regions.filter((region) => !superRegionOf(region, superRegions));
+  if (others.length === 0) return [home, ...borders].join(' ');
+
+  const rest = borders.length > 0 ? [`The other rows live in ${and(others)}.`] : [];
+  return [home, ...borders, ...rest, placementReason(placement, goal)].join(' ');
+}
+
+/**
+ * @param {string} placement
+ * @param {string} goal
+ */
+function placementReason(placement, goal) {
+  if (placement === 'restricted') return 'The database has PLACEMENT RESTRICTED, so no other region has a copy.';
+  if (goal === 'region') return 'The database is to survive the loss of a region, so other regions have copies that vote.';
+  return 'The copies that vote lie there, and each other region has one for reading.';
+}
+
+/**
+ * The survival goals of a table's rows. A global table has the highest goal of any region.
+ * @param {Row} table
+ * @param {Row[]} superRegions
+ */
+function survival({ locality, primary_region: primary, regions: listed, survival_goal: goal }, superRegions) {
+  if (!locality) return goal && `the loss of a ${goal}`;
+
+  const { kind, regions } = homeOf(locality, primary, elements(listed));
+  const goalOf = (/** @type {string} */ region) => superRegionOf(region, superRegions)?.survival_goal ?? goal;
+  if (kind === 'global') return `the loss of a ${elements(listed).map(goalOf).includes('region') ? 'region' : goalOf(primary)}`;
+
+  const byGoal = groupBy(regions, goalOf);
+  return Array.from(byGoal, ([own, homes]) => `the loss of a ${own}${byGoal.size > 1 ? ` in ${and(homes)}` : ''}`).join('; ');
 }
 
 /**
@@ -190,21 +222,22 @@ function tablePanel(signal, id) {
     tools: html('a', { class: 'button', href: `#/map?table=${encodeURIComponent(id)}` }, 'Show on the map'),
     queries: {
       tables: { sql: TABLE, parameters },
+      superRegions: SUPER_REGIONS,
       sizes: { sql: SIZE, parameters, isOptional: true, everyMs: 30_000 },
       columnar: { sql: COLUMNAR, isOptional: true },
       wished: { sql: WISHES, parameters, isOptional: true },
     },
-    draw({ tables: [table], sizes: [size], columnar, wished }) {
+    draw({ tables: [table], superRegions, sizes: [size], columnar, wished }) {
       if (!table) return empty('There is no such table.');
       const copy = columnar.find((row) => tableName(row) === tableName(table));
       const ofCopy = copy && `${columnarState(copy)}, ${bytes(copy.bytes)} on ${and(elements(copy.stores)) || 'no cell'}`;
       return [
         html('h3', { class: 'subject' }, tableName(table), table.state !== 'public' && badge(table.state, 'busy')),
-        html('p', { class: 'reason' }, reason(table)),
+        html('p', { class: 'reason' }, reason(table, superRegions)),
         facts([
           ['Locality', inWords(table.locality)],
           ['Policy', policyOf(table)],
-          ['Survives', table.survival_goal && `the loss of a ${table.survival_goal}`],
+          ['Survives', survival(table, superRegions)],
           ['Buckets', table.buckets],
           ['Distributed by', and(elements(table.group_columns))],
           ['Rows', size ? number(size.row_count) : 'not analysed yet'],
