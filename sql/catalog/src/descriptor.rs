@@ -124,9 +124,13 @@ pub struct DatabaseDescriptor {
     pub primary_region: String,
     #[prost(enumeration = "SurvivalGoal", tag = "9")]
     pub survival: i32,
-    /// PLACEMENT RESTRICTED: rows of a region have no copy elsewhere.
+    /// PLACEMENT RESTRICTED: rows of a region that is in no super region have no copy elsewhere. To decide where a
+    /// value may go, use [`Self::reach`] or [`Self::confines_any`], which also know the super regions.
     #[prost(bool, tag = "10")]
-    pub restricted: bool,
+    pub is_placement_restricted: bool,
+    /// Sorted by name.
+    #[prost(message, repeated, tag = "771")]
+    pub super_regions: Vec<SuperRegion>,
     /// Where its GLOBAL tables live; 0: it has no regions.
     #[prost(uint32, tag = "11")]
     pub global_domicile_id: u32,
@@ -191,6 +195,22 @@ pub struct DatabaseRegion {
     /// It is closed because it goes. Until it is gone policies know it, so that they want each row where they wanted it before.
     #[prost(bool, tag = "4")]
     pub leaving: bool,
+}
+
+/// A set of regions whose rows have no copy outside the set, under either placement.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct SuperRegion {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// The members, sorted by name. A region is a member of at most one super region.
+    #[prost(string, repeated, tag = "2")]
+    pub regions: Vec<String>,
+    /// Its own survival goal. Without one, it has the goal of the database.
+    #[prost(enumeration = "SurvivalGoal", optional, tag = "3")]
+    pub survival: Option<i32>,
+    /// Former members, whose disks may still hold bytes of removed replicas.
+    #[prost(string, repeated, tag = "4")]
+    pub leaving: Vec<String>,
 }
 
 /// A text of SQL that was run in a database, so that it does not run again.
@@ -461,12 +481,6 @@ impl DatabaseDescriptor {
     /// The `LockTag::domicile_id` of its advisory locks.
     pub fn advisory_domicile_id(&self) -> u32 {
         if self.stores_advisory_locks { self.domicile_id } else { 0 }
-    }
-    /// Takes a region out; says whether it was there.
-    pub fn drop_region(&mut self, name: &str) -> bool {
-        let gone = self.regions.iter().position(|r| r.name == name).map(|at| self.regions.remove(at));
-        self.former_domicile_ids.extend(gone.iter().map(|r| r.domicile_id));
-        gone.is_some()
     }
     pub fn survival_goal(&self) -> SurvivalGoal {
         SurvivalGoal::try_from(self.survival).unwrap_or(SurvivalGoal::Zone)

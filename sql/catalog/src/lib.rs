@@ -47,6 +47,7 @@ pub mod rights;
 pub mod backup;
 pub mod job;
 pub mod version;
+pub mod super_region;
 pub mod region;
 pub mod row;
 pub mod statistics;
@@ -54,7 +55,7 @@ pub mod statistics;
 pub use descriptor::{
     ColumnDescriptor, ConstraintDescriptor, DatabaseDescriptor, DatabaseRegion, Descriptor, DescriptorKind,
     EnumDescriptor, EnumMember, IndexColumn, IndexDescriptor, Locality, LocalityKind, Partition,
-    RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
+    RoleDescriptor, SchemaDescriptor, SequenceDescriptor, SuperRegion, TableDescriptor,
 };
 pub use error::CatalogError;
 pub use foreign_key::ForeignKey;
@@ -63,4 +64,5 @@ pub use policy::{
     WatchedWrites,
 };
 pub use routine::RoutineDescriptor;
+pub use super_region::Reach;
 pub use version::{ClusterVersion, Feature};

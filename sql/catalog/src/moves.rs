@@ -23,6 +23,13 @@ pub struct Proposal {
     pub refusals: Vec<String>,
 }
 
+/// The progress of a move. A range is settled when its replicas meet the border and the survival goal of its domicile.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RangeCounts {
+    pub settled: u64,
+    pub total: u64,
+}
+
 /// Rows that a job would write anew, with the entries of their indexes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Copying {

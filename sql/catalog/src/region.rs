@@ -7,6 +7,7 @@
 //! ```
 
 use crate::descriptor::{DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, Partition};
+use crate::super_region::Reach;
 use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 
 /// Regions that a database must have to survive the loss of one.
@@ -43,7 +44,12 @@ impl DatabaseDescriptor {
             Home::Global => (self.global_domicile_id, &*self.primary_region, "global"),
         };
         let name = format!("{}/{part}", self.name);
-        let (survival, voters) = (self.survival, self.survival_goal().voters().unwrap_or(voters));
+        let (goal, reach) = match home {
+            // GLOBAL tables are for all regions, whatever the placement of the others.
+            Home::Global => (self.global_survival_goal(), Reach::Unconfined),
+            _ => (self.survival_goal_of(region), self.reach_of_region(region)),
+        };
+        let (survival, voters) = (goal as i32, goal.voters().unwrap_or(voters));
         if self.regions.is_empty() {
             return DomicileDescriptor {
                 domicile_id,
@@ -52,22 +58,24 @@ impl DatabaseDescriptor {
                 ..DomicileDescriptor::anywhere(name)
             };
         }
-        // GLOBAL tables are for all regions, whatever the placement of the others.
-        let confined = self.restricted && home != Home::Global;
-        let regions = match confined {
-            true => vec![region.to_owned()],
-            false => self.regions.iter().map(|r| r.name.clone()).collect(),
+
+        let regions: Vec<String> = match reach {
+            // The region is not the database's, and an empty list would permit every region.
+            Reach::Within([]) => vec![region.to_owned()],
+            Reach::Within(members) => members.to_vec(),
+            Reach::Unconfined => self.regions.iter().map(|r| r.name.clone()).collect(),
         };
+        let non_voters = !reach.is_confined() || regions.len() > 1;
         DomicileDescriptor {
             domicile_id,
             name,
             regions,
             home_region: region.to_owned(),
             voters,
-            hides_keys: confined,
+            hides_keys: reach.is_confined(),
             version: 0,
             survival,
-            non_voters: !confined,
+            non_voters,
             global: home == Home::Global,
             abandoned: false,
         }
@@ -89,22 +97,59 @@ impl DatabaseDescriptor {
 
     /// Whether rows of one of its domiciles may not be shown in a region.
     pub fn hides(&self, domicile: DomicileId, region: &str) -> bool {
-        let mut all = self.homes().into_iter().map(|home| self.domicile(home, 0));
-        all.any(|d| d.id() == domicile && d.is_hidden_from(region))
+        !self.reach(domicile).allows(region)
     }
-    /// Whether its regions, survival goal and placement go together.
+
+    /// The database as it will be once the job has ended that opens or drops a region.
+    pub fn with_settled_regions(&self) -> DatabaseDescriptor {
+        let mut settled = self.clone();
+        for region in self.regions.iter().filter(|region| region.leaving) {
+            settled.drop_region(&region.name);
+        }
+        settled.regions.iter_mut().for_each(|region| region.closed = false);
+        settled
+    }
+
+    /// Checks that its regions, super regions, survival goals and placement go together. Only changes call this, so a
+    /// stored descriptor always loads.
     ///
     /// # Errors
     /// For people: what does not, and what they can do.
     pub fn check_regions(&self) -> Result<(), Refusal> {
         let refuse = |reason: String, remedy: &str| Err(Refusal { reason, remedy: remedy.to_owned() });
+        for super_region in &self.super_regions {
+            let (name, members) = (&super_region.name, &super_region.regions);
+            if members.len() < SURVIVE_REGION_MIN
+                && members.iter().any(|member| self.survival_goal_of(member) == SurvivalGoal::Region)
+            {
+                return refuse(
+                    format!(
+                        "SURVIVE REGION FAILURE needs at least {SURVIVE_REGION_MIN} regions, and super region \"{name}\" would have {}",
+                        members.len()
+                    ),
+                    "Add a member, which may be a witness region, or give the super region SURVIVE ZONE FAILURE.",
+                );
+            }
+        }
+
         if self.survival_goal() != SurvivalGoal::Region {
             return Ok(());
         }
-        if self.restricted {
+        if self.is_placement_restricted && self.super_regions.is_empty() {
             return refuse(
                 "SURVIVE REGION FAILURE and PLACEMENT RESTRICTED exclude each other: rows that must not leave a region are lost with it".into(),
                 "Choose SURVIVE ZONE FAILURE, or PLACEMENT DEFAULT.",
+            );
+        }
+        if self.is_placement_restricted
+            && let Some(alone) = self.regions.iter().find(|r| self.super_region_of(&r.name).is_none())
+        {
+            return refuse(
+                format!(
+                    "SURVIVE REGION FAILURE and PLACEMENT RESTRICTED exclude each other for region \"{}\", which is in no super region",
+                    alone.name
+                ),
+                "Give the database SURVIVE ZONE FAILURE, and its super regions their own goals.",
             );
         }
         let count = self.regions.iter().filter(|r| !r.closed).count();
@@ -150,6 +195,7 @@ impl DatabaseDescriptor {
 mod tests {
     use super::*;
     use crate::DatabaseRegion;
+    use crate::super_region::{SuperRegionAction, SuperRegionChange};
 
     fn database(regions: &[&str]) -> DatabaseDescriptor {
         let region = |(id, name): (u32, &&str)| DatabaseRegion {
@@ -175,7 +221,7 @@ mod tests {
             (us.regions.len(), us.non_voters, us.hides_keys, &*us.home_region),
             (3, true, false, "us")
         );
-        d.restricted = true;
+        d.is_placement_restricted = true;
         let us = d.domicile(Home::Region("us"), 3);
         assert_eq!((us.regions, us.non_voters, us.hides_keys), (vec!["us".to_owned()], false, true));
         let global = d.domicile(Home::Global, 3);
@@ -195,8 +241,64 @@ mod tests {
             DatabaseDescriptor { survival: SurvivalGoal::Region as i32, ..database(&["eu", "us", "ap"]) };
         assert_eq!(d.check_regions(), Ok(()));
         assert_eq!(d.domicile(Home::Primary, 3).voters, 5);
-        d.restricted = true;
+        d.is_placement_restricted = true;
         assert!(d.check_regions().unwrap_err().reason.contains("exclude each other"));
+    }
+
+    fn set_eu(database: &mut DatabaseDescriptor, members: &[&str], survival: Option<SurvivalGoal>) {
+        let regions = members.iter().map(|member| (*member).to_owned()).collect();
+        let action = SuperRegionAction::SetMembers { regions, survival };
+        database.change_super_region(&SuperRegionChange { name: "eu".to_owned(), action });
+    }
+
+    #[test]
+    fn a_member_is_confined_under_either_placement_and_global_tables_take_its_goal() {
+        for is_placement_restricted in [false, true] {
+            let mut d = DatabaseDescriptor { is_placement_restricted, ..database(&["us", "a", "b", "c"]) };
+            let outsider = d.domicile(Home::Primary, 3);
+            set_eu(&mut d, &["c", "a", "b"], Some(SurvivalGoal::Region));
+            assert_eq!(d.check_regions(), Ok(()));
+            assert_eq!(d.domicile(Home::Primary, 3), outsider);
+
+            let member = d.domicile(Home::Region("b"), 3);
+            assert_eq!(member.regions, ["a", "b", "c"]);
+            assert_eq!((&*member.home_region, member.voters, member.non_voters), ("b", 5, true));
+            assert!(d.hides(member.id(), "us") && !d.hides(member.id(), "c"));
+
+            let global = d.domicile(Home::Global, 3);
+            assert_eq!((global.survival(), global.hides_keys), (SurvivalGoal::Region, false));
+        }
+    }
+
+    #[test]
+    fn a_region_that_leaves_keeps_its_rows_to_itself_until_it_joins_again() {
+        let mut d = database(&["a", "b", "c", "london"]);
+        (d.survival, d.is_placement_restricted) = (SurvivalGoal::Region as i32, true);
+        set_eu(&mut d, &["a", "b", "c"], None);
+        assert!(d.check_regions().unwrap_err().reason.contains("\"london\", which is in no super region"));
+        set_eu(&mut d, &["a", "b", "c", "london"], None);
+        let united = d.clone();
+
+        set_eu(&mut d, &["a", "b", "c"], None);
+        assert_eq!(d.check_regions(), Ok(()));
+        assert_eq!(d.super_regions[0].leaving, ["london"]);
+        assert_eq!(d.super_regions[1].regions, ["london"]);
+        assert_eq!(d.survival_goal_of("london"), SurvivalGoal::Zone);
+
+        set_eu(&mut d, &["a", "b", "c", "london"], None);
+        assert_eq!(d, united);
+        set_eu(&mut d, &["a", "b"], None);
+        assert!(d.check_regions().unwrap_err().reason.contains("\"eu\" would have 2"));
+    }
+
+    #[test]
+    fn a_super_region_ends_with_its_last_member() {
+        let mut d = database(&["us", "a", "b"]);
+        set_eu(&mut d, &["a", "b"], None);
+        d.drop_region("b");
+        assert_eq!(d.domicile(Home::Region("a"), 3).regions, ["a"]);
+        d.drop_region("a");
+        assert!(!d.confines_any());
     }
 
     #[test]

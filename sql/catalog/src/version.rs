@@ -130,6 +130,8 @@ pub enum Feature {
 }
 
 impl Feature {
+    /// An older release would drop the field from the descriptor, and spread the rows.
+    pub const SUPER_REGIONS: Feature = Feature::Of0_10("super regions");
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
@@ -239,6 +241,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         if database.survival_goal() == kv::SurvivalGoal::ZoneAndNode {
             used.push(Feature::Of0_9("SURVIVE ZONE AND NODE FAILURE"));
         }
+        used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         if !database.other_language_grants.is_empty() {
             used.push(Feature::Of0_9("privileges on this language"));
         }
@@ -336,6 +339,11 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
     if table.has_unresolved_routines() {
         used.push(Feature::Of0_10("a function that names a missing object in a key or a generated column"));
+    }
+    if table.is_residency_within_super_region
+        || table.residency_change.as_ref().is_some_and(|change| change.is_within_super_region)
+    {
+        used.push(Feature::Of0_10("RESIDENCY ... WITHIN SUPER REGION"));
     }
     used.extend(table.has_columnar_copy().then_some(Feature::COLUMNAR_COPIES));
     used.extend(table.cell_class().map(|_| Feature::Of0_9("classes of cells")));
@@ -445,6 +453,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::RebuildKeys(_) => Some(Feature::MARKED_KEYS),
         JobDetails::ReshardTables(_) => Some(Feature::RESHARDING),
         JobDetails::BuildCopies(_) => Some(Feature::COLUMNAR_COPIES),
+        JobDetails::MoveReplicas(_) => Some(Feature::SUPER_REGIONS),
         JobDetails::Service(_) => Some(Feature::Of0_9("this kind of job")),
     }
 }
