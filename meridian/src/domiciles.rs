@@ -1,6 +1,7 @@
 //! Domiciles for CREATE DATABASE: the router's seam over this process's placement.
 
 use async_trait::async_trait;
+use catalog::moves::RangeCounts;
 use control::{ControlError, domiciles::Domiciles};
 use kv::{DomicileDescriptor, DomicileId};
 use schema::{DomicileMaker, Premises};
@@ -32,16 +33,22 @@ impl DomicileMaker for CatalogDomiciles {
         self.0.db.missing_regions(among).await
     }
 
-    async fn announce_restriction(&self, domiciles: &[DomicileId]) {
-        self.0.announce_restriction(domiciles).await;
+    async fn announce_restriction(&self, domiciles: &[DomicileId]) -> bool {
+        self.0.announce_restriction(domiciles).await
+    }
+
+    async fn count_settled(&self, domicile: DomicileId) -> SqlResult<RangeCounts> {
+        self.0.count_settled(domicile).await.map_err(|error| unknown_place(domicile, &error))
     }
 
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
-        self.0.is_at_home(domicile).await.map_err(|e| {
-            let text = format!("it is not known where the copies of domicile {domicile} lie: {e:#}");
-            SqlError::new(SqlState::CANNOT_CONNECT_NOW, text)
-        })
+        self.0.is_at_home(domicile).await.map_err(|error| unknown_place(domicile, &error))
     }
+}
+
+fn unknown_place(domicile: DomicileId, error: &ControlError) -> SqlError {
+    let text = format!("it is not known where the copies of domicile {domicile} lie: {error:#}");
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, text)
 }
 
 fn no_place(name: &str, error: &ControlError) -> SqlError {

@@ -4,13 +4,16 @@ use crate::error::{ControlError, ControlResult};
 use crate::network::Network;
 use crate::registry;
 use async_trait::async_trait;
-use cell::placement::{CellState, Standing};
+use catalog::moves::RangeCounts;
+use cell::placement::{CellState, Standing, survives};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use kv::reply::RangeInfoReply;
 use kv::request::{Get, SYSTEM_PRINCIPAL};
 use kv::{
     BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, RangeDescriptor, ReplicaDescriptor,
-    ReplicaKind, Request, StoreId, key,
+    ReplicaKind, Request, StoreId, SurvivalGoal, key,
 };
 use kv_client::CellTransport;
 use prost::Message;
@@ -175,6 +178,25 @@ pub fn seed_everywhere<'a>(
     })
 }
 
+fn region_of<'a>(cells: &'a [CellState], replica: &ReplicaDescriptor) -> Option<&'a String> {
+    cells.iter().find(|cell| cell.store == replica.store()).map(|cell| &cell.region)
+}
+
+/// Whether every replica is in a permitted region, and none is being added or removed.
+fn is_within_border(cells: &[CellState], range: &RangeDescriptor, domicile: &DomicileDescriptor) -> bool {
+    let permits = |replica: &ReplicaDescriptor| {
+        domicile.regions.is_empty()
+            || region_of(cells, replica).is_some_and(|region| domicile.regions.contains(region))
+    };
+    !range.is_changing() && range.replicas.iter().all(permits)
+}
+
+fn meets_goal(cells: &[CellState], range: &RangeDescriptor, domicile: &DomicileDescriptor) -> bool {
+    let (goal, voters) = (domicile.survival(), range.replicas.iter().filter(|r| r.votes()).count());
+    voters >= goal.voters().unwrap_or(0) as usize
+        && (goal != SurvivalGoal::Region || survives(cells, range).a_region)
+}
+
 /// Makes domiciles over the cells that are known.
 pub struct Domiciles {
     pub db: Db,
@@ -190,17 +212,10 @@ impl Domiciles {
     pub fn is_at_home(&self, id: DomicileId) -> BoxFuture<'_, ControlResult<bool>> {
         Box::pin(async move {
             let Some(domicile) = registry::domicile(&self.db, id).await? else { return Ok(true) };
-            let cells = self.cells().await?;
-            let permits = |replica: &ReplicaDescriptor| {
-                let cell = cells.iter().find(|c| c.store_id == replica.store().0);
-                domicile.regions.is_empty() || cell.is_some_and(|c| domicile.regions.contains(&c.region))
-            };
-            let ranges = registry::ranges(&self.db, id).await?.into_iter();
-            let asked = ranges.map(|range| registry::range_info(&self.db, range.span.start, RANGE_ANSWER_MS));
-            let mut asked = futures::stream::iter(asked).buffered(ASKED_AT_ONCE);
+            let cells = in_turn(&self.cells().await?, 0);
+            let mut asked = self.ask_ranges(registry::ranges(&self.db, id).await?);
             while let Some(info) = asked.next().await {
-                let range = info?.range;
-                if range.is_changing() || !range.replicas.iter().all(permits) {
+                if !is_within_border(&cells, &info?.range, &domicile) {
                     return Ok(false);
                 }
             }
@@ -208,9 +223,48 @@ impl Domiciles {
         })
     }
 
+    /// Counts the ranges of a domicile, and those that meet its border and goal and have their non-voters.
+    ///
+    /// # Errors
+    /// The system domicile or one of the ranges does not answer.
+    pub fn count_settled(&self, id: DomicileId) -> BoxFuture<'_, ControlResult<RangeCounts>> {
+        Box::pin(async move {
+            let mut counts = RangeCounts::default();
+            let Some(domicile) = registry::domicile(&self.db, id).await? else { return Ok(counts) };
+            let cells = in_turn(&self.cells().await?, 0);
+
+            // One cell stands for each region that should have a replica and can take one.
+            let mut readers = in_turn(&self.usable_cells().await?, 0);
+            readers.retain(|cell| domicile.non_voters && domicile.regions.contains(&cell.region));
+            readers.retain(|cell| !cell.is_witness && !cell.is_columnar());
+            readers.dedup_by(|a, b| a.region == b.region);
+
+            let mut asked = self.ask_ranges(registry::ranges(&self.db, id).await?);
+            while let Some(info) = asked.next().await {
+                let range = info?.range;
+                let is_served = |reader: &CellState| {
+                    range.replicas.iter().any(|replica| region_of(&cells, replica) == Some(&reader.region))
+                };
+                let is_settled = is_within_border(&cells, &range, &domicile)
+                    && meets_goal(&cells, &range, &domicile)
+                    && readers.iter().all(is_served);
+                counts.settled += u64::from(is_settled);
+                counts.total += 1;
+            }
+            Ok(counts)
+        })
+    }
+
+    /// Asks the ranges for their descriptors, because their addressing rows may lag.
+    fn ask_ranges(&self, ranges: Vec<RangeDescriptor>) -> BoxStream<'_, ControlResult<RangeInfoReply>> {
+        let ask =
+            move |range: RangeDescriptor| registry::range_info(&self.db, range.span.start, RANGE_ANSWER_MS);
+        futures::stream::iter(ranges).map(ask).buffered(ASKED_AT_ONCE).boxed()
+    }
+
     /// Makes each cell read the rows of newly restricted domiciles, so that it stops looking up their ranges from abroad. A cell that
-    /// does not answer, or runs release 0.9, stops when its cached rows expire.
-    pub fn announce_restriction<'a>(&'a self, ids: &'a [DomicileId]) -> BoxFuture<'a, ()> {
+    /// does not answer, or runs release 0.9, stops when its cached rows expire. Returns whether all cells have answered.
+    pub fn announce_restriction<'a>(&'a self, ids: &'a [DomicileId]) -> BoxFuture<'a, bool> {
         let tell = move |cell: CellDescriptor| async move {
             // Without a range in the header, the cell routes the batch itself.
             let header = Header {
@@ -228,9 +282,12 @@ impl Domiciles {
             if !matches!(tokio::time::timeout(Duration::from_millis(ANNOUNCEMENT_MS), sent).await, Ok(Ok(_)))
             {
                 tracing::warn!(%store, "a cell has not acknowledged a restriction, and follows it when its cache expires");
+                return false;
             }
+            true
         };
-        Box::pin(futures::stream::iter(self.transport.cells()).for_each_concurrent(ASKED_AT_ONCE, tell))
+        let answers = futures::stream::iter(self.transport.cells()).map(tell).buffer_unordered(ASKED_AT_ONCE);
+        Box::pin(answers.fold(true, |all, has_answered| std::future::ready(all && has_answered)))
     }
 
     /// All cells, by the registry; in a process that has them all there is none.
@@ -309,7 +366,6 @@ impl Domiciles {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kv::SurvivalGoal;
 
     fn cells() -> Vec<CellDescriptor> {
         let mut out = Vec::new();

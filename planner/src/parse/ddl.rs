@@ -62,6 +62,7 @@ pub enum RegionChange {
     SetPrimary(String),
     Survive(kv::SurvivalGoal),
     Place { restricted: bool },
+    Super(catalog::super_region::SuperRegionChange),
 }
 
 /// LOCALITY of a table.
@@ -101,6 +102,8 @@ pub struct PolicyCall {
     pub module: String,
     pub columns: Vec<String>,
     pub at: usize,
+    /// RESIDENCY ... WITHIN SUPER REGION.
+    pub is_within_super_region: bool,
 }
 
 impl std::fmt::Display for ObjectName {

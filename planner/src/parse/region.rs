@@ -4,6 +4,7 @@
 use super::ddl::{Ddl, LocalityClause, RegionChange, RegionOptions};
 use super::parser::Parser;
 use crate::error::{PlanError, Result};
+use catalog::super_region::{SuperRegionAction, SuperRegionChange};
 use kv::SurvivalGoal;
 
 impl Parser<'_> {
@@ -40,16 +41,43 @@ impl Parser<'_> {
             RegionChange::Survive(self.survive()?)
         } else if self.is("placement") {
             RegionChange::Place { restricted: self.placement()? }
-        } else if self.is_any(&["add", "drop", "set", "alter"])
-            && ["super", "secondary"].iter().any(|word| self.is_at(1, word))
-        {
-            let what = if self.is_at(1, "super") { "SUPER REGION" } else { "SECONDARY REGION" };
-            return Err(PlanError::not_supported(what).at(at));
+        } else if self.is_any(&["add", "alter", "drop"]) && self.is_at(1, "super") {
+            RegionChange::Super(self.super_region_change()?)
+        } else if self.is_any(&["add", "drop", "set", "alter"]) && self.is_at(1, "secondary") {
+            return Err(PlanError::not_supported("SECONDARY REGION").at(at));
         } else {
             return Ok(None);
         };
         Ok(Some(Ddl::AlterRegions { database: database.to_owned(), change }))
     }
+
+    /// Parses `{ADD | ALTER | DROP} SUPER REGION ...`, whose first two words the caller has seen.
+    fn super_region_change(&mut self) -> Result<SuperRegionChange> {
+        let (is_add, is_drop) = (self.is("add"), self.is("drop"));
+        self.pos += 2;
+        self.expect("region")?;
+        let if_exists = is_drop && self.eat_if_exists();
+        let name = self.name()?;
+
+        let action = if is_drop {
+            SuperRegionAction::Drop { if_exists }
+        } else if is_add || self.is("values") {
+            self.expect("values")?;
+            let regions = self.comma_list(Self::region)?;
+            let survival = if self.is("survive") { Some(self.survive()?) } else { None };
+            if is_add {
+                SuperRegionAction::Add { regions, survival }
+            } else {
+                SuperRegionAction::SetMembers { regions, survival }
+            }
+        } else if self.eat_all(&["survive", "default"]) {
+            SuperRegionAction::Survive(None)
+        } else {
+            SuperRegionAction::Survive(Some(self.survive()?))
+        };
+        Ok(SuperRegionChange { name, action })
+    }
+
     /// What follows `LOCALITY`.
     pub fn locality(&mut self) -> Result<LocalityClause> {
         if self.eat("global") {
@@ -95,5 +123,46 @@ impl Parser<'_> {
     /// A region's name: an identifier or a string, since most names have a hyphen.
     fn region(&mut self) -> Result<String> {
         if let super::lexer::Tok::String(_) = self.peek() { self.string() } else { self.name() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse::parse;
+
+    const CHANGES: [&str; 6] = [
+        "ADD SUPER REGION eu VALUES a , 'b-1' , \"c-1\" SURVIVE REGION FAILURE",
+        "ALTER SUPER REGION eu VALUES a",
+        "ALTER SUPER REGION eu SURVIVE ZONE FAILURE",
+        "ALTER SUPER REGION eu SURVIVE DEFAULT",
+        "DROP SUPER REGION eu",
+        "DROP SUPER REGION IF EXISTS eu",
+    ];
+
+    fn parses(change: &str) -> bool {
+        parse(&format!("ALTER DATABASE d {change}")).is_ok()
+    }
+
+    #[test]
+    fn a_change_of_a_super_region_needs_each_of_its_words() {
+        for change in CHANGES {
+            assert!(parses(change), "{change}");
+            let words: Vec<&str> = change.split(' ').collect();
+            for at in 0..words.len() {
+                let shorter = [&words[..at], &words[at + 1..]].concat().join(" ");
+                assert_eq!(parses(&shorter), shorter.starts_with("DROP REGION"), "{shorter}");
+            }
+        }
+    }
+
+    #[test]
+    fn spliced_changes_of_super_regions_cause_no_panic() {
+        let halves = |change: &'static str| change.match_indices(' ').map(move |(at, _)| change.split_at(at));
+        for (head, _) in CHANGES.into_iter().flat_map(halves) {
+            parses(head);
+            for (_, tail) in CHANGES.into_iter().flat_map(halves) {
+                parses(&format!("{head}{tail}"));
+            }
+        }
     }
 }

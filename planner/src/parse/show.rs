@@ -17,6 +17,12 @@ impl Parser<'_> {
     pub fn show_query(&mut self) -> Result<Option<StatementKind>> {
         let sql = if self.eat_all(&["show", "regions"]) {
             self.show_regions()?
+        } else if self.eat_all(&["show", "super", "regions"]) {
+            format!(
+                "SELECT database_name, super_region_name, regions, survival_goal, has_own_goal, leaving \
+                 FROM meridian_catalog.super_regions WHERE database_name = {} ORDER BY super_region_name",
+                self.shown_database()?
+            )
         } else if self.eat_all(&["show", "survival", "goal"]) {
             format!(
                 "SELECT name AS database, survival_goal FROM meridian_catalog.databases WHERE name = {}",

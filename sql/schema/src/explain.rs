@@ -19,7 +19,7 @@ use planner::TableRef;
 use planner::parse::ddl::Ddl;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tables::SqlResult;
+use tables::{SqlError, SqlResult, SqlState};
 use txn::{TxnError, Values};
 
 /// How long routers have to name their users.
@@ -101,6 +101,7 @@ pub async fn forecast(
     for warning in Box::pin(statement.isolation_warnings(&edit)).await? {
         work.push(format!("Warning: {}", warning.0.message));
     }
+    work.extend(border_notices(&edit, schema));
 
     obstacles.extend(transactions_ahead(&edit, uses, publisher).await?);
     let proposal = if has_plan { Some(Box::pin(proposal::of(&edit, schema)).await?) } else { None };
@@ -159,12 +160,26 @@ fn tables_gaining_columnar_replicas(edit: &Editor<'_>, before: &SchemaTransactio
     ids
 }
 
+/// Returns the notices and warnings of a change of super regions, which say whose rows may go where.
+fn border_notices(edit: &Editor<'_>, before: &SchemaTransaction) -> Vec<String> {
+    let mut new_jobs = edit.schema.jobs.values().filter(|job| !before.jobs.contains_key(&job.id));
+    if !new_jobs.any(|job| matches!(job.details, Some(JobDetails::MoveReplicas(_)))) {
+        return Vec::new();
+    }
+
+    let line = |notice: &SqlError| {
+        let label = if notice.code() == SqlState::WARNING { "Warning" } else { "Note" };
+        format!("{label}: {}", notice.0.message)
+    };
+    edit.outcome.notices.iter().map(line).collect()
+}
+
 async fn rows_line(statement: &Statement<'_>, verb: &str, id: u32) -> SqlResult<String> {
     let catalog = &*statement.session.catalog;
     let table = catalog
         .snapshot
         .table(id)
-        .ok_or_else(|| tables::SqlError::internal(format!("table {id} is gone")))?
+        .ok_or_else(|| SqlError::internal(format!("table {id} is gone")))?
         .descriptor;
     let parts = Inspector { db: statement.desk.db, catalog }.estimate(id, &table.primary).await?;
 

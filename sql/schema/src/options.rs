@@ -1,6 +1,7 @@
 //! What the process that runs a router gives to its catalog.
 
 use async_trait::async_trait;
+use catalog::moves::RangeCounts;
 use kv::{DomicileDescriptor, DomicileId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,8 +30,13 @@ pub trait DomicileMaker: Send + Sync {
     /// # Errors
     /// One of the ranges does not answer.
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool>;
-    /// Tells the cells that these domiciles now hide their keys from other regions.
-    async fn announce_restriction(&self, domiciles: &[DomicileId]);
+    /// Tells the cells that these domiciles now hide their keys from other regions. Returns whether all have answered.
+    async fn announce_restriction(&self, domiciles: &[DomicileId]) -> bool;
+    /// Counts the ranges of a domicile, and those whose replicas meet its border and survival goal.
+    ///
+    /// # Errors
+    /// One of the ranges does not answer.
+    async fn count_settled(&self, domicile: DomicileId) -> SqlResult<RangeCounts>;
     /// The regions among these of which no cell answers now. Heartbeats would tell only after seconds.
     async fn missing_regions(&self, among: &[String]) -> Vec<String>;
 }
@@ -55,6 +61,11 @@ impl Premises {
             *premises.zones.entry((cell.region, cell.zone)).or_default() += usize::from(!cell.is_witness);
         }
         premises
+    }
+
+    /// The number of cells in a region that are not witnesses.
+    pub fn full_cells(&self, region: &str) -> usize {
+        self.zones.iter().filter(|((own, _), _)| own == region).map(|(_, cells)| cells).sum()
     }
 }
 

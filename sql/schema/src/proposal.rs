@@ -13,7 +13,7 @@ use crate::options::{DomicileMaker, Premises};
 use crate::transaction::SchemaTransaction;
 use async_trait::async_trait;
 use catalog::descriptor::VoterWish;
-use catalog::moves::{Copying, Proposal, Risk, RiskKind, SpanWish, counted};
+use catalog::moves::{Copying, Proposal, RangeCounts, Risk, RiskKind, SpanWish, counted};
 use catalog::wishes::WishRow;
 use catalog::{ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, TableDescriptor};
 use kv::{DomicileDescriptor, DomicileId, Span, key};
@@ -84,7 +84,13 @@ impl DomicileMaker for Pretence<'_> {
         self.real.premises().await
     }
 
-    async fn announce_restriction(&self, _domiciles: &[DomicileId]) {}
+    async fn announce_restriction(&self, _domiciles: &[DomicileId]) -> bool {
+        true
+    }
+
+    async fn count_settled(&self, domicile: DomicileId) -> SqlResult<RangeCounts> {
+        self.real.count_settled(domicile).await
+    }
 
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
         self.real.is_at_home(domicile).await
@@ -103,7 +109,8 @@ pub async fn of(edit: &Editor<'_>, schema: &SchemaTransaction) -> SqlResult<Prop
     let (old, new, mut proposal) = (&edit.session.catalog.snapshot, edit.snapshot(), Proposal::default());
     for id in edit.touched.iter().copied() {
         if let Some(database) = new.database_by_id(id) {
-            let (voters, database) = (edit.desk.domiciles.premises().await?.voters, settled(database));
+            let (voters, database) =
+                (edit.desk.domiciles.premises().await?.voters, database.with_settled_regions());
             proposal
                 .domiciles
                 .extend(database.homes().into_iter().map(|home| database.domicile(home, voters)));
@@ -124,20 +131,12 @@ pub async fn of(edit: &Editor<'_>, schema: &SchemaTransaction) -> SqlResult<Prop
             id,
             before: &before,
             after: &after,
-            database: settled(database),
+            database: database.with_settled_regions(),
         };
         change.add_rows(&mut proposal).await?;
         change.add_wishes(&mut proposal).await?;
     }
     Ok(proposal)
-}
-
-/// A database once the job has ended that opens or drops a region.
-fn settled(database: &DatabaseDescriptor) -> DatabaseDescriptor {
-    let mut settled = database.clone();
-    settled.regions.retain(|region| !region.leaving);
-    settled.regions.iter_mut().for_each(|region| region.closed = false);
-    settled
 }
 
 struct TableChange<'a> {

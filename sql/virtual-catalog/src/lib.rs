@@ -252,6 +252,7 @@ impl VirtualCatalog for Virtuals {
                 }
                 "databases" => regions::databases(&mut rows, catalog),
                 "regions" => regions::regions(&mut rows, catalog),
+                "super_regions" => regions::super_regions(&mut rows, catalog),
                 "tables" => regions::tables(&mut rows, catalog),
                 "misplaced_views" => regions::misplaced_views(&mut rows, catalog),
                 "table_ranges" => {

@@ -6,14 +6,14 @@ use super::locality::locality;
 use super::range_index::RangeIndex;
 use super::together::GroupIds;
 use super::{audience, policies};
-use catalog::{DatabaseDescriptor, IndexDescriptor};
+use catalog::IndexDescriptor;
 use kv::key::index_span;
 use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 use tables::SessionCatalog;
 use tables::residency::{self, Rule};
 
-fn survival_goal(d: &DatabaseDescriptor) -> &'static str {
-    match d.survival_goal() {
+fn survival_goal(goal: SurvivalGoal) -> &'static str {
+    match goal {
         SurvivalGoal::Zone => "zone",
         SurvivalGoal::Region => "region",
         SurvivalGoal::ZoneAndNode => "zone and node",
@@ -25,11 +25,11 @@ pub fn databases(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (_, d) in catalog.snapshot.databases() {
         let has_regions = !d.regions.is_empty();
         let has_goal = has_regions || d.survival_goal() != SurvivalGoal::Zone;
-        let placement = if d.restricted { "restricted" } else { "default" };
+        let placement = if d.is_placement_restricted { "restricted" } else { "default" };
         row!(rows, {
             name: &d.name, primary_region: has_regions.then_some(&d.primary_region),
             regions: texts(d.regions.iter().map(|r| r.name.clone())),
-            survival_goal: has_goal.then(|| survival_goal(d)), placement: has_regions.then_some(placement),
+            survival_goal: has_goal.then(|| survival_goal(d.survival_goal())), placement: has_regions.then_some(placement),
         });
     }
 }
@@ -41,6 +41,20 @@ pub fn regions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             row!(rows, {
                 database: &d.name, region: &r.name, is_primary: r.name == d.primary_region, state: state,
                 domicile_id: i64::from(r.domicile_id),
+            });
+        }
+    }
+}
+
+pub fn super_regions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (_, database) in catalog.snapshot.databases() {
+        for super_region in &database.super_regions {
+            let has_own_goal = super_region.survival.is_some();
+            let goal = if has_own_goal { super_region.survival() } else { database.survival_goal() };
+            row!(rows, {
+                database_name: &database.name, super_region_name: &super_region.name,
+                regions: texts(super_region.regions.clone()), survival_goal: survival_goal(goal),
+                has_own_goal: has_own_goal, leaving: texts(super_region.leaving.clone()),
             });
         }
     }
@@ -91,6 +105,7 @@ pub fn misplaced_views(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let rule = match leak.rule {
                 Rule::Placement => "placement",
                 Rule::Policy => "policy",
+                Rule::SuperRegion => "super region",
             };
             row!(rows, {
                 database: &database.name, schema_name: &schema, view_name: &view.name,

@@ -26,7 +26,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
             | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
         ("meridian_catalog", "table_traffic") => Source::Database,
-        ("meridian_catalog", "domiciles") => Source::Outline,
+        ("meridian_catalog", "domiciles" | "super_regions") => Source::Outline,
         ("meridian_catalog", "hot_ranges" | "hot_tenants" | "placement" | "whatif" | layout::WHATIF) => {
             Source::AllDatabases
         }

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::{Duration, Instant};
 
 /// How long a domicile's row is believed.
-const DOMICILE_TTL_MS: u64 = 30_000;
+pub const DOMICILE_TTL_MS: u64 = 30_000;
 /// How long it is believed that there is no row (a domicile is made together with its row).
 const ABSENT_TTL_MS: u64 = 1_000;
 /// Entries kept; all are dropped when there are more.

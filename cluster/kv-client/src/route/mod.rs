@@ -25,6 +25,7 @@ mod standstill;
 
 pub use cache::{CachedRange, RangeCache};
 pub use distributor::{Distributor, RouteOptions};
+pub use domicile::DOMICILE_TTL_MS;
 pub(crate) use lookup::no_domicile;
 pub use outage::names_missing_region;
 pub use standstill::names_system_standstill;

@@ -7,18 +7,19 @@
 //!             nobody may put rows there before it is found empty; then rows move, if policies want them elsewhere now
 //! ```
 
+use super::border_change::BorderChange;
 use super::database::undefined;
 use super::policy::{announce, version_must_rest};
-use super::{enums, index};
+use super::{enums, index, super_region};
 use crate::domiciles::{repartition, write_domiciles};
 use crate::editor::Editor;
-use crate::inspect::refuse_widened_duplicates;
 use crate::options::{DomicileMaker, Premises};
 use crate::rows::locks::{Fact, Lock};
 use catalog::{
-    DatabaseDescriptor, DatabaseRegion, DescriptorKind, LocalityKind, TableDescriptor,
+    DatabaseDescriptor, DatabaseRegion, DescriptorKind, Feature, LocalityKind, TableDescriptor,
     job::{ChangeRegion, JobDetails},
     region::{Home, SURVIVE_REGION_MIN},
+    super_region::{SuperRegionAction, SuperRegionChange},
 };
 use datum::functions::string_any::quote_ident;
 use futures::future::try_join_all;
@@ -75,13 +76,10 @@ pub async fn create(
         }
     }
     names.iter().try_for_each(|name| must_exist(&premises, name))?;
-    if names.len() > REGIONS_MAX {
-        let text = format!("a database has at most {REGIONS_MAX} regions, not {}", names.len());
-        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
-    }
+    check_count(names.len())?;
     database.regions = names.into_iter().map(|name| DatabaseRegion { name, ..Default::default() }).collect();
     database.primary_region = primary;
-    database.restricted = options.restricted.unwrap_or(false);
+    database.is_placement_restricted = options.restricted.unwrap_or(false);
     database.survival = options.survival.unwrap_or(SurvivalGoal::Zone) as i32;
     check(database)?;
     must_have_zones(&premises, database)?;
@@ -122,6 +120,7 @@ fn must_have_zones(premises: &Premises, database: &DatabaseDescriptor) -> SqlRes
     if homes.is_empty() {
         homes.push(None);
     }
+    homes.retain(|home| home.is_none_or(|region| database.survival_goal_of(region) == goal));
 
     for home in homes {
         let zones = premises.zones.iter().filter(|((region, _), _)| home.is_none_or(|home| home == region));
@@ -187,6 +186,9 @@ pub async fn alter(
 ) -> SqlResult<()> {
     let found = edit.snapshot().database(name).map(|(id, d)| (id, d.clone()));
     let (id, old) = found.ok_or_else(|| undefined(name))?;
+    if matches!(change, RegionChange::Super(_)) {
+        edit.snapshot().cluster_version.require(Feature::SUPER_REGIONS)?;
+    }
     edit.require(Lock::Withdraw(Fact::Object(id)));
     edit.lock(&[id]).await?;
 
@@ -202,16 +204,11 @@ pub async fn alter(
         return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text)
             .with_hint(format!("ALTER DATABASE {name} SET PRIMARY REGION \"...\" gives it the first one.")));
     }
-    super::locality::regions_must_rest(&database)?;
-    let mut by_row = false;
-    for (_, table) in tables(edit, id) {
-        let has_parts = table.all_indexes().any(|i| !i.partitions.is_empty());
-        if has_parts || table.new_primary.is_some() || table.rewrite.is_some() {
-            index::must_rest(&table)?; // its job knows only the regions of before
-            tables::policy::uses(&table).try_for_each(|(_, used)| version_must_rest(edit, used.module))?;
-        }
-        by_row |= has_parts;
+    if !is_joining_after_add(edit, id, &database, change) {
+        jobs_must_rest(edit, id, &database)?;
     }
+
+    let by_row = edit.snapshot().tables(id).any(|(_, table)| has_parts(table));
     let mut changing = None;
     match change {
         RegionChange::Add { name: region, if_not_exists } => {
@@ -230,7 +227,6 @@ pub async fn alter(
             }
             let added = DatabaseRegion { name: region.clone(), closed: by_row, ..Default::default() };
             database.regions.push(added);
-            make_missing(domiciles, &mut database, premises.voters).await?;
             changing = by_row.then(|| (region.clone(), false));
         }
         RegionChange::Drop { name: region, if_exists } => {
@@ -243,6 +239,7 @@ pub async fn alter(
                 return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
             }
             may_go(edit, id, &database, region)?;
+            super_region::check_dropped_region(&database, &premises, region)?;
             must_keep_goal(&database, region)?;
             Box::pin(super::sequence_home::evacuate(edit, (id, &database), region)).await?;
             if by_row {
@@ -255,7 +252,7 @@ pub async fn alter(
             if database.regions.is_empty() {
                 // The tables stay where they are, and may live anywhere.
                 database.primary_region.clear();
-                database.restricted = false;
+                database.is_placement_restricted = false;
                 if database.survival_goal() == SurvivalGoal::Region {
                     database.survival = SurvivalGoal::Zone as i32;
                 }
@@ -271,38 +268,146 @@ pub async fn alter(
                 }
                 database.regions.push(DatabaseRegion { name: region.clone(), ..Default::default() });
             }
-            if database.restricted && database.primary_region != *region {
+            if !database.reach_of_region(&database.primary_region).allows(region) {
                 warn_of_moving_tables(edit, id, &database, region);
             }
             database.primary_region.clone_from(region);
-            make_missing(domiciles, &mut database, premises.voters).await?;
         }
         RegionChange::Survive(goal) => {
             database.survival = *goal as i32;
             must_have_zones(&premises, &database)?;
         }
         RegionChange::Place { restricted } => {
-            database.restricted = *restricted;
+            database.is_placement_restricted = *restricted;
             if *restricted {
                 edit.schema.come_home.insert(id);
             }
         }
+        RegionChange::Super(change) => {
+            if change.action == (SuperRegionAction::Drop { if_exists: true })
+                && database.super_region(&change.name).is_none()
+            {
+                edit.notice(format!("super region \"{}\" does not exist, skipping", change.name));
+                return Ok(());
+            }
+            change_super_region(&mut database, &premises, change)?;
+            if by_row {
+                changing = close_added(&mut database.regions[old.regions.len()..])?.map(|name| (name, false));
+            }
+        }
     }
+
+    let job = changing.map(|(region, dropping)| ChangeRegion { database_id: id, region, dropping });
+    Box::pin(check_and_write(edit, domiciles, &premises, (id, &*old), database, job)).await
+}
+
+/// Checks the changed database, creates its new domiciles, writes it and files its jobs.
+async fn check_and_write(
+    edit: &mut Editor<'_>,
+    domiciles: &dyn DomicileMaker,
+    premises: &Premises,
+    (id, old): (u32, &DatabaseDescriptor),
+    mut database: DatabaseDescriptor,
+    region_job: Option<ChangeRegion>,
+) -> SqlResult<()> {
     check(&database)?;
+    match BorderChange::between(old, &database, premises.voters) {
+        Some(border) => {
+            check(&border.new)?;
+            border.check_cells(domiciles, premises).await?;
+        }
+        None => must_stay_reachable(domiciles, old, &database).await?,
+    }
+
+    if database.regions.len() > old.regions.len() {
+        make_missing(domiciles, &mut database, premises.voters).await?;
+    }
     let made: Vec<_> = database.domiciles().into_iter().filter(|id| !old.domiciles().contains(id)).collect();
     if !edit.is_dry_run() {
         crate::domiciles::claim(edit.txn, &made).await?;
     }
-    must_stay_reachable(domiciles, &old, &database).await?;
+
     let public = edit.snapshot().schema(id, "public").map(|(schema_id, _)| schema_id);
     name_regions(edit, public, &mut database).await?;
     put(edit, id, &database, premises.voters).await?;
-    if let Some((region, dropping)) = changing {
-        let change = ChangeRegion { database_id: id, region, dropping };
+
+    if let Some(change) = region_job {
         let job = edit.add_job(JobDetails::ChangeRegion(change)).await?;
         announce(edit, id, job, |_| true).await?;
     }
+    // The job needs the ids of the new domiciles, which the comparison above did not have.
+    if let Some(border) = BorderChange::between(old, &database, premises.voters) {
+        border.begin(edit, id).await?;
+    }
     Ok(())
+}
+
+fn has_parts(table: &TableDescriptor) -> bool {
+    table.all_indexes().any(|index| !index.partitions.is_empty())
+}
+
+/// # Errors
+/// 55000, 55006: a running job knows only the present regions.
+fn jobs_must_rest(edit: &Editor<'_>, id: u32, database: &DatabaseDescriptor) -> SqlResult<()> {
+    super::locality::regions_must_rest(database)?;
+    for (_, table) in tables(edit, id) {
+        if has_parts(&table) || table.new_primary.is_some() || table.rewrite.is_some() {
+            index::must_rest(&table)?;
+            tables::policy::uses(&table).try_for_each(|(_, used)| version_must_rest(edit, used.module))?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether the statement changes a super region after its own transaction has added a region, and adds no further one. The job
+/// of the added region has not begun then, and the earlier statement has found all others at rest.
+fn is_joining_after_add(
+    edit: &Editor<'_>,
+    id: u32,
+    database: &DatabaseDescriptor,
+    change: &RegionChange,
+) -> bool {
+    let RegionChange::Super(change) = change else { return false };
+    let has_added = edit.schema.jobs.values().any(|job| {
+        matches!(&job.details, Some(JobDetails::ChangeRegion(own)) if own.database_id == id && !own.dropping)
+    });
+    has_added && change.members().iter().all(|member| database.region(member).is_some())
+}
+
+/// Applies a statement about a super region. Members that the database lacks are added to it in the same step, because the state
+/// in between may be invalid: under PLACEMENT RESTRICTED, for example, a witness region cannot stand alone.
+fn change_super_region(
+    database: &mut DatabaseDescriptor,
+    premises: &Premises,
+    change: &SuperRegionChange,
+) -> SqlResult<()> {
+    super_region::validate(database, change)?;
+    let mut added = change.members().iter().filter(|member| database.region(member).is_none());
+    added.try_for_each(|member| must_exist(premises, member))?;
+
+    database.change_super_region(change);
+    check_count(database.regions.len())
+}
+
+fn check_count(regions: usize) -> SqlResult<()> {
+    if regions > REGIONS_MAX {
+        let text = format!("a database has at most {REGIONS_MAX} regions, not {regions}");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
+    }
+    Ok(())
+}
+
+/// Closes an added region until its job opens it, and returns its name.
+fn close_added(added: &mut [DatabaseRegion]) -> SqlResult<Option<String>> {
+    if added.len() > 1 {
+        let text = "a database with REGIONAL BY ROW tables can gain only one region at a time";
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+            .with_hint("Add each new region in a statement of its own."));
+    }
+
+    let Some(region) = added.first_mut() else { return Ok(None) };
+    region.closed = true;
+    Ok(Some(region.name.clone()))
 }
 
 /// Tables with the default locality follow the primary region, although their rows are restricted.
@@ -338,7 +443,7 @@ async fn must_stay_reachable(
     old: &DatabaseDescriptor,
     new: &DatabaseDescriptor,
 ) -> SqlResult<()> {
-    let confining: Vec<String> = match (old.restricted, new.restricted) {
+    let confining: Vec<String> = match (old.is_placement_restricted, new.is_placement_restricted) {
         (false, true) => new.regions.iter().map(|region| region.name.clone()).collect(),
         (true, true) if old.primary_region != new.primary_region => vec![new.primary_region.clone()],
         _ => return Ok(()),
@@ -443,16 +548,7 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
         if table == old {
             continue;
         }
-        if !edit.is_dry_run() {
-            let outside = edit.outside_reader();
-            let compared =
-                Box::pin(refuse_widened_duplicates(edit.db, (edit.txn, &outside), table_id, &old, &table))
-                    .await?;
-            let client = (edit.session.catalog.user.to_string(), edit.session.catalog.snapshot.version);
-            for index_id in compared {
-                edit.schema.compared_keys.insert((table_id, index_id), client.clone());
-            }
-        }
+        super::locality::verify_widened_keys(edit, database, table_id, &old, &table).await?;
         edit.put_table(table_id, table).await?;
     }
     edit.put(id, DescriptorKind::Database(database.clone())).await?;

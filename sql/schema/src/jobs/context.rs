@@ -5,7 +5,7 @@ use super::service_worker::JobService;
 use crate::cache::CatalogCache;
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
-use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
 use kv::{DomicileDescriptor, DomicileId, Span, Timestamp, key};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -69,6 +69,14 @@ impl Context {
     pub async fn table(&self, id: u32) -> SqlResult<Option<TableDescriptor>> {
         Ok(match self.object(id).await? {
             Some(DescriptorKind::Table(table)) if !table.dropped => Some(table),
+            _ => None,
+        })
+    }
+
+    /// A database as it is stored now; `None` if it was dropped.
+    pub async fn database(&self, id: u32) -> SqlResult<Option<DatabaseDescriptor>> {
+        Ok(match self.object(id).await? {
+            Some(DescriptorKind::Database(database)) if !database.dropped => Some(database),
             _ => None,
         })
     }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// The rate is taken over this many reports.
 const SAMPLES_MAX: usize = 10;
 /// Only success shows as 1: the rows left are an estimate, and another pass may follow.
-const UNFINISHED_MILLIONTHS_MAX: u128 = 990_000;
+pub const UNFINISHED_MILLIONTHS_MAX: u128 = 990_000;
 
 /// The rows of one domicile in one pass.
 #[derive(Clone, Default)]

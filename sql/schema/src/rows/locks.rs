@@ -137,8 +137,9 @@ fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) 
         (Kind::Table(old), _) => !old.referenced_by.is_empty() || old.lends_row_type,
         (_, None) | (Kind::PolicyModule(_), _) => true,
         (Kind::Database(old), Some(Kind::Database(new))) => {
-            (&old.regions, &old.primary_region, old.restricted)
-                != (&new.regions, &new.primary_region, new.restricted)
+            (&old.regions, &old.primary_region, old.is_placement_restricted)
+                != (&new.regions, &new.primary_region, new.is_placement_restricted)
+                || old.super_regions != new.super_regions
                 || old.collations.iter().any(|collation| new.collation(collation.rules.oid).is_none())
                 || old.search_objects != new.search_objects
                 || old.extensions.iter().any(|extension| new.extension(&extension.name).is_none())

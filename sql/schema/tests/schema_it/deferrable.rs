@@ -14,7 +14,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const LOOKS_MAX: usize = 600;
 
 /// Runs a test in a cluster of this version, with a session.
-fn at_version(
+pub fn at_version(
     version: ClusterVersion,
     regions: &'static [&'static str],
     test: impl AsyncFnOnce(&World, &Client) + Send + 'static,

@@ -1,6 +1,7 @@
 //! What the binary gives to its routers and cells, over the simulated network.
 
 use async_trait::async_trait;
+use catalog::moves::RangeCounts;
 use cell::node::CellConfig;
 use control::{domiciles::Domiciles, network::Network, seam::CellPolicies};
 use kv::program::{Program, ProgramRun, ProgramRunner};
@@ -134,7 +135,12 @@ impl DomicileMaker for Places {
     }
 
     async fn check_cells(&self, wanted: &DomicileDescriptor) -> SqlResult<()> {
-        self.0.check_cells(wanted).await.map_err(unavailable)
+        self.0.check_cells(wanted).await.map_err(|error| match error {
+            control::ControlError::NoPlace(why) => {
+                SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, why)
+            }
+            other => unavailable(other),
+        })
     }
 
     async fn premises(&self) -> SqlResult<Premises> {
@@ -147,8 +153,12 @@ impl DomicileMaker for Places {
         self.0.db.missing_regions(among).await
     }
 
-    async fn announce_restriction(&self, domiciles: &[DomicileId]) {
-        self.0.announce_restriction(domiciles).await;
+    async fn announce_restriction(&self, domiciles: &[DomicileId]) -> bool {
+        self.0.announce_restriction(domiciles).await
+    }
+
+    async fn count_settled(&self, domicile: DomicileId) -> SqlResult<RangeCounts> {
+        self.0.count_settled(domicile).await.map_err(unavailable)
     }
 
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {

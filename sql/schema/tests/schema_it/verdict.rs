@@ -23,6 +23,8 @@ macro_rules! job_kinds {
                 JobDetails::ReshardTables(_) => "ReshardTables",
                 // It changes no descriptor and no row, and only watches the cells.
                 JobDetails::BuildCopies(_) => "BuildCopies",
+                // `super_region_changes` kills its workers.
+                JobDetails::MoveReplicas(_) => "MoveReplicas",
             }
         }
     };
@@ -37,7 +39,7 @@ async fn jobs(world: &World, span: kv::Span) -> Vec<Job> {
     world.scan(span).await.into_iter().map(|row| Job::decode(row.value).unwrap()).collect()
 }
 
-async fn all_jobs(world: &World) -> Vec<Job> {
+pub async fn all_jobs(world: &World) -> Vec<Job> {
     [jobs(world, reserved::jobs_span()).await, jobs(world, JobIndex::Ended.span()).await].concat()
 }
 

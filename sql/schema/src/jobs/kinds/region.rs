@@ -86,8 +86,13 @@ impl JobKind for ChangeRegion {
     fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
         Box::pin(async move {
             let (cx, job_id) = (&worker.cx, worker.job.id);
+            if is_joining(cx, self).await? {
+                // The new member has replicas already, and the survival goal may depend on it.
+                worker.wait_for_older(&self.last_step_objects(cx, job_id).await?).await?;
+                decide(worker, self, Way::Forward).await?;
+            }
             decide(worker, self, Way::Back).await?;
-            let Some(database) = database(cx, self).await? else { return Ok(TakenBack::Yes) };
+            let Some(database) = cx.database(self.database_id).await? else { return Ok(TakenBack::Yes) };
             let is_back = database.region(&self.region).is_some() == self.dropping;
 
             let (ids, mut placed) = (self.last_step_objects(cx, job_id).await?, None);
@@ -128,16 +133,15 @@ async fn moving(worker: &Worker, change: &ChangeRegion) -> SqlResult<Vec<Domicil
     Ok(homes.into_iter().collect())
 }
 
-async fn database(cx: &Context, change: &ChangeRegion) -> SqlResult<Option<DatabaseDescriptor>> {
-    let Some(DescriptorKind::Database(database)) = cx.object(change.database_id).await? else {
-        return Ok(None);
-    };
-    Ok(Some(database).filter(|database| !database.dropped))
+/// Whether the region is being added as a member of a super region.
+async fn is_joining(cx: &Context, change: &ChangeRegion) -> SqlResult<bool> {
+    let database = cx.database(change.database_id).await?;
+    Ok(!change.dropping && database.is_some_and(|it| it.super_region_of(&change.region).is_some()))
 }
 
 /// The region, as long as it is neither open nor gone.
 async fn changing(cx: &Context, change: &ChangeRegion) -> SqlResult<Option<DatabaseRegion>> {
-    let database = database(cx, change).await?;
+    let database = cx.database(change.database_id).await?;
     Ok(database.and_then(|d| d.region(&change.region).filter(|r| r.closed).cloned()))
 }
 
