@@ -80,11 +80,14 @@ impl Evaluator<'_> {
         if wanted == TxnStatus::Committed && record.status() != TxnStatus::Prepared {
             self.check_commit(record.write_ts, r)?;
         }
+        // An abort keeps the participants that a pusher has stored: one of them may have accepted a proposal.
+        if record.status() != TxnStatus::Pending || !r.domiciles.is_empty() {
+            record.domiciles = r.domiciles.clone();
+        }
         record.status = wanted as i32;
         record.epoch = txn.epoch;
         record.heartbeat.forward(self.input.now);
         record.lock_spans = r.lock_spans.clone();
-        record.domiciles = r.domiciles.clone();
         record.ignored = txn.ignored.clone();
         self.write_ts.forward(record.write_ts);
         self.write_record(&r.record_key, &record);

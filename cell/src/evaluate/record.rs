@@ -36,6 +36,7 @@ pub(super) fn reply_of(record: &TxnRecord) -> TxnReply {
         ignored: record.ignored.clone(),
         one_phase: false,
         row: None,
+        accepted_ts: record.accepted_ts,
     }
 }
 
@@ -60,6 +61,12 @@ fn assert_follows(before: &TxnRecord, after: &TxnRecord) {
     assert!(to >= from, "a transaction's record goes back from {from} to {to}");
     if matches!(before.status(), TxnStatus::Committed | TxnStatus::Aborted) {
         assert_eq!(before.status(), after.status(), "a transaction is decided twice");
+    }
+    if before.is_contested || before.accepted_ts.is_some() {
+        assert_eq!(
+            before.accepted_ts, after.accepted_ts,
+            "a delegated record changes its answer to a proposal"
+        );
     }
     if before.status() == TxnStatus::Prepared {
         assert_ne!(after.status(), TxnStatus::Pending, "a prepared transaction could expire again");

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! lock in D -> PushTxn at /D/txn/id -> Pending: wait | Committed, Aborted: resolve
-//!                      DELEGATED    -> PushTxn at /system/txn/id, which decides
+//!                      DELEGATED    -> PushTxn at /system/txn/id, which decides; a proposal that D has accepted goes there first
 //! ```
 //! The record's leaseholder judges whether a pending or missing record is abandoned, and then writes ABORTED there; a
 //! coordinator that is alive after all fails on it when it delegates or commits, and one that lost the answer to its commit
@@ -14,7 +14,7 @@ use crate::{
     resolve::{remove_records, resolve_intents, system_header},
 };
 use kv::{
-    BatchRequest, Bytes, DomicileId, Header, KvError, Reply, Request, Span, Timestamp, TxnId, TxnStatus, key,
+    BatchRequest, Bytes, DomicileId, KvError, Reply, Request, Span, Timestamp, TxnId, TxnStatus, key,
     mvcc::LockRecord,
     reply::TxnReply,
     request::{PushKind, PushTxn, ResolveIntent},
@@ -62,16 +62,45 @@ pub async fn push(
     if local.txn_status() != TxnStatus::Delegated {
         return Ok(local);
     }
-    let deciding = push_record(sender, pushee, DomicileId::SYSTEM, kind, push_to, pusher).await?;
+    let request = push_request(pushee, DomicileId::SYSTEM, kind, push_to, pusher);
+    let deciding = push_deciding_record(sender, request, &local).await?;
     if deciding.txn_status() == TxnStatus::Delegated {
         return Err(KvError::bug("a deciding record is itself delegated"));
     }
+
+    // A late proposal can recreate a deciding record that was removed, but only after all delegated records are gone.
+    if deciding.txn_status() == TxnStatus::Committed && !local.domiciles.is_empty() {
+        let again =
+            push_record(sender, pushee, pushee.domicile, PushKind::Query, Timestamp::ZERO, pusher).await?;
+        if again.txn_status() != TxnStatus::Delegated {
+            return Ok(again);
+        }
+    }
+
     let mut record = TxnReply { ignored: local.ignored, lock_spans: local.lock_spans, ..deciding };
     if is_pending(&record) {
         record.write_ts.forward(local.write_ts);
     }
     Ok(record)
 }
+
+/// Sends `request`, unless the proposal that `local` has accepted ends the transaction. Its client may have been told of that commit.
+async fn push_deciding_record(
+    sender: &dyn Sender,
+    mut request: PushTxn,
+    local: &TxnReply,
+) -> Result<TxnReply, KvError> {
+    request.participants.clone_from(&local.domiciles);
+    if let Some(commit_ts) = local.accepted_ts {
+        let proposal = PushTxn { kind: PushKind::Commit as i32, push_to: commit_ts, ..request.clone() };
+        let record = ask_record(sender, proposal).await?;
+        if !is_pending(&record) {
+            return Ok(record);
+        }
+    }
+    ask_record(sender, request).await
+}
+
 fn is_pending(record: &TxnReply) -> bool {
     matches!(record.txn_status(), TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Prepared)
 }
@@ -83,18 +112,28 @@ pub async fn push_record(
     push_to: Timestamp,
     pusher: Option<TxnId>,
 ) -> Result<TxnReply, KvError> {
-    let request = Request::PushTxn(PushTxn {
+    ask_record(sender, push_request(pushee, domicile, kind, push_to, pusher)).await
+}
+fn push_request(
+    pushee: &Pushee,
+    domicile: DomicileId,
+    kind: PushKind,
+    push_to: Timestamp,
+    pusher: Option<TxnId>,
+) -> PushTxn {
+    PushTxn {
         record_key: key::txn_record(domicile, pushee.id),
         pushee_id: id_bytes(pushee.id),
         kind: kind as i32,
         push_to,
         pushee_start: pushee.start,
         pusher_id: pusher.map_or_else(Bytes::new, id_bytes),
-    });
-    ask_record(sender, system_header(PUSH_TIMEOUT_MS), request).await
+        participants: Vec::new(),
+    }
 }
-async fn ask_record(sender: &dyn Sender, header: Header, request: Request) -> Result<TxnReply, KvError> {
-    let reply = sender.send(BatchRequest::new(header, [request])).await?;
+async fn ask_record(sender: &dyn Sender, push: PushTxn) -> Result<TxnReply, KvError> {
+    let reply =
+        sender.send(BatchRequest::new(system_header(PUSH_TIMEOUT_MS), [Request::PushTxn(push)])).await?;
     match reply.replies.into_iter().next().and_then(|r| r.reply) {
         Some(Reply::Txn(record)) => Ok(record),
         _ => Err(KvError::bug("a push was not answered by a record")),

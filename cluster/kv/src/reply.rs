@@ -150,6 +150,9 @@ pub struct TxnReply {
     /// With `Header::returns_row`: the value that a one-phase commit has written at its first key.
     #[prost(bytes = "bytes", optional, tag = "1075")]
     pub row: Option<Bytes>,
+    /// See `TxnRecord::accepted_ts`.
+    #[prost(message, optional, tag = "1077")]
+    pub accepted_ts: Option<Timestamp>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RegisterWaitReply {

@@ -433,7 +433,7 @@ pub struct EndTxn {
     #[prost(message, repeated, tag = "4")]
     pub lock_spans: Vec<Span>,
     /// Of the deciding record: domiciles with a local one, without the system domicile (whose own intents are in
-    /// `lock_spans` of the deciding record).
+    /// `lock_spans` of the deciding record). A delegation lists them only if a `PushKind::Commit` may follow.
     #[prost(uint32, repeated, tag = "5")]
     pub domiciles: Vec<u32>,
     /// All writes of the transaction are in this batch, which commits as one command without intents if the rules allow it.
@@ -464,6 +464,9 @@ pub enum PushKind {
     Abort = 1,
     /// Move its commit above `push_to`, so that a reader may pass.
     Timestamp = 2,
+    /// Propose to commit at exactly `push_to`, where the coordinator has laid all intents and validated all reads. A delegated record
+    /// accepts unless it is contested, and the deciding record commits unless it was pushed further or aborted. Since release 0.10.
+    Commit = 3,
 }
 /// Asks a record for the fate of its transaction, and may change it.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -482,6 +485,9 @@ pub struct PushTxn {
     /// Who asks; empty: a request without transaction.
     #[prost(bytes = "bytes", tag = "6")]
     pub pusher_id: Bytes,
+    /// The domiciles that the delegated records list. The deciding record stores them, and is kept while any of them needs it.
+    #[prost(uint32, repeated, tag = "7")]
+    pub participants: Vec<u32>,
 }
 /// Turns the intents and locks of an ended transaction in `span` into versions, or removes them.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

@@ -128,11 +128,17 @@ pub struct TxnRecord {
     /// Where its intents in this domicile may be; filled when it ends.
     #[prost(message, repeated, tag = "7")]
     pub lock_spans: Vec<Span>,
-    /// Domiciles with a local record; filled in the deciding record only.
+    /// Domiciles with a local record; filled in the deciding record, and in delegated records that may get a proposal.
     #[prost(uint32, repeated, tag = "8")]
     pub domiciles: Vec<u32>,
     #[prost(message, repeated, tag = "9")]
     pub ignored: Vec<SequenceRange>,
+    /// The commit timestamp that a delegated record has accepted (`PushKind::Commit`). Since release 0.10.
+    #[prost(message, optional, tag = "10")]
+    pub accepted_ts: Option<Timestamp>,
+    /// Whether a pusher has reached this delegated record before any proposal, so that it accepts none. Since release 0.10.
+    #[prost(bool, tag = "11")]
+    pub is_contested: bool,
 }
 
 /// Version of the record's format that this build writes.

@@ -6,7 +6,7 @@
 //! one domicile              flush, refresh reads to the write timestamp, EndTxn(Committed) at /D/txn/id
 //! several                   the same, with EndTxn(Delegated) at each /D/txn/id, then EndTxn(Committed) at /system/txn/id
 //! ```
-//! The caller hears of the commit when the deciding record is there; intents are resolved afterwards.
+//! The caller hears of the commit when the deciding record is there, or is certain to follow (`unanimous`); intents are resolved afterwards.
 
 use crate::{
     TxnError,
@@ -173,7 +173,7 @@ impl Coordinator {
 
         self.start_heartbeat();
         self.ensure_records().await?;
-        let delegations = local.iter().map(|domicile| self.end(*domicile, TxnStatus::Delegated, &[]));
+        let delegations = local.iter().map(|domicile| self.delegate(*domicile));
         let (delegating, proving) =
             (futures::future::join_all(delegations), Box::pin(self.prove_deferred_reads_early()));
         let (flushed, records, ()) =
@@ -315,8 +315,7 @@ impl Coordinator {
             let deciding = state.footprint.deciding_domicile();
             (deciding, state.footprint.written().filter(|d| *d != deciding).collect::<Vec<_>>())
         };
-        let delegations =
-            local.iter().filter(|d| !delegated.contains(d)).map(|d| self.end(*d, TxnStatus::Delegated, &[]));
+        let delegations = local.iter().filter(|d| !delegated.contains(d)).map(|d| self.delegate(*d));
         let mut pushed = Timestamp::ZERO;
         for result in futures::future::join_all(delegations).await {
             pushed.forward(result?.write_ts);
@@ -335,7 +334,15 @@ impl Coordinator {
         let sent_at = self.services.clock.now().to_timestamp();
         self.state.lock().begin_decision(Decision::Record { domicile: deciding, first_key: None, sent_at });
         let domiciles: Vec<u32> = local.iter().map(|d| d.0).collect();
-        let record = self.end(deciding, TxnStatus::Committed, &domiciles).await?;
+        let proposed = self.state.lock().begin_proposal(&domiciles);
+        let record = match proposed {
+            Some(commit_ts) => runtime::boxed(|| self.propose(commit_ts, &domiciles)).await?,
+            None => {
+                let record = self.end(deciding, TxnStatus::Committed, &domiciles).await?;
+                self.check_verdict_age()?;
+                record
+            }
+        };
         if record.txn_status() != TxnStatus::Committed {
             return Err(KvError::bug(format!("EndTxn was answered by status {:?}", record.txn_status())));
         }

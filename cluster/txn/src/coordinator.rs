@@ -42,6 +42,8 @@ pub(crate) struct Services {
     pub fast_writes: std::sync::atomic::AtomicBool,
     /// See `Db::allow_draws`.
     pub draws: std::sync::atomic::AtomicBool,
+    /// See `Db::allow_unanimous_commits`.
+    pub unanimous_commits: std::sync::atomic::AtomicBool,
 }
 
 /// How often one request may move the read timestamp before the transaction must restart.

@@ -68,6 +68,7 @@ impl Db {
                 lock_holders: Arc::default(),
                 fast_writes: Default::default(),
                 draws: Default::default(),
+                unanimous_commits: Default::default(),
             }),
         }
     }

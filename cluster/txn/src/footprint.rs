@@ -17,12 +17,26 @@ pub(crate) struct DomicileFootprint {
     pub has_record: bool,
 }
 
+/// The state of a transaction's one attempt at a unanimous commit.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Proposal {
+    #[default]
+    Possible,
+    RuledOut,
+    UnderWay,
+    /// The deciding record was pushed or aborted first.
+    Rejected,
+}
+
 /// By domicile, in the order of their ids.
 #[derive(Default)]
 pub(crate) struct Footprint {
     pub domiciles: BTreeMap<DomicileId, DomicileFootprint>,
     /// Whether a heartbeat has made the deciding record of several domiciles.
     pub has_deciding_record: bool,
+    pub proposal: Proposal,
+    /// The domiciles that its delegated records list, from the first delegation on. Empty if it will make no proposal.
+    pub participants: Option<Vec<u32>>,
     /// For each domicile that needs a record: a time before the first request that made it need one.
     pub records_needed_since: BTreeMap<DomicileId, Timestamp>,
     /// An end has been sent to a record. If it fails, the records must hear of the abort before any intent goes: a copy of
@@ -169,6 +183,28 @@ impl Footprint {
             all.push(deciding);
         }
         all
+    }
+
+    /// Returns the domiciles that get a heartbeat now. A heartbeat at the deciding record and a proposal exclude each other.
+    pub fn begin_heartbeats(&mut self) -> Vec<DomicileId> {
+        let mut domiciles = self.record_domiciles();
+        if self.proposal == Proposal::UnderWay {
+            domiciles.retain(|domicile| *domicile != DomicileId::SYSTEM);
+        } else if domiciles.contains(&DomicileId::SYSTEM) {
+            self.rule_out_proposal();
+        }
+        domiciles
+    }
+
+    /// Whether others can reach the deciding record only through a delegated one.
+    pub fn may_propose(&self) -> bool {
+        self.proposal == Proposal::Possible && !self.domiciles.contains_key(&DomicileId::SYSTEM)
+    }
+
+    pub fn rule_out_proposal(&mut self) {
+        if self.proposal == Proposal::Possible {
+            self.proposal = Proposal::RuledOut;
+        }
     }
 
     /// Dates the domiciles that have come to need a record. To be called before a request leaves.

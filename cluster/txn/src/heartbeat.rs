@@ -154,10 +154,10 @@ impl Coordinator {
     pub async fn beat(&self) -> bool {
         let _under_way = self.heartbeat_gate.lock().await;
         let domiciles = {
-            let state = self.state.lock();
+            let state = &mut *self.state.lock();
             match state.phase {
                 Phase::Active | Phase::FlushIncomplete | Phase::Deciding => {
-                    state.footprint.record_domiciles()
+                    state.footprint.begin_heartbeats()
                 }
                 Phase::Aborted(_) | Phase::Ended => return false,
             }

@@ -40,6 +40,7 @@
 //!   update             a transaction of one update, which the leaseholder computes and commits
 //!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
+//!   unanimous          a commit in several domiciles that need not wait for its deciding record
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
 //!   external           the wait that orders commits by real time
 //!   prepared           a transaction that leaves its coordinator before its commit
@@ -102,6 +103,7 @@ mod store_later;
 mod stored;
 mod task;
 mod transaction;
+mod unanimous;
 mod undone_reads;
 mod uncommitted;
 mod unique;

@@ -132,8 +132,12 @@ impl Coordinator {
 
         let record_key = key::txn_record(domicile, self.id);
         let locks = self.state.lock().footprint.domiciles.get(&domicile).map(|d| d.locks.to_vec());
-        let committed =
-            self.abort(EndTxn { record_key, lock_spans: locks.unwrap_or_default(), ..abort }).await?;
+        // The aborted record must outlive every delegated record that has accepted a proposal.
+        let domiciles = self.state.lock().footprint.participants.clone().unwrap_or_default();
+        let committed = self
+            .abort(EndTxn { record_key, lock_spans: locks.unwrap_or_default(), domiciles, ..abort })
+            .await?;
+        self.check_verdict_age()?;
         self.state.lock().footprint.set_record(domicile);
         Ok(committed)
     }

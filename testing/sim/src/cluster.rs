@@ -431,6 +431,7 @@ impl Cluster {
         let db = Db::new(distributor.clone(), clock, entropy, options);
         if self.is_upgraded || number.is_multiple_of(3) {
             db.allow_fast_writes();
+            db.allow_unanimous_commits();
         }
         if number % 2 == 1 {
             // Half of the processes send all their writes as blocks, and some flush beside their statements.

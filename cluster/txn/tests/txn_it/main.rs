@@ -31,6 +31,7 @@ mod summing;
 mod tasks;
 mod travel;
 mod turns;
+mod unanimous;
 mod watch;
 mod weak;
 

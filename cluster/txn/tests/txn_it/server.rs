@@ -325,6 +325,7 @@ impl Eval<'_> {
             ignored: record.ignored.clone(),
             one_phase: false,
             row: None,
+            accepted_ts: None,
         })
     }
     fn end(&mut self, r: &kv::request::EndTxn) -> Result<Reply, Stop> {
@@ -368,6 +369,7 @@ impl Eval<'_> {
             lock_spans: r.lock_spans.clone(),
             domiciles: r.domiciles.clone(),
             ignored: txn.ignored.clone(),
+            ..Default::default()
         };
         for span in &r.lock_spans {
             assert_eq!(

@@ -25,7 +25,7 @@ use tokio::sync::Notify;
 use txn::{Db, PrepareError, Transaction, TxnError, TxnErrorKind, Verdict};
 
 /// The collector passes once a minute.
-const UNTIL_COLLECTED: Duration = Duration::from_millis(ENDED_KEPT_MS + 150_000);
+pub const UNTIL_COLLECTED: Duration = Duration::from_millis(ENDED_KEPT_MS + 150_000);
 
 /// The network of a process that can be cut off, by the test or as soon as a commit or a PREPARE has taken effect.
 struct Link {

@@ -270,6 +270,9 @@ impl CatalogCache {
         if next.cluster_version.allows(catalog::Feature::Of0_9("counters in the memory of cells")) {
             self.db.allow_draws();
         }
+        if next.cluster_version.allows(catalog::Feature::Of0_10("unanimous commits")) {
+            self.db.allow_unanimous_commits();
+        }
 
         self.follow_restrictions(&next);
 

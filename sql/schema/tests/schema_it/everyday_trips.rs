@@ -83,7 +83,7 @@ const STEPS: [(u32, [&str; 3]); 8] = [
     (1, ["", "INSERT INTO people (id) VALUES (#4)", DELETE_RIDER]),
     (2, [ADD_RIDER, DELETE_RIDER, ""]),
     (1, ["", TRANSFER, "COMMIT"]),
-    (3, [TRANSFER, "COMMIT", ""]),
+    (2, [TRANSFER, "COMMIT", ""]),
     (2, ["", LOCK, "COMMIT"]),
     (2, [LOCK, "COMMIT", ""]),
     (1, [LOCKS_IN_PRIMARY, LOCK, "COMMIT"]),
