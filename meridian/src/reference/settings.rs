@@ -42,6 +42,7 @@ fn values(parameter: &Parameter) -> String {
         Kind::Real { min, max } if max <= 1.0 => format!("{min} to {max}"),
         Kind::Real { min, .. } => format!("a number from {min}"),
         Kind::Enum(names) => codes(names),
+        Kind::Database { choices, .. } => format!("{}; only by `ALTER DATABASE`", codes(choices)),
         Kind::Several(names) => format!("any of {}", codes(names)),
         Kind::Text => "text".to_owned(),
         Kind::SearchConfiguration => "the name of a configuration".to_owned(),

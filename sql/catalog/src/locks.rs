@@ -4,6 +4,9 @@ use prost::{Enumeration, Message};
 
 /// The parameter by which ALTER DATABASE chooses where advisory locks are stored.
 pub const ADVISORY_LOCKS_SETTING: &str = "meridian.advisory_locks";
+/// The values of that parameter.
+pub const IN_CLUSTER: &str = "cluster";
+pub const IN_PRIMARY_REGION: &str = "primary_region";
 
 /// PostgreSQL's eight modes. Advisory locks use `Share` and `Exclusive`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Enumeration)]

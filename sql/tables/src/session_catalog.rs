@@ -109,7 +109,7 @@ pub struct SettingRow {
     pub bounds: Option<(String, String)>,
     /// The values of an enumeration.
     pub choices: Option<&'static [&'static str]>,
-    /// `default`, `client` or `session`.
+    /// `default`, `database`, `client` or `session`.
     pub source: &'static str,
 }
 

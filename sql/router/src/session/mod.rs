@@ -335,9 +335,7 @@ impl Session {
             gateway_region: self.services.options.region.as_str().into(),
             session: Some(shared.clone()),
             virtuals: self.services.virtuals.clone(),
-            settings: Arc::new(move || {
-                shared.upgrade().map(|s| s.settings.lock().rows()).unwrap_or_default()
-            }),
+            settings: Arc::new(move || shared.upgrade().map(|s| s.setting_rows()).unwrap_or_default()),
             survey: Arc::new(move || surveyor.upgrade().map(|s| s.survey()).unwrap_or_default()),
             analysis: self.analysis_source(),
         });

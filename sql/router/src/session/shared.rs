@@ -4,6 +4,7 @@
 use crate::backends::Signal;
 use crate::server::{Endpoints, Services};
 use crate::session::config::identity;
+use crate::session::config::parameter::{self, Kind};
 use crate::session::config::settings::Settings;
 use crate::session::monitoring::activity::Activity;
 use crate::session::monitoring::backends::Others;
@@ -134,6 +135,25 @@ impl SessionShared {
         (wall_ns / 1000) as i64 - POSTGRES_EPOCH_MICROS
     }
 
+    /// The value of a parameter that is an option of the database, from the catalog of the running statement.
+    fn database_setting(&self, name: &str) -> Option<String> {
+        let Kind::Database { read, .. } = parameter::find(name)?.kind else { return None };
+        let catalog = self.catalog();
+        Some(read(catalog.snapshot.database_by_id(catalog.database_id)?).to_owned())
+    }
+
+    /// The value as SHOW prints it, or `None` if there is no such parameter.
+    pub(crate) fn shown_setting(&self, name: &str) -> Option<String> {
+        self.database_setting(name).or_else(|| self.settings.lock().get(name))
+    }
+
+    /// The rows of `pg_settings`.
+    pub(crate) fn setting_rows(&self) -> Vec<tables::SettingRow> {
+        let catalog = self.catalog();
+        let database = catalog.snapshot.database_by_id(catalog.database_id);
+        self.settings.lock().rows(database.map(Arc::as_ref))
+    }
+
     /// SET, RESET and `set_config`; arguments as of [`Settings::set`].
     ///
     /// # Errors
@@ -199,7 +219,7 @@ fn sleep(micros: i64) -> Result<Datum, DatumError> {
 impl SessionInfo for SessionShared {
     fn setting(&self, name: &str) -> Option<String> {
         let depth = self.pinned.as_ref().map_or(usize::MAX, |pinned| pinned.settings_depth);
-        self.settings.lock().get_at(depth, name)
+        self.database_setting(name).or_else(|| self.settings.lock().get_at(depth, name))
     }
     fn current_user(&self) -> String {
         self.catalog().user.to_string()

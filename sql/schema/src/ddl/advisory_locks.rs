@@ -6,29 +6,21 @@
 
 use crate::editor::Editor;
 use crate::lease::lock_rows;
-use catalog::locks::ADVISORY_LOCKS_SETTING;
+use catalog::locks::IN_PRIMARY_REGION;
 use catalog::{DatabaseDescriptor, Feature};
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// Applies the value of the setting to the database `id`. `None` resets it.
+/// Applies the checked value of the setting to the database `id`. `None` resets it.
 ///
 /// # Errors
-/// 22023: the value is unknown; 55006: a lock is in use; 55000 until the upgrade is finished.
+/// 55006: a lock is in use; 55000 until the upgrade is finished.
 pub async fn place(
     edit: &mut Editor<'_>,
     id: u32,
     database: &mut DatabaseDescriptor,
     value: Option<&str>,
 ) -> SqlResult<()> {
-    let is_wanted = match value.map(str::to_ascii_lowercase).as_deref() {
-        None | Some("cluster") => false,
-        Some("primary_region") => true,
-        Some(other) => {
-            let text = format!("invalid value for parameter \"{ADVISORY_LOCKS_SETTING}\": \"{other}\"");
-            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
-                .with_hint("Available values: cluster, primary_region."));
-        }
-    };
+    let is_wanted = value == Some(IN_PRIMARY_REGION);
     if is_wanted == database.stores_advisory_locks {
         return Ok(());
     }

@@ -75,9 +75,7 @@ pub async fn set_of_database(edit: &mut Editor<'_>, name: &str, change: &Change<
     let mut new = (**old).clone();
     change.apply(edit, &mut new.settings, 0)?;
     if change.concerns(ADVISORY_LOCKS_SETTING) {
-        let stored = new.settings.iter().find(|own| own.name.eq_ignore_ascii_case(ADVISORY_LOCKS_SETTING));
-        let value = stored.map(|own| own.value.clone());
-        Box::pin(advisory_locks::place(edit, id, &mut new, value.as_deref())).await?;
+        Box::pin(advisory_locks::place(edit, id, &mut new, change.value.as_deref())).await?;
     }
     edit.put(id, DescriptorKind::Database(new)).await
 }

@@ -1,7 +1,7 @@
 //! Sequences, locks and cascades keep their guarantees on the paths that save round trips between regions.
 
 use crate::round_trips::with_regions;
-use crate::world::{THREE_REGIONS, World, in_peace};
+use crate::world::{ONE_REGION, THREE_REGIONS, World, in_peace};
 use catalog::DescriptorKind;
 use std::cell::Cell;
 use std::time::Duration;
@@ -100,6 +100,28 @@ fn advisory_locks_move_only_while_nobody_has_one() {
             assert_eq!(holder.lines(lock).await, ["t"]);
             assert_eq!(world.connect(1, "new").await.lines(lock).await, ["f"]);
             assert_eq!(holder.lines(unlock).await, ["t"]);
+        }
+    });
+}
+
+#[test]
+fn every_session_shows_where_its_database_stores_advisory_locks() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, other) = (world.connect(0, "changer").await, world.connect(1, "other").await);
+        for (change, shown) in [
+            ("SET meridian.advisory_locks = 'moon'", "cluster"),
+            ("ALTER ROLE root SET meridian.advisory_locks = 'primary_region'", "cluster"),
+            ("ALTER DATABASE app SET meridian.advisory_locks = 'Primary_Region'", "primary_region"),
+            ("ALTER DATABASE app SET meridian.advisory_locks FROM CURRENT", "primary_region"),
+            ("ALTER DATABASE app RESET meridian.advisory_locks", "cluster"),
+        ] {
+            changer.lines(change).await;
+            for client in [&changer, &other, &world.connect(2, "new").await] {
+                assert_eq!(client.lines("SHOW meridian.advisory_locks").await, [shown], "{change}");
+                assert_eq!(client.lines("SELECT current_setting('meridian.advisory_locks')").await, [shown]);
+                let row = format!("meridian.advisory_locks|{shown}|");
+                assert!(client.lines("SHOW ALL").await.iter().any(|line| line.starts_with(&row)), "{change}");
+            }
         }
     });
 }

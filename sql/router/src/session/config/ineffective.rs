@@ -12,7 +12,7 @@ const SAFEGUARD_EXTENSIONS: [&str; 7] =
 
 /// Returns the warning for setting `name` to `value`, if it deserves one.
 pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
-    if name.eq_ignore_ascii_case(catalog::locks::ADVISORY_LOCKS_SETTING) {
+    if parameter::find(name).is_some_and(parameter::Parameter::is_of_database) {
         let text = format!("\"{name}\" has no effect on a session, role or function");
         return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Use ALTER DATABASE ... SET."));
     }

@@ -1,5 +1,7 @@
 //! The table of run-time parameters: PostgreSQL's names, defaults and validation.
 
+use catalog::DatabaseDescriptor;
+use catalog::locks::{IN_CLUSTER, IN_PRIMARY_REGION};
 use planner::parse::ddl::IsolationLevel;
 use std::borrow::Cow;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -36,6 +38,11 @@ pub enum Kind {
     Fixed,
     /// May be set to its value only: the other is not supported.
     Only,
+    /// An option of the database, which only ALTER DATABASE changes. Sessions, roles and routines may set any value, without effect.
+    Database {
+        choices: &'static [&'static str],
+        read: fn(&DatabaseDescriptor) -> &'static str,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +83,10 @@ const BLOCKS: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Block
 const COUNT: Kind = Kind::Int { min: -1, max: i32::MAX as i64, unit: Unit::None };
 const COST: Kind = Kind::Real { min: 0.0, max: 1e300 };
 const SHARE: Kind = Kind::Real { min: 0.0, max: 1.0 };
+const ADVISORY_LOCKS: Kind = Kind::Database {
+    choices: &[IN_CLUSTER, IN_PRIMARY_REGION],
+    read: |database| if database.stores_advisory_locks { IN_PRIMARY_REGION } else { IN_CLUSTER },
+};
 const EXTRA_CHECKS: Kind =
     Kind::Several(&["none", "all", "shadowed_variables", "strict_multi_assignment", "too_many_rows"]);
 const LEVELS: Kind = Kind::Enum(&[
@@ -187,6 +198,7 @@ parameters! {
     "max_parallel_workers_per_gather" = "2", COUNT, false, "Accepted; of no effect.";
     "max_prepared_transactions" = "1000", Kind::Fixed, false, "Sets the maximum number of simultaneously prepared transactions.";
     "max_stack_depth" = "2MB", KIB, false, "Accepted; of no effect.";
+    "meridian.advisory_locks" = "cluster", ADVISORY_LOCKS, false, "Says where a database stores its advisory locks. A change applies to all its sessions at once.";
     "meridian.consistency" = "standard", Kind::Enum(&["standard", "external"]), false, "With external, the order of commits agrees with real time, and each waits out the clock's error.";
     "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";
@@ -340,6 +352,20 @@ pub fn int_value(p: &Parameter, text: &str) -> i64 {
 }
 
 impl Parameter {
+    pub fn is_of_database(&self) -> bool {
+        matches!(self.kind, Kind::Database { .. })
+    }
+
+    /// Checks a value for ALTER DATABASE.
+    ///
+    /// # Errors
+    /// As `check`.
+    pub fn check_for_database(&self, values: &[String]) -> SqlResult<String> {
+        let kind =
+            if let Kind::Database { choices, .. } = self.kind { Kind::Enum(choices) } else { self.kind };
+        Parameter { kind, ..*self }.check(values, self.default)
+    }
+
     /// Checks a value and gives it as SHOW prints it.
     ///
     /// # Errors
@@ -418,7 +444,7 @@ impl Parameter {
                 let is_known = split_idents(&list).iter().all(|name| names.contains(&name.as_str()));
                 if is_known { Ok(list) } else { Err(invalid(self, &list)) }
             }
-            Kind::Text => Ok(values.join(", ")),
+            Kind::Text | Kind::Database { .. } => Ok(values.join(", ")),
             Kind::SearchConfiguration => {
                 let name = one()?;
                 let is_bare = !name.contains('.')

@@ -14,7 +14,7 @@ pub(crate) fn describe(p: &Parameter, value: &str, reset_value: &str, source: &'
         Kind::Bool => ("bool", None, None),
         Kind::Int { min, max, .. } => ("integer", Some((min.to_string(), max.to_string())), None),
         Kind::Real { min, max } => ("real", Some((min.to_string(), format!("{max:e}"))), None),
-        Kind::Enum(names) => ("enum", None, Some(names)),
+        Kind::Enum(names) | Kind::Database { choices: names, .. } => ("enum", None, Some(names)),
         Kind::Isolation => ("enum", None, Some(ISOLATION_LEVELS)),
         Kind::Fixed | Kind::Only if matches!(value, "on" | "off") => ("bool", None, None),
         Kind::Fixed | Kind::Only if value.parse::<i64>().is_ok() => ("integer", None, None),

@@ -155,6 +155,8 @@ impl Settings {
         match p.kind {
             Kind::Isolation if p.name == isolation::CURRENT => return self.isolation().name(),
             Kind::Isolation => return self.default_isolation().name(),
+            // The catalog has the value, and `SessionShared::database_setting` reads it.
+            Kind::Database { .. } => return p.default,
             Kind::Bool if p.name == "transaction_deferrable" => {
                 return if self.is_deferrable() { "on" } else { "off" };
             }
@@ -345,8 +347,14 @@ impl Settings {
     pub fn reported(&self) -> Vec<(&'static str, String)> {
         PARAMETERS.iter().filter(|p| p.reported).map(|p| (p.name, self.value_of(p).to_owned())).collect()
     }
-    pub fn rows(&self) -> Vec<SettingRow> {
+    pub fn rows(&self, database: Option<&catalog::DatabaseDescriptor>) -> Vec<SettingRow> {
         let row = |p: &Parameter| {
+            if let Kind::Database { read, .. } = p.kind {
+                let value = database.map_or(p.default, read);
+                let source = if value == p.default { "default" } else { "database" };
+                return super::setting_row::describe(p, value, value, source);
+            }
+
             let name = p.name.to_ascii_lowercase();
             let at_start = self.reset.get(&name);
             let is_set = self.local.contains_key(&name)

@@ -44,6 +44,13 @@ impl<'a> StoredSettings<'a> {
     }
 }
 
+/// The kind of object that stores a setting.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Database,
+    RoleOrRoutine,
+}
+
 impl Session {
     /// A statement that stores parameters, with their names and values as SHOW prints them.
     ///
@@ -52,18 +59,17 @@ impl Session {
     pub(crate) fn with_checked_setting(&mut self, ddl: &Ddl) -> SqlResult<Ddl> {
         let mut checked = ddl.clone();
         match &mut checked {
-            // This option of the database is no parameter of its sessions, and the schema change checks its value.
             Ddl::AlterRoleSet { name: None, variable, value, .. }
-            | Ddl::AlterDatabaseSet { variable, value, .. }
-                if variable.eq_ignore_ascii_case(catalog::locks::ADVISORY_LOCKS_SETTING)
-                    && !matches!(value, Some(SetValue::Current)) => {}
-            Ddl::AlterRoleSet { variable, value, .. } | Ddl::AlterDatabaseSet { variable, value, .. } => {
-                self.check_setting(variable, value)?;
+            | Ddl::AlterDatabaseSet { variable, value, .. } => {
+                self.check_setting(variable, value, Scope::Database)?;
+            }
+            Ddl::AlterRoleSet { variable, value, .. } => {
+                self.check_setting(variable, value, Scope::RoleOrRoutine)?
             }
             Ddl::Routine(statement) => {
                 for (variable, value) in statement.options_mut().into_iter().flat_map(|own| &mut own.settings)
                 {
-                    self.check_setting(variable, value)?;
+                    self.check_setting(variable, value, Scope::RoleOrRoutine)?;
                 }
             }
             _ => {}
@@ -71,18 +77,28 @@ impl Session {
         Ok(checked)
     }
 
-    fn check_setting(&mut self, variable: &mut String, value: &mut Option<SetValue>) -> SqlResult<()> {
+    fn check_setting(
+        &mut self,
+        variable: &mut String,
+        value: &mut Option<SetValue>,
+        scope: Scope,
+    ) -> SqlResult<()> {
         if value.is_none() && *variable == "all" {
             return Ok(());
         }
         let known = parameter::find(variable);
         *variable = checked_name(variable)?;
+        let is_database_option =
+            scope == Scope::Database && known.is_some_and(parameter::Parameter::is_of_database);
         let text = match (&*value, known) {
             (None | Some(SetValue::Default), _) => None,
+            (Some(SetValue::Values(values)), Some(known)) if is_database_option => {
+                Some(known.check_for_database(values)?)
+            }
             (Some(SetValue::Values(values)), Some(known)) => Some(known.check(values, known.default)?),
             (Some(SetValue::Values(values)), None) => Some(values.join(", ")),
             (Some(SetValue::Current), _) => {
-                Some(self.shared.settings.lock().get(variable).ok_or_else(|| settings::unknown(variable))?)
+                Some(self.shared.shown_setting(variable).ok_or_else(|| settings::unknown(variable))?)
             }
         };
         if *variable == parameter::CONSISTENCY && text.is_some() {
@@ -95,7 +111,9 @@ impl Session {
             let version = self.shared.catalog().snapshot.cluster_version;
             version.require(catalog::Feature::Of0_10("a stored temp_file_limit"))?;
         }
-        if let Some(warning) = super::ineffective::warning(variable, text.as_deref().unwrap_or_default()) {
+        if !is_database_option
+            && let Some(warning) = super::ineffective::warning(variable, text.as_deref().unwrap_or_default())
+        {
             self.notice(warning);
         }
         *value = Some(text.map_or(SetValue::Default, |text| SetValue::Values(vec![text])));

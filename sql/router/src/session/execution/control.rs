@@ -491,9 +491,7 @@ impl Session {
         let Some(name) = name else {
             let rows: Vec<Vec<Datum>> = self
                 .shared
-                .settings
-                .lock()
-                .rows()
+                .setting_rows()
                 .into_iter()
                 .map(|r| vec![Datum::text(r.name), Datum::text(r.value), Datum::text(r.description)])
                 .collect();
@@ -505,7 +503,7 @@ impl Session {
             }
             // A statement outside of a block is a transaction by the defaults.
             "transaction_read_only" => self.shared.settings.lock().get("default_transaction_read_only"),
-            _ => self.shared.settings.lock().get(name),
+            _ => self.shared.shown_setting(name),
         };
         let value = value.ok_or_else(|| {
             let error = crate::session::config::settings::unknown(name);
