@@ -231,7 +231,7 @@ sums="select (select sum(bbalance) from pgbench_branches) = d and (select sum(tb
 # clean_run NAME LOG: pgbench lost no client and no transaction.
 clean_run() {
   if ! grep -q "number of failed transactions: 0 (" "$2" || grep -qi aborted "$2"; then fail "$1: $(cat "$2")"; fi
-  ok "$1: $(grep -o 'tps = [0-9.]*' "$2")"
+  ok "$1: $(grep -o -m 1 'tps = [0-9.]*' "$2")"
 }
 
 # under_load NAME WAIT_MAX AT SECONDS COMMAND...: runs the command AT seconds into a run of pgbench on $url.

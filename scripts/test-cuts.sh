@@ -8,6 +8,7 @@ if [ "${1:-}" != --inside ]; then
   exec unshare --user --map-root-user --net "scripts/$(basename "$0")" --inside
 fi
 . scripts/lib.sh
+. scripts/namespaces.sh
 seconds=${CUT_SECONDS:-60}
 # Far above what is aimed at, and far below a cut.
 WAIT_MAX=10
@@ -15,9 +16,6 @@ make_work cuts
 
 join=192.0.2.1:26300,192.0.2.2:26300,192.0.2.3:26300
 url="postgresql://root:cuts-password@127.0.0.1:5432/app?sslmode=require"
-holders=()
-at() { nsenter --net --target "${holders[$1]}" "${@:2}"; }
-is_apart() { [ "$(readlink "/proc/${holders[$1]}/ns/net")" != "$(readlink /proc/$$/ns/net)" ]; }
 query() { at "$1" psql "$url" -X -A -t -q -v ON_ERROR_STOP=1 -c "$2"; }
 
 ip link add switch type bridge
@@ -25,12 +23,9 @@ ip link set switch up
 "$MERIDIAN" certs ca --dir "$work/ca"
 "$MERIDIAN" certs node --ca "$work/ca" --dir "$work/admin" --role admin
 for n in 1 2 3; do
-  unshare --net sleep infinity &
-  holders[n]=$!
-  until_true "a namespace is made" 10 is_apart $n
+  make_namespace $n
   ip link add "port$n" type veth peer name eth0 netns "${holders[n]}"
   ip link set "port$n" master switch up
-  at $n ip link set lo up
   at $n ip link set eth0 up
   at $n ip address add "192.0.2.$n/24" dev eth0
   "$MERIDIAN" certs node --ca "$work/ca" --dir "$work/certs$n" --role cell
