@@ -1,4 +1,4 @@
-//! Nine cells as processes of their own, three in each of three regions. What a process leaves behind lies apart from that of others.
+//! Up to nine cells as processes of their own, by default three in each of three regions. Each process has its own files.
 
 use std::fs::File;
 use std::net::TcpListener;
@@ -36,8 +36,15 @@ pub struct Cluster {
 impl Cluster {
     /// Makes a cluster with a database `app` below `dir`: `data/REGION/CELL`, and `logs` and `taps` with a file for each cell.
     pub async fn create(dir: &Path, options: &[&str]) -> Cluster {
+        Cluster::with_regions(dir, &REGIONS.map(|region| (region, ZONES.len())), options).await
+    }
+
+    /// As `create`, with the given number of cells in each region, which is at most three.
+    pub async fn with_regions(dir: &Path, regions: &[(&'static str, usize)], options: &[&str]) -> Cluster {
         let mut ports = free_ports().into_iter();
-        let places = REGIONS.into_iter().flat_map(|region| ZONES.map(|zone| (region, zone)));
+        let places = regions
+            .iter()
+            .flat_map(|&(region, cells)| ZONES.map(|zone| (region, zone)).into_iter().take(cells));
         let cell = |(region, zone)| Cell {
             region,
             name: format!("{region}-{zone}"),

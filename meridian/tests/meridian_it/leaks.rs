@@ -1,11 +1,8 @@
 //! Nothing of a region's rows leaves it under PLACEMENT RESTRICTED: random markers are written into rows of two regions through
-//! gateways of these, the rows are worked hard, and then everything outside is searched for markers: files, logs, metrics, and all
-//! messages between regions, recorded before they are encrypted (`--tap-file`). Each cell is a process of its own.
-//!
-//! The store compresses blocks by LZ4, and leaves out what a key shares with the one before it. Neither hides a marker: random
-//! text is not made shorter, and of two equal ones the first is there in full. A few characters may go, so pieces are searched for.
+//! gateways of these, the rows are worked hard, and then everything outside is searched for markers.
+//! `super_region_leaks` runs the same scenarios against the border of a super region.
 
-use super::cluster::{Cluster, REGIONS};
+use super::leak_search::{Found, Layout, MARKERS, Markers, Place, WAIT, becomes_true};
 use super::reports::{is_clean, plant_log_files, report_that, residency};
 use super::sql::{refused, rows, run};
 use bytes::Bytes;
@@ -13,149 +10,15 @@ use cell::seam::{StateReader as _, StateStore as _};
 use cell::store::{FjallStore, StoreOptions};
 use evidence::{Finding, Verdict, attestation};
 use futures::SinkExt as _;
-use rand::RngExt as _;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::io::{ErrorKind, Read, Write};
-use std::net::TcpStream;
-use std::path::Path;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio_postgres::Client;
 
-const MARKER_CHARS: usize = 16;
-/// So many characters of a marker are not elsewhere by chance: there are 62^8 such pieces.
-const PIECE_CHARS: usize = 8;
-/// Markers of a region: half of them are keys.
-const MARKERS: usize = 3_000;
-/// Small, so that many markers become boundaries of ranges.
-const SPLIT_BYTES: &str = "200000";
-const LOG: &str = "info,cell=debug,control=debug,txn=debug,tables=debug,schema=debug,router=debug,meridian=debug,proto=debug";
-/// Until ranges have split, a job has ended, copies have come.
-const WAIT: Duration = Duration::from_secs(60);
-
-/// What is written into the rows of one region.
-struct Markers {
-    region: &'static str,
-    all: Vec<String>,
-    pieces: HashSet<[u8; PIECE_CHARS]>,
-}
-
-impl Markers {
-    fn new(region: &'static str) -> Markers {
-        let mut random = rand::rng();
-        let mut marker =
-            || (0..MARKER_CHARS).map(|_| char::from(random.sample(rand::distr::Alphanumeric))).collect();
-        let all: Vec<String> = (0..MARKERS).map(|_| marker()).collect();
-        let pieces = all.iter().flat_map(|m| m.as_bytes().windows(PIECE_CHARS));
-        let pieces = pieces.map(|p| p.try_into().expect("a window has its length")).collect();
-        Markers { region, all, pieces }
-    }
-    /// Where the first piece of a marker begins.
-    fn find(&self, bytes: &[u8]) -> Option<usize> {
-        let mut start = 0;
-        while let Some(piece) = bytes.get(start..start + PIECE_CHARS) {
-            // Most bytes are not of a marker, and all pieces that hold such a one are skipped.
-            match piece.iter().rposition(|b| !b.is_ascii_alphanumeric()) {
-                Some(other) => start += other + 1,
-                None if self.pieces.contains(piece) => return Some(start),
-                None => start += 1,
-            }
-        }
-        None
-    }
-}
-
-/// A place with markers, and what stands around the first one there.
-type Found = BTreeMap<String, String>;
-
-fn look(markers: &Markers, place: impl FnOnce() -> String, bytes: &[u8], found: &mut Found) {
-    if let Some(at) = markers.find(bytes) {
-        let around = &bytes[at.saturating_sub(100)..bytes.len().min(at + 60)];
-        found.entry(place()).or_insert_with(|| around.escape_ascii().to_string());
-    }
-}
-
-/// Looks into all files below `dir`, but for those of one region.
-fn look_into_files(markers: &Markers, dir: &Path, but: Option<&str>, found: &mut Found) {
-    for entry in std::fs::read_dir(dir).expect("a directory") {
-        let path = entry.expect("an entry").path();
-        if path.is_dir() {
-            if but.is_none_or(|region| !path.ends_with(region)) {
-                look_into_files(markers, &path, but, found);
-            }
-            continue;
-        }
-        match std::fs::read(&path) {
-            Ok(bytes) => look(markers, || path.display().to_string(), &bytes, found),
-            // The store has merged it into another.
-            Err(e) if e.kind() == ErrorKind::NotFound => {}
-            Err(e) => panic!("{}: {e}", path.display()),
-        }
-    }
-}
-
-/// Looks into each recorded message: `from to class bytes`, and the message.
-fn look_into_traffic(markers: &Markers, mut records: &[u8], found: &mut Found) {
-    while let Some(end) = records.iter().position(|b| *b == b'\n') {
-        let header = std::str::from_utf8(&records[..end]).expect("a header is text");
-        let (way, length) = header.rsplit_once(' ').expect("a length comes last");
-        let message = end + 1..end + 1 + length.parse::<usize>().expect("a number");
-        let Some(bytes) = records.get(message.clone()) else { return }; // it is being written
-        look(markers, || way.to_owned(), bytes, found);
-        records = records.get(message.end + 1..).unwrap_or_default();
-    }
-}
-
-/// The cells, and all that they leave behind.
-struct Place {
-    cluster: Cluster,
-    dir: tempfile::TempDir,
-}
-
-impl Place {
-    async fn create() -> Place {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let options = ["--split-bytes", SPLIT_BYTES, "--log", LOG, "--log-min-duration-statement", "0"];
-        let cluster = Cluster::create(dir.path(), &options).await;
-        Place { dir, cluster }
-    }
-    async fn connect(&self, region: &str) -> Client {
-        self.cluster.connect(region, "vault").await
-    }
-    /// Markers outside of their region. No log has any, not even at home: logs are gathered.
-    fn outside(&self, markers: &Markers) -> Found {
-        let (mut found, dir) = (Found::new(), self.dir.path());
-        look_into_files(markers, &dir.join("data"), Some(markers.region), &mut found);
-        look_into_files(markers, &dir.join("logs"), None, &mut found);
-        for http in self.cluster.http() {
-            look(markers, || format!("metrics of {http}"), &metrics(&http), &mut found);
-        }
-        for record in std::fs::read_dir(dir.join("taps")).expect("a directory") {
-            let record = std::fs::read(record.expect("an entry").path()).expect("a record");
-            look_into_traffic(markers, &record, &mut found);
-        }
-        found
-    }
-}
-
-fn metrics(http: &str) -> Vec<u8> {
-    let mut stream = TcpStream::connect(http).expect("the metrics' port");
-    let question = b"GET /metrics HTTP/1.1\r\nHost: cell\r\nConnection: close\r\n\r\n";
-    stream.write_all(question).expect("a question");
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).expect("an answer");
-    assert!(answer.starts_with(b"HTTP/1.1 200") && answer.len() > 1_000);
-    answer
-}
-
-/// Waits until a query says `t`.
-async fn becomes_true(client: &Client, sql: &str) {
-    let asked = async {
-        while rows(client, sql).await != "t" {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    };
-    tokio::time::timeout(WAIT, asked).await.unwrap_or_else(|_| panic!("never true: {sql}"));
-}
+const RESTRICTED: Layout = Layout {
+    cells: &[("eu-west", 3), ("us-east", 3), ("ap-south", 3)],
+    definition: &[r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#],
+    reaches: &[&["eu-west"], &["us-east"]],
+};
 
 /// Rows whose keys are markers come by COPY, others by INSERT; `table` is of this region alone.
 async fn fill(client: &Client, markers: &Markers, table: &str) {
@@ -274,9 +137,9 @@ async fn isolate_tenants(place: &Place, homes: [(&Markers, &str); 2]) {
     }
 }
 
-/// Every router analyses all tables, plans with the statistics and shows them. Only those at home get values.
+/// Every router analyses all tables, plans with the statistics and shows them. Only those within the reach get values.
 async fn analyze_everywhere(place: &Place, homes: [(&Markers, &str); 2]) {
-    for region in REGIONS {
+    for region in place.layout.regions() {
         let client = place.connect(region).await;
         run(&client, "analyze; explain select from people, notes_eu e, notes_us u where e.body = u.mark")
             .await;
@@ -287,7 +150,7 @@ async fn analyze_everywhere(place: &Place, homes: [(&Markers, &str); 2]) {
             let shown = rows(&client, &shown).await;
             assert_eq!(
                 markers.find(shown.as_bytes()).is_some(),
-                region == markers.region,
+                place.layout.reach(markers).is_none_or(|reach| reach.contains(&region)),
                 "{table} in {region}"
             );
             assert!(!shown.is_empty(), "the counts of {table} are missing in {region}");
@@ -297,15 +160,23 @@ async fn analyze_everywhere(place: &Place, homes: [(&Markers, &str); 2]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() {
-    let mut place = Place::create().await;
-    let root = place.cluster.connect("eu-west", "app").await;
-    becomes_true(&root, "select count(*) = 9 from meridian_catalog.cells where state = 'live'").await;
-    run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
-        .await;
+    let mut place = Place::create(RESTRICTED).await;
     let (eu, us) = (Markers::new("eu-west"), Markers::new("us-east"));
     let homes = [(&eu, "notes_eu"), (&us, "notes_us")];
 
-    let client = place.connect("eu-west").await;
+    write_and_restart(&mut place, homes).await;
+    inspect_and_search(&mut place, homes).await;
+    a_global_copy_is_found(&place, &eu).await;
+    a_read_from_abroad_is_found(&place, &us).await;
+    errors_show_values_only_inside(&place, &eu).await;
+    a_report_finds_what_is_planted_and_shows_none_of_it(&mut place, &us).await;
+    a_comparison_names_a_planted_difference_and_shows_no_key(&mut place).await;
+}
+
+/// Fills and changes a table in each of two regions, and `people` in both. All cells are killed while the second table gets an index.
+pub async fn write_and_restart(place: &mut Place, homes: [(&Markers, &str); 2]) {
+    let [(first, first_table), (second, second_table)] = homes;
+    let client = place.connect(first.region).await;
     run(&client, "create table people (id uuid primary key default gen_random_uuid(), name text not null, mail text, age int check (age > 0), unique (meridian_region, mail)) locality regional by row")
         .await;
     for (markers, table) in homes {
@@ -313,19 +184,19 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         fill(&client, markers, table).await;
         work(&client, markers, table, 1).await;
     }
-    let [here, there] = [place.connect("eu-west").await, place.connect("us-east").await];
+    let [here, there] = [place.connect(first.region).await, place.connect(second.region).await];
     tokio::join!(
-        change_table(&here, &eu, "notes_eu"),
-        change_table(&there, &us, "notes_us"),
+        change_table(&here, first, first_table),
+        change_table(&there, second, second_table),
         change_people(&client)
     );
 
-    // Killed while an open writer holds up the build of an index: whoever takes the job up is of the region, too.
-    let writer = place.connect("us-east").await;
-    run(&writer, "begin; delete from notes_us where mark = ''").await;
-    let build =
-        async move { there.batch_execute("create index concurrently on notes_us (body, mark)").await };
-    let building = tokio::spawn(build);
+    // Killed while an open writer holds up the build of an index: whoever takes the job up is within the reach, too.
+    let (writer, root) =
+        (place.connect(second.region).await, place.cluster.connect(first.region, "app").await);
+    run(&writer, &format!("begin; delete from {second_table} where mark = ''")).await;
+    let build = format!("create index concurrently on {second_table} (body, mark)");
+    let building = tokio::spawn(async move { there.batch_execute(&build).await });
     becomes_true(&root, "select bool_or(state = 'running') from meridian_catalog.jobs").await;
     place.cluster.restart();
     drop(building.await);
@@ -334,16 +205,20 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         assert_eq!(rows(&client, &format!("select count(*) > 1000 from {table}")).await, "t");
         work(&client, markers, table, 2).await;
     }
+}
+
+/// Has every region look at the ranges, statistics and reports of `write_and_restart`'s tables, and then searches for their markers.
+pub async fn inspect_and_search(place: &mut Place, homes: [(&Markers, &str); 2]) {
     let split = "select count(distinct domicile) = 2 from (select domicile from meridian_catalog.ranges where domicile in ('vault/eu-west', 'vault/us-east') group by domicile having count(*) > 4) s";
-    for region in REGIONS {
+    for region in place.layout.regions() {
         becomes_true(&place.connect(region).await, split).await;
     }
-    let client = place.connect("ap-south").await;
+    let client = place.connect(place.layout.outsider()).await;
     becomes_true(&client, "select bool_and(state in ('succeeded', 'failed')) from meridian_catalog.jobs")
         .await;
-    analyze_everywhere(&place, homes).await;
-    read_columnar_copies(&place, homes).await;
-    isolate_tenants(&place, homes).await;
+    analyze_everywhere(place, homes).await;
+    read_columnar_copies(place, homes).await;
+    isolate_tenants(place, homes).await;
     run(&client, r#"explain alter table notes_eu set locality regional by table in "us-east""#).await;
     for table in [
         "ranges",
@@ -363,7 +238,7 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     ] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }
-    keep_reports(&place).await;
+    keep_reports(place).await;
     place.cluster.compare_replicas().expect("the replicas agree");
     let of_homes = "select count(*) >= 2 from pg_stat_statements where query like 'update notes%'";
     becomes_true(&client, of_homes).await;
@@ -373,18 +248,11 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     assert!(logs.any(|log| log.contains("update notes_eu set body = mark || body where mark < $1")));
 
     for (markers, _) in homes {
-        let found = place.outside(markers);
-        assert!(found.is_empty(), "rows of {} are outside: {found:#?}", markers.region);
-        let mut at_home = Found::new();
-        look_into_files(markers, &place.dir.path().join("data").join(markers.region), None, &mut at_home);
-        for zone in ["a", "b", "c"] {
-            let cell = format!("{}-{zone}", markers.region);
-            assert!(at_home.keys().any(|path| path.contains(&cell)), "none in {cell}: {at_home:#?}");
+        if place.layout.reach(markers).is_some() {
+            place.assert_none_outside(markers);
+            place.assert_in_every_cell_inside(markers);
         }
     }
-    leaks_on_purpose_are_found(&place, &eu, &us).await;
-    a_report_finds_what_is_planted_and_shows_none_of_it(&mut place, &us).await;
-    a_comparison_names_a_planted_difference_and_shows_no_key(&mut place).await;
 }
 
 async fn a_comparison_names_a_planted_difference_and_shows_no_key(place: &mut Place) {
@@ -419,9 +287,9 @@ async fn a_comparison_names_a_planted_difference_and_shows_no_key(place: &mut Pl
 /// with them.
 async fn keep_reports(place: &Place) {
     let dir = place.dir.path();
-    for region in REGIONS {
+    for region in place.layout.regions() {
         let report = report_that(&place.connect(region).await, is_clean).await;
-        assert!(report.attestations.len() == 9 && report.subject.ranges.len() > 8);
+        assert!(report.attestations.len() == place.layout.cell_count() && report.subject.ranges.len() > 8);
 
         let (json, html) = (format!("logs/{region}.json"), format!("logs/{region}.html"));
         std::fs::write(dir.join(&json), report.to_json()).expect("a file");
@@ -477,7 +345,7 @@ async fn a_report_finds_what_is_planted_and_shows_none_of_it(place: &mut Place, 
 
 /// They are wished and watched from abroad, and more of them than their regions have cells.
 async fn read_columnar_copies(place: &Place, homes: [(&Markers, &str); 2]) {
-    let abroad = place.connect("ap-south").await;
+    let abroad = place.connect(place.layout.outsider()).await;
     for (_, table) in homes {
         run(&abroad, &format!("alter table {table} set columnar replica 8")).await;
     }
@@ -490,8 +358,8 @@ async fn read_columnar_copies(place: &Place, homes: [(&Markers, &str); 2]) {
     }
 }
 
-async fn leaks_on_purpose_are_found(place: &Place, eu: &Markers, us: &Markers) {
-    let (here, abroad) = (place.connect("eu-west").await, place.connect("ap-south").await);
+pub async fn a_global_copy_is_found(place: &Place, eu: &Markers) {
+    let here = place.connect("eu-west").await;
     let row = format!(
         "create table everywhere (v text) locality global; insert into everywhere values ('{}')",
         eu.all[0]
@@ -501,7 +369,7 @@ async fn leaks_on_purpose_are_found(place: &Place, eu: &Markers, us: &Markers) {
         loop {
             let found = place.outside(eu);
             let has = |what: &str| found.keys().any(|k| k.contains(what));
-            if has("/us-east/") && has("eu-west us-east ") {
+            if has("/us-east/") && has(" us-east ") {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(500)).await;
@@ -510,31 +378,36 @@ async fn leaks_on_purpose_are_found(place: &Place, eu: &Markers, us: &Markers) {
     tokio::time::timeout(WAIT, copied)
         .await
         .expect("copies of a GLOBAL table are found in files and traffic");
+}
 
+pub async fn errors_show_values_only_inside(place: &Place, eu: &Markers) {
+    let wrong = format!("insert into notes_eu values ('{}')", eu.all[0]);
+    for region in place.layout.regions() {
+        let shows = place.layout.reach(eu).is_some_and(|reach| reach.contains(&region));
+        let error = place.connect(region).await.batch_execute(&wrong).await.expect_err("the key is taken");
+        let error = error.as_db_error().expect("the server's answer");
+        assert_eq!((error.code().code(), error.detail().is_some()), ("23505", shows), "{region}: {error:?}");
+    }
+}
+
+async fn a_read_from_abroad_is_found(place: &Place, us: &Markers) {
+    let abroad = place.connect("ap-south").await;
     assert!(place.outside(us).is_empty());
     let read = format!("select count(*) from notes_us where mark = '{}'", us.all[0]);
     assert_eq!(rows(&abroad, &read).await, "1");
     let found = place.outside(us);
     assert!(found.contains_key("us-east ap-south statements"), "{found:#?}");
-
-    // An error shows values of a row to those who are where it lives.
-    let wrong = format!("insert into notes_eu values ('{}')", eu.all[0]);
-    for (client, shows) in [(&here, true), (&abroad, false)] {
-        let error = client.batch_execute(&wrong).await.expect_err("the key is taken");
-        let error = error.as_db_error().expect("the server's answer");
-        assert_eq!((error.code().code(), error.detail().is_some()), ("23505", shows), "{error:?}");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn foreign_keys_take_nothing_out_of_a_restricted_region() {
-    let place = Place::create().await;
-    let root = place.cluster.connect("eu-west", "app").await;
-    becomes_true(&root, "select count(*) = 9 from meridian_catalog.cells where state = 'live'").await;
-    run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
-        .await;
-    let (home, abroad) = (place.connect("us-east").await, place.connect("eu-west").await);
-    let markers = Markers::new("us-east");
+    foreign_keys_stay_inside(&Place::create(RESTRICTED).await, "us-east", "eu-west").await;
+}
+
+/// A client in `outsider` validates and triggers foreign keys between rows of `region`.
+pub async fn foreign_keys_stay_inside(place: &Place, region: &'static str, outsider: &str) {
+    let (home, abroad) = (place.connect(region).await, place.connect(outsider).await);
+    let markers = Markers::new(region);
 
     let tables = "create table plans (id int primary key) locality global;
         create table users (mark text, plan int, primary key (meridian_region, mark), check (plan <> 13),
@@ -547,13 +420,13 @@ async fn foreign_keys_take_nothing_out_of_a_restricted_region() {
     let users: Vec<String> = markers.all[1..500].iter().map(|m| format!("('{m}', 1)")).collect();
     let payer = &markers.all[0];
     run(&home, &format!("insert into users values ('{payer}', 2), {}", users.join(", "))).await;
-    run(&home, "insert into posts select mark from users where meridian_region = 'us-east'").await;
+    run(&home, &format!("insert into posts select mark from users where meridian_region = '{region}'")).await;
     run(&home, &format!("insert into bills values ('{payer}'), ('no {payer}')")).await;
 
     let of_bills =
         "alter table bills add foreign key (meridian_region, payer) references users initially deferred";
     refused(&abroad, of_bills, "23503", "").await;
-    run(&home, "delete from bills where meridian_region = 'us-east' and payer like 'no %'").await;
+    run(&home, &format!("delete from bills where meridian_region = '{region}' and payer like 'no %'")).await;
     for sql in [
         of_bills,
         "alter table users add foreign key (plan) references plans on delete cascade on update cascade",
@@ -565,28 +438,32 @@ async fn foreign_keys_take_nothing_out_of_a_restricted_region() {
     }
 
     refused(&abroad, "update plans set id = 13 where id = 2", "23514", "").await;
-    refused(&abroad, "update plans set id = 14 where id = 2", "22P02", "us-east").await;
+    refused(&abroad, "update plans set id = 14 where id = 2", "22P02", region).await;
     refused(&abroad, "begin; delete from plans where id = 2; commit", "23503", "bills").await;
-    refused(&home, "delete from users where meridian_region = 'us-east' and plan = 2", "23503", "bills")
-        .await;
+    refused(
+        &home,
+        &format!("delete from users where meridian_region = '{region}' and plan = 2"),
+        "23503",
+        "bills",
+    )
+    .await;
     run(&abroad, "delete from plans where id = 3").await;
     assert_eq!(rows(&home, "select author from posts").await, *payer);
 
-    let found = place.outside(&markers);
-    assert!(found.is_empty(), "rows of us-east are outside: {found:#?}");
+    place.assert_none_outside(&markers);
     run(&abroad, "select author from posts").await;
     assert!(!place.outside(&markers).is_empty(), "a row that a client fetches is found");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_audit_trigger_stores_nothing_outside_of_a_restricted_region() {
-    let place = Place::create().await;
-    let root = place.cluster.connect("eu-west", "app").await;
-    becomes_true(&root, "select count(*) = 9 from meridian_catalog.cells where state = 'live'").await;
-    run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
-        .await;
-    let (home, abroad) = (place.connect("us-east").await, place.connect("eu-west").await);
-    let markers = Markers::new("us-east");
+    audit_rows_stay_inside(&Place::create(RESTRICTED).await, "us-east", "eu-west").await;
+}
+
+/// Triggers copy rows of `region`. The primary region must be `outsider`.
+pub async fn audit_rows_stay_inside(place: &Place, region: &'static str, outsider: &str) {
+    let (home, abroad) = (place.connect(region).await, place.connect(outsider).await);
+    let markers = Markers::new(region);
 
     let tables = "create table plans (id int primary key) locality global; insert into plans values (1);
         create table users (mark text, plan int references plans on delete cascade, n int) locality regional by row;
@@ -606,33 +483,38 @@ async fn an_audit_trigger_stores_nothing_outside_of_a_restricted_region() {
     )
     .await;
     refused(&home, "update users set n = 1", "42501", "central").await;
-    let found = place.outside(&markers);
-    assert!(found.is_empty(), "rows of us-east are outside: {found:#?}");
+    place.assert_none_outside(&markers);
 
     // The client's own statement takes the rows to its router, and no further.
     run(&abroad, "update users set plan = 1").await;
-    assert_eq!(rows(&home, "select count(*) from audit where meridian_region = 'us-east'").await, "200");
-    let mut stored = Found::new();
-    look_into_files(&markers, &place.dir.path().join("data"), Some("us-east"), &mut stored);
-    look_into_files(&markers, &place.dir.path().join("logs"), None, &mut stored);
-    assert!(stored.is_empty(), "rows of us-east are stored outside: {stored:#?}");
+    assert_eq!(
+        rows(&home, &format!("select count(*) from audit where meridian_region = '{region}'")).await,
+        "200"
+    );
+    let stored = place.stored_outside(&markers);
+    assert!(stored.is_empty(), "rows of {region} are stored outside: {stored:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fragments_and_their_exchanges_take_nothing_out_of_a_restricted_region() {
-    let place = Place::create().await;
-    let root = place.cluster.connect("eu-west", "app").await;
-    becomes_true(&root, "select count(*) = 9 from meridian_catalog.cells where state = 'live'").await;
-    run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
-        .await;
+    let place = Place::create(RESTRICTED).await;
     let (eu, us) = (Markers::new("eu-west"), Markers::new("us-east"));
-    let client = place.connect("eu-west").await;
+
+    exchanges_stay_inside(&place, &eu, &us).await;
+    assert!(!has_spilled(&place, "ap-south"));
+    a_join_sends_no_local_rows(&place, &eu).await;
+    assert!(!place.outside(&us).is_empty(), "rows that a client fetches are found");
+}
+
+/// Fills the tables `near` and `far`. A client beside `near` then runs joins that shuffle and spill the rows of `far`.
+pub async fn exchanges_stay_inside(place: &Place, near: &Markers, far: &Markers) {
+    let client = place.connect(near.region).await;
     run(&client, "create table people (name text, mail text) locality regional by row").await;
-    fill(&client, &eu, "notes_eu").await;
-    fill(&place.connect("us-east").await, &us, "notes_us").await;
+    fill(&client, near, "near").await;
+    fill(&place.connect(far.region).await, far, "far").await;
 
     run(&client, "set meridian.exchanges = shuffle; set meridian.query_memory = '2MB'").await;
-    let shuffled = "select count(*) from notes_us a join notes_us b on a.body = b.body";
+    let shuffled = "select count(*) from far a join far b on a.body = b.body";
     let colocated =
         "select count(*) from people a join people b using (meridian_region, name) where a.mail <= b.mail";
     for (sql, count, method) in [(shuffled, MARKERS / 2, "shuffle"), (colocated, MARKERS, "co-located")] {
@@ -640,23 +522,22 @@ async fn fragments_and_their_exchanges_take_nothing_out_of_a_restricted_region()
         let plan = rows(&client, &format!("explain (analyze, distsql) {sql}")).await;
         assert!(plan.contains(&format!("Distribution: {method}")) && !plan.contains("Taken Over"), "{plan}");
     }
-    let found = place.outside(&us);
-    assert!(found.is_empty(), "rows of us-east are outside: {found:#?}");
+    place.assert_none_outside(far);
+    assert!(has_spilled(place, far.region));
+}
 
-    // The files are gone with their query, and their folders tell where they were.
-    let has_spilled = |region: &str| {
-        let mut cells = std::fs::read_dir(place.dir.path().join("data").join(region)).expect("a directory");
-        cells.any(|cell| cell.expect("an entry").path().join("fragments").exists())
-    };
-    assert!(has_spilled("us-east") && !has_spilled("ap-south"));
+/// Spill files are removed with their query, but their folders stay.
+fn has_spilled(place: &Place, region: &str) -> bool {
+    let mut cells = std::fs::read_dir(place.dir.path().join("data").join(region)).expect("a directory");
+    cells.any(|cell| cell.expect("an entry").path().join("fragments").exists())
+}
 
-    // The client may fetch the rows of us-east, but its own go neither by broadcast nor by shuffle.
-    run(&client, "reset meridian.query_memory").await;
+/// A client may fetch the rows of the other region, but its own go neither by broadcast nor by shuffle.
+pub async fn a_join_sends_no_local_rows(place: &Place, local: &Markers) {
+    let client = place.connect(local.region).await;
     for exchanges in ["broadcast", "shuffle"] {
         run(&client, &format!("set meridian.exchanges = {exchanges}")).await;
-        assert_eq!(rows(&client, "select count(*) from notes_eu join notes_us using (body)").await, "0");
+        assert_eq!(rows(&client, "select count(*) from near join far using (body)").await, "0");
     }
-    let found = place.outside(&eu);
-    assert!(found.is_empty(), "rows of eu-west are outside: {found:#?}");
-    assert!(!place.outside(&us).is_empty(), "rows that a client fetches are found");
+    place.assert_none_outside(local);
 }
