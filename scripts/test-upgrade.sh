@@ -185,8 +185,8 @@ all_serve router "a cluster of $("$old" --version)"
 
 # A new operator works with both releases.
 finds_homes() { # RELEASE
-  is "the operator finds the restricted domiciles of $1" "confined/local|local confined/primary|local" \
-    "$(on router "$(cat operator/src/restricted_homes.sql)" | sort | paste -sd ' ')"
+  is "the operator finds the regions and the placement of $1" "local|zone|restricted|local|public|confined" \
+    "$(on router "$(cat operator/src/layout.sql)" | grep '|confined$')"
 }
 if [ "$from" != 0.1 ]; then
   on router 'create database confined primary region "local" placement restricted'

@@ -23,14 +23,17 @@ use serde::{Deserialize, Serialize};
     validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$')")
         .message("metadata.name is the location's name in SQL, with underscores for hyphens: it must begin with a letter, have at most 63 characters and no dot"),
 )]
-#[x_kube(validation = Rule::new("self.sites.all(a, self.sites.exists_one(b, has(a.region) ? has(b.region) && a.region == b.region : !has(b.region)))")
+#[x_kube(validation = Rule::new("self.sites.all(a, has(a.superRegion) || self.sites.exists_one(b, has(a.region) ? has(b.region) && a.region == b.region : !has(b.region) && !has(b.superRegion)))")
     .message("a region has one site, and only one site may be without a region"))]
+#[x_kube(validation = Rule::new("self.sites.all(a, !has(a.superRegion) || self.sites.exists_one(b, has(b.superRegion) && a.superRegion.name == b.superRegion.name))")
+    .message("a super region has one site"))]
 #[serde(rename_all = "camelCase")]
 pub struct BackupLocationSpec {
     /// The Database, in the same namespace.
     #[schemars(length(min = 1, max = 20))]
     pub database_ref: String,
-    /// A bucket or a volume for each region. A region of a database with `placement: Restricted` must have one of its own.
+    /// A bucket or a volume for each region. A region of a database with `placement: Restricted` must have one of its own,
+    /// unless its super region has one.
     #[schemars(length(min = 1, max = 17))]
     pub sites: Vec<Site>,
 }
@@ -42,6 +45,8 @@ pub struct BackupLocationSpec {
     .message("a bucket needs either credentials or ambientIdentity: true"))]
 #[x_kube(validation = Rule::new("!has(self.volume) || !(has(self.credentials) || self.ambientIdentity || has(self.endpoint) || has(self.bucketRegion) || has(self.account) || has(self.ca))")
     .message("credentials, ambientIdentity, endpoint, bucketRegion, account and ca are for a url, not for a volume"))]
+#[x_kube(validation = Rule::new("!has(self.region) || !has(self.superRegion)")
+    .message("a site is for either a region or a superRegion"))]
 #[serde(rename_all = "camelCase")]
 pub struct Site {
     /// One of the Database's regions. Only its routers reach the site. Without it, the site takes the rows that have no site of
@@ -49,6 +54,9 @@ pub struct Site {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 30))]
     pub region: Option<String>,
+    /// Instead of `region`: the routers of all members reach the site, so backups go on when one member is lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub super_region: Option<SiteSuperRegion>,
     /// `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = Rule::new("self.matches('^(s3|gs|az)://[^ @?#]+$')").message("url begins with s3://, gs:// or az://, and has no user, password or query: those belong into the Secret of credentials"))]
@@ -83,6 +91,18 @@ pub struct Site {
     /// without it nothing can be restored. Without this field, backups are not encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encryption_key: Option<SecretKey>,
+}
+
+/// The super region whose rows a site stores.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct SiteSuperRegion {
+    /// Its name in SQL.
+    #[schemars(length(min = 1, max = 30), regex(pattern = "^[a-z]([-_a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// The members whose routers serve the site. If the super region exists, a region gets the site's Secrets only while it is a member.
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 30)))]
+    pub regions: Vec<String>,
 }
 
 /// A folder on a volume.

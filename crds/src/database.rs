@@ -47,12 +47,20 @@ use std::collections::BTreeMap;
     .message("databases[].primaryRegion and databases[].regions must be among regions[].name: add the region with its cells first; a region that a database uses goes last"))]
 #[x_kube(validation = Rule::new("self.databases.all(d, !has(d.tables) || d.tables.all(t, !has(t.region) || (has(d.regions) ? t.region in d.regions || (has(d.primaryRegion) && t.region == d.primaryRegion) : self.regions.exists(r, r.name == t.region))))")
     .message("databases[].tables[].region must be one of the database's regions"))]
-#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.primaryRegion) || (has(d.survive) && d.survive == 'Region') || self.regions.all(r, r.cells >= self.replicas || (has(d.regions) && !(r.name in d.regions) && r.name != d.primaryRegion)))")
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.primaryRegion) || (has(d.survive) && d.survive == 'Region') || self.regions.all(r, r.cells >= self.replicas || (has(d.superRegions) && d.superRegions.exists(s, has(s.survive) && r.name in s.regions)) || (has(d.regions) && !(r.name in d.regions) && r.name != d.primaryRegion)))")
     .message("each region of a database needs as many cells as there are replicas, because all that vote lie in the region of their rows: add cells, name fewer regions in databases[].regions, or choose survive: Region"))]
 #[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'Region' || self.regions.filter(r, !has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion)).map(r, has(r.witness) && r.witness ? 1 : r.cells > 2 ? 2 : r.cells).sum() >= 5)")
     .message("survive: Region needs at least three regions, with room for five copies of which no region has more than two: add regions or cells, or choose survive: Zone"))]
-#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'ZoneAndNode' || self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) || (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name != d.primaryRegion)))")
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.survive) || d.survive != 'ZoneAndNode' || self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) || (has(d.superRegions) && d.superRegions.exists(s, has(s.survive) && r.name in s.regions)) || (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name != d.primaryRegion)))")
     .message("survive: ZoneAndNode needs six cells and three zones in each region of the database: add cells and zones, or choose survive: Zone"))]
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s, self.regions.filter(r, r.name in s.regions && (!has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion))).size() == size(s.regions)))")
+    .message("databases[].superRegions[].regions must be among the database's regions"))]
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s, !(has(s.survive) ? s.survive == 'Region' : has(d.survive) && d.survive == 'Region') || self.regions.map(r, !(r.name in s.regions) ? 0 : has(r.witness) && r.witness ? 1 : r.cells > 2 ? 2 : r.cells).sum() >= 5))")
+    .message("a super region that survives a region needs at least three members, with room for five replicas of which no region has more than two: add members or cells, or give it survive: Zone"))]
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s, !has(s.survive) || s.survive == 'Region' || self.regions.all(r, !(r.name in s.regions) || (s.survive == 'Zone' ? r.cells >= self.replicas : r.cells >= 6 && has(r.zones) && size(r.zones) >= 3))))")
+    .message("each member of a super region needs as many cells as there are replicas for survive: Zone, and six cells in three zones for survive: ZoneAndNode"))]
+#[x_kube(validation = Rule::new("self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s, self.regions.exists(r, r.name in s.regions && !(has(r.witness) && r.witness))))")
+    .message("a super region needs a member that is not a witness"))]
 #[x_kube(validation = Rule::new("self.regions.all(a, !has(a.columnar) || self.regions.all(b, !b.name.endsWith('-columnar') && (!has(b.zones) || b.zones.all(z, !z.endsWith('-columnar')))))")
     .message("beside regions[].columnar no region or zone may have a name that ends in -columnar: the pods of columnar cells are called so"))]
 #[x_kube(validation = Rule::new("!has(self.schema) || self.schema.all(s, !has(s.database) || self.databases.exists(d, d.name == s.database))")
@@ -127,7 +135,8 @@ pub struct DatabaseSpec {
     #[schemars(length(max = 64))]
     pub schema: Option<Vec<Script>>,
 
-    /// Manual: a change that moves data waits in `status.plans` until its hash is in `approvedPlans`. Without it, changes run at once.
+    /// Manual: a change that moves data waits in `status.plans` until its hash is in `approvedPlans`. Without it, changes run at once,
+    /// unless they widen a border in a database with super regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<Approval>,
 

@@ -16,14 +16,14 @@ mod residency_report;
 mod yaml;
 
 pub use backup_jobs::{Backup, BackupSource, BackupSpec, Job, JobStatus, Restore, RestoreSpec, RestoredGoal};
-pub use backup_location::{BackupLocation, BackupLocationSpec, SecretKey, Site, SiteVolume};
+pub use backup_location::{BackupLocation, BackupLocationSpec, SecretKey, Site, SiteSuperRegion, SiteVolume};
 pub use backup_schedule::{BackupSchedule, BackupScheduleSpec, VerifyLevel};
 pub use clusters::{ClusterStatus, KubernetesCluster};
 pub use database::{
     Amounts, ClockSource, ColumnarCells, Database, DatabaseSpec, PullSecret, ReclaimPolicy, Region, Routers,
     Script, ServiceType, Storage, Tls, Traces, User,
 };
-pub use logical::{Locality, LogicalDatabase, Placement, Residency, Survive, Table};
+pub use logical::{Locality, LogicalDatabase, Placement, Residency, SuperRegion, Survive, Table};
 pub use module::{
     CONDITION_SETTINGS_KNOWN, ConfigMapKey, Mode, PolicyKind, PolicyModule, PolicyModuleSpec,
     PolicyModuleStatus,
@@ -36,7 +36,7 @@ pub use residency_report::{
 pub use status::{
     CONDITION_BACKUP_CURRENT, CONDITION_DEGRADED, CONDITION_MANIFEST_CURRENT, CONDITION_PEERS_REACHABLE,
     CONDITION_PROGRESSING, CONDITION_READY, CONDITION_RESTORE_PROVEN, CONDITION_STALLED, DatabaseStatus,
-    Endpoint, Operation, ReadyStatus, RegionStatus, Restorable,
+    Endpoint, Operation, ReadyStatus, RegionStatus, Restorable, SuperRegionStatus,
 };
 pub use yaml::{definitions, definitions_as_json};
 

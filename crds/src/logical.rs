@@ -12,6 +12,10 @@ use serde::{Deserialize, Serialize};
     .message("regions, survive and placement need primaryRegion"))]
 #[x_kube(validation = Rule::new("!(has(self.survive) && has(self.placement) && self.survive == 'Region' && self.placement == 'Restricted')")
     .message("survive: Region and placement: Restricted exclude each other, since rows that must not leave a region are lost with it: choose survive: Zone or placement: Default"))]
+#[x_kube(validation = Rule::new("has(self.primaryRegion) || !has(self.superRegions)")
+    .message("superRegions need primaryRegion"))]
+#[x_kube(validation = Rule::new("!has(self.superRegions) || self.superRegions.all(a, a.regions.all(n, self.superRegions.exists_one(b, n in b.regions)))")
+    .message("a region belongs to at most one super region"))]
 #[serde(rename_all = "camelCase")]
 pub struct LogicalDatabase {
     /// Its name in SQL. Applications find address and password in the Secret `NAME-` and this name.
@@ -41,6 +45,12 @@ pub struct LogicalDatabase {
     /// Whether other regions have copies of a region's rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
+    /// Sets of regions whose rows have no replica outside the set, under either placement. Without the field, SQL manages them.
+    /// With it, those that it does not list are dropped. A change that lets rows into another region always waits for `approvedPlans`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
+    #[schemars(length(max = 16))]
+    pub super_regions: Option<Vec<SuperRegion>>,
     /// Where the rows of tables live. Tables that are not named here are SQL's; one that does not exist yet is waited for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
@@ -50,6 +60,21 @@ pub struct LogicalDatabase {
     /// the backup of its own name. That happens once in the life of the cells' volumes, and never to a database that exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<BackupSource>,
+}
+
+/// A set of regions within which rows may be replicated.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct SuperRegion {
+    /// Its name in SQL, such as eu.
+    #[schemars(length(min = 1, max = 30), regex(pattern = "^[a-z]([-_a-z0-9]*[a-z0-9])?$"))]
+    pub name: String,
+    /// Its members, which are regions of the database. A witness must be a member to vote, because its log holds rows.
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 30)))]
+    pub regions: Vec<String>,
+    /// The survival goal of its rows. Without it, the goal of the database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub survive: Option<Survive>,
 }
 
 /// What may be lost.
@@ -114,6 +139,7 @@ pub struct Table {
 
 /// A policy module over columns of a table.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
 pub struct Residency {
     /// Its name in SQL: that of a PolicyModule, with underscores for hyphens. One that does not exist yet is waited for.
     #[schemars(length(min = 1, max = 63))]
@@ -121,6 +147,9 @@ pub struct Residency {
     /// What it is asked about, in the module's order.
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 63)))]
     pub columns: Vec<String>,
+    /// Columns that the policy keeps in a row's region may be read in all members of that region's super region.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub within_super_region: Option<bool>,
 }
 
 /// Kinds of tables, by where their rows live.

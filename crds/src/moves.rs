@@ -119,4 +119,6 @@ pub enum MoveKind {
     RemoveCells,
     /// Another number of copies.
     SetReplicas,
+    /// A statement that lets rows into a region that may not store them now, or drops a super region. It always needs approval.
+    WidenBorder,
 }

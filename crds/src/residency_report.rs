@@ -99,6 +99,9 @@ pub struct LastReport {
     pub database: String,
     /// That database had the placement Restricted.
     pub restricted: bool,
+    /// The members of each super region that the database had.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub super_regions: Vec<Vec<String>>,
     /// The Database that it is about. A later one of the same name needs a report of its own.
     pub database_uid: String,
     /// The generation of the spec that it was made for.

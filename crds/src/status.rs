@@ -1,6 +1,7 @@
 //! What the operator says of a `Database`. Nothing here moves while nothing happens, but for the moments that backups cover.
 
 use crate::clusters::ClusterStatus;
+use crate::logical::Survive;
 use crate::moves::{MovePlan, ReshardStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::KubeSchema;
@@ -33,7 +34,7 @@ pub struct DatabaseStatus {
     pub observed_generation: Option<i64>,
     /// Ready, Progressing and Degraded, with a reason for programs and a message for people. With a BackupLocation or a
     /// BackupSchedule also BackupCurrent and RestoreProven. With `spec.clusters` also PeersReachable and ManifestCurrent.
-    /// With a restricted database or a ResidencyReport also ResidencyHolds.
+    /// With a restricted database, a super region or a ResidencyReport also ResidencyHolds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
     pub conditions: Vec<Condition>,
@@ -87,9 +88,29 @@ pub struct DatabaseStatus {
     /// Tables on their way to the shard key of the spec.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reshards: Vec<ReshardStatus>,
-    /// With `approval: Manual`: the changes that wait for `spec.approvedPlans`, and a removal of cells that has begun.
+    /// The changes that wait for `spec.approvedPlans`, and a removal of cells that has begun.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plans: Vec<MovePlan>,
+    /// The super regions that are in force, including those that SQL manages.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub super_regions: Vec<SuperRegionStatus>,
+}
+
+/// A super region as the catalog has it.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct SuperRegionStatus {
+    /// The database that it belongs to.
+    pub database: String,
+    /// Its name in SQL.
+    pub name: String,
+    /// Its members.
+    pub regions: Vec<String>,
+    /// Its own survival goal. Absent: it has the goal of the database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub survive: Option<Survive>,
+    /// Former members, whose disks may still hold bytes of removed replicas.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub leaving: Vec<String>,
 }
 
 /// The moments that the backups of a database in one location cover.

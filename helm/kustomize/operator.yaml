@@ -275,6 +275,51 @@ spec:
                         is generated.
                       nullable: true
                       type: string
+                    superRegions:
+                      description: >-
+                        Sets of regions whose rows have no replica outside the set, under either
+                        placement. Without the field, SQL manages them. With it, those that it does not list
+                        are dropped. A change that lets rows into another region always waits for
+                        `approvedPlans`.
+                      items:
+                        description: A set of regions within which rows may be replicated.
+                        properties:
+                          name:
+                            description: Its name in SQL, such as eu.
+                            maxLength: 30
+                            minLength: 1
+                            pattern: ^[a-z]([-_a-z0-9]*[a-z0-9])?$
+                            type: string
+                          regions:
+                            description: >-
+                              Its members, which are regions of the database. A witness must be a member to
+                              vote, because its log holds rows.
+                            items:
+                              maxLength: 30
+                              minLength: 1
+                              type: string
+                            maxItems: 16
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: set
+                          survive:
+                            description: What may be lost.
+                            enum:
+                            - Zone
+                            - Region
+                            - ZoneAndNode
+                            nullable: true
+                            type: string
+                        required:
+                        - name
+                        - regions
+                        type: object
+                      maxItems: 16
+                      nullable: true
+                      type: array
+                      x-kubernetes-list-map-keys:
+                      - name
+                      x-kubernetes-list-type: map
                     survive:
                       description: What may be lost.
                       enum:
@@ -350,6 +395,12 @@ spec:
                                 maxLength: 63
                                 minLength: 1
                                 type: string
+                              withinSuperRegion:
+                                description: >-
+                                  Columns that the policy keeps in a row's region may be read in all members of
+                                  that region's super region.
+                                nullable: true
+                                type: boolean
                             required:
                             - columns
                             - module
@@ -422,6 +473,10 @@ spec:
                       has(self.placement))
                   - message: "survive: Region and placement: Restricted exclude each other, since rows that must not leave a region are lost with it: choose survive: Zone or placement: Default"
                     rule: "!(has(self.survive) && has(self.placement) && self.survive == 'Region' && self.placement == 'Restricted')"
+                  - message: superRegions need primaryRegion
+                    rule: has(self.primaryRegion) || !has(self.superRegions)
+                  - message: a region belongs to at most one super region
+                    rule: "!has(self.superRegions) || self.superRegions.all(a, a.regions.all(n, self.superRegions.exists_one(b, n in b.regions)))"
                 maxItems: 32
                 minItems: 1
                 type: array
@@ -920,16 +975,31 @@ spec:
             - message: "each region of a database needs as many cells as there are replicas, because all that vote lie in the region of their rows: add cells, name fewer regions in databases[].regions, or choose survive: Region"
               rule: >-
                 self.databases.all(d, !has(d.primaryRegion) || (has(d.survive) && d.survive ==
-                'Region') || self.regions.all(r, r.cells >= self.replicas || (has(d.regions) &&
-                !(r.name in d.regions) && r.name != d.primaryRegion)))
+                'Region') || self.regions.all(r, r.cells >= self.replicas || (has(d.superRegions)
+                && d.superRegions.exists(s, has(s.survive) && r.name in s.regions)) ||
+                (has(d.regions) && !(r.name in d.regions) && r.name != d.primaryRegion)))
             - message: "survive: Region needs at least three regions, with room for five copies of which no region has more than two: add regions or cells, or choose survive: Zone"
               rule: "self.databases.all(d, !has(d.survive) || d.survive != 'Region' || self.regions.filter(r, !has(d.regions) || r.name in d.regions || (has(d.primaryRegion) && r.name == d.primaryRegion)).map(r, has(r.witness) && r.witness ? 1 : r.cells > 2 ? 2 : r.cells).sum() >= 5)"
             - message: "survive: ZoneAndNode needs six cells and three zones in each region of the database: add cells and zones, or choose survive: Zone"
               rule: >-
                 self.databases.all(d, !has(d.survive) || d.survive != 'ZoneAndNode' ||
                 self.regions.all(r, (r.cells >= 6 && has(r.zones) && size(r.zones) >= 3) ||
+                (has(d.superRegions) && d.superRegions.exists(s, has(s.survive) && r.name in s.regions)) ||
                 (has(d.regions) && !(r.name in d.regions) && has(d.primaryRegion) && r.name !=
                 d.primaryRegion)))
+            - message: databases[].superRegions[].regions must be among the database's regions
+              rule: >-
+                self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s,
+                self.regions.filter(r, r.name in s.regions && (!has(d.regions) || r.name in d.regions ||
+                (has(d.primaryRegion) && r.name == d.primaryRegion))).size() == size(s.regions)))
+            - message: "a super region that survives a region needs at least three members, with room for five replicas of which no region has more than two: add members or cells, or give it survive: Zone"
+              rule: "self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s, !(has(s.survive) ? s.survive == 'Region' : has(d.survive) && d.survive == 'Region') || self.regions.map(r, !(r.name in s.regions) ? 0 : has(r.witness) && r.witness ? 1 : r.cells > 2 ? 2 : r.cells).sum() >= 5))"
+            - message: "each member of a super region needs as many cells as there are replicas for survive: Zone, and six cells in three zones for survive: ZoneAndNode"
+              rule: "self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s, !has(s.survive) || s.survive == 'Region' || self.regions.all(r, !(r.name in s.regions) || (s.survive == 'Zone' ? r.cells >= self.replicas : r.cells >= 6 && has(r.zones) && size(r.zones) >= 3))))"
+            - message: a super region needs a member that is not a witness
+              rule: >-
+                self.databases.all(d, !has(d.superRegions) || d.superRegions.all(s,
+                self.regions.exists(r, r.name in s.regions && !(has(r.witness) && r.witness))))
             - message: "beside regions[].columnar no region or zone may have a name that ends in -columnar: the pods of columnar cells are called so"
               rule: >-
                 self.regions.all(a, !has(a.columnar) || self.regions.all(b,
@@ -1022,7 +1092,7 @@ spec:
                   Ready, Progressing and Degraded, with a reason for programs and a message for
                   people. With a BackupLocation or a BackupSchedule also BackupCurrent and
                   RestoreProven. With `spec.clusters` also PeersReachable and ManifestCurrent. With a
-                  restricted database or a ResidencyReport also ResidencyHolds.
+                  restricted database, a super region or a ResidencyReport also ResidencyHolds.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -1119,7 +1189,9 @@ spec:
                 nullable: true
                 type: string
               plans:
-                description: "With `approval: Manual`: the changes that wait for `spec.approvedPlans`, and a removal of cells that has begun."
+                description: >-
+                  The changes that wait for `spec.approvedPlans`, and a removal of cells that has
+                  begun.
                 items:
                   description: What a change would move.
                   properties:
@@ -1150,6 +1222,7 @@ spec:
                       - AddCells
                       - RemoveCells
                       - SetReplicas
+                      - WidenBorder
                       type: string
                   required:
                   - change
@@ -1257,6 +1330,41 @@ spec:
                   refuses shows in the status there.
                 nullable: true
                 type: string
+              superRegions:
+                description: The super regions that are in force, including those that SQL manages.
+                items:
+                  description: A super region as the catalog has it.
+                  properties:
+                    database:
+                      description: The database that it belongs to.
+                      type: string
+                    leaving:
+                      description: Former members, whose disks may still hold bytes of removed replicas.
+                      items:
+                        type: string
+                      type: array
+                    name:
+                      description: Its name in SQL.
+                      type: string
+                    regions:
+                      description: Its members.
+                      items:
+                        type: string
+                      type: array
+                    survive:
+                      description: What may be lost.
+                      enum:
+                      - Zone
+                      - Region
+                      - ZoneAndNode
+                      nullable: true
+                      type: string
+                  required:
+                  - database
+                  - name
+                  - regions
+                  type: object
+                type: array
               unavailableRanges:
                 description: "Ranges without a live majority of their copies: their rows cannot be read or written now."
                 format: int64
@@ -1541,7 +1649,7 @@ spec:
                 minLength: 1
                 type: string
               sites:
-                description: "A bucket or a volume for each region. A region of a database with `placement: Restricted` must have one of its own."
+                description: "A bucket or a volume for each region. A region of a database with `placement: Restricted` must have one of its own, unless its super region has one."
                 items:
                   description: A bucket or a volume.
                   properties:
@@ -1631,6 +1739,32 @@ spec:
                       minLength: 1
                       nullable: true
                       type: string
+                    superRegion:
+                      description: "Instead of `region`: the routers of all members reach the site, so backups go on when one member is lost."
+                      nullable: true
+                      properties:
+                        name:
+                          description: Its name in SQL.
+                          maxLength: 30
+                          minLength: 1
+                          pattern: ^[a-z]([-_a-z0-9]*[a-z0-9])?$
+                          type: string
+                        regions:
+                          description: >-
+                            The members whose routers serve the site. If the super region exists, a region
+                            gets the site's Secrets only while it is a member.
+                          items:
+                            maxLength: 30
+                            minLength: 1
+                            type: string
+                          maxItems: 16
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: set
+                      required:
+                      - name
+                      - regions
+                      type: object
                     url:
                       description: "`s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix`."
                       maxLength: 500
@@ -1669,6 +1803,8 @@ spec:
                       credentials, ambientIdentity, endpoint, bucketRegion, account and ca are for a
                       url, not for a volume
                     rule: "!has(self.volume) || !(has(self.credentials) || self.ambientIdentity || has(self.endpoint) || has(self.bucketRegion) || has(self.account) || has(self.ca))"
+                  - message: a site is for either a region or a superRegion
+                    rule: "!has(self.region) || !has(self.superRegion)"
                 maxItems: 17
                 minItems: 1
                 type: array
@@ -1678,7 +1814,11 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: a region has one site, and only one site may be without a region
-              rule: "self.sites.all(a, self.sites.exists_one(b, has(a.region) ? has(b.region) && a.region == b.region : !has(b.region)))"
+              rule: "self.sites.all(a, has(a.superRegion) || self.sites.exists_one(b, has(a.region) ? has(b.region) && a.region == b.region : !has(b.region) && !has(b.superRegion)))"
+            - message: a super region has one site
+              rule: >-
+                self.sites.all(a, !has(a.superRegion) || self.sites.exists_one(b,
+                has(b.superRegion) && a.superRegion.name == b.superRegion.name))
           status:
             description: What the operator last saw.
             nullable: true
@@ -2576,6 +2716,13 @@ spec:
                   restricted:
                     description: That database had the placement Restricted.
                     type: boolean
+                  superRegions:
+                    description: The members of each super region that the database had.
+                    items:
+                      items:
+                        type: string
+                      type: array
+                    type: array
                   verdict:
                     description: What it says.
                     enum:

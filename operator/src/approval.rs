@@ -1,4 +1,4 @@
-//! Plans and their hashes, for `approval: Manual`. Pure.
+//! Plans and their hashes, for `approval: Manual` and for changes that widen a border. Pure.
 //!
 //! A hash covers a change and its totals, which are rounded up to powers of two. So it outlasts splits, the moves of leases and
 //! ordinary growth, and it is the same in every operator.
@@ -13,23 +13,36 @@ const EFFECTS_MAX: usize = 40;
 /// Fewer rows than this count as this many.
 const ROWS_MIN: u64 = 1 << 17;
 
-/// The hashes that may run. `None`: every change may.
+/// The plans that the manifest lets run.
 #[derive(Clone, Debug, Default, Hash)]
-pub struct Approvals(Option<Vec<String>>);
+pub struct Approvals {
+    is_manual: bool,
+    hashes: Vec<String>,
+}
 
 impl Approvals {
     pub fn of(spec: &DatabaseSpec) -> Approvals {
         let is_manual = spec.approval == Some(Approval::Manual);
-        Approvals(is_manual.then(|| spec.approved_plans.clone().unwrap_or_default()))
+        Approvals { is_manual, hashes: spec.approved_plans.clone().unwrap_or_default() }
     }
 
+    /// Whether every change that moves data needs one.
     pub fn are_needed(&self) -> bool {
-        self.0.is_some()
+        self.is_manual
+    }
+
+    pub fn are_needed_for(&self, kind: MoveKind) -> bool {
+        self.is_manual || kind == MoveKind::WidenBorder
     }
 
     pub fn cover(&self, plan: &MovePlan) -> bool {
-        self.0.as_ref().is_none_or(|hashes| hashes.contains(&plan.hash))
+        !self.are_needed_for(plan.kind) || self.hashes.contains(&plan.hash)
     }
+}
+
+/// Whether a plan changes SQL rather than cells.
+pub fn is_statement(plan: &MovePlan) -> bool {
+    matches!(plan.kind, MoveKind::Statement | MoveKind::WidenBorder)
 }
 
 /// What a change would move.

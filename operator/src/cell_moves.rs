@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::approval::{Approvals, Estimate, rounded};
+use crate::approval::{Approvals, Estimate, is_statement, rounded};
 use crate::cells::Cluster;
 use crate::decide::{Decision, Homes};
 use crate::error::Problem;
@@ -110,7 +110,7 @@ impl Cells<'_> {
         }
         self.hold_growth(&mut held);
         let Cluster::Running(overview) = self.cluster else {
-            held.plans.extend(self.listed.iter().filter(|plan| plan.kind != MoveKind::Statement).cloned());
+            held.plans.extend(self.listed.iter().filter(|plan| !is_statement(plan)).cloned());
             return held;
         };
 

@@ -8,7 +8,7 @@ use crate::columnar;
 use crate::decide::Homes;
 use crate::error::{OperatorError, Problem};
 use crate::first_restore;
-use crate::gate::Gate;
+use crate::layout;
 use crate::names::Names;
 use crate::placed;
 use crate::places::{self, Places, Refusals};
@@ -17,7 +17,7 @@ use crate::secrets::{self, Keys, Login};
 use crate::shard_keys::{Pass, ShardKeys};
 use crate::sql::{self, Server, SqlProblem, Text};
 use crate::steward::Charge;
-use crds::{Database, DatabaseSpec, MovePlan, Placement, ReshardStatus};
+use crds::{Database, DatabaseSpec, MovePlan, ReshardStatus, SuperRegionStatus};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use proto::{Dialer, TlsFiles, wire};
@@ -67,6 +67,7 @@ struct State {
 #[derive(Clone, Debug, Default)]
 pub struct Moves {
     pub reshards: Option<Vec<ReshardStatus>>,
+    pub super_regions: Option<Vec<SuperRegionStatus>>,
     /// Of the statements that wait for an approval.
     pub plans: Option<Vec<MovePlan>>,
     /// Worth another look soon.
@@ -164,8 +165,13 @@ async fn follow(work: Work) -> Result<Outcome, SqlProblem> {
     let shard_keys = ShardKeys { server: &server, admin: &admin, spec: &work.spec, listed: &work.listed };
     let (mut places, mut refusals) = (Places::default(), Refusals::new());
     let reshards = shard_keys.keep(Pass::Watch, &mut refusals, &mut places).await?;
-    *work.moves.lock() =
-        Moves { reshards: Some(reshards), plans: Some(Vec::new()), is_moving: places.is_moving };
+    let super_regions = Some(layout::super_regions(&admin).await.map_err(not_now)?);
+    *work.moves.lock() = Moves {
+        reshards: Some(reshards),
+        super_regions,
+        plans: Some(Vec::new()),
+        is_moving: places.is_moving,
+    };
 
     let awaited = work.unplaced(&admin).await?;
     let done = admin.query(sql::SCRIPTS_DONE, &[]).await.map_err(not_now)?;
@@ -201,7 +207,7 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     }
     let restores = first_restore::begin(&session, &closed).await?;
 
-    let mut places = Places { gate: Gate::new(Approvals::of(&work.spec)), ..Default::default() };
+    let mut places = Places::new(&work.spec);
     let shard_keys = ShardKeys { server: &server, admin: &admin, spec: &work.spec, listed: &work.listed };
     let reshards = shard_keys.keep(Pass::Steer, &mut work.refusals, &mut places).await?;
     work.moves.lock().reshards = Some(reshards);
@@ -237,18 +243,19 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     .await?;
     columnar::copy_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
     let reshards = shard_keys.keep(Pass::Begin, &mut work.refusals, &mut places).await?;
-    *work.moves.lock() =
-        Moves { reshards: Some(reshards), plans: Some(places.gate.plans), is_moving: places.is_moving };
+    let super_regions = Some(layout::super_regions(&admin).await.map_err(not_now)?);
+    *work.moves.lock() = Moves {
+        reshards: Some(reshards),
+        super_regions,
+        plans: Some(places.gate.plans),
+        is_moving: places.is_moving,
+    };
     places.problems.append(&mut places.gate.problems);
 
     let unplaced = work.unplaced(&admin).await?;
     // The placement may have come to hold since the scripts were left out.
     let is_behind = scripts_wait
-        || work
-            .spec
-            .databases
-            .iter()
-            .any(|d| d.placement == Some(Placement::Restricted) && places.waiting.contains(&d.name));
+        || work.spec.databases.iter().any(|d| places::confines(d) && places.waiting.contains(&d.name));
     let skipped = (is_behind && !work.was_ready).then(|| "a database waits for its placement".to_owned());
     let awaited = restores.awaited.or(unplaced).or(skipped);
     let is_incomplete = failed.is_some() || !closed.is_empty();

@@ -5,7 +5,9 @@
 
 use crate::approval::{Approvals, Estimate};
 use crate::error::Problem;
+use crate::layout::has_tables;
 use crate::sql::{SqlProblem, explain, passes};
+use crate::widening::Widening;
 use crds::{MoveKind, MovePlan};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -48,6 +50,8 @@ pub enum Measure<'a> {
     Copies(&'a str),
     /// It ends the table's policy, so that the table can get this locality.
     Before(&'a str),
+    /// It consists of several statements. EXPLAIN would plan the first, and the others would run.
+    Transaction,
 }
 
 impl Gate {
@@ -65,6 +69,19 @@ impl Gate {
     /// # Errors
     /// `Busy`: to be tried again soon.
     pub async fn admits(&mut self, client: &Client, wanted: Move<'_>) -> Result<bool, SqlProblem> {
+        self.admits_with(client, wanted, None).await
+    }
+
+    /// As `admits`, but a statement with a `widening` always needs approval.
+    ///
+    /// # Errors
+    /// `Busy`: to be tried again soon.
+    pub async fn admits_with(
+        &mut self,
+        client: &Client,
+        wanted: Move<'_>,
+        widening: Option<&Widening>,
+    ) -> Result<bool, SqlProblem> {
         let subject = (wanted.database.to_owned(), wanted.table.map(str::to_owned));
         if self.holds(wanted.database) || self.held.contains(&subject) {
             return Ok(false);
@@ -75,7 +92,7 @@ impl Gate {
                 self.problems.push(problem);
                 false
             }
-            None => !self.approvals.are_needed() || self.is_approved(client, wanted).await?,
+            None => self.is_approved(client, wanted, widening).await?,
         };
         if !is_admitted {
             self.held.insert(subject);
@@ -102,13 +119,26 @@ impl Gate {
         Some(Problem { reason: "ReshardOpen", message })
     }
 
-    async fn is_approved(&mut self, client: &Client, wanted: Move<'_>) -> Result<bool, SqlProblem> {
+    async fn is_approved(
+        &mut self,
+        client: &Client,
+        wanted: Move<'_>,
+        widening: Option<&Widening>,
+    ) -> Result<bool, SqlProblem> {
+        let kind = if widening.is_some() { MoveKind::WidenBorder } else { MoveKind::Statement };
+        if !self.approvals.are_needed_for(kind) {
+            return Ok(true);
+        }
         if self.plans.len() >= PLANS_MAX {
             return Ok(false);
         }
 
         let change = format!("{}: {}", wanted.database, wanted.sql);
-        let plan = match estimate(client, wanted).await {
+        let estimated = estimate(client, wanted).await.map(|moves| match widening {
+            Some(widening) => Some(widening.estimate(moves)),
+            None => moves,
+        });
+        let plan = match estimated {
             Ok(None) => return Ok(true),
             // A later look plans it. An approval given now would be for something unknown.
             Ok(Some(estimate)) if estimate.depends_on_a_job() => {
@@ -116,7 +146,7 @@ impl Gate {
                 self.problems.push(Problem { reason: "NoPlan", message });
                 return Ok(false);
             }
-            Ok(Some(estimate)) => estimate.into_plan(MoveKind::Statement, change),
+            Ok(Some(estimate)) => estimate.into_plan(kind, change),
             Err(error) if passes(&error) => return Err(SqlProblem::Busy(explain(&error))),
             Err(error) => {
                 let message = format!("{change} has no plan: {}", explain(&error));
@@ -138,13 +168,15 @@ impl Gate {
 /// `None`: it moves nothing.
 async fn estimate(client: &Client, wanted: Move<'_>) -> Result<Option<Estimate>, tokio_postgres::Error> {
     // A new database gets its regions at once: its scripts need them.
-    let any_table = "select 1 from meridian_catalog.tables where database = $1 limit 1";
-    if wanted.table.is_none() && client.query_opt(any_table, &[&wanted.database]).await?.is_none() {
+    if wanted.table.is_none() && !has_tables(client, wanted.database).await? {
         return Ok(None);
     }
 
     Ok(match wanted.measure {
         Measure::Nothing => None,
+        Measure::Transaction => {
+            Some(Estimate::uncounted("Runs as one transaction, whose moves are not estimated".to_owned()))
+        }
         Measure::Explain => Estimate::of_explain(&explained(client, wanted.sql).await?),
         Measure::Copies(table) => {
             let node = explained(client, &format!("SELECT * FROM {table}")).await?;

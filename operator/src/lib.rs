@@ -18,10 +18,10 @@
 //!   converge    SQL, in the background                     (converge)
 //!     roles, databases, scripts                            (sql)
 //!     databases that begin from a backup                   (first_restore)
-//!     where rows live                                      (places, residency, placed)
+//!     where rows live                                      (layout, places, residency, placed)
 //!     their columnar copies                                (columnar)
 //!     their shard keys                                     (shard_keys)
-//!     statements that are not approved                     (gate, approval)
+//!     statements that are not approved                     (gate, approval, widening)
 //!   backups     what can be restored                       (backup_status)
 //!   status      conditions for people and programs         (status, pure)
 //!               reshards and plans                         (move_status, pure)
@@ -60,6 +60,8 @@ mod sql;
 mod steward;
 mod approval;
 mod cell_moves;
+mod layout;
+mod widening;
 mod gate;
 mod places;
 mod residency;
@@ -88,6 +90,8 @@ mod controller;
 pub use controller::{Options, run};
 pub use error::OperatorError;
 pub use leader::check;
+pub use placed::first_ready_held;
+pub use places::{Places, Refusals, place_databases};
 pub use zones::{Zone, zones};
 
 /// Ports of cells and routers.

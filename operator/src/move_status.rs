@@ -1,12 +1,11 @@
-//! What the status says of reshards and plans. Pure.
+//! What the status says of reshards, super regions and plans. Pure.
 
-use crate::approval::Approvals;
+use crate::approval::{Approvals, is_statement};
 use crate::cell_moves::{AWAIT_APPROVAL, awaiting};
 use crate::converge::Moves;
 use crate::status::condition;
 use crds::{
-    CONDITION_PROGRESSING, Database, DatabaseStatus, MoveKind, MovePlan, Operation, ReshardStage,
-    ReshardStatus,
+    CONDITION_PROGRESSING, Database, DatabaseStatus, MovePlan, Operation, ReshardStage, ReshardStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -20,11 +19,12 @@ pub fn add_to(
 ) {
     let old = database.status.clone().unwrap_or_default();
     status.reshards = moves.reshards.unwrap_or(old.reshards);
-    if Approvals::of(&database.spec).are_needed() {
-        let statements =
-            moves.plans.unwrap_or(old.plans).into_iter().filter(|plan| plan.kind == MoveKind::Statement);
-        status.plans = of_cells.into_iter().chain(statements).collect();
-    }
+    status.super_regions = moves.super_regions.unwrap_or(old.super_regions);
+
+    let approvals = Approvals::of(&database.spec);
+    let statements = moves.plans.unwrap_or(old.plans).into_iter().filter(is_statement);
+    status.plans =
+        of_cells.into_iter().chain(statements).filter(|plan| approvals.are_needed_for(plan.kind)).collect();
 
     let Some((value, reason, operation)) = news(status) else { return };
     let is_awaiting = status.operation.as_ref().is_some_and(|operation| operation.kind == AWAIT_APPROVAL);
@@ -111,5 +111,15 @@ mod tests {
         assert_eq!(said("Fill", &waiting), "True Resharding");
         assert_eq!(said("Reversible", &[]), "False Reversible");
         assert_eq!(said("Complete", &[]), "False Settled");
+    }
+
+    #[test]
+    fn a_wider_border_is_shown_as_waiting_without_manual_approval() {
+        let plan = json!({ "hash": "h", "kind": "WidenBorder", "change": "c", "effects": [] });
+        let eu = json!({ "database": "app", "name": "eu", "regions": ["de"] });
+        let (_, status) = statuses("Automatic", json!({ "plans": [plan], "superRegions": [eu] }));
+
+        assert_eq!((status.plans.len(), status.super_regions.len()), (1, 1));
+        assert_eq!(status.conditions[0].reason, "AwaitingApproval");
     }
 }

@@ -1,17 +1,22 @@
-//! Where rows live, by SQL: regions, survival goal and placement of each database, and the localities of its tables.
+//! Where rows live, by SQL: regions, super regions, survival goal and placement of each database, and the localities of its tables.
 //!
 //! What the manifest says is compared with `meridian_catalog` and changed only where it differs, so that what somebody has changed in
 //! SQL is put back. What the manifest leaves out is left alone. Nothing here loses rows: SQL refuses to drop a region that has some.
 
+mod order;
+
+use crate::approval::Approvals;
 use crate::decide::Homes;
 use crate::error::Problem;
 use crate::gate::{Gate, Measure, Move};
+use crate::layout::{self, Change, Layout};
 use crate::sql::{Server, SqlProblem, explain, passes, quoted};
+use crate::widening::Widening;
 use crate::zones::COLUMNAR;
-use crds::{DatabaseSpec, Locality, LogicalDatabase, Placement, Survive, Table};
+use crds::{DatabaseSpec, Locality, LogicalDatabase, Placement, Table};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
-use tokio_postgres::Client;
+use tokio_postgres::{Client, error::SqlState};
 
 /// A refused statement is tried again after so long, or when the spec changes: DROP REGION closes the region for a moment each time.
 const REFUSED_AGAIN: Duration = Duration::from_secs(120);
@@ -38,6 +43,13 @@ pub struct Places {
     pub gate: Gate,
     /// A reshard is under way, and worth another look soon.
     pub is_moving: bool,
+}
+
+impl Places {
+    /// Starts a look with the approvals of a manifest.
+    pub fn new(spec: &DatabaseSpec) -> Places {
+        Places { gate: Gate::new(Approvals::of(spec)), ..Default::default() }
+    }
 }
 
 /// Whether there is anything here to keep.
@@ -78,19 +90,10 @@ pub fn strays(spec: &DatabaseSpec, homes: &Homes) -> Vec<Problem> {
     out
 }
 
-const RESTRICTED: &str = "PLACEMENT RESTRICTED";
-
-/// A database's regions as they are.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Found {
-    /// `None`: it has no regions.
-    primary: Option<String>,
-    regions: Vec<String>,
-    /// A region comes or goes now.
-    changing: bool,
-    /// `None`: a zone.
-    survives: Option<Survive>,
-    restricted: bool,
+/// Whether the manifest confines any rows of a database.
+pub fn confines(database: &LogicalDatabase) -> bool {
+    database.placement == Some(Placement::Restricted)
+        || database.super_regions.iter().flatten().next().is_some()
 }
 
 /// The regions that the manifest gives a database, the primary one first.
@@ -104,43 +107,6 @@ fn wanted_regions<'a>(
         None => spec.regions.iter().map(|r| r.name.as_str()).collect(),
     };
     std::iter::once(primary).chain(others.into_iter().filter(|r| *r != primary)).collect()
-}
-
-/// What makes a database's regions those of the manifest, in an order in which each can be done. PLACEMENT RESTRICTED comes before regions
-/// that would get copies; else what is allowed more freely comes first, and what may be refused because of rows last. Each goes after `ALTER DATABASE name`.
-fn changes(wanted: &[&str], database: &LogicalDatabase, found: &Found) -> Vec<String> {
-    let primary = wanted[0];
-    let mut out = Vec::new();
-    let is_new = found.primary.is_none();
-    if is_new {
-        out.push(format!("SET PRIMARY REGION {}", quoted(primary)));
-    }
-    let new_goal = database.survive.filter(|goal| *goal != found.survives.unwrap_or(Survive::Zone));
-    // The old goal may forbid the placement or the regions that the new one comes with.
-    if new_goal.is_some() && found.survives.is_some() {
-        out.push("SURVIVE ZONE FAILURE".to_owned());
-    }
-    if database.placement == Some(Placement::Restricted) && !found.restricted {
-        out.push(RESTRICTED.to_owned());
-    }
-    let is_there = |region: &str| found.regions.iter().any(|r| r == region);
-    let missing = wanted.iter().filter(|r| !(is_there(r) || is_new && **r == primary));
-    out.extend(missing.map(|r| format!("ADD REGION {}", quoted(r))));
-    if found.primary.as_deref().is_some_and(|p| p != primary) {
-        out.push(format!("SET PRIMARY REGION {}", quoted(primary)));
-    }
-    if database.placement == Some(Placement::Default) && found.restricted {
-        out.push("PLACEMENT DEFAULT".to_owned());
-    }
-    if new_goal == Some(Survive::Region) {
-        out.push("SURVIVE REGION FAILURE".to_owned());
-    }
-    let surplus = found.regions.iter().filter(|r| !wanted.contains(&r.as_str()));
-    out.extend(surplus.map(|r| format!("DROP REGION {}", quoted(r))));
-    if new_goal == Some(Survive::ZoneAndNode) {
-        out.push("SURVIVE ZONE AND NODE FAILURE".to_owned());
-    }
-    out
 }
 
 /// What follows `LOCALITY`, as `meridian_catalog.tables` has it. `None`: the manifest does not say.
@@ -216,11 +182,10 @@ pub async fn place_databases(
     }
     let not_now = |e: tokio_postgres::Error| SqlProblem::Busy(explain(&e));
     let live = live_cells(admin).await.map_err(not_now)?;
-    let found = found(admin).await.map_err(not_now)?;
     for database in &spec.databases {
         let Some(primary) = &database.primary_region else { continue };
         let wanted = wanted_regions(spec, database, primary);
-        let found = found.get(&database.name).cloned().unwrap_or_default();
+        let found = layout::read(admin, &database.name).await.map_err(not_now)?;
         // SQL would refuse a region whose cells have not come yet.
         let is_awaited =
             |region: &&str| !found.regions.iter().any(|r| r == region) && !has_cells(spec, &live, region);
@@ -228,30 +193,93 @@ pub async fn place_databases(
             out.waiting.insert(database.name.clone());
             continue;
         }
-        for change in changes(&wanted, database, &found) {
-            let sql = format!("ALTER DATABASE {} {change}", quoted(&database.name));
-            let step = Move { database: &database.name, table: None, sql: &sql, measure: Measure::Explain };
-            if !out.gate.admits(admin, step).await? {
+        let steps = order::steps(spec, database, &wanted, &found, &live);
+        run_steps(admin, database, &found, &steps, refusals, out).await?;
+    }
+    Ok(())
+}
+
+/// Runs the steps of one database, until one is held or later ones depend on one that has failed.
+async fn run_steps(
+    admin: &Client,
+    database: &LogicalDatabase,
+    found: &Layout,
+    steps: &[Vec<Change>],
+    refusals: &mut Refusals,
+    out: &mut Places,
+) -> Result<(), SqlProblem> {
+    let name = &database.name;
+    let has_super_regions = database.super_regions.is_some() || !found.super_regions.is_empty();
+    for step in steps {
+        let sql = match admitted_sql(admin, name, step, &mut out.gate).await {
+            Err(SqlProblem::Busy(why)) if has_super_regions => {
+                postpone(name, &why, out);
                 break;
             }
-            let refused = match attempt(admin, &database.name, &sql, refusals).await {
-                // It waits for as long as a region is down, and other databases need not.
-                Err(SqlProblem::Busy(why)) if change == RESTRICTED => {
-                    tracing::info!(sql, why, "the placement is looked at again soon");
-                    out.waiting.insert(database.name.clone());
-                    break;
-                }
-                other => other?,
-            };
-            if let Some(why) = refused {
-                out.problems.push(Problem { reason: "PlacementRefused", message: format!("{sql}: {why}") });
-                if change == RESTRICTED {
-                    break; // no region comes that must not have copies
-                }
+            other => other?,
+        };
+        let Some(sql) = sql else { break };
+
+        // No region may be added that must not have replicas.
+        let is_prerequisite = has_super_regions || step.contains(&Change::Restrict);
+        let refused = match attempt(admin, name, &sql, refusals).await {
+            Err(SqlProblem::Busy(why)) if has_super_regions => {
+                postpone(name, &why, out);
+                break;
+            }
+            // It waits for as long as a region is down, and other databases need not.
+            Err(SqlProblem::Busy(why)) if is_prerequisite => {
+                tracing::info!(sql, why, "the placement is looked at again soon");
+                out.waiting.insert(name.clone());
+                break;
+            }
+            other => other?,
+        };
+        if let Some(why) = refused {
+            out.problems.push(Problem { reason: "PlacementRefused", message: format!("{sql}: {why}") });
+            if is_prerequisite {
+                break;
             }
         }
     }
     Ok(())
+}
+
+/// Lets a database with super regions wait. A lack of cells or of a backup site may need a person, so the status names it.
+fn postpone(database: &str, why: &str, out: &mut Places) {
+    tracing::info!(database, why, "the super regions are looked at again soon");
+    out.waiting.insert(database.to_owned());
+    if why.starts_with(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE.code()) {
+        let message = format!("the regions of database {database} cannot change yet: {why}");
+        out.problems.push(Problem { reason: "PlacementWaits", message });
+    }
+}
+
+/// Returns the text of a step's transaction, unless the gate holds it.
+async fn admitted_sql(
+    admin: &Client,
+    database: &str,
+    step: &[Change],
+    gate: &mut Gate,
+) -> Result<Option<String>, SqlProblem> {
+    let not_now = |e: tokio_postgres::Error| SqlProblem::Busy(explain(&e));
+    let statements: Vec<String> =
+        step.iter().map(|change| format!("ALTER DATABASE {} {change}", quoted(database))).collect();
+    let sql = statements.join("; ");
+
+    // Somebody may have narrowed a border in SQL while earlier steps ran.
+    let current = layout::read(admin, database).await.map_err(not_now)?;
+    let widening = Widening::of(admin, database, current.widened_by(step)).await.map_err(not_now)?;
+
+    let measure = if step.len() == 1 { Measure::Explain } else { Measure::Transaction };
+    if !gate.admits_with(admin, Move { database, table: None, sql: &sql, measure }, widening.as_ref()).await?
+    {
+        return Ok(None);
+    }
+    Ok(Some(match widening {
+        Some(widening) => widening.recorded(&sql),
+        None => sql,
+    }))
 }
 
 /// Enough for the copies of its rows, or as many as it will ever have.
@@ -285,37 +313,6 @@ fn voters_by_region(condition: &str) -> String {
 async fn live_cells(admin: &Client) -> Result<BTreeMap<String, i64>, tokio_postgres::Error> {
     let sql = &voters_by_region("state = 'live'");
     Ok(admin.query(sql, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect())
-}
-
-async fn found(admin: &Client) -> Result<BTreeMap<String, Found>, tokio_postgres::Error> {
-    let sql = "select d.name, d.primary_region, d.survival_goal, d.placement, r.region, r.state
-        from meridian_catalog.databases d join meridian_catalog.regions r on r.database = d.name";
-    let mut out: BTreeMap<String, Found> = BTreeMap::new();
-    for row in admin.query(sql, &[]).await? {
-        let found = out.entry(row.get(0)).or_default();
-        found.primary = row.get(1);
-        found.survives = match row.get::<_, Option<&str>>(2) {
-            Some("region") => Some(Survive::Region),
-            Some("zone and node") => Some(Survive::ZoneAndNode),
-            _ => None,
-        };
-        found.restricted = row.get::<_, Option<&str>>(3) == Some("restricted");
-        found.regions.push(row.get(4));
-        found.changing |= row.get::<_, &str>(5) == "changing";
-    }
-    Ok(out)
-}
-
-/// Whether the catalog has a database as restricted, with the manifest's primary region.
-///
-/// # Errors
-/// As of the query.
-pub async fn is_restricted(
-    admin: &Client,
-    database: &LogicalDatabase,
-) -> Result<bool, tokio_postgres::Error> {
-    let found = found(admin).await?;
-    Ok(found.get(&database.name).is_some_and(|it| it.restricted && it.primary == database.primary_region))
 }
 
 /// Gives tables their localities.

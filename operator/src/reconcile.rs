@@ -242,7 +242,10 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     }
     let router_image = observed.routers.iter().find_map(|r| r.image.as_deref());
     let router_image = router_image.filter(|_| !decision.rolled).unwrap_or(cell_image);
-    let backup_sites = sites::read(client, &names).await?;
+    let mut backup_sites = sites::read(client, &names).await?;
+    if let Some(status) = &database.status {
+        sites::keep_to_members(&mut backup_sites, &status.super_regions);
+    }
     let input = Input {
         database,
         cluster: own_cluster,

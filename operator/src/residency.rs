@@ -11,6 +11,8 @@ use kube::Api;
 use std::collections::BTreeMap;
 use tokio_postgres::Client;
 
+const WITHIN_SUPER_REGION: &str = " WITHIN SUPER REGION";
+
 /// What PolicyModules say of modules, by database and name in SQL.
 pub type Policies = BTreeMap<(String, String), Policy>;
 
@@ -221,13 +223,16 @@ fn change(
 ) -> Option<String> {
     let columns: Vec<String> = wanted.columns.iter().map(|c| quoted(c)).collect();
     let call = format!("{}({})", quoted(&wanted.module), columns.join(", "));
-    let (is_in_force, is_watched) = (in_force == Some(&call), watched == Some(&call));
+    let scope = if wanted.within_super_region == Some(true) { WITHIN_SUPER_REGION } else { "" };
+    let scope_in_force = in_force.and_then(|policy| policy.strip_prefix(&call));
+    let (is_in_force, is_watched) = (scope_in_force.is_some(), watched == Some(&call));
+
     let watch = format!("SET RESIDENCY {call} MODE MONITOR");
     match mode {
-        Some(Mode::Enforce) | None if is_in_force => None,
+        Some(Mode::Enforce) | None if scope_in_force == Some(scope) => None,
         // Whoever deletes a PolicyModule does not ask for its policy to be enforced.
         None if is_watched => None,
-        Some(Mode::Enforce) | None => Some(format!("SET RESIDENCY {call} MODE ENFORCE")),
+        Some(Mode::Enforce) | None => Some(format!("SET RESIDENCY {call}{scope} MODE ENFORCE")),
         Some(Mode::Monitor) if is_in_force => Some(format!("DROP RESIDENCY {call}, {watch}")),
         Some(Mode::Monitor) if is_watched => None,
         // Another policy stays in force while this one is tried out beside it.
@@ -266,7 +271,11 @@ mod tests {
     #[test]
     fn a_table_follows_the_policy_of_the_manifest() {
         let done = |mode, in_force, watched| {
-            let wanted = Residency { module: "m".to_owned(), columns: vec!["a".to_owned(), "b".to_owned()] };
+            let wanted = Residency {
+                module: "m".to_owned(),
+                columns: vec!["a".to_owned(), "b".to_owned()],
+                within_super_region: None,
+            };
             change(&wanted, mode, in_force, watched).unwrap_or_default()
         };
         let (this, other) = (r#""m"("a", "b")"#, r#""n"("a")"#);
@@ -283,5 +292,23 @@ mod tests {
         assert_eq!(done(monitor, Some(other), None), watch, "the other one stays in force");
         assert_eq!(done(monitor, Some(other), Some(this)), "");
         assert_eq!(done(monitor, Some(this), None), format!("DROP RESIDENCY {this}, {watch}"));
+    }
+
+    #[test]
+    fn the_scope_of_a_policy_follows_the_manifest() {
+        let done = |within_super_region: Option<bool>, mode: Mode, in_force: &str| {
+            let wanted =
+                Residency { module: "m".to_owned(), columns: vec!["a".to_owned()], within_super_region };
+            change(&wanted, Some(mode), Some(in_force), None).unwrap_or_default()
+        };
+        let (narrow, wide) = (r#""m"("a")"#, r#""m"("a") WITHIN SUPER REGION"#);
+
+        assert_eq!(done(Some(true), Mode::Enforce, wide), "");
+        assert_eq!(done(Some(true), Mode::Enforce, narrow), format!("SET RESIDENCY {wide} MODE ENFORCE"));
+        assert_eq!(done(None, Mode::Enforce, wide), format!("SET RESIDENCY {narrow} MODE ENFORCE"));
+        assert_eq!(
+            done(Some(true), Mode::Monitor, wide),
+            format!("DROP RESIDENCY {narrow}, SET RESIDENCY {narrow} MODE MONITOR")
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! A Database's condition `ResidencyHolds`, from what its ResidencyReports say. It is true only by recent, clean reports.
 
 use crate::durations::seconds;
+use crate::places::confines;
 use crate::status::condition;
 use crds::{
     CONDITION_RESIDENCY_HOLDS, Database, DatabaseStatus, LastReport, Placement, ResidencyReport,
@@ -9,6 +10,7 @@ use crds::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, ResourceExt, api::ListParams};
+use std::collections::BTreeSet;
 
 /// A report still counts for so many seconds after the next one was due.
 const OVERDUE_MAX_S: i64 = 3_600;
@@ -52,16 +54,35 @@ pub fn last<'a>(resource: &'a ResidencyReport, database: &Database) -> Option<&'
     (is_same && last.database == subject(resource, database)).then_some(last)
 }
 
+/// The databases whose rows the manifest confines, by their placement or by super regions.
 fn restricted(database: &Database) -> impl Iterator<Item = &str> {
-    let all = database.spec.databases.iter();
-    all.filter(|logical| logical.placement == Some(Placement::Restricted))
-        .map(|logical| logical.name.as_str())
+    database.spec.databases.iter().filter(|logical| confines(logical)).map(|logical| logical.name.as_str())
 }
 
-/// Whether it is clean, and by the placement that the manifest asks for.
+/// Whether it is clean, and by the borders that the manifest asks for.
 pub fn satisfies(last: &LastReport, database: &Database) -> bool {
-    last.verdict == ResidencyVerdict::Clean
-        && (last.restricted || restricted(database).all(|name| name != last.database))
+    last.verdict == ResidencyVerdict::Clean && why_outdated(last, database).is_none()
+}
+
+/// A report proves nothing about borders that the manifest or SQL has changed since.
+fn why_outdated(last: &LastReport, database: &Database) -> Option<&'static str> {
+    let logical = database.spec.databases.iter().find(|logical| logical.name == last.database);
+    if !last.restricted && logical.is_some_and(|logical| logical.placement == Some(Placement::Restricted)) {
+        return Some("it was not restricted yet");
+    }
+
+    let reported = member_sets(last.super_regions.iter());
+    let in_force = database.status.iter().flat_map(|status| &status.super_regions);
+    let in_force = member_sets(in_force.filter(|it| it.database == last.database).map(|it| &it.regions));
+    let wanted = logical.and_then(|logical| logical.super_regions.as_ref());
+    let wanted = wanted.map(|all| member_sets(all.iter().map(|it| &it.regions)));
+
+    let is_same = reported == in_force && wanted.is_none_or(|wanted| wanted == reported);
+    (!is_same).then_some("its super regions were not those of the manifest and the status")
+}
+
+fn member_sets<'a>(super_regions: impl Iterator<Item = &'a Vec<String>>) -> BTreeSet<BTreeSet<&'a String>> {
+    super_regions.map(|members| members.iter().collect()).collect()
 }
 
 /// A status with the condition as it is now. A Database with neither a restricted database nor a ResidencyReport does not have it.
@@ -169,9 +190,11 @@ fn weigh<'a>(
         }
         (ResidencyVerdict::Leaving, _) => (Doubt::RowsLeaving, format!("leaving at {at}. {gravest}")),
         (ResidencyVerdict::Incomplete, _) => (Doubt::Incomplete, format!("incomplete at {at}. {gravest}")),
-        _ if !satisfies(last, database) => (Doubt::Outdated, format!("at {at} it was not restricted yet")),
-        _ if is_old => (Doubt::Outdated, format!("the last one is of {at}, and {SEE}")),
-        _ => return Ok(last),
+        _ => match why_outdated(last, database) {
+            Some(why) => (Doubt::Outdated, format!("at {at} {why}")),
+            None if is_old => (Doubt::Outdated, format!("the last one is of {at}, and {SEE}")),
+            None => return Ok(last),
+        },
     })
 }
 
@@ -273,5 +296,23 @@ pub mod tests {
         both.spec.databases.pop();
         both.spec.paused = true;
         assert_eq!(said(&both, &clean, 0), "Unknown Paused");
+    }
+
+    #[test]
+    fn a_report_from_before_a_border_was_narrowed_is_outdated() {
+        let shop = |wanted: &Value, in_force: &Value| {
+            let mut shop = database("Default", "Default");
+            shop.spec.databases[0].super_regions = from_value(wanted.clone()).unwrap();
+            shop.status = from_value(json!({ "superRegions": in_force })).unwrap();
+            shop
+        };
+        let eu = |members: &[&str]| json!([{ "database": "app", "name": "eu", "regions": members }]);
+        let (wide, narrow) = (eu(&["uk", "de"]), eu(&["de"]));
+        let reports = [resource(&json!({ "superRegions": [["de", "uk"]] }))];
+
+        assert_eq!(said(&shop(&wide, &wide), &[], 0), "Unknown NotScheduled");
+        assert_eq!(said(&shop(&wide, &wide), &reports, 0), "True Clean");
+        assert_eq!(said(&shop(&narrow, &wide), &reports, 0), "Unknown Outdated");
+        assert_eq!(said(&shop(&Value::Null, &narrow), &reports, 0), "Unknown Outdated", "narrowed in SQL");
     }
 }

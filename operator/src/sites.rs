@@ -1,8 +1,8 @@
 //! The Secrets and volumes of backup locations, as files in the routers' pods. A region's routers get those of their own sites
-//! alone, so no other region can read its bucket or decrypt its backups.
+//! alone, so no other region can read its bucket or decrypt its backups. The members of a super region may share a site.
 
 use crate::names::Names;
-use crds::{BackupLocation, SecretKey, Site, SiteVolume};
+use crds::{BackupLocation, SecretKey, Site, SiteVolume, SuperRegionStatus};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PodSpec, Volume};
 use kube::{Api, Client, api::ListParams};
 use serde_json::{Value, json};
@@ -30,8 +30,26 @@ pub fn secrets(site: &Site) -> impl Iterator<Item = &SecretKey> {
     [&site.credentials, &site.ca, &site.encryption_key].into_iter().flatten()
 }
 
+/// The regions whose routers serve a site. `None`: all regions do.
+pub fn regions(site: &Site) -> Option<&[String]> {
+    match &site.super_region {
+        Some(super_region) => Some(super_region.regions.as_slice()),
+        None => site.region.as_ref().map(std::slice::from_ref),
+    }
+}
+
 pub fn is_reached_from(site: &Site, region: &str) -> bool {
-    site.region.as_deref().is_none_or(|own| own == region)
+    regions(site).is_none_or(|all| all.iter().any(|own| own == region))
+}
+
+/// Takes a super region's site away from regions that are not its members now, so that no region gets the keys before its joining is
+/// approved. A site keeps its regions while no such super region exists, as before a restore.
+pub fn keep_to_members(sites: &mut [Site], in_force: &[SuperRegionStatus]) {
+    for served in sites.iter_mut().filter_map(|site| site.super_region.as_mut()) {
+        for found in in_force.iter().filter(|found| found.name == served.name) {
+            served.regions.retain(|region| found.regions.contains(region));
+        }
+    }
 }
 
 /// A volume of a pod, and its entry in the container.
@@ -145,5 +163,21 @@ mod tests {
         assert_eq!(paths, ["/backup/secrets/keys", "/backup/secrets/rest", "/backup/volumes/us"]);
         assert_eq!(secrets(&sites[1]).map(file).collect::<Vec<_>>(), ["/backup/secrets/keys/us"]);
         assert_eq!(url(&sites[1]), "file:///backup/volumes/us/a/b");
+    }
+
+    #[test]
+    fn only_current_members_get_the_files_of_a_super_region() {
+        let mounted = |in_force: Value| {
+            let site = json!({ "superRegion": { "name": "eu", "regions": ["de", "uk"] }, "volume": { "claimName": "eu" } });
+            let mut sites: Vec<Site> = serde_json::from_value(json!([site])).unwrap();
+            keep_to_members(&mut sites, &serde_json::from_value::<Vec<SuperRegionStatus>>(in_force).unwrap());
+            ["de", "uk", "us"].map(|region| mounts(&sites, region).len())
+        };
+        let one =
+            |name: &str, member: &str| json!([{ "database": "app", "name": name, "regions": [member] }]);
+
+        assert_eq!(mounted(one("america", "us")), [1, 1, 0]);
+        assert_eq!(mounted(one("eu", "de")), [1, 0, 0]);
+        assert_eq!(mounted(one("eu", "fr")), [0, 0, 0]);
     }
 }

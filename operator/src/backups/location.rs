@@ -3,6 +3,7 @@
 use super::kind::{Kind, Outcome, without_job};
 use crate::backup_sql::{Session, With, location_name, not_now};
 use crate::error::{OperatorError, Problem};
+use crate::layout::{self, Regions, values_clause};
 use crate::names::LABEL_REGION;
 use crate::sql::{SqlProblem, literal, quoted};
 use crate::{observe, sites};
@@ -32,6 +33,8 @@ impl Kind for BackupLocation {
 #[derive(Debug, PartialEq, Eq)]
 struct Stored {
     region: Option<String>,
+    super_region: Option<String>,
+    members: Regions,
     url: String,
     endpoint: Option<String>,
     bucket_region: Option<String>,
@@ -46,6 +49,8 @@ impl Stored {
     fn wanted(site: &Site) -> Stored {
         Stored {
             region: site.region.clone(),
+            super_region: site.super_region.as_ref().map(|it| it.name.clone()),
+            members: site.super_region.iter().flat_map(|it| it.regions.clone()).collect(),
             url: sites::url(site),
             endpoint: site.endpoint.clone(),
             bucket_region: site.bucket_region.clone(),
@@ -60,6 +65,9 @@ impl Stored {
     fn found(row: &Row) -> Result<Stored, tokio_postgres::Error> {
         Ok(Stored {
             region: row.try_get("region")?,
+            // Releases before 0.10 lack these two columns.
+            super_region: row.try_get::<_, String>("super_region").ok(),
+            members: row.try_get::<_, Vec<String>>("members").unwrap_or_default().into_iter().collect(),
             url: row.try_get("url")?,
             endpoint: row.try_get("endpoint")?,
             bucket_region: row.try_get("bucket_region")?,
@@ -71,8 +79,22 @@ impl Stored {
         })
     }
 
+    /// The text after FOR, which identifies the site within its location. `None`: it is the default site.
+    fn scope(&self) -> Option<String> {
+        match &self.super_region {
+            Some(name) => Some(format!("SUPER REGION {}", quoted(name))),
+            None => self.region.as_ref().map(|name| format!("REGION {}", quoted(name))),
+        }
+    }
+
     fn create(&self, name: &str) -> String {
-        let region = self.region.as_ref().map(|it| format!(" FOR REGION {}", quoted(it))).unwrap_or_default();
+        let scope = match self.scope() {
+            Some(scope) if self.super_region.is_some() => {
+                format!(" FOR {scope} {}", values_clause(&self.members))
+            }
+            Some(scope) => format!(" FOR {scope}"),
+            None => String::new(),
+        };
         let with = With::default()
             .text("endpoint", self.endpoint.as_deref())
             .text("bucket_region", self.bucket_region.as_deref())
@@ -82,26 +104,32 @@ impl Stored {
             .text("ca_file", self.ca_file.as_deref())
             .text("key_file", self.key_file.as_deref())
             .clause();
-        format!("CREATE OR REPLACE BACKUP LOCATION {}{region} AT {}{with}", quoted(name), literal(&self.url))
+        format!("CREATE OR REPLACE BACKUP LOCATION {}{scope} AT {}{with}", quoted(name), literal(&self.url))
     }
 
     fn remove(&self, name: &str) -> String {
-        let site =
-            self.region.as_ref().map_or_else(|| "DEFAULT".to_owned(), |it| format!("REGION {}", quoted(it)));
+        let site = self.scope().unwrap_or_else(|| "DEFAULT".to_owned());
         format!("DROP BACKUP LOCATION IF EXISTS {} FOR {site}", quoted(name))
     }
 }
 
 /// New sites come first, so that a schedule never lacks its location.
 fn changes(name: &str, sites: &[Site], found: &[Stored]) -> Vec<String> {
-    let new = sites.iter().map(Stored::wanted).filter(|site| !found.contains(site));
-    let surplus = found.iter().filter(|stored| sites.iter().all(|site| site.region != stored.region));
+    let wanted: Vec<Stored> = sites.iter().map(Stored::wanted).collect();
+    let new = wanted.iter().filter(|site| !found.contains(site));
+    let surplus = found.iter().filter(|stored| wanted.iter().all(|site| site.scope() != stored.scope()));
     new.map(|site| site.create(name)).chain(surplus.map(|site| site.remove(name))).collect()
 }
 
 async fn keep(location: &BackupLocation, session: &Session<'_>) -> Result<Outcome, SqlProblem> {
-    let (name, sites) = (location_name(&location.name_any()), &location.spec.sites);
-    let own = own_sites(sites, session);
+    let (name, mut sites) = (location_name(&location.name_any()), location.spec.sites.clone());
+    let in_force = layout::super_regions(session.admin).await.map_err(not_now)?;
+    sites::keep_to_members(&mut sites, &in_force);
+    if sites.iter().filter_map(sites::regions).any(<[String]>::is_empty) {
+        return Ok(members_awaited());
+    }
+
+    let own = own_sites(&sites, session);
     for site in &own {
         if let Some(problem) = lack(site, session).await.map_err(OperatorError::from)? {
             return Ok(Outcome::Refused(problem));
@@ -119,7 +147,7 @@ async fn keep(location: &BackupLocation, session: &Session<'_>) -> Result<Outcom
     let rows = session.admin.query(sql, &[&name]).await.map_err(not_now)?;
     let found: Vec<Stored> = rows.iter().map(Stored::found).collect::<Result<_, _>>().map_err(not_now)?;
 
-    let changes = changes(&name, sites, &found);
+    let changes = changes(&name, &sites, &found);
     if !changes.is_empty() && !session.charge.converges() {
         return Ok(Outcome::awaits_steward());
     }
@@ -132,23 +160,31 @@ async fn keep(location: &BackupLocation, session: &Session<'_>) -> Result<Outcom
             Err(error) => refusal = refusal.or(Some(Outcome::of_error(&error))),
         }
     }
-    Ok(refusal.unwrap_or_else(|| Outcome::Kept(format!("backup location {name}"))))
+    Ok(match refusal {
+        Some(refusal) => refusal,
+        None if sites != location.spec.sites => members_awaited(),
+        None => Outcome::Kept(format!("backup location {name}")),
+    })
+}
+
+fn members_awaited() -> Outcome {
+    let message = "a site names a region that is not a member of its super region: see status.superRegions and status.plans of the Database";
+    Outcome::Waits(Problem { reason: "NotAMember", message: message.to_owned() })
 }
 
 /// Leaves out the sites of other Kubernetes clusters, whose Secrets and routers are there.
 fn own_sites<'s>(sites: &'s [Site], session: &Session<'_>) -> Vec<&'s Site> {
-    let is_elsewhere = |site: &Site| {
-        let mut regions = session.spec.regions.iter();
-        regions.any(|region| site.region.as_ref() == Some(&region.name) && !session.charge.runs(region))
+    let is_elsewhere = |name: &String| {
+        session.spec.regions.iter().any(|region| region.name == *name && !session.charge.runs(region))
     };
-    sites.iter().filter(|site| !is_elsewhere(site)).collect()
+    sites.iter().filter(|site| sites::regions(site).is_none_or(|all| !all.iter().all(is_elsewhere))).collect()
 }
 
 /// What a site names that is not there.
 async fn lack(site: &Site, session: &Session<'_>) -> kube::Result<Option<Problem>> {
-    if let Some(region) = &site.region
-        && session.spec.regions.iter().all(|it| it.name != *region)
-    {
+    let regions = sites::regions(site).unwrap_or_default();
+    let unknown = regions.iter().find(|name| session.spec.regions.iter().all(|it| it.name != **name));
+    if let Some(region) = unknown {
         let message =
             format!("region {region} is not among spec.regions of Database {}", session.names.database);
         return Ok(Some(Problem { reason: "RegionMissing", message }));
@@ -185,7 +221,7 @@ fn routers_awaited(site: &Site, routers: &[Pod]) -> Option<Problem> {
         .filter(|pod| reaches(pod) && observe::condition(pod, "Ready") == Some("True"))
         .collect();
 
-    let whose = site.region.as_deref().unwrap_or("the Database");
+    let whose = sites::regions(site).map_or_else(|| "the Database".to_owned(), |all| all.join(", "));
     if ready.is_empty() {
         let message =
             format!("no router of {whose} is ready, and only routers reach a site: see routers.replicas");
@@ -257,6 +293,27 @@ mod tests {
         assert_eq!(
             awaited(&[router("eu", "True", &all), router("eu", "False", &[]), router("us", "True", &[])]),
             None
+        );
+    }
+
+    #[test]
+    fn the_site_of_a_super_region_follows_its_members_and_is_not_the_default_site() {
+        let eu = |members: &[&str]| -> Site {
+            from_value(json!({ "superRegion": { "name": "eu", "regions": members }, "url": "s3://eu" }))
+                .unwrap()
+        };
+        let found = [Stored::wanted(&eu(&["de", "fr", "uk"]))];
+
+        assert!(changes("main", &[eu(&["uk", "fr", "de"])], &found).is_empty());
+        assert_eq!(
+            changes("main", &[eu(&["fr", "de"])], &found),
+            [
+                r#"CREATE OR REPLACE BACKUP LOCATION "main" FOR SUPER REGION "eu" VALUES "de", "fr" AT 's3://eu'"#
+            ]
+        );
+        assert_eq!(
+            changes("main", &sites()[1..], &found)[1],
+            r#"DROP BACKUP LOCATION IF EXISTS "main" FOR SUPER REGION "eu""#
         );
     }
 }

@@ -1,6 +1,7 @@
 //! From what a manifest says and SQL has to the statements between them.
 
-use super::{Found, changes, locality, set_locality, strays, wanted_regions};
+use super::{locality, order, set_locality, strays, wanted_regions};
+use crate::layout::{Change, Layout};
 use crds::{Database, DatabaseSpec, LogicalDatabase, Table};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -18,20 +19,21 @@ fn spec(database: Value) -> DatabaseSpec {
 }
 
 /// What is done to a database that has these regions, by a manifest with these fields.
-fn done(fields: Value, found: &Found) -> String {
+fn done(fields: Value, found: &Layout) -> String {
     let mut database = json!({ "name": "app", "owner": "app" });
     database.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
     let spec = spec(database);
     let database: &LogicalDatabase = &spec.databases[0];
     let wanted = wanted_regions(&spec, database, database.primary_region.as_deref().unwrap());
-    changes(&wanted, database, found).join("; ")
+    let changes = order::steps(&spec, database, &wanted, found, &BTreeMap::new()).concat();
+    changes.iter().map(Change::to_string).collect::<Vec<_>>().join("; ")
 }
 
-fn has(primary: &str, regions: &[&str]) -> Found {
-    Found {
+fn has(primary: &str, regions: &[&str]) -> Layout {
+    Layout {
         primary: Some(primary.to_owned()),
         regions: regions.iter().map(|r| (*r).to_owned()).collect(),
-        ..Found::default()
+        ..Layout::default()
     }
 }
 
@@ -39,14 +41,14 @@ fn has(primary: &str, regions: &[&str]) -> Found {
 fn a_database_gets_the_regions_of_the_manifest() {
     let all = json!({ "primaryRegion": "us" });
     assert_eq!(
-        done(all.clone(), &Found::default()),
+        done(all.clone(), &Layout::default()),
         r#"SET PRIMARY REGION "us"; ADD REGION "eu"; ADD REGION "ap""#
     );
     assert_eq!(done(all.clone(), &has("us", &["us", "eu", "ap"])), "");
     assert_eq!(done(all, &has("eu", &["eu", "us", "ap"])), r#"SET PRIMARY REGION "us""#);
     let restricted = json!({ "primaryRegion": "us", "placement": "Restricted" });
     assert_eq!(
-        done(restricted.clone(), &Found::default()),
+        done(restricted.clone(), &Layout::default()),
         r#"SET PRIMARY REGION "us"; PLACEMENT RESTRICTED; ADD REGION "eu"; ADD REGION "ap""#,
         "no region gets copies that it must not have"
     );
@@ -61,11 +63,11 @@ fn a_database_gets_the_regions_of_the_manifest() {
 
 #[test]
 fn what_is_left_out_is_left_alone_and_what_excludes_each_other_is_never_there_at_once() {
-    let found = Found { restricted: true, ..has("eu", &["eu", "us", "ap"]) };
+    let found = Layout { restricted: true, ..has("eu", &["eu", "us", "ap"]) };
     assert_eq!(done(json!({ "primaryRegion": "eu" }), &found), "");
     let region = json!({ "primaryRegion": "eu", "survive": "Region", "placement": "Default" });
     assert_eq!(done(region.clone(), &found), "PLACEMENT DEFAULT; SURVIVE REGION FAILURE");
-    let found = Found { survives: Some(crds::Survive::Region), ..has("eu", &["eu", "us", "ap"]) };
+    let found = Layout { survives: Some(crds::Survive::Region), ..has("eu", &["eu", "us", "ap"]) };
     assert_eq!(done(region, &found), "");
     let restricted = json!({ "primaryRegion": "eu", "survive": "Zone", "placement": "Restricted" });
     assert_eq!(done(restricted, &found), "SURVIVE ZONE FAILURE; PLACEMENT RESTRICTED");

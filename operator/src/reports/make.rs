@@ -130,6 +130,7 @@ fn describe(report: &Report, resource: &ResidencyReport, database: &Database) ->
         config_map: None,
         database: premises.database.clone(),
         restricted: premises.is_restricted,
+        super_regions: premises.super_regions.iter().map(|it| it.regions.clone()).collect(),
         database_uid: database.uid().unwrap_or_default(),
         generation: resource.metadata.generation.unwrap_or_default(),
         repeats: 0,

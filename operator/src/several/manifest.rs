@@ -60,9 +60,10 @@ pub(super) fn shared(spec: &DatabaseSpec) -> Value {
     let clusters: Vec<_> = spec.clusters.iter().flatten().map(|it| (&it.name, it.is_lost())).collect();
     let shared =
         json!([regions, clusters, spec.replicas, spec.databases, spec.users, spec.schema, spec.hold_upgrade]);
-    match spec.approval {
-        Some(Approval::Manual) => json!([shared, spec.approved_plans]),
-        Some(Approval::Automatic) | None => shared,
+    let has_super_regions = spec.databases.iter().any(|database| database.super_regions.is_some());
+    match spec.approval == Some(Approval::Manual) || has_super_regions {
+        true => json!([shared, spec.approved_plans]),
+        false => shared,
     }
 }
 

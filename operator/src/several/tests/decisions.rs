@@ -504,3 +504,13 @@ fn an_autoscaler_does_not_change_the_manifest_that_clusters_compare() {
     spec.databases[0].primary_region = Some("us".to_owned());
     assert_ne!(manifest::shared(&spec), before);
 }
+
+#[test]
+fn clusters_compare_their_approvals_if_a_database_has_super_regions() {
+    let mut spec = spec();
+    spec.databases[0].super_regions = Some(Vec::new());
+    let before = manifest::shared(&spec);
+
+    spec.approved_plans = Some(vec!["0123456789abcdef".to_owned()]);
+    assert_ne!(manifest::shared(&spec), before);
+}
