@@ -1,4 +1,4 @@
-"""A bank in two regions whose rows may not leave them, its clients, and what a restored copy of it must hold."""
+"""A bank whose rows are confined to regions, its clients, and what a restored copy of it must hold."""
 
 import itertools
 import secrets
@@ -6,7 +6,7 @@ import string
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -27,6 +27,7 @@ CLOCK_OFFSET_S = 0.25
 TRANSFER_PAUSE_S = 0.05
 CHANGE_PAUSE_S = 1.0
 
+DEFINITION = [f'create database {DATABASE} primary region "{REGIONS[0]}" regions "{REGIONS[1]}" placement restricted']
 SCHEMA = [
     "create type kind as enum ('plain', 'gold')",
     """create table accounts (id int, owner text not null, balance int not null, kinds kind[] not null default '{plain,gold}',
@@ -60,10 +61,6 @@ def marker() -> str:
     return "".join(secrets.choice(string.ascii_letters + string.digits) for _ in range(MARKER_CHARS))
 
 
-def home(account: int) -> str:
-    return REGIONS[account % len(REGIONS)]
-
-
 @dataclass
 class Transfer:
     payer: int
@@ -74,30 +71,36 @@ class Transfer:
 
 
 class Bank:
-    def __init__(self, cluster: Cluster, seed: int) -> None:
-        self.cluster, self.random = cluster, Random(seed)
+    def __init__(
+        self, cluster: Cluster, seed: int, regions: Sequence[str] = REGIONS, definition: Sequence[str] = DEFINITION
+    ) -> None:
+        """The statements in `definition` create the database. Each of the `regions` gets accounts and a client."""
+        self.cluster, self.random, self.regions = cluster, Random(seed), regions
         self.ids = itertools.count()
         self.transfers: dict[int, Transfer] = {}
         self.changes = 0
         # Accounts hold the first marker of their region, and so it is in the full backup. Only transfers hold the second.
-        self.markers = {region: (marker(), marker()) for region in REGIONS}
+        self.markers = {region: (marker(), marker()) for region in regions}
 
-        regions = f'primary region "{REGIONS[0]}" regions "{REGIONS[1]}" placement restricted'
         with cluster.connect("app") as client:
-            client.execute(f"create database {DATABASE} {regions}")
-        with cluster.connect(DATABASE, REGIONS[0]) as client:
+            for statement in definition:
+                client.execute(statement)
+        with cluster.connect(DATABASE, regions[0]) as client:
             for statement in SCHEMA:
                 client.execute(statement)
         for region, (owner, _) in self.markers.items():
-            rows = ", ".join(f"({n}, '{owner}', {OPENING_BALANCE})" for n in range(ACCOUNTS) if home(n) == region)
+            rows = ", ".join(f"({n}, '{owner}', {OPENING_BALANCE})" for n in range(ACCOUNTS) if self.home(n) == region)
             with cluster.connect(DATABASE, region) as client:
                 client.execute(f"insert into accounts (id, owner, balance) values {rows}")
+
+    def home(self, account: int) -> str:
+        return self.regions[account % len(self.regions)]
 
     def transfer(self, region: str, client: Client) -> None:
         number, (payer, payee) = next(self.ids), self.random.sample(range(ACCOUNTS), 2)
         transfer = self.transfers[number] = Transfer(payer, payee, self.random.randint(1, 50), time.time())
         updates = (
-            f"update accounts set balance = balance + {amount} where meridian_region = '{home(account)}' and id = {account}"
+            f"update accounts set balance = balance + {amount} where meridian_region = '{self.home(account)}' and id = {account}"
             for account, amount in sorted([(payer, -transfer.amount), (payee, transfer.amount)])
         )
         row = f"{number}, {payer}, {payee}, {transfer.amount}, '{self.markers[region][1]}'"
@@ -119,12 +122,13 @@ class Bank:
                     raise
 
     @contextmanager
-    def open(self) -> Iterator[None]:
-        """A client in each region makes transfers, and one changes the schema."""
+    def open(self, *, changes_schema: bool = True) -> Iterator[None]:
+        """A client in each region makes transfers, and another may change the schema."""
         stop = threading.Event()
-        with ThreadPoolExecutor() as pool:
-            clients = [pool.submit(self.repeat, it, partial(self.transfer, it), TRANSFER_PAUSE_S, stop) for it in REGIONS]
-            clients.append(pool.submit(self.repeat, REGIONS[0], self.change_schema, CHANGE_PAUSE_S, stop))
+        with ThreadPoolExecutor(len(self.regions) + 1) as pool:
+            clients = [pool.submit(self.repeat, it, partial(self.transfer, it), TRANSFER_PAUSE_S, stop) for it in self.regions]
+            if changes_schema:
+                clients.append(pool.submit(self.repeat, self.regions[0], self.change_schema, CHANGE_PAUSE_S, stop))
             try:
                 yield
             finally:

@@ -134,7 +134,7 @@ def await_restorable(cluster: Cluster, database: str, second: int) -> None:
     """The last restorable moment may be that of a backup which is ahead of the log, so the buckets are asked too."""
 
     def is_covered() -> bool:
-        regions = set(cluster.cells.values())
+        regions = {cluster.cells[cell] for cell in cluster.running()}
         return status(cluster, database).seconds().stop > second and all(
             log_reaches(cluster, it, database, second) for it in regions
         )

@@ -1,12 +1,14 @@
 """Searches all that lies in the buckets for the markers of rows."""
 
+from collections.abc import Mapping, Sequence
+
 from cluster import Failure
 
 from .location import Site
 from .unpack import unpack
 
-# Each region's markers.
-Markers = dict[str, tuple[str, str]]
+# The markers that belong in each site.
+Markers = Mapping[str, Sequence[str]]
 # For each marker that was found, the name of an object that holds it.
 Found = dict[str, str]
 

@@ -73,6 +73,7 @@ STRESS = [
     "super_region_leaks::audit_rows_stay_inside_under_placement_restricted",
     "super_region_leaks::exchanges_and_spills_stay_inside_under_placement_restricted",
     "super_region_leaks::foreign_keys_stay_inside_under_placement_restricted",
+    "super_region_leaks::rows_stay_inside_under_placement_restricted",
     "triggers::a_counting_trigger_stays_right_while_cells_and_routers_die",
 ]
 

@@ -1,0 +1,1 @@
+"""Tests of super regions on real processes."""
