@@ -153,7 +153,10 @@ impl Serving<'_> {
         let keys = self.keys(event.width(link)).await?;
         let changes = Changes::of_enabled(&scope.links, &link.child.codec.table)?;
         let mut effects = Effects { changes, arrivals: None, fired: None };
-        children::act_in(scope, link, domicile, event, &keys.sent, &mut effects).await?;
+        // The child may have no part in the domicile where its parent's keys are parked.
+        if link.child.domiciles().contains(&domicile) {
+            children::act_in(scope, link, domicile, event, &keys.sent, &mut effects).await?;
+        }
         regions::act(scope, link, event, &keys.parked, &mut effects).await?;
         let mut changes = effects.changes;
 
