@@ -6,6 +6,8 @@ use crate::sql::{refused, rows, run};
 use tokio_postgres::Client;
 
 const MEMBER_LEAVES: &str = r#"alter database shop alter super region old_world values "eu-west""#;
+const SORT: &str = "set local meridian.query_memory = '1MB'; select count(x) from \
+    (select repeat('x', 100) || g || (select max(v) from member) x from generate_series(1, 20000) g order by 1 offset 1) s";
 const SCHEMA: &str = r#"
     create table home (v text primary key);
     create table member (v text) locality regional by table in "ap-south";
@@ -36,6 +38,7 @@ async fn copies_stay_within_the_super_region_under_both_placements() {
     run(&eu.0, SCHEMA).await;
     the_clause_of_a_policy_is_shown(&eu.0).await;
     a_tenant_is_named_only_to_members(&eu.0).await;
+    a_cascade_passes_from_one_member_to_another(&Hearing::at(&demo, 1, "shop").await.0).await;
 
     for placement in ["default", "restricted"] {
         run(&eu.0, &format!("alter database shop placement {placement}")).await;
@@ -46,6 +49,7 @@ async fn copies_stay_within_the_super_region_under_both_placements() {
         only_members_spill_and_keep_statistics(&eu.0, &us.0).await;
     }
 
+    let before = rows(&eu.0, "select now()::text").await;
     run(&eu.0, "drop table child; create materialized view kept as table member").await;
     refused(&eu.0, MEMBER_LEAVES, "42P16", r#"view "kept" would store rows of table "member""#).await;
     run(&eu.0, "drop materialized view kept").await;
@@ -53,6 +57,8 @@ async fn copies_stay_within_the_super_region_under_both_placements() {
     assert_eq!(common_values(&eu.0).await, "NULL");
     let copy = with_command("insert into home values ('late')", "update member set v = v");
     refused(&us.0, &copy, "42501", "outside of the super region").await;
+    let of_past = format!("begin as of system time '{before}'; {SORT}");
+    refused(&eu.0, &of_past, "53200", "must not be written to a disk").await;
 }
 
 /// A statement whose triggers run `command`.
@@ -100,6 +106,17 @@ async fn a_tenant_is_named_only_to_members(eu: &Client) {
     assert_eq!(rows(eu, regions).await, "ap-south eu-west");
 }
 
+async fn a_cascade_passes_from_one_member_to_another(us: &Client) {
+    let tables = r#"create table a (id int primary key);
+        create table b (id int primary key references a on delete cascade) locality regional by table in "ap-south";
+        create table c (id int primary key references b on delete cascade)"#;
+    run(us, tables).await;
+    run(us, "insert into a values (1); insert into b values (1); insert into c values (1)").await;
+    run(us, "delete from a").await;
+    assert_eq!(rows(us, "select count(*) from c").await, "0");
+    run(us, "drop table a, b, c").await;
+}
+
 async fn triggers_write_to_members(us: &Client) {
     let fire = |command: &str| with_command(command, "update member set v = v");
     run(us, &fire("insert into home values (gen_random_uuid()); notify members")).await;
@@ -140,10 +157,8 @@ async fn views_and_new_tables_take_rows_of_members(eu: &Hearing, us: &Hearing) {
 }
 
 async fn only_members_spill_and_keep_statistics(eu: &Client, us: &Client) {
-    let sort = "set local meridian.query_memory = '1MB'; select count(x) from \
-        (select repeat('x', 100) || g || (select max(v) from member) x from generate_series(1, 20000) g order by 1 offset 1) s";
-    run(eu, sort).await;
-    refused(us, sort, "53200", r#"must not be written to a disk in region "us-east""#).await;
+    run(eu, SORT).await;
+    refused(us, SORT, "53200", r#"must not be written to a disk in region "us-east""#).await;
 
     run(us, "analyze member").await;
     assert_eq!(common_values(eu).await, "{secret}");

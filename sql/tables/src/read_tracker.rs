@@ -16,6 +16,7 @@ use crate::origin::Confinement;
 use crate::reads::{Reads, SharedReads};
 use crate::residency::{self, Leak, Rule};
 use crate::session_catalog::SessionCatalog;
+use catalog::DatabaseDescriptor;
 use catalog::view::FillSources;
 use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock, Weak};
@@ -29,11 +30,15 @@ impl Reads {
         rules: &[Rule],
     ) -> Option<Leak> {
         self.tables.iter().find_map(|((_, domicile), table)| {
-            let rule = match catalog.snapshot.database_by_id(table.database_id) {
-                Some(database) => residency::rule_against(database, table, *domicile, region)?,
-                None => Rule::Placement,
+            let against = |database: &Arc<DatabaseDescriptor>| {
+                residency::rule_against(database, table, *domicile, region)
             };
-            rules.contains(&rule).then(|| Leak::of_table(table, region, rule))
+            let own =
+                catalog.snapshot.database_by_id(table.database_id).map_or(Some(Rule::Placement), against);
+            let present = catalog.snapshot.superseded.databases.get(&table.database_id).and_then(against);
+
+            let rule = own.into_iter().chain(present).find(|rule| rules.contains(rule))?;
+            Some(Leak::of_table(table, region, rule))
         })
     }
 

@@ -77,6 +77,7 @@ pub fn has_policy(table: &TableDescriptor) -> bool {
 /// Whether values that the statements of a database name may have to stay in their region. In doubt they do.
 pub fn may_confine(catalog: &CatalogSnapshot, database_id: u32) -> bool {
     catalog.database_by_id(database_id).is_none_or(|database| database.confines_any())
+        || catalog.superseded.databases.contains_key(&database_id)
         || !catalog.covers(&crate::snapshot::Lack::Outline(database_id))
         || catalog.loaded_modules().any(|(_, module)| module.descriptor.database_id == database_id)
 }

@@ -61,8 +61,10 @@ impl CatalogSnapshot {
         let owners: Vec<_> = gone.filter_map(|e| Some((e.id, self.guarded(e.id)?.owner))).collect();
         let views =
             owners.iter().map(|(id, _)| *id).filter(|id| self.loaded(*id).and_then(plain_view).is_some());
+        let bordered = present.databases().filter(|(_, database)| !database.super_regions.is_empty());
+        let databases = bordered.map(|(id, database)| (id, Arc::clone(database))).collect();
         self.superseded =
-            Arc::new(Superseded { view_ids: views.collect(), ..self.changed_routines(present) });
+            Arc::new(Superseded { view_ids: views.collect(), databases, ..self.changed_routines(present) });
 
         for (id, owner) in owners {
             self.set_acl(id, Acl::initial(owner, 0));

@@ -1,6 +1,6 @@
 //! The definitions in a catalog of the past that must no longer decide what a role sees. `rights::past` finds them.
 
-use catalog::RoutineDescriptor;
+use catalog::{DatabaseDescriptor, RoutineDescriptor};
 use planner::RoutineRef;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,6 +13,8 @@ pub struct Superseded {
     pub unnamed_routine_ids: BTreeSet<u32>,
     /// The views that were dropped or redefined.
     pub view_ids: BTreeSet<u32>,
+    /// The present descriptors of the databases with super regions, whose borders also hold for earlier versions of rows.
+    pub databases: BTreeMap<u32, Arc<DatabaseDescriptor>>,
 }
 
 impl Superseded {
