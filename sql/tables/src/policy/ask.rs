@@ -359,7 +359,9 @@ pub fn check_travel(
     let names = [source, destination].into_iter().chain(columns.iter().map(String::as_str));
     let policy = [Datum::Oid(module), Datum::Bool(border == Border::SuperRegion)];
     let arguments: Vec<Datum> = policy.into_iter().chain(names.map(Datum::text)).collect();
-    let refused = |e| SqlError::from(e).with_hint(read_there_hint(source));
+    let members =
+        if border == Border::SuperRegion { " Any member of its super region will also do." } else { "" };
+    let refused = |e| SqlError::from(e).with_hint(format!("{}{members}", read_there_hint(source)));
     session.catalog_function(TRAVEL, &arguments).map_err(refused)?;
     Ok(())
 }
