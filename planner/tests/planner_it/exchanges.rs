@@ -247,7 +247,7 @@ fn answers_and_requests_read_back_and_are_refused_when_cut_off() {
 #[test]
 fn a_shuffle_stays_within_the_super_region() {
     // The rows of both regions meet in "eu".
-    let sql = "select count(*) from r x full join r y on x.v = y.v";
+    let sql = "select count(*) from t full join u on t.c + 1 = u.a + 1";
     let of = |members: &[&str]| with_super_region(members).map(|own| methods(sql, Exchanges::Shuffle, &own));
     assert_eq!(of(&["eu", "us"]), ["shuffle", "shuffle"]);
     assert_eq!(of(&["us"]), ["", ""]);
