@@ -93,7 +93,7 @@ async fn under_writes(client: &Client, change: impl Future<Output = ()>) {
 
     let (count, ()) = tokio::join!(write, change);
     let mut ids: Vec<usize> =
-        client.lines("SELECT id FROM t").await.iter().map(|id| id.parse().unwrap()).collect();
+        client.lines("SELECT id FROM t LIMIT 1000").await.iter().map(|id| id.parse().unwrap()).collect();
     ids.sort_unstable();
     assert_eq!(ids, Vec::from_iter(0..count));
 }
