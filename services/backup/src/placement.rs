@@ -103,11 +103,9 @@ pub fn site_for_past<'a>(
     }
 }
 
-/// Whether a change of super regions has put a site that was chosen earlier outside the border of a domicile.
+/// Whether a site that was chosen earlier is outside the present border of a domicile.
 pub fn is_displaced(site: &Site, then: &DomicileDescriptor, now: &DomicileDescriptor) -> bool {
-    (then.spans_super_region() || now.spans_super_region())
-        && now.hides_keys
-        && site_for_past(std::slice::from_ref(site), then, now).is_err()
+    now.hides_keys && site_for_past(std::slice::from_ref(site), then, now).is_err()
 }
 
 #[cfg(test)]

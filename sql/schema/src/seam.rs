@@ -103,7 +103,7 @@ pub trait Backups: Send + Sync {
     /// Warns of the effects that a schema change has on backup schedules. `before` is the catalog without that change.
     ///
     /// # Errors
-    /// The system domicile cannot be read.
+    /// The system domicile cannot be read. 55000: the backup sites do not allow the change, so it must not commit.
     fn warnings<'a>(
         &'a self,
         before: &'a CatalogSnapshot,

@@ -394,6 +394,10 @@ impl<'a> Writing<'a> {
 
         let writer = LayerWriter::new(&self.series, domicile, window);
         let turn = self.turn().await;
+        if self.takes_turns {
+            Box::pin(self.check_border(domicile)).await?;
+        }
+
         let mut sink = Sink { writing: self, domicile, writer, position, position_key, turn };
         let hindered = Hindered::default();
         let holds_log = self.step.is_current && window.is_copy();
@@ -417,18 +421,34 @@ impl<'a> Writing<'a> {
         Ok(position.layers)
     }
 
-    /// Returns an error once a new border forbids this site, so that a long backup does not go on sending rows there.
+    /// # Errors
+    /// 55000: since the step was planned, a database with super regions has put this site outside the domicile's border.
+    async fn check_border(&self, domicile: DomicileId) -> SqlResult<()> {
+        let row = records::get::<DomicileDescriptor>(&self.cx.db, domicile_row(domicile)).await?;
+        let Some(now) = row else { return Ok(()) };
+        if !is_displaced(self.site, self.history.domiciles().get(&domicile).unwrap_or(&now), &now) {
+            return Ok(());
+        }
+
+        let databases = Box::pin(schema::domiciles::databases(&self.cx.db)).await?;
+        if databases.iter().any(|own| own.domiciles().contains(&domicile) && !own.super_regions.is_empty()) {
+            let site = site_name(self.site);
+            return Err(not_now(format!(
+                "{site} is outside the new border of {}; start the backup again",
+                now.name
+            )));
+        }
+        Ok(())
+    }
+
+    /// Repeats `check_border`, so that a long backup does not go on sending rows across a new border.
     async fn until_displaced(&self, domicile: DomicileId) -> SqlError {
         loop {
             sleep(BORDER_CHECK_EVERY).await;
-            let row = records::get::<DomicileDescriptor>(&self.cx.db, domicile_row(domicile)).await;
-            let Ok(Some(now)) = row else { continue };
-            if is_displaced(self.site, self.history.domiciles().get(&domicile).unwrap_or(&now), &now) {
-                let site = site_name(self.site);
-                return not_now(format!(
-                    "{site} is outside the new border of {}; start the backup again",
-                    now.name
-                ));
+            if let Err(error) = self.check_border(domicile).await
+                && !error.is_transient()
+            {
+                return error;
             }
         }
     }
