@@ -653,8 +653,12 @@ impl Place {
             let shard = table.shard(&key);
             let entry = shard.entries.get(&key)?;
             let want = entry.queue.get(&asker.sequence)?.want;
+
+            // An index build ingests without a transaction, and the holder may in turn wait for that job. Routers find this
+            // deadlock if the wait has an id that belongs to no session.
+            let waiter = asker.txn.or_else(|| matches!(want, Want::Lock(_)).then(TxnId::default))?;
             Some(runtime::watch::LockWait {
-                waiter: bytes(asker.txn?),
+                waiter: bytes(waiter),
                 holders: entry.blockers(asker, want).take(count_max).map(|h| bytes(h.txn_id)).collect(),
                 table_id: kv::key::split_prefix(&key).ok()?.1,
                 strength: match want {
@@ -752,6 +756,19 @@ mod tests {
     fn wait(table: &Arc<LockTable>, asker: Asker) -> Place {
         let conflict = table.conflict(&key(), asker, WRITE).expect("locked");
         table.enqueue(&conflict, asker, WRITE).unwrap()
+    }
+
+    #[test]
+    fn the_wait_of_a_write_without_a_transaction_is_reported() {
+        let table = Arc::new(LockTable::default());
+        let entry = Key::from(kv::key::index_prefix(kv::DomicileId(16), 100, 2));
+        table.acquired(&entry, holder(1, false));
+
+        let ingest = Asker { sequence: 2, txn: None };
+        let conflict = table.conflict(&entry, ingest, WRITE).expect("locked");
+        let place = table.enqueue(&conflict, ingest, WRITE).unwrap();
+        let shown = place.describer(1)().expect("the wait is reported");
+        assert_eq!((shown.table_id, shown.holders.len(), shown.waiter.len()), (100, 1, 16));
     }
 
     #[test]
