@@ -5,7 +5,7 @@ use crate::error::{ControlError, ControlResult};
 use crate::registry;
 use crate::view::View;
 use catalog::{ClusterVersion, Feature};
-use cell::placement::CellState;
+use cell::placement::{CellState, Standing};
 use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 use std::collections::BTreeMap;
 use txn::Db;
@@ -58,7 +58,15 @@ pub(crate) fn new_goal(view: &View) -> Option<SurvivalGoal> {
     }
 
     let goal = wanted(&goals, &view.cells);
-    (has? != goal).then_some(goal)
+    let must_wait =
+        has? == SurvivalGoal::Zone && goal == SurvivalGoal::Region && !can_place_five(&view.cells);
+    (has? != goal && !must_wait).then_some(goal)
+}
+
+/// Whether live cells can take all five voters. Otherwise the catalog might stop at four, with two in a region that it then needs.
+fn can_place_five(cells: &[CellState]) -> bool {
+    let live: Vec<CellState> = cells.iter().filter(|cell| cell.standing == Standing::Live).cloned().collect();
+    wanted(&[SurvivalGoal::Region], &live) == SurvivalGoal::Region
 }
 
 /// Five or six voters survive a region only if none holds more than two. A database that must survive one never loses that for a
@@ -84,7 +92,6 @@ fn wanted(goals: &[SurvivalGoal], cells: &[CellState]) -> SurvivalGoal {
 mod tests {
     use super::*;
     use SurvivalGoal::{Region, Zone, ZoneAndNode};
-    use cell::placement::Standing;
 
     fn cells(regions: &str) -> Vec<CellState> {
         let cell = |(store, region): (u64, char)| CellState {
@@ -111,5 +118,13 @@ mod tests {
         assert_eq!(wanted(&[Zone, Region], &cells("aaabbbccc")), Region);
         assert_eq!(wanted(&[Region], &cells("aabbc")), Region);
         assert_eq!(wanted(&[Region], &cells("aaabc")), Zone);
+    }
+
+    #[test]
+    fn the_catalog_does_not_grow_while_one_of_five_cells_is_silent() {
+        let mut all = cells("aabbc");
+        assert!(can_place_five(&all));
+        all[3].standing = Standing::Waiting;
+        assert!(!can_place_five(&all));
     }
 }

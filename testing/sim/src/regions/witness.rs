@@ -48,6 +48,7 @@ impl Story {
         drop(timeout(TURMOIL, self.keep_splitting(rng)).await);
         act.set(Phase::Peace);
         self.await_writes("after the turmoil").await?;
+        self.await_five_catalog_voters().await?;
         self.eventually("not every range has its witness", async || self.check_witnesses()).await?;
 
         self.lose_region(AWAY);
