@@ -8,8 +8,9 @@ use prost::Message;
 use tables::error::SqlResult;
 use txn::{Db, TxnError};
 
-/// The first of several regions is the rows' home, where a pass is cheapest. The others leave a free errand to it for this long.
-const HEAD_START_NS: u64 = 2_000_000_000;
+/// The first of several regions is the rows' home, where a pass is cheapest. The others leave a free errand to it for this long,
+/// which exceeds the interval at which an idle router looks for errands.
+const HEAD_START_NS: u64 = 4_000_000_000;
 
 /// Returns the key and the row of an errand for the routers of `regions`. Several regions share one row, so its claim keeps them from
 /// working at the same time, and one continues where another has died.
