@@ -123,7 +123,7 @@ impl FragmentSender for Sender {
             if answer.outbox != 0 {
                 tokio::spawn(keep(txn.task_cells().cell(domicile, store), answer.outbox, done.clone()));
             }
-            let cell = if region.is_empty() { store.to_string() } else { format!("{store} in {region}") };
+            let cell = cell_name(&txn, store, &region);
             let outbox = Claim { domicile, store, outbox: answer.outbox, partition: 0, pages: 0 };
             Ok(Some(Sent { answer, cell, outbox, kept: done.drop_guard() }))
         });
@@ -134,6 +134,18 @@ impl FragmentSender for Sender {
     fn give_up(&self) {
         self.has_given_up.store(true, Relaxed);
     }
+}
+
+/// Names the cell that has run a fragment. It is outside the fragment's `home` if it stands in for that region.
+fn cell_name(txn: &Transaction, store: StoreId, home: &str) -> String {
+    if home.is_empty() {
+        return store.to_string();
+    }
+    let db = txn.db();
+    let transport = db.sender().transport().filter(|transport| transport.is_outside(store, home));
+    let cells = transport.map(|transport| transport.cells()).unwrap_or_default();
+    let region = cells.iter().find(|cell| cell.store_id == store.0).map_or(home, |cell| cell.region.as_str());
+    format!("{store} in {region}")
 }
 
 /// A fragment that has met a newer value moves the transaction on, which voids the answers of those that ran beside it.
