@@ -54,7 +54,7 @@ pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
 pub use ddl::truncate::tables_of as truncated_tables;
 pub use ddl::wishes::{checked_class, checked_copies};
-pub use ddl::{check_by_row, check_key_confinement, column_position};
+pub use ddl::{check_by_row, check_key_confinement, column_position, settle_unique_keys};
 pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;
 pub use editor::look_ahead;
