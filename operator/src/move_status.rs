@@ -1,4 +1,4 @@
-//! What the status says of reshards, super regions and plans. Pure.
+//! Computes the status of reshards, super regions and plans, without I/O.
 
 use crate::approval::{Approvals, is_statement};
 use crate::cell_moves::{AWAIT_APPROVAL, awaiting};

@@ -25,7 +25,7 @@ const LOG: &str = "info,cell=debug,control=debug,txn=debug,tables=debug,schema=d
 /// Until ranges have split, a job has ended, copies have come.
 pub const WAIT: Duration = Duration::from_secs(60);
 
-/// What is written into the rows of one region.
+/// The marker values that are written into the rows of one region.
 pub struct Markers {
     pub region: &'static str,
     pub all: Vec<String>,

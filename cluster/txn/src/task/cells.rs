@@ -18,7 +18,7 @@ const FETCH_TIMEOUT_MS: u64 = 10_000;
 pub struct TaskCells(pub(crate) Arc<Coordinator>);
 
 impl TaskCells {
-    /// Those at the home of a domicile that are thought to be up, or the cells of its super region that stand in for a lost home.
+    /// Returns the cells in a domicile's home region that are thought to be up. If the home is lost, other members' cells stand in.
     pub async fn at_home(&self, domicile: DomicileId) -> Vec<StoreId> {
         self.0.services.sender.task_cells(domicile).await
     }

@@ -72,8 +72,8 @@ pub fn unmatched_names(
     Ok(columns.chain(regions).collect())
 }
 
-/// What the settings of a residency module name, and none of the tables that use it has, nor the database: a sentence for each.
-/// Then come those of `denied_replicas`. Blocks the thread for up to 200 ms.
+/// Returns a warning for each name in a residency module's settings that neither its tables nor the database has.
+/// The warnings of `denied_replicas` follow. Blocks the thread for up to 200 ms.
 ///
 /// # Errors
 /// It could not be loaded here.

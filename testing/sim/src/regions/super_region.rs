@@ -38,7 +38,7 @@ const AUDIT_EVERY: u32 = 4;
 /// Runs one seed on cells in these regions.
 ///
 /// # Errors
-/// What was wrong.
+/// Returns the first check of the simulation that failed.
 pub fn run(seed: u64, regions: &'static [&'static str]) -> Result<Report, Failure> {
     let cells = Cells { regions, lost_after: LOST_AFTER, collect_after: Duration::from_secs(3_600) };
     Story::play(seed, cells, OUTSIDER, async |story, act, rng| story.tell_of_super_region(act, rng).await)
