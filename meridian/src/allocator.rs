@@ -6,8 +6,10 @@
 
 #![allow(unsafe_code)]
 
+mod mapped;
+
 use libmimalloc_sys::{mi_collect, mi_option_set_default, mi_option_t};
-use mimalloc::MiMalloc;
+use mapped::MappingAllocator;
 use runtime::heap;
 use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::c_long;
@@ -16,6 +18,10 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 #[global_allocator]
 static ALLOCATOR: Counted = Counted;
+static BLOCKS: MappingAllocator = MappingAllocator::new();
+
+/// A process with a smaller budget cannot spare what huge pages and mimalloc's large pages waste.
+pub const AMPLE_BYTES_MIN: u64 = 2 << 30;
 
 /// `mi_option_purge_delay` of mimalloc.h, which the bindings do not name.
 const PURGE_DELAY: mi_option_t = 15;
@@ -30,16 +36,16 @@ static SINCE_LOOK_BYTES: AtomicUsize = AtomicUsize::new(0);
 
 struct Counted;
 
-// Safety: each call goes on to mimalloc unchanged, and the count neither allocates nor unwinds.
+// Safety: each call goes on to `BLOCKS` unchanged, and the count neither allocates nor unwinds.
 unsafe impl GlobalAlloc for Counted {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         note(layout.size(), 0);
-        unsafe { MiMalloc.alloc(layout) }
+        unsafe { BLOCKS.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         note(layout.size(), 0);
-        unsafe { MiMalloc.alloc_zeroed(layout) }
+        unsafe { BLOCKS.alloc_zeroed(layout) }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
@@ -47,12 +53,12 @@ unsafe impl GlobalAlloc for Counted {
         if bytes >= LARGE_BLOCK_BYTES_MIN {
             tables::budget::note_resized(layout.size(), bytes);
         }
-        unsafe { MiMalloc.realloc(block, layout, bytes) }
+        unsafe { BLOCKS.realloc(block, layout, bytes) }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         heap::note(0, layout.size());
-        unsafe { MiMalloc.dealloc(block, layout) };
+        unsafe { BLOCKS.dealloc(block, layout) };
         if layout.size() >= LARGE_BLOCK_BYTES_MIN {
             tables::budget::note_resized(layout.size(), 0);
             purge_near_limit(layout.size(), 0);
@@ -94,7 +100,9 @@ fn look(coming_bytes: usize) {
     // mimalloc leaves out a purge while another is under way, and its memory would then look wasted. The next change looks again.
     let Ok(_alone) = LOOKING.try_lock() else { return };
     SINCE_LOOK_BYTES.store(0, Relaxed);
-    if resident_bytes().is_none_or(|bytes| bytes.saturating_add(coming_bytes) <= limit / 2) {
+    let is_near_limit = resident_bytes().is_some_and(|bytes| bytes.saturating_add(coming_bytes) > limit / 2);
+    BLOCKS.set_mapping(is_near_limit && (limit as u64) < AMPLE_BYTES_MIN);
+    if !is_near_limit {
         return tables::budget::set_overhead(0);
     }
 

@@ -177,10 +177,18 @@ fn workers_for(cores: usize) -> usize {
     stated.filter(|workers| *workers > 0).unwrap_or(cores)
 }
 
+/// Each thread holds some megabytes of the allocator until it ends. tokio uses its blocking threads in turn, so with its default of ten
+/// seconds, a trickle of work keeps all the threads of one burst alive.
+const IDLE_THREAD_MAX: std::time::Duration = std::time::Duration::from_millis(100);
+
 /// tokio cannot add workers to a runtime, so a higher CPU limit gets more of them only after a restart.
 fn runtime_builder(workers: usize) -> tokio::runtime::Builder {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.worker_threads(workers).thread_stack_size(STACK_BYTES).enable_all();
+    builder
+        .worker_threads(workers)
+        .thread_stack_size(STACK_BYTES)
+        .thread_keep_alive(IDLE_THREAD_MAX)
+        .enable_all();
     builder
 }
 

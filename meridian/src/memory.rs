@@ -10,8 +10,6 @@ use tables::budget::Trimming;
 /// What a process of each role needs whatever it is told.
 pub const CELL_BYTES_MIN: u64 = 256 << 20;
 pub const ROUTER_BYTES_MIN: u64 = 128 << 20;
-/// A process with less cannot spare what huge pages waste.
-const HUGE_PAGES_BYTES_MIN: u64 = 2 << 30;
 
 static SOURCES: OnceLock<Sources> = OnceLock::new();
 static FOLLOWERS: Mutex<Vec<Follower>> = Mutex::new(Vec::new());
@@ -70,7 +68,7 @@ pub fn settle(stated_bytes: u64, least_bytes: u64) -> u64 {
     let bound = sources.bound(container);
     if let Some(bytes) = bound.or(machine) {
         runtime::heap::set_limit(usize::try_from(bytes).unwrap_or(usize::MAX));
-        if bytes < HUGE_PAGES_BYTES_MIN {
+        if bytes < allocator::AMPLE_BYTES_MIN {
             allocator::avoid_huge_pages();
         }
     }
