@@ -256,3 +256,48 @@ async fn the_log_restores_either_side_of_a_large_truncate() {
         assert_eq!(rows(&session(&demo, 0, name).await.0, "select count(*) from t").await, count);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_backup_into_other_sites_leaves_the_log_restorable() {
+    let (demo, [default, eu]) = (Demo::start(), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+    let (admin, shop) = crate::restores::shop(&demo, r#"primary region "eu-west""#).await;
+    let schedule = format!("create backup schedule s for database shop into location vault with {QUICK_LOG}");
+    add_site(&admin, "", default.path()).await;
+    run(&shop, "create table t (id int primary key); insert into t values (1)").await;
+    run(&admin, &schedule).await;
+    until_status(&admin, "last_restorable > last_full").await;
+
+    // The log reaches a full backup whose site is gone.
+    run(&admin, "drop backup schedule s").await;
+    until(
+        &admin,
+        "select count(finished) from meridian_catalog.jobs where description = 'BACKUP SCHEDULE s'",
+        "1",
+    )
+    .await;
+    add_site(&admin, "eu-west", eu.path()).await;
+    let full = job(&admin, BACKUP).await.moment;
+    let (warned, mut notices) = listener(&demo).await;
+    run(&warned, "drop backup location vault for region 'eu-west'").await;
+    assert!(notices.try_recv().unwrap().contains("existing backups may have rows in"));
+
+    run(&shop, "insert into t values (2)").await;
+    let two_rows = now(&shop).await;
+    run(&shop, "insert into t values (3)").await;
+    let three_rows = now(&shop).await;
+    run(&admin, &schedule).await;
+    until_status(&admin, &format!("last_restorable > '{three_rows}' and last_restorable > last_full")).await;
+    run(&admin, "drop backup schedule s").await;
+    let next = rows(&admin, &format!("select timestamptz '{full}' + interval '1 microsecond'")).await;
+    let backups = table(&admin, "show backups in location vault").await;
+    assert!(backups.iter().any(|row| row[2] == "full" && row[3] == next), "{next}: {backups:?}");
+
+    // A full backup of a time that the log has passed goes to a new site.
+    add_site(&admin, "eu-west", eu.path()).await;
+    job(&admin, &format!("{BACKUP} as of system time '{two_rows}'")).await;
+    for (name, moment, count) in [("two", &two_rows, "2"), ("three", &three_rows, "3")] {
+        let options = format!("as of system time '{moment}' with new_db_name = '{name}'");
+        job(&admin, &format!("restore database shop from location vault {options}")).await;
+        assert_eq!(rows(&session(&demo, 0, name).await.0, "select count(*) from t").await, count);
+    }
+}

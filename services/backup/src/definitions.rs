@@ -18,7 +18,7 @@ use txn::Transaction;
 /// Each is a job that some router works on all the time.
 const SCHEDULES_MAX: usize = 100;
 
-/// What a statement has skipped.
+/// A notice for the client.
 pub type Notice = Option<SqlError>;
 
 fn taken(what: &str, if_taken: IfTaken) -> SqlResult<Notice> {
@@ -168,10 +168,17 @@ async fn delete_sites(
             txn.delete(key).await?;
         }
     }
-    for site in going {
+    for site in &going {
         txn.delete(BackupIndex::Sites.key(&[name, &site.id()])).await?;
     }
-    Ok(None)
+
+    let statuses = records::scan_in::<Status>(&txn, BackupIndex::Statuses.span(&[name])).await?;
+    let used =
+        going.iter().find(|site| statuses.iter().any(|(_, status)| status.site_urls.contains(&site.url)));
+    Ok(used.map(|site| {
+        SqlError::notice(format!("existing backups may have rows in {}", site.url))
+            .with_hint("Keep its files until they expire, and create the site again to restore those times.")
+    }))
 }
 
 pub async fn create_schedule(

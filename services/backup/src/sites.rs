@@ -170,6 +170,23 @@ impl<'a> Sites<'a> {
         self.all.iter().map(|site| site.url.clone()).collect()
     }
 
+    /// Returns the moment of the oldest full backup in `(after, up_to]` that any site has.
+    pub async fn first_full_backup(
+        &self,
+        series: &str,
+        after: Timestamp,
+        mut up_to: Timestamp,
+    ) -> SqlResult<Option<Timestamp>> {
+        let mut first = None;
+        loop {
+            let survey = Survey { wanted: Wanted::OfFull as i32, up_to };
+            let answers = self.ask_all(series, Task::Survey(survey)).await?;
+            let newest = answers.iter().flat_map(|answer| &answer.found).map(|found| found.moment).max();
+            let Some(full) = newest.filter(|at| *at > after) else { return Ok(first) };
+            (first, up_to) = (Some(full), full.prev());
+        }
+    }
+
     /// Returns the newest wanted moment for which every site has roots. A site that was added after that moment does not count.
     pub async fn newest_common(
         &self,

@@ -119,8 +119,12 @@ impl Log<'_> {
             return Ok(Pace::Soon);
         }
 
-        let next = match self.plan(sites, &base, wanted).await? {
+        let full = next_full_backup(sites, &base, &status, wanted).await?;
+        let next = match self.plan(sites, &base, full.unwrap_or(wanted)).await? {
             Some(step) if base.chain.is_continued_by(&step.about, &sites.all) => {
+                if full == Some(step.window.to) {
+                    self.surveyed = None;
+                }
                 self.append(sites, &base, step, status).await?
             }
             Some(_) => Box::pin(self.rebase(sites, &base, status)).await?,
@@ -339,6 +343,22 @@ impl Log<'_> {
         };
         following.report(text, log_error).await;
     }
+}
+
+/// Returns the first full backup between the log's end and `up_to`.
+///
+/// Later pieces build on that backup, which may have been written to other sites. So the log stops there and inspects it.
+async fn next_full_backup(
+    sites: &Sites<'_>,
+    base: &Frontier,
+    status: &Status,
+    up_to: Timestamp,
+) -> SqlResult<Option<Timestamp>> {
+    // Before the first piece, the status may lack a backup that an earlier worker has finished.
+    if status.last_full <= base.chain.at && base.previous.is_some() {
+        return Ok(None);
+    }
+    sites.first_full_backup(&base.subject.series(), base.chain.at, up_to).await
 }
 
 fn log_error(status: &mut Status) -> &mut String {

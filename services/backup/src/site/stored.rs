@@ -40,7 +40,33 @@ impl Stored {
         let mut stored = Stored { series, moment, timeline, roots: Vec::new() };
         let roots = stored.series.roots(&chain).await;
         stored.roots = stored.explained(roots).await?;
+        Box::pin(stored.skip_backups_for_other_sites()).await?;
         Ok(stored)
+    }
+
+    /// Starts from an older full backup if the newest one has put a domicile into another site than the log after it has.
+    ///
+    /// This happens if the sites change while a full backup runs, or before one is taken AS OF SYSTEM TIME. Without an older chain
+    /// the present one stays, because it still restores the other domiciles.
+    async fn skip_backups_for_other_sites(&mut self) -> SqlResult<()> {
+        let Some(last) = self.roots.last().map(About::of).transpose()? else { return Ok(()) };
+        loop {
+            let mut skipped = Vec::new();
+            for root in &self.roots {
+                if !last.continues(&About::of(root)?) {
+                    skipped.push(root.name());
+                }
+            }
+            if skipped.is_empty() {
+                return Ok(());
+            }
+
+            let rest = self.timeline.without(|name| skipped.contains(name));
+            let Some(chain) = rest.chain(self.moment) else { return Ok(()) };
+            self.timeline = rest;
+            let roots = self.series.roots(&chain).await;
+            self.roots = self.explained(roots).await?;
+        }
     }
 
     pub fn layers_of(&self, domicile: DomicileId) -> Vec<LayerRef> {
