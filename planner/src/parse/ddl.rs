@@ -57,12 +57,26 @@ pub struct RegionOptions {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RegionChange {
-    Add { name: String, if_not_exists: bool },
-    Drop { name: String, if_exists: bool },
+    Add {
+        name: String,
+        if_not_exists: bool,
+    },
+    Drop {
+        name: String,
+        if_exists: bool,
+    },
     SetPrimary(String),
     Survive(kv::SurvivalGoal),
-    Place { restricted: bool },
+    Place {
+        restricted: bool,
+    },
     Super(catalog::super_region::SuperRegionChange),
+    /// Gives a database without regions several at once, so that none of them has to hold all voters in between.
+    SetFirstRegions {
+        primary: String,
+        others: Vec<String>,
+        survival: Option<kv::SurvivalGoal>,
+    },
 }
 
 /// LOCALITY of a table.

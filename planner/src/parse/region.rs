@@ -35,8 +35,7 @@ impl Parser<'_> {
             let if_exists = self.eat_if_exists();
             RegionChange::Drop { name: self.region()?, if_exists }
         } else if self.eat_all(&["set", "primary", "region"]) || self.eat_all(&["primary", "region"]) {
-            self.eat_op("=");
-            RegionChange::SetPrimary(self.region()?)
+            self.primary_region_change()?
         } else if self.is("survive") {
             RegionChange::Survive(self.survive()?)
         } else if self.is("placement") {
@@ -49,6 +48,20 @@ impl Parser<'_> {
             return Ok(None);
         };
         Ok(Some(Ddl::AlterRegions { database: database.to_owned(), change }))
+    }
+
+    /// Parses `r [REGIONS r, ... [survival]]`, which follows SET PRIMARY REGION.
+    fn primary_region_change(&mut self) -> Result<RegionChange> {
+        self.eat_op("=");
+        let primary = self.region()?;
+        if !self.eat("regions") {
+            return Ok(RegionChange::SetPrimary(primary));
+        }
+
+        self.eat_op("=");
+        let others = self.comma_list(Self::region)?;
+        let survival = if self.is("survive") { Some(self.survive()?) } else { None };
+        Ok(RegionChange::SetFirstRegions { primary, others, survival })
     }
 
     /// Parses `{ADD | ALTER | DROP} SUPER REGION ...`, whose first two words the caller has seen.

@@ -127,16 +127,24 @@ async fn border_effects(
 /// Applies a change as far as the choice of sites depends on it, including what its job does after the commit.
 fn changed(before: &DatabaseDescriptor, change: &RegionChange) -> DatabaseDescriptor {
     let mut after = before.clone();
-    if let RegionChange::Add { name, .. } | RegionChange::SetPrimary(name) = change
-        && after.region(name).is_none()
-    {
-        after.regions.push(DatabaseRegion { name: name.clone(), ..Default::default() });
+    let named: Vec<&String> = match change {
+        RegionChange::Add { name, .. } | RegionChange::SetPrimary(name) => vec![name],
+        RegionChange::SetFirstRegions { primary, others, .. } => others.iter().chain([primary]).collect(),
+        _ => Vec::new(),
+    };
+    for name in named {
+        if after.region(name).is_none() {
+            after.regions.push(DatabaseRegion { name: name.clone(), ..Default::default() });
+        }
     }
+
     match change {
         RegionChange::Drop { name, .. } => {
             after.drop_region(name);
         }
-        RegionChange::SetPrimary(name) => after.primary_region.clone_from(name),
+        RegionChange::SetPrimary(name) | RegionChange::SetFirstRegions { primary: name, .. } => {
+            after.primary_region.clone_from(name);
+        }
         RegionChange::Place { restricted } => after.is_placement_restricted = *restricted,
         RegionChange::Super(change) => after.change_super_region(change),
         RegionChange::Add { .. } | RegionChange::Survive(_) => {}

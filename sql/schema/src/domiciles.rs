@@ -1,6 +1,7 @@
 //! Keeps domiciles in step with their databases, and tells `control::removal` which of them are in use.
 
 use catalog::names::{self, NameKind};
+use catalog::region::Home;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved};
 use futures::future::BoxFuture;
 use kv::{DomicileDescriptor, DomicileId, Key, key, request::WaitPolicy};
@@ -68,16 +69,34 @@ pub(crate) fn repartition(database: &DatabaseDescriptor, table: &mut TableDescri
     changed
 }
 
-/// Says in the rows of a database's domiciles what it wants now; the placement driver reads them.
+/// Whether these are two databases with the same primary domicile.
+pub(crate) fn shares_domicile(database: &DatabaseDescriptor, other: &DatabaseDescriptor) -> bool {
+    database.domicile_id == other.domicile_id && database.name != other.name
+}
+
+/// Whether `other` draws a border around the primary domicile of `database` that this one does not have.
+pub(crate) fn is_overridden_by(database: &DatabaseDescriptor, other: &DatabaseDescriptor) -> bool {
+    let id = DomicileId(database.domicile_id);
+    shares_domicile(database, other) && other.reach(id).is_confined() && other.reach(id) != database.reach(id)
+}
+
+/// Writes the descriptors of a database's domiciles, which the placement driver follows. A domicile that one of the `others` confines
+/// keeps that border.
 ///
 /// # Errors
 /// As writes of the transaction.
 pub(crate) async fn write_domiciles(
     txn: &Transaction,
     database: &DatabaseDescriptor,
+    others: &[DatabaseDescriptor],
     voters: u32,
 ) -> Result<(), TxnError> {
-    let wanted: Vec<_> = database.homes().into_iter().map(|home| database.domicile(home, voters)).collect();
+    let confining = others.iter().find(|other| is_overridden_by(database, other));
+    let describe = |home| match (home, confining) {
+        (Home::Primary, Some(other)) => other.domicile(home, voters),
+        _ => database.domicile(home, voters),
+    };
+    let wanted: Vec<_> = database.homes().into_iter().map(describe).collect();
     let places: Vec<_> = wanted.iter().map(|domicile| key::domicile_row(domicile.id())).collect();
     // With locks: one that was made for this transaction has its row since a moment after its beginning.
     let stored = txn.get_many_for_update(&places, WaitPolicy::Block).await?;

@@ -11,7 +11,7 @@ use super::border_change::BorderChange;
 use super::database::undefined;
 use super::policy::{announce, version_must_rest};
 use super::{enums, index, super_region};
-use crate::domiciles::{repartition, write_domiciles};
+use crate::domiciles::{is_overridden_by, repartition, shares_domicile, write_domiciles};
 use crate::editor::Editor;
 use crate::options::{DomicileMaker, Premises};
 use crate::rows::locks::{Fact, Lock};
@@ -65,8 +65,30 @@ pub async fn create(
         return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text));
     };
     let premises = domiciles.premises().await?;
+    set_first_regions(database, &premises, primary, &options.regions)?;
+    database.is_placement_restricted = options.restricted.unwrap_or(false);
+    database.survival = options.survival.unwrap_or(SurvivalGoal::Zone) as i32;
+    check(database)?;
+    must_have_zones(&premises, database)?;
+    make_missing(domiciles, database, premises.voters).await
+}
+
+/// # Errors
+/// 42P12: the database has regions already, or one is named twice. 42704: one has no cells.
+fn set_first_regions(
+    database: &mut DatabaseDescriptor,
+    premises: &Premises,
+    primary: String,
+    others: &[String],
+) -> SqlResult<()> {
+    if !database.regions.is_empty() {
+        let text = format!("database \"{}\" already has regions", database.name);
+        return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text)
+            .with_hint("Use ADD REGION instead of REGIONS."));
+    }
+
     let mut names = vec![primary.clone()];
-    for name in &options.regions {
+    for name in others {
         if names.contains(name) && *name != primary {
             let text = format!("region \"{name}\" is named twice");
             return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text));
@@ -75,15 +97,11 @@ pub async fn create(
             names.push(name.clone());
         }
     }
-    names.iter().try_for_each(|name| must_exist(&premises, name))?;
+    names.iter().try_for_each(|name| must_exist(premises, name))?;
     check_count(names.len())?;
     database.regions = names.into_iter().map(|name| DatabaseRegion { name, ..Default::default() }).collect();
     database.primary_region = primary;
-    database.is_placement_restricted = options.restricted.unwrap_or(false);
-    database.survival = options.survival.unwrap_or(SurvivalGoal::Zone) as i32;
-    check(database)?;
-    must_have_zones(&premises, database)?;
-    make_missing(domiciles, database, premises.voters).await
+    Ok(())
 }
 
 /// Makes the type of region columns in a schema, or adds the labels that it lacks. Without that schema region columns are text. A label stays when its region goes: another table may have a column of the type.
@@ -190,12 +208,16 @@ pub async fn alter(
         edit.snapshot().cluster_version.require(Feature::SUPER_REGIONS)?;
     }
     edit.require(Lock::Withdraw(Fact::Object(id)));
-    edit.lock(&[id]).await?;
+    let sharing_id = sharing_database(edit, &old).map(|(id, _)| id);
+    let locked: Vec<u32> = sharing_id.into_iter().chain([id]).collect();
+    edit.lock(&locked).await?;
 
     let mut database = (*old).clone();
     let premises = domiciles.premises().await?;
     let needs_regions = match change {
-        RegionChange::SetPrimary(_) | RegionChange::Survive(SurvivalGoal::ZoneAndNode) => false,
+        RegionChange::SetPrimary(_)
+        | RegionChange::SetFirstRegions { .. }
+        | RegionChange::Survive(SurvivalGoal::ZoneAndNode) => false,
         RegionChange::Survive(SurvivalGoal::Zone) => database.survival_goal() == SurvivalGoal::Zone,
         _ => true,
     };
@@ -273,6 +295,11 @@ pub async fn alter(
             }
             database.primary_region.clone_from(region);
         }
+        RegionChange::SetFirstRegions { primary, others, survival } => {
+            set_first_regions(&mut database, &premises, primary.clone(), others)?;
+            database.survival = survival.map_or(database.survival, i32::from);
+            must_have_zones(&premises, &database)?;
+        }
         RegionChange::Survive(goal) => {
             database.survival = *goal as i32;
             must_have_zones(&premises, &database)?;
@@ -301,6 +328,39 @@ pub async fn alter(
     Box::pin(check_and_write(edit, domiciles, &premises, (id, &*old), database, job)).await
 }
 
+/// Returns the other database that uses the same primary domicile: `postgres` shares it with the cluster's first database.
+fn sharing_database(edit: &Editor<'_>, database: &DatabaseDescriptor) -> Option<(u32, DatabaseDescriptor)> {
+    let found = edit.snapshot().databases().find(|(_, other)| shares_domicile(database, other));
+    found.map(|(id, other)| (id, (**other).clone()))
+}
+
+/// Tells the client if the border of another database overrides this one's primary region.
+///
+/// # Errors
+/// 55000: the two databases would confine their shared domicile to different regions.
+fn check_shared_border(
+    edit: &mut Editor<'_>,
+    old: &DatabaseDescriptor,
+    new: &DatabaseDescriptor,
+) -> SqlResult<()> {
+    let Some((_, other)) = sharing_database(edit, new).filter(|(_, other)| is_overridden_by(new, other))
+    else {
+        return Ok(());
+    };
+
+    let text = format!(
+        "tables in the primary region of database \"{}\" stay within the border of database \"{}\", whose ranges they share",
+        new.name, other.name
+    );
+    let hint = "Use CREATE DATABASE for tables that need other regions, or remove the other database's border first.";
+    let domicile = DomicileId(new.domicile_id);
+    if new.reach(domicile).is_confined() && new.reach(domicile) != old.reach(domicile) {
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint));
+    }
+    edit.warn(text, hint);
+    Ok(())
+}
+
 /// Checks the changed database, creates its new domiciles, writes it and files its jobs.
 async fn check_and_write(
     edit: &mut Editor<'_>,
@@ -311,6 +371,7 @@ async fn check_and_write(
     region_job: Option<ChangeRegion>,
 ) -> SqlResult<()> {
     check(&database)?;
+    check_shared_border(edit, old, &database)?;
     match BorderChange::between(old, &database, premises.voters) {
         Some(border) => {
             check(&border.new)?;
@@ -553,7 +614,8 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
     }
     edit.put(id, DescriptorKind::Database(database.clone())).await?;
     if !edit.is_dry_run() {
-        write_domiciles(edit.txn, database, voters).await?;
+        let sharing = sharing_database(edit, database).map(|(_, other)| other);
+        write_domiciles(edit.txn, database, sharing.as_slice(), voters).await?;
     }
     Ok(())
 }

@@ -165,7 +165,7 @@ impl Restoring {
                     return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, text));
                 }
                 domiciles::claim(&step.txn, homes).await?;
-                domiciles::write_domiciles(&step.txn, database, voters).await?;
+                domiciles::write_domiciles(&step.txn, database, &[], voters).await?;
                 for (sha256, code) in code {
                     step.txn.put(reserved::policy_code_key(sha256), code.to_vec()).await?;
                 }

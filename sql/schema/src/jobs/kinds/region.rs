@@ -155,6 +155,7 @@ enum Way {
 async fn decide(worker: &Worker, change: &ChangeRegion, way: Way) -> SqlResult<()> {
     let cx = &*worker.cx;
     let voters = cx.domiciles.premises().await?.voters;
+    let others = &crate::domiciles::databases(&cx.db).await?;
     step::run(cx, &worker.job, &change.objects(), |mut step| async move {
         let Some(database) = open_or_remove(&mut step.descriptors, change, way) else {
             return worker.commit(step, Manner::Step).await;
@@ -171,7 +172,7 @@ async fn decide(worker: &Worker, change: &ChangeRegion, way: Way) -> SqlResult<(
             }
         }
 
-        write_domiciles(&step.txn, &database, voters).await?;
+        write_domiciles(&step.txn, &database, others, voters).await?;
         worker.commit(step, if way == Way::Forward { Manner::Step } else { Manner::Announce }).await
     })
     .await
