@@ -36,6 +36,8 @@ pub struct Border {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     SetPrimary(String),
+    /// Gives a database without regions its primary region, these regions and SURVIVE REGION FAILURE.
+    SetFirstRegions(String, Regions),
     AddRegion(String),
     DropRegion(String),
     Survive(Survive),
@@ -52,6 +54,10 @@ impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Change::SetPrimary(region) => write!(f, "SET PRIMARY REGION {}", quoted(region)),
+            Change::SetFirstRegions(primary, regions) => {
+                let goal = goal_clause(Survive::Region);
+                write!(f, "SET PRIMARY REGION {} REGIONS {} {goal}", quoted(primary), quoted_list(regions))
+            }
             Change::AddRegion(region) => write!(f, "ADD REGION {}", quoted(region)),
             Change::DropRegion(region) => write!(f, "DROP REGION {}", quoted(region)),
             Change::Survive(goal) => f.write_str(goal_clause(*goal)),
@@ -80,8 +86,11 @@ impl fmt::Display for Border {
 }
 
 pub fn values_clause(members: &Regions) -> String {
-    let members: Vec<String> = members.iter().map(|member| quoted(member)).collect();
-    format!("VALUES {}", members.join(", "))
+    format!("VALUES {}", quoted_list(members))
+}
+
+fn quoted_list(regions: &Regions) -> String {
+    regions.iter().map(|region| quoted(region)).collect::<Vec<_>>().join(", ")
 }
 
 fn goal_clause(goal: Survive) -> &'static str {
@@ -122,6 +131,11 @@ impl Layout {
                     self.regions.push(region.clone());
                 }
                 self.primary = Some(region.clone());
+            }
+            Change::SetFirstRegions(primary, regions) => {
+                self.primary = Some(primary.clone());
+                self.regions.extend(regions.iter().cloned());
+                self.survives = Some(Survive::Region);
             }
             Change::AddRegion(region) => self.regions.push(region.clone()),
             Change::DropRegion(region) => {

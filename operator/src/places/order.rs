@@ -45,9 +45,38 @@ struct Order<'a> {
 }
 
 impl Order<'_> {
+    /// A region with fewer cells than replicas cannot hold all voters, so it needs SURVIVE REGION FAILURE from the start.
+    fn set_first_regions(&mut self) {
+        let primary = self.regions[0].to_owned();
+        let border = self.wanted.iter().find(|wanted| wanted.regions.contains(&primary));
+        let goal = border.and_then(|wanted| wanted.survive).or(self.database.survive);
+        let has_small_region = self.spec.regions.iter().any(|it| {
+            it.cells < self.spec.replicas
+                && it.witness != Some(true)
+                && self.regions.contains(&it.name.as_str())
+        });
+        if goal != Some(Survive::Region) || !has_small_region {
+            return self.push(Change::SetPrimary(primary));
+        }
+
+        let Some(border) = border else {
+            let all = self.regions.iter().map(|region| (*region).to_owned()).collect();
+            return self.push(Change::SetFirstRegions(primary, all));
+        };
+
+        // Once the super region has the goal, the database returns to its own.
+        let (first, members) = (self.steps.len(), border.regions.iter().cloned().collect::<Regions>());
+        self.push(Change::SetFirstRegions(primary, members.clone()));
+        self.set_members(border, members);
+        if self.database.survive != Some(Survive::Region) {
+            self.push(Change::Survive(Survive::Zone));
+        }
+        self.merge_steps_from(first);
+    }
+
     fn confine(&mut self) {
         if self.layout.primary.is_none() {
-            self.push(Change::SetPrimary(self.regions[0].to_owned()));
+            self.set_first_regions();
         }
         // With tables, a new member waits for the placement, since it would get replicas of other regions' rows.
         for wanted in self.wanted {

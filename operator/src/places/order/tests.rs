@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 
 /// Brings a layout to a manifest. Returns the steps without quotes, with `!` before those that widen a border.
 fn converge(layout: &mut Layout, regions: &str, mut fields: Value) -> Vec<String> {
-    let spec: DatabaseSpec =
-        from_value(json!({ "regions": [{ "name": "w", "cells": 1, "witness": true }] })).unwrap();
+    let spec: DatabaseSpec = from_value(
+        json!({ "regions": [{ "name": "w", "cells": 1, "witness": true }, { "name": "lu", "cells": 2 }] }),
+    )
+    .unwrap();
     fields["name"] = json!("app");
     fields["owner"] = json!("app");
     let database: LogicalDatabase = from_value(fields).unwrap();
@@ -60,6 +62,21 @@ fn a_new_database_is_confined_before_it_gets_a_foreign_region() {
             "ADD REGION us",
         ]
     );
+}
+
+#[test]
+fn a_region_with_two_cells_never_has_to_hold_all_voters() {
+    let first = "SET PRIMARY REGION de REGIONS de, lu, w SURVIVE REGION FAILURE";
+    assert_eq!(converge(&mut Layout::default(), "de lu w", json!({ "survive": "Region" })), [first]);
+
+    let confined =
+        format!("{first}; ADD SUPER REGION eu VALUES de, lu, w SURVIVE REGION FAILURE; SURVIVE ZONE FAILURE");
+    for has_tables in [false, true] {
+        assert_eq!(
+            converge(&mut Layout { has_tables, ..Layout::default() }, "de us lu w", strict_eu("de lu w")),
+            [confined.as_str(), "PLACEMENT RESTRICTED", "ADD REGION us"]
+        );
+    }
 }
 
 #[test]
