@@ -5,7 +5,7 @@
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
 use control::registry::{self, Order};
 use evidence::Time;
-use evidence::subject::{Cell, Domicile, Premises, SuperRegion};
+use evidence::subject::{Cell, Domicile, Premises, SeparatedMember, SuperRegion};
 use kv::{CellDescriptor, DomicileDescriptor, DomicileId, StoreId, Timestamp, key};
 use prost::Message;
 use std::fmt::Display;
@@ -56,6 +56,7 @@ pub async fn read(db: &Db, database_id: u32, at: Time) -> SqlResult<(DatabaseDes
         cells,
         retired_cells,
         super_regions: super_regions(&database),
+        separated_members: database.separated_members().into_iter().map(separated_member).collect(),
     };
     Ok((database, premises))
 }
@@ -81,6 +82,10 @@ fn super_regions(database: &DatabaseDescriptor) -> Vec<SuperRegion> {
         }
     };
     database.super_regions.iter().map(listed).collect()
+}
+
+fn separated_member((super_region, region): (&str, &str)) -> SeparatedMember {
+    SeparatedMember { super_region: super_region.to_owned(), region: region.to_owned() }
 }
 
 fn rule_of(domicile: DomicileDescriptor) -> Domicile {

@@ -1,7 +1,7 @@
 //! The findings and the verdict that follow from a subject and its attestations. The router and every later check call the same code.
 
 use crate::attestation::{Attestation, Find, Place, Scan};
-use crate::subject::{CopyKind, Subject, SuperRegion};
+use crate::subject::{CopyKind, SeparatedMember, Subject, SuperRegion};
 use crate::traffic::{self, Counters, Traffic};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -153,6 +153,9 @@ pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation]) -> Summ
     for own in &subject.premises.super_regions {
         let former = |region| Finding::FormerMember { super_region: own.name.clone(), region };
         findings.extend(own.leaving.iter().cloned().map(former));
+    }
+    for SeparatedMember { super_region, region } in &subject.premises.separated_members {
+        findings.push(Finding::FormerMember { super_region: super_region.clone(), region: region.clone() });
     }
     findings.sort_by_key(|finding| Reverse(finding.verdict()));
 

@@ -23,6 +23,17 @@ pub struct Premises {
     /// Needs format 2.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub super_regions: Vec<SuperRegion>,
+    /// Needs format 2.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub separated_members: Vec<SeparatedMember>,
+}
+
+/// A former member of a dropped super region. Its border now excludes another one, whose disks may still hold bytes of its rows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SeparatedMember {
+    pub super_region: String,
+    pub region: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,6 +130,7 @@ impl Subject {
     pub(crate) fn needs_format_2(&self) -> bool {
         self.unverified.is_some()
             || !self.premises.super_regions.is_empty()
+            || !self.premises.separated_members.is_empty()
             || self.backups.iter().any(|backup| backup.super_region.is_some())
     }
 

@@ -2,7 +2,8 @@
 
 use crate::attestation::{Attestation, Find, Place, Scan};
 use crate::subject::{
-    Cell, CopyKind, Domicile, Policy, Premises, Range, RangeCopy, Subject, SuperRegion, Table,
+    Cell, CopyKind, Domicile, Policy, Premises, Range, RangeCopy, SeparatedMember, Subject, SuperRegion,
+    Table,
 };
 use crate::traffic::Counters;
 use crate::{Finding, Forgery, LIMITS, Report, Time, Verdict, Verified, describe, page, verify};
@@ -80,6 +81,7 @@ fn subject() -> Subject {
         cells: vec![cell(1, "eu"), cell(2, "us")],
         retired_cells: Vec::new(),
         super_regions: Vec::new(),
+        separated_members: Vec::new(),
     };
     let policy = Policy {
         module: "by_country".into(),
@@ -445,6 +447,20 @@ fn a_former_member_keeps_both_sides_leaving() {
 
     report.subject.premises.super_regions[1].leaving.clear();
     assert_eq!(world.verify(&world.judged_anew(report)), Err(Forgery::OtherReport(1)));
+}
+
+#[test]
+fn a_separated_member_of_a_dropped_super_region_keeps_the_report_leaving() {
+    let world = World::new();
+    for (mut subject, each) in
+        [(subject(), vec![]), (with_super_regions(), vec![Verdict::Clean, Verdict::Leaving])]
+    {
+        let member = SeparatedMember { super_region: "west".into(), region: "eu".into() };
+        subject.premises.separated_members.push(member);
+        let report = world.report(subject, &[]);
+        assert_eq!((report.format, report.summary.verdict, verdicts(&report)), (2, Verdict::Leaving, each));
+        world.verify(&report).unwrap();
+    }
 }
 
 #[test]

@@ -131,6 +131,9 @@ pub struct DatabaseDescriptor {
     /// Sorted by name.
     #[prost(message, repeated, tag = "771")]
     pub super_regions: Vec<SuperRegion>,
+    /// Super regions that no longer exist, each with all its former members in `leaving`. Only residency reports use them.
+    #[prost(message, repeated, tag = "772")]
+    pub dropped_super_regions: Vec<SuperRegion>,
     /// Where its GLOBAL tables live; 0: it has no regions.
     #[prost(uint32, tag = "11")]
     pub global_domicile_id: u32,

@@ -291,6 +291,46 @@ mod tests {
         assert!(d.check_regions().unwrap_err().reason.contains("\"eu\" would have 2"));
     }
 
+    fn drop_eu(database: &mut DatabaseDescriptor) {
+        let action = SuperRegionAction::Drop { if_exists: false };
+        database.change_super_region(&SuperRegionChange { name: "eu".to_owned(), action });
+    }
+
+    #[test]
+    fn a_former_member_stays_separated_after_the_drop_of_its_super_region() {
+        let mut d = database(&["a", "b", "london"]);
+        set_eu(&mut d, &["a", "b", "london"], None);
+        set_eu(&mut d, &["a", "b"], None);
+        drop_eu(&mut d);
+        assert_eq!(d.separated_members(), [("eu", "london")]);
+
+        set_eu(&mut d, &["a", "b"], None);
+        assert_eq!(d.separated_members().len(), 3);
+        set_eu(&mut d, &["a", "b", "london"], None);
+        assert!(d.separated_members().is_empty());
+    }
+
+    #[test]
+    fn a_drop_separates_all_members_only_under_restricted_placement() {
+        let mut d = database(&["a", "b", "us"]);
+        for _ in 0..2 {
+            set_eu(&mut d, &["a", "b"], None);
+            drop_eu(&mut d);
+        }
+        assert!(d.separated_members().is_empty());
+        d.is_placement_restricted = true;
+        assert_eq!(d.separated_members(), [("eu", "a"), ("eu", "b")]);
+    }
+
+    #[test]
+    fn a_former_member_stays_separated_after_the_drop_of_the_last_member() {
+        let mut d = database(&["us", "a", "london"]);
+        set_eu(&mut d, &["a", "london"], None);
+        set_eu(&mut d, &["a"], None);
+        d.drop_region("a");
+        assert_eq!(d.separated_members(), [("eu", "london")]);
+    }
+
     #[test]
     fn a_super_region_ends_with_its_last_member() {
         let mut d = database(&["us", "a", "b"]);

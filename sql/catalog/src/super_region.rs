@@ -6,6 +6,11 @@
 use crate::descriptor::{DatabaseDescriptor, DatabaseRegion, SuperRegion};
 use kv::{DomicileId, SurvivalGoal};
 
+/// Formats names as after VALUES, for messages.
+pub fn quoted_list(names: &[String]) -> String {
+    format!("\"{}\"", names.join("\", \""))
+}
+
 impl SuperRegion {
     pub fn contains(&self, region: &str) -> bool {
         self.regions.iter().any(|member| member == region)
@@ -146,7 +151,7 @@ impl DatabaseDescriptor {
         changed.name.clone_from(&change.name);
 
         match &change.action {
-            SuperRegionAction::Drop { .. } => return,
+            SuperRegionAction::Drop { .. } => return self.record_dropped(changed),
             SuperRegionAction::Survive(goal) => changed.survival = goal.map(i32::from),
             SuperRegionAction::Add { regions, survival }
             | SuperRegionAction::SetMembers { regions, survival } => {
@@ -160,7 +165,7 @@ impl DatabaseDescriptor {
 
     /// Each region that leaves `changed` becomes a super region of its own, so that its rows do not spread.
     fn set_members(&mut self, changed: &mut SuperRegion, members: &[String]) {
-        self.super_regions.retain(|other| !(other.is_lone_region() && members.contains(&other.name)));
+        self.drop_super_regions(|other| other.is_lone_region() && members.contains(&other.name));
         for name in members {
             if self.region(name).is_none() {
                 self.regions.push(DatabaseRegion { name: name.clone(), ..Default::default() });
@@ -189,10 +194,42 @@ impl DatabaseDescriptor {
             super_region.leaving.push(name.to_owned());
             super_region.leaving.sort();
         }
-        self.super_regions.retain(|it| !it.regions.is_empty());
+        self.drop_super_regions(|it| it.regions.is_empty());
 
         let gone = self.regions.iter().position(|r| r.name == name).map(|at| self.regions.remove(at));
         self.former_domicile_ids.extend(gone.iter().map(|r| r.domicile_id));
         gone.is_some()
+    }
+
+    fn drop_super_regions(&mut self, is_dropped: impl Fn(&SuperRegion) -> bool) {
+        while let Some(at) = self.super_regions.iter().position(&is_dropped) {
+            let dropped = self.super_regions.remove(at);
+            self.record_dropped(dropped);
+        }
+    }
+
+    /// Remembers which regions have stored each other's rows. The record replaces those that it includes, so repetition adds none.
+    fn record_dropped(&mut self, mut dropped: SuperRegion) {
+        dropped.leaving.append(&mut dropped.regions);
+        dropped.leaving.sort();
+        if dropped.leaving.len() > 1 {
+            self.dropped_super_regions
+                .retain(|old| old.leaving.iter().any(|it| !dropped.leaving.contains(it)));
+            self.dropped_super_regions.push(dropped);
+        }
+    }
+
+    /// Returns each former member of a dropped super region whose border now excludes another one, as (super region, member).
+    /// The excluded region's disks may still hold bytes of the member's rows.
+    pub fn separated_members(&self) -> Vec<(&str, &str)> {
+        let mut separated = Vec::new();
+        for dropped in &self.dropped_super_regions {
+            for member in dropped.leaving.iter().filter(|member| self.region(member).is_some()) {
+                if !self.reach_of_region(member).covers(Reach::Within(&dropped.leaving)) {
+                    separated.push((dropped.name.as_str(), member.as_str()));
+                }
+            }
+        }
+        separated
     }
 }

@@ -60,6 +60,7 @@ pub fn unfinished_changes(objects: &mut Objects, database: &DatabaseDescriptor, 
             DescriptorKind::Database(own) => {
                 own.regions.iter_mut().for_each(|region| (region.closed, region.leaving) = (false, false));
                 own.former_domicile_ids.clear();
+                own.dropped_super_regions.clear();
                 own.super_regions.iter_mut().for_each(|super_region| super_region.leaving.clear());
             }
             DescriptorKind::Table(table) => {

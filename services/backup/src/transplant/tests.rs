@@ -366,6 +366,7 @@ fn the_primary_region_stays_within_its_super_region_when_it_is_omitted() {
     old.regions.push(DatabaseRegion { name: "uk".to_owned(), domicile_id: 20, ..Default::default() });
     let (regions, leaving) = (vec!["eu".to_owned(), "uk".to_owned()], vec!["us".to_owned()]);
     old.super_regions.push(SuperRegion { name: "europe".to_owned(), regions, leaving, ..Default::default() });
+    old.dropped_super_regions.push(SuperRegion::default());
     let mut all = catalog_with(orders());
     all[0] = Descriptor::new(DATABASE, DescriptorKind::Database(old));
 
@@ -375,5 +376,5 @@ fn the_primary_region_stays_within_its_super_region_when_it_is_omitted() {
     let new = selection.database();
     assert_eq!(new.primary_region, "uk");
     assert_eq!(new.super_regions[0].regions, ["uk"]);
-    assert!(new.super_regions[0].leaving.is_empty());
+    assert!(new.super_regions[0].leaving.is_empty() && new.dropped_super_regions.is_empty());
 }
