@@ -1,10 +1,11 @@
 //! Compares the sites of one backup location with a change of super regions. Pure.
 
 use crate::failure::not_now;
-use crate::placement::{quoted_list, site_for, site_name};
+use crate::placement::{site_for, site_name};
 use crate::remarks::listing;
 use catalog::DatabaseDescriptor;
 use catalog::backup::Site;
+use catalog::super_region::quoted_list;
 use kv::DomicileDescriptor;
 use std::collections::BTreeMap;
 use tables::error::SqlResult;

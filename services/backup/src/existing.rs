@@ -4,12 +4,12 @@
 //! either nothing or the complete tables.
 
 use crate::failure::{no_database, not_now};
-use crate::placement::quoted_list;
 use crate::remarks::listing;
 use crate::selection::region_here;
 use crate::transplant::{self, Graft, Selection, Transplant};
 use catalog::backup::{Destination, RestoreOptions};
 use catalog::region::Home;
+use catalog::super_region::quoted_list;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind};
 use schema::Restoring;
 use std::collections::BTreeMap;

@@ -2,6 +2,7 @@
 
 use crate::failure::not_now;
 use catalog::backup::{SUPER_REGION_SITE_PREFIX, Site};
+use catalog::super_region::quoted_list;
 use kv::DomicileDescriptor;
 use std::cmp::Reverse;
 use tables::error::{SqlError, SqlResult};
@@ -34,11 +35,6 @@ pub fn site_name(site: &Site) -> String {
         "" => format!("backup location \"{}\"", site.location),
         id => format!("backup location \"{}\" for {}", site.location, area_name(id)),
     }
-}
-
-/// Formats regions as after VALUES.
-pub fn quoted_list(regions: &[String]) -> String {
-    format!("\"{}\"", regions.join("\", \""))
 }
 
 /// Chooses the site of a domicile.

@@ -6,6 +6,7 @@
 use crate::editor::Editor;
 use crate::options::{DomicileMaker, Premises};
 use catalog::job::{JobDetails, MoveReplicas};
+use catalog::super_region::quoted_list;
 use catalog::{DatabaseDescriptor, Reach};
 use kv::{DomicileDescriptor, SurvivalGoal};
 use std::collections::BTreeMap;
@@ -79,14 +80,14 @@ impl<'a> BorderChange<'a> {
             let place = match self.new.reach_of_region(name) {
                 same if same == self.old.reach_of_region(name) => continue,
                 Reach::Unconfined => "every region of the database".to_owned(),
-                Reach::Within(regions) => format!("{} and nowhere else", quoted(regions)),
+                Reach::Within(regions) => format!("{} and nowhere else", quoted_list(regions)),
             };
             homes_by_place.entry(place).or_default().push(name.clone());
         }
 
         for (place, mut homes) in homes_by_place {
             homes.sort();
-            edit.notice(format!("rows of {} may now be stored in {place}", quoted(&homes)));
+            edit.notice(format!("rows of {} may now be stored in {place}", quoted_list(&homes)));
         }
     }
 
@@ -137,7 +138,7 @@ fn check_reach(regions: &[String], premises: &Premises, missing: &[String]) -> S
             "Name a witness region in the VALUES of a super region that has other cells. DROP REGION removes it again.",
         )
     };
-    let text = format!("cannot confine rows to {}: {reason}", quoted(regions));
+    let text = format!("cannot confine rows to {}: {reason}", quoted_list(regions));
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
 }
 
@@ -148,8 +149,4 @@ fn survives_region(database: &DatabaseDescriptor, region: &str) -> bool {
 fn has_weaker_primary(database: &DatabaseDescriptor) -> bool {
     !survives_region(database, &database.primary_region)
         && database.regions.iter().any(|region| survives_region(database, &region.name))
-}
-
-fn quoted(regions: &[String]) -> String {
-    format!("\"{}\"", regions.join("\", \""))
 }
