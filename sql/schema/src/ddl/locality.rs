@@ -11,6 +11,7 @@ use catalog::{
     ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
     descriptor::ElementState,
     job::{BuildIndex, JobDetails},
+    super_region::quoted_list,
 };
 use datum::functions::string_any::quote_ident;
 use datum::{Datum, EnumType, TypeId};
@@ -113,11 +114,18 @@ pub fn of_temporary(edit: &Editor<'_>, schema_id: u32) -> SqlResult<Option<Local
 
 fn unknown_region(database: &DatabaseDescriptor, region: &str) -> SqlError {
     let known: Vec<&str> = database.regions.iter().filter(|r| !r.closed).map(|r| &*r.name).collect();
+    let hint = match database.super_region(region) {
+        Some(named) if !named.contains(region) => format!(
+            "\"{region}\" is a super region. Name one of its members as the table's home: {}. The rows then stay within the super region.",
+            quoted_list(&named.regions)
+        ),
+        _ => format!("Its regions: {}. ALTER DATABASE ... ADD REGION adds one.", known.join(", ")),
+    };
     SqlError::new(
         SqlState::UNDEFINED_OBJECT,
         format!("region \"{region}\" is none of database \"{}\"", database.name),
     )
-    .with_hint(format!("Its regions: {}. ALTER DATABASE ... ADD REGION adds one.", known.join(", ")))
+    .with_hint(hint)
 }
 
 fn named_column(table: &TableDescriptor, region_type: Option<&EnumType>, name: &str) -> SqlResult<u32> {

@@ -2,7 +2,7 @@
 
 use crate::options::Premises;
 use catalog::DatabaseDescriptor;
-use catalog::super_region::{SuperRegionAction, SuperRegionChange};
+use catalog::super_region::{SuperRegionAction, SuperRegionChange, quoted_list};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Checks a statement against the present super regions of its database.
@@ -16,9 +16,7 @@ pub fn validate(database: &DatabaseDescriptor, change: &SuperRegionChange) -> Sq
             Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("super region \"{name}\" already exists")))
         }
         (SuperRegionAction::Add { regions, .. }, None) => check_members(database, name, regions),
-        (_, None) => {
-            Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("super region \"{name}\" does not exist")))
-        }
+        (_, None) => Err(undefined(database, name)),
         (SuperRegionAction::SetMembers { regions, .. }, Some(old)) => {
             check_members(database, name, regions)?;
             let mut leaving = old.regions.iter().filter(|region| !regions.contains(region));
@@ -26,6 +24,17 @@ pub fn validate(database: &DatabaseDescriptor, change: &SuperRegionChange) -> Sq
         }
         (SuperRegionAction::Survive(_) | SuperRegionAction::Drop { .. }, Some(_)) => Ok(()),
     }
+}
+
+fn undefined(database: &DatabaseDescriptor, name: &str) -> SqlError {
+    let known: Vec<String> = database.super_regions.iter().map(|it| it.name.clone()).collect();
+    let hint = if known.is_empty() {
+        "The database has no super regions. ALTER DATABASE ... ADD SUPER REGION adds one.".to_owned()
+    } else {
+        format!("The database has these super regions: {}.", quoted_list(&known))
+    };
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("super region \"{name}\" does not exist"))
+        .with_hint(hint)
 }
 
 fn check_members(database: &DatabaseDescriptor, name: &str, members: &[String]) -> SqlResult<()> {

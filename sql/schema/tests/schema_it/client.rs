@@ -124,6 +124,12 @@ impl Client {
         self.run(sql).await.expect_err(sql).code
     }
 
+    /// The hint of a statement that must fail.
+    pub async fn hint(&self, sql: &str) -> String {
+        let error = self.session.simple_query(sql).await.expect_err(sql);
+        error.as_db_error().and_then(|error| error.hint()).unwrap_or_default().to_owned()
+    }
+
     /// The rows of CHECK TABLE that are not clean.
     pub async fn problems(&self, tables: &str) -> Result<Vec<String>, Error> {
         let rows = self.run(&format!("CHECK TABLE {tables}")).await?;
