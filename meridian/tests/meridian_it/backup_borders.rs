@@ -155,7 +155,12 @@ async fn a_member_leaves_once_the_sites_allow_it() {
     run(&shop, "drop table mails").await;
 
     let leave = format!("alter database shop alter super region west {TWO}");
-    refused(&admin, &leave, "55000", "would divide").await;
+    let (sender, notices) = std::sync::mpsc::channel();
+    let hear = move |notice: tokio_postgres::error::DbError| drop(sender.send(notice.message().to_owned()));
+    let listener = workload::postgres::connect_and_hear(&demo.url, hear).await.unwrap();
+    refused(&listener, &leave, "55000", "would divide").await;
+    assert_eq!(notices.try_iter().find(|notice| notice.contains("may now be stored")), None);
+
     run(&admin, &site_for_west(TWO, west.path())).await;
     refused(&admin, &leave, "55000", "no site for region \"ap-south\"").await;
     reports(&admin, "show super regions from database shop", &["{ap-south,eu-west,us-east}"]).await;

@@ -120,15 +120,7 @@ impl Session {
                 let text = "this router allows no faults; start it with --allow-faults";
                 Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text))
             }
-            Ddl::AlterRegions { .. } => {
-                let (tag, _) = Box::pin(self.ddl(catalog, text, ddl)).await?;
-                if let Some(backups) = self.services.options.backups.clone() {
-                    for warning in backups.warnings(&catalog.snapshot, ddl).await? {
-                        self.notice(warning);
-                    }
-                }
-                Ok(tag)
-            }
+            Ddl::AlterRegions { .. } => Box::pin(self.alter_regions(catalog, text, ddl)).await,
             Ddl::CreateTableAs(create) => {
                 Box::pin(self.create_table_as(wire, catalog, create, bound, types)).await
             }
@@ -142,6 +134,27 @@ impl Session {
                 Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
             }
         }
+    }
+
+    /// Changes the regions of a database. The backup sites are checked last, because they assume a valid and permitted statement.
+    /// If they refuse it, the notices that describe its effects are withdrawn.
+    async fn alter_regions(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        text: &Arc<str>,
+        ddl: &Ddl,
+    ) -> SqlResult<String> {
+        let (notices, routine_notices) = (self.notices.len(), self.shared.routine_notices.count());
+        let (tag, _) = Box::pin(self.ddl(catalog, text, ddl)).await?;
+        let Some(backups) = self.services.options.backups.clone() else { return Ok(tag) };
+
+        let warnings = backups.warnings(&catalog.snapshot, ddl).await;
+        if warnings.is_err() {
+            self.notices.truncate(notices);
+            self.shared.routine_notices.take_back_to(routine_notices);
+        }
+        warnings?.into_iter().for_each(|warning| self.notice(warning));
+        Ok(tag)
     }
 
     /// A schema change; gives its tag, and whether it changed anything.
