@@ -494,7 +494,7 @@ async fn serve_sql(
     let cell = RelayCell { store, region: options.region.clone() };
     let parts = sql::Parts {
         db: node.db.clone(),
-        domiciles: Arc::new(CatalogDomiciles(node.domiciles())),
+        domiciles: Arc::new(CatalogDomiciles { domiciles: node.domiciles(), driven_cells: None }),
         local_cells: None,
         traffic: Counted::Everywhere(node.peers.clone()),
         relays: Arc::new(OwnRelay { cell, relay, peers: node.peers.clone() }),

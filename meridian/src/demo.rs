@@ -237,7 +237,10 @@ async fn start(
     for ((region, listener), id) in listeners.into_iter().zip(1u64..) {
         let parts = sql::Parts {
             db: cluster.db(region),
-            domiciles: Arc::new(CatalogDomiciles(cluster.domiciles())),
+            domiciles: Arc::new(CatalogDomiciles {
+                domiciles: cluster.domiciles(),
+                driven_cells: Some(cluster.local_cells()),
+            }),
             local_cells: Some(cluster.local_cells()),
             traffic: Counted::Here(cluster.peers.traffic().clone()),
             relays: relays.seen_from(region),
@@ -292,10 +295,8 @@ async fn start(
         let (_, router, listener) = &routers[0];
         match sample::back_up(router, listener.local_addr()?, &remembered.password, &data_dir, layout).await {
             Ok(()) => {
-                println!(
-                    "each region backs itself up into {}",
-                    data_dir.join("REGION").join("backup").display()
-                );
+                let sites: Vec<&str> = layout.backup_sites.iter().map(|(_, name)| *name).collect();
+                println!("backups are written to {}/{{{}}}/backup", data_dir.display(), sites.join(","));
                 remembered.backups_in = Some(data_dir);
                 remember(&path, &remembered)?;
             }

@@ -127,7 +127,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let proving = runtime::watch::spawn("readiness", prove(db.clone(), readiness));
     let parts = sql::Parts {
         db,
-        domiciles: Arc::new(CatalogDomiciles(Arc::new(domiciles))),
+        domiciles: Arc::new(CatalogDomiciles { domiciles: Arc::new(domiciles), driven_cells: None }),
         local_cells: None,
         traffic: Counted::Everywhere(peers.clone()),
         relays: peers.clone(),

@@ -20,7 +20,7 @@ pub struct Layout {
     /// The name and country of a customer, who is stored where `countries` says.
     last_customer: &'static str,
     /// The kind and the name of each backup site. The name is also that of its folder.
-    backup_sites: &'static [(&'static str, &'static str)],
+    pub backup_sites: &'static [(&'static str, &'static str)],
     /// The routers at which `to_try` works.
     pub try_in: &'static str,
     /// Statements to try in this order, each with what it shows.

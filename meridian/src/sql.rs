@@ -141,7 +141,7 @@ mod tests {
     ) -> (Router, std::net::SocketAddr, tokio::task::JoinHandle<()>) {
         let parts = Parts {
             db: cluster.db(region),
-            domiciles: Arc::new(CatalogDomiciles(cluster.domiciles())),
+            domiciles: Arc::new(CatalogDomiciles { domiciles: cluster.domiciles(), driven_cells: None }),
             spill_directory: None,
             backup_sites: backup::SiteAccess::Available,
             query_memory: crate::queries::shared_memory(0),

@@ -191,7 +191,11 @@ fn is_within_border(cells: &[CellState], range: &RangeDescriptor, domicile: &Dom
     !range.is_changing() && range.replicas.iter().all(permits)
 }
 
-fn meets_goal(cells: &[CellState], range: &RangeDescriptor, domicile: &DomicileDescriptor) -> bool {
+pub(crate) fn meets_goal(
+    cells: &[CellState],
+    range: &RangeDescriptor,
+    domicile: &DomicileDescriptor,
+) -> bool {
     let (goal, voters) = (domicile.survival(), range.replicas.iter().filter(|r| r.votes()).count());
     voters >= goal.voters().unwrap_or(0) as usize
         && (goal != SurvivalGoal::Region || survives(cells, range).a_region)
@@ -256,7 +260,10 @@ impl Domiciles {
     }
 
     /// Asks the ranges for their descriptors, because their addressing rows may lag.
-    fn ask_ranges(&self, ranges: Vec<RangeDescriptor>) -> BoxStream<'_, ControlResult<RangeInfoReply>> {
+    pub(crate) fn ask_ranges(
+        &self,
+        ranges: Vec<RangeDescriptor>,
+    ) -> BoxStream<'_, ControlResult<RangeInfoReply>> {
         let ask =
             move |range: RangeDescriptor| registry::range_info(&self.db, range.span.start, RANGE_ANSWER_MS);
         futures::stream::iter(ranges).map(ask).buffered(ASKED_AT_ONCE).boxed()

@@ -39,7 +39,7 @@ mod pins;
 pub mod permits;
 pub mod groups;
 mod wishes;
-mod system_goal;
+pub mod system_goal;
 mod relief;
 mod merges;
 mod rebalance;

@@ -1,12 +1,14 @@
 //! The system domicile follows the highest goal of the databases: their rows are of no use without the catalog.
 
-use crate::domiciles::VOTERS;
+use crate::domiciles::{Domiciles, VOTERS, meets_goal};
 use crate::error::{ControlError, ControlResult};
-use crate::registry;
-use crate::view::View;
+use crate::registry::{self, KnownDomiciles};
+use crate::view::{NEVER, View};
 use catalog::{ClusterVersion, Feature};
-use cell::placement::{CellState, Standing};
-use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
+use cell::placement::{CellState, Standing, place};
+use futures::StreamExt as _;
+use futures::future::BoxFuture;
+use kv::{CellDescriptor, DomicileDescriptor, DomicileId, SurvivalGoal};
 use std::collections::BTreeMap;
 use txn::Db;
 
@@ -15,7 +17,57 @@ use txn::Db;
 /// # Errors
 /// The system domicile does not answer.
 pub(crate) async fn follow(db: &Db, view: &View) -> ControlResult<()> {
-    let Some(goal) = new_goal(view) else { return Ok(()) };
+    let Some((goal, voters)) = due_change(db, view).await? else { return Ok(()) };
+
+    let change = move |row: DomicileDescriptor| async move {
+        Ok::<_, ControlError>(Some(DomicileDescriptor { voters, survival: goal as i32, ..row }))
+    };
+    registry::change_domicile(db, DomicileId::SYSTEM, change).await?;
+    tracing::info!(?goal, voters, "the system domicile has a new survival goal");
+    Ok(())
+}
+
+/// Whether the catalog falls short of a goal that the driver will meet with the cells that are live now.
+///
+/// `local` lists the cells of `driver::run_here`. Without it only registered cells count, and each of those runs a driver.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub fn is_growing(
+    domiciles: &Domiciles,
+    local: Option<Vec<CellDescriptor>>,
+) -> BoxFuture<'_, ControlResult<bool>> {
+    Box::pin(async move {
+        let db = &domiciles.db;
+        let view = View::read_cells(db, &mut KnownDomiciles::default(), local, NEVER).await?;
+        let Some(mut system) = view.domicile_rows().get(&DomicileId::SYSTEM).cloned() else {
+            return Ok(false);
+        };
+        if let Some((goal, voters)) = due_change(db, &view).await? {
+            (system.survival, system.voters) = (goal as i32, voters);
+        }
+        if !can_grow_to(&view.cells, &system) {
+            return Ok(false);
+        }
+
+        let mut asked = domiciles.ask_ranges(registry::ranges(db, DomicileId::SYSTEM).await?);
+        while let Some(info) = asked.next().await {
+            if !meets_goal(&view.cells, &info?.range, &system) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    })
+}
+
+/// Whether the goal is above the default, and the live cells alone can meet it.
+fn can_grow_to(cells: &[CellState], system: &DomicileDescriptor) -> bool {
+    system.survival() != SurvivalGoal::Zone && place(cells, BTreeMap::new(), system).is_ok()
+}
+
+/// The goal and the number of voters that the driver writes next. `None`: the row is right, or the version gate forbids the change.
+async fn due_change(db: &Db, view: &View) -> ControlResult<Option<(SurvivalGoal, u32)>> {
+    let Some(goal) = new_goal(view) else { return Ok(None) };
 
     // A driver of release 0.9 would undo any goal but the default and a database's six voters.
     let is_new = match goal {
@@ -27,17 +79,11 @@ pub(crate) async fn follow(db: &Db, view: &View) -> ControlResult<()> {
     let version = cluster.as_ref().and_then(|cluster| ClusterVersion::parse(&cluster.version));
     let feature = Feature::Of0_10("five voters for the catalog");
     if is_new && version.is_some_and(|version| !version.allows(feature)) {
-        return Ok(());
+        return Ok(None);
     }
 
     let usual = cluster.map(|cluster| cluster.voters).filter(|voters| *voters > 0);
-    let voters = goal.voters().or(usual).unwrap_or(VOTERS as u32);
-    let change = move |row: DomicileDescriptor| async move {
-        Ok::<_, ControlError>(Some(DomicileDescriptor { voters, survival: goal as i32, ..row }))
-    };
-    registry::change_domicile(db, DomicileId::SYSTEM, change).await?;
-    tracing::info!(?goal, voters, "the system domicile has a new survival goal");
-    Ok(())
+    Ok(Some((goal, goal.voters().or(usual).unwrap_or(VOTERS as u32))))
 }
 
 /// `None`: it has the right one.
@@ -126,5 +172,20 @@ mod tests {
         assert!(can_place_five(&all));
         all[3].standing = Standing::Waiting;
         assert!(!can_place_five(&all));
+    }
+
+    #[test]
+    fn growth_is_expected_only_if_live_cells_can_complete_it() {
+        let usual = crate::domiciles::system_domicile();
+        let five = DomicileDescriptor { voters: 5, survival: Region as i32, ..usual.clone() };
+        let mut all = cells("aaabbc");
+        assert!(can_grow_to(&all, &five));
+        assert!(!can_grow_to(&all, &usual));
+        assert!(!can_grow_to(&[], &five));
+
+        for standing in [Standing::Waiting, Standing::Full, Standing::Damaged, Standing::Leaving] {
+            all[3].standing = standing;
+            assert!(!can_grow_to(&all, &five), "{standing:?}");
+        }
     }
 }

@@ -37,6 +37,11 @@ pub trait DomicileMaker: Send + Sync {
     /// # Errors
     /// One of the ranges does not answer.
     async fn count_settled(&self, domicile: DomicileId) -> SqlResult<RangeCounts>;
+    /// Whether the catalog still lacks voters that the placement driver will give it for the goals of the databases.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn is_catalog_growing(&self) -> SqlResult<bool>;
     /// The regions among these of which no cell answers now. Heartbeats would tell only after seconds.
     async fn missing_regions(&self, among: &[String]) -> Vec<String>;
 }

@@ -92,6 +92,10 @@ impl DomicileMaker for Pretence<'_> {
         self.real.count_settled(domicile).await
     }
 
+    async fn is_catalog_growing(&self) -> SqlResult<bool> {
+        self.real.is_catalog_growing().await
+    }
+
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
         self.real.is_at_home(domicile).await
     }

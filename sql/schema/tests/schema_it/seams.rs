@@ -161,6 +161,10 @@ impl DomicileMaker for Places {
         self.0.count_settled(domicile).await.map_err(unavailable)
     }
 
+    async fn is_catalog_growing(&self) -> SqlResult<bool> {
+        control::system_goal::is_growing(&self.0, None).await.map_err(unavailable)
+    }
+
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
         self.0.is_at_home(domicile).await.map_err(unavailable)
     }

@@ -8,6 +8,7 @@ use crate::world::{ONE_REGION, World, in_peace};
 use catalog::job::{Job, JobDetails, JobState};
 use catalog::region::Home;
 use catalog::{ClusterVersion, DatabaseDescriptor};
+use kv::DomicileId;
 use sim::cluster::WITNESS_REGION;
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -170,6 +171,37 @@ fn a_cancelled_job_does_not_end_before_the_replicas_have_left() {
 }
 
 #[test]
+fn the_catalog_survives_a_region_as_soon_as_the_statement_returns() {
+    in_peace(EUROPE, async |world| {
+        let (client, cluster) = (world.connect(2, "admin").await, &world.cluster);
+        client.lines(&alter("SET PRIMARY REGION fra")).await;
+
+        let change = async {
+            client.lines(&alter(WITH_WITNESS)).await;
+            cluster.newest_ranges()
+        };
+        let shown = until(async || {
+            let jobs = verdict::all_jobs(world).await;
+            jobs.iter().any(|job| job.waiting_for.ends_with("the catalog to get more voters"))
+        });
+        let (mut ranges, ()) = tokio::join!(change, shown);
+
+        ranges.retain(|_, range| range.domicile() == DomicileId::SYSTEM);
+        assert!(!ranges.is_empty());
+        for range in ranges.values() {
+            let voters = range.replicas.iter().filter(|it| it.votes());
+            let regions: Vec<&str> =
+                voters.map(|it| cluster.region(cluster.host(it.store()).unwrap())).collect();
+            assert!(regions.len() >= 5, "{regions:?}");
+            for lost in &regions {
+                let survivors = regions.iter().filter(|region| *region != lost).count();
+                assert!(survivors * 2 > regions.len(), "{regions:?}");
+            }
+        }
+    });
+}
+
+#[test]
 fn a_witness_region_comes_and_goes_as_a_member_and_never_stands_alone() {
     in_peace(EUROPE, async |world| {
         let client = set_up(world, &["PLACEMENT RESTRICTED", WITH_WITNESS]).await;
@@ -219,12 +251,54 @@ fn a_refused_or_explained_change_changes_nothing() {
             assert!(refusal.code == code && refusal.message.contains(reason), "{change}: {refusal:?}");
         }
 
+        let hint = client.hint(&alter("DROP SUPER REGION uk")).await;
+        assert_eq!(hint, "The database has these super regions: \"eu\".");
+        let hint = client.hint("CREATE TABLE u (id int) LOCALITY REGIONAL BY TABLE IN eu").await;
+        assert!(hint.contains("is a super region") && hint.contains("\"fra\", \"lon\""), "{hint}");
+
         let plan = client.lines(&format!("EXPLAIN {}", alter(LONDON_LEAVES))).await.join("\n");
         assert!(plan.contains("rows of \"lon\" may now be stored in \"lon\" and nowhere else"), "{plan}");
 
         client.lines("SET ROLE guest").await;
         assert_eq!(client.refusal(&alter("DROP SUPER REGION eu")).await, "42501");
         assert_eq!(world.descriptors().await, before);
+    });
+}
+
+#[test]
+fn the_database_postgres_cannot_lift_the_border_of_the_first_database() {
+    in_peace(EUROPE, async |world| {
+        let client = set_up(world, &[WITH_LONDON]).await;
+        client.lines("ALTER DATABASE postgres SET PRIMARY REGION lon").await;
+        assert_eq!(client.refusal("ALTER DATABASE postgres PLACEMENT RESTRICTED").await, "55000");
+
+        for change in ["ADD REGION par", WITH_LONDON, "DROP SUPER REGION eu"] {
+            client.lines(&format!("ALTER DATABASE postgres {change}")).await;
+        }
+        sleep(Duration::from_secs(30)).await;
+        assert_eq!(holders(world, Home::Primary).await, "fra lon");
+    });
+}
+
+#[test]
+fn a_region_with_two_cells_can_be_the_first_primary_region() {
+    in_peace(EUROPE, async |world| {
+        let client = world.connect(2, "admin").await;
+        client.lines("CREATE TABLE t (id int)").await;
+        client.lines("INSERT INTO t VALUES (7)").await;
+        assert_eq!(
+            client.refusal(&alter("SET PRIMARY REGION par REGIONS fra SURVIVE REGION FAILURE")).await,
+            "42P12"
+        );
+        assert_eq!(client.refusal(&alter("SET PRIMARY REGION par REGIONS mars")).await, "42704");
+
+        let first = alter("SET PRIMARY REGION par REGIONS fra, par, small SURVIVE REGION FAILURE");
+        for sql in ["BEGIN", &first, &alter(WITH_WITNESS), &alter("SURVIVE ZONE FAILURE"), "COMMIT"] {
+            client.lines(sql).await;
+        }
+        assert_eq!(holders(world, Home::Primary).await, "fra par small");
+        assert_eq!(client.lines("SELECT id FROM t LIMIT 2").await, ["7"]);
+        assert_eq!(client.refusal(&first).await, "42P12");
     });
 }
 
