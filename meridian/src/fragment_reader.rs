@@ -88,7 +88,7 @@ impl TaskReader for FragmentReader {
             let threads = crate::queries::threads().map_err(|_| NoFindings::Failed)?;
             let decoded = threads.spawn(async move { wire::decode(&work) }).await;
             let mut fragment = decoded.ok().flatten().ok_or(NoFindings::Failed)?;
-            if !may_run(&fragment, &txn).await {
+            if !may_run(&fragment, &txn, &self.policies).await {
                 return Err(NoFindings::Failed);
             }
 
@@ -157,10 +157,11 @@ impl TaskReader for FragmentReader {
 }
 
 /// Whether it is meant for this region, and sends no row where it must not go. The gateway may have gone by an older catalog.
-async fn may_run(fragment: &Fragment, leaf: &Transaction) -> bool {
+async fn may_run(fragment: &Fragment, leaf: &Transaction, policies: &TravelPolicies) -> bool {
     let is_here = fragment.region.is_empty()
         || fragment.region == leaf.gateway_region()
-        || may_stand_in(fragment, leaf).await;
+        || may_stand_in(fragment, leaf).await
+        || is_summary_within_border(fragment, leaf, policies).await;
     let Some(exported) = fragment.exported().filter(|_| is_here) else { return false };
     for domicile in exported {
         if leaf.task_cells().confine(domicile, &fragment.delivery.destination).await {
@@ -183,6 +184,22 @@ async fn may_stand_in(fragment: &Fragment, leaf: &Transaction) -> bool {
         is_confined |= cells.confine(domicile, "").await;
     }
     is_confined
+}
+
+/// Whether the fragment is a summary whose policy lets this region read the rows as their home does.
+async fn is_summary_within_border(
+    fragment: &Fragment,
+    leaf: &Transaction,
+    policies: &TravelPolicies,
+) -> bool {
+    if !matches!(fragment.delivery.output, Output::Summary(_)) {
+        return false;
+    }
+    let table = fragment.summary().map(|summary| summary.table.id);
+    let (Some(table), Some((_, catalog_version))) = (table, leaf.findings_go_to()) else { return false };
+
+    let (home, here) = (fragment.region.as_str(), leaf.gateway_region());
+    policies.is_within_border(table, home, here, catalog_version, leaf.read_ts()).await
 }
 
 fn refused(reason: String) -> Findings {

@@ -545,7 +545,7 @@ impl Cursor {
             .read_by(&self.txn)
             .carrying(op.carried)
             .with_columns(&op.entry_columns)
-            .guarded(op.travel.clone().map(|travel| travel.guard(home, &self.ctx)));
+            .guarded(op.travel.clone().map(|travel| travel.guard(&self.txn, &self.ctx)));
         let entries = match &op.key_mapping {
             Some(key_mapping) => {
                 let of_rows = entries.values_of(&op.row_columns);

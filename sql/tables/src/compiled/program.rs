@@ -59,7 +59,7 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     table.positions(&scan.fetch)?.into_iter().for_each(|position| wanted[position] = true);
     let columns = ColumnIds { ids: index.codec.value_ids(&wanted) };
     let home = txn.gateway_region();
-    let guard = Travel::of(&table, &[(number, &columns)]).map(|travel| travel.guard(home, env.ctx));
+    let guard = Travel::of(&table, &[(number, &columns)]).map(|travel| travel.guard(txn, env.ctx));
 
     let targets = span::targets(&index.codec, index.has_point_keys(), &scan.spans, env)?;
     let needs_entries = targets.iter().any(|target| !target.keys.is_empty() || target.sieve.is_some());

@@ -7,6 +7,7 @@ use crate::policy::{self, Border, Purpose};
 use catalog::row::Part;
 use datum::EvalContext;
 use kv::request::ColumnIds;
+use txn::Transaction;
 
 /// What a read would carry out of another region, and who says whether it may: the columns that it wants, and those in keys, which
 /// travel whole.
@@ -31,10 +32,15 @@ impl Travel {
             columns: policy::named_columns(table, carried),
         })
     }
-    /// For a read that comes from `home` and does not know yet how far it goes.
-    pub fn guard(self, home: &str, ctx: &EvalContext) -> Guard {
-        let (home, session) = (home.to_owned(), ctx.session.clone());
-        Box::new(move |region| match region == home {
+    /// Returns the check for a read of `txn` that does not know yet how far it goes.
+    pub fn guard(self, txn: &Transaction, ctx: &EvalContext) -> Guard {
+        let (home, session) = (txn.gateway_region().to_owned(), ctx.session.clone());
+
+        // A cell that computes a summary for another member has no session to ask. It has checked the border before it began, and
+        // its reads name this region, so the leaseholders check it again.
+        let is_checked = self.border == Border::SuperRegion
+            && txn.findings_go_to().is_some_and(|(destination, _)| destination == home);
+        Box::new(move |region| match is_checked || region == home {
             true => Ok(()),
             false => {
                 policy::check_travel(session.as_ref(), self.module, self.border, &self.columns, region, &home)

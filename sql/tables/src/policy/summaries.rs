@@ -11,7 +11,7 @@ use super::{Purpose, no_answer, uses};
 use crate::snapshot::CatalogSnapshot;
 use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
 use datum::DatumError;
-use kv::{KvError, Timestamp};
+use kv::{KvError, Timestamp, key::TableId};
 use planner::distribute::{Gateway, Portion, Summary, Terms, portions, summarised_scans};
 use planner::{Env, Plan, Rel};
 use policies::{Aggregate, Grouping};
@@ -80,6 +80,20 @@ fn module_of<'c>(catalog: &'c CatalogSnapshot, table: &TableDescriptor) -> Optio
 }
 
 impl TravelPolicies {
+    /// Whether `region` is inside the border that a table's policy draws around `home`, by a catalog that is at least as new as
+    /// `catalog_version`. It is false if the table has no policy, or the catalog cannot be read.
+    pub async fn is_within_border(
+        &self,
+        table: TableId,
+        home: &str,
+        region: &str,
+        catalog_version: u64,
+        read_ts: Timestamp,
+    ) -> bool {
+        let Ok(Some(guarded)) = self.guarded(table, catalog_version, read_ts).await else { return false };
+        !Border::of(&guarded.table).separates(guarded.database.as_ref(), home, region)
+    }
+
     /// On which terms a summary may go from one region to another, by a catalog that is at least as new as `catalog_version`.
     ///
     /// # Errors

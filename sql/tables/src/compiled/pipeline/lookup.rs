@@ -101,7 +101,7 @@ impl CompiledLookup {
         let limit =
             row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let guard = op.travel.clone().map(|travel| travel.guard(txn.gateway_region(), &ctx));
+        let guard = op.travel.clone().map(|travel| travel.guard(&txn, &ctx));
         Ok(Lookup { op, params, slots, ctx, txn, guard, limit })
     }
 }
