@@ -272,7 +272,7 @@ fn the_database_postgres_cannot_lift_the_border_of_the_first_database() {
         client.lines("ALTER DATABASE postgres SET PRIMARY REGION lon").await;
         assert_eq!(client.refusal("ALTER DATABASE postgres PLACEMENT RESTRICTED").await, "55000");
 
-        for change in ["ADD REGION par", WITH_LONDON, "DROP SUPER REGION eu"] {
+        for change in [WITH_LONDON, "DROP SUPER REGION eu", "DROP REGION fra"] {
             client.lines(&format!("ALTER DATABASE postgres {change}")).await;
         }
         sleep(Duration::from_secs(30)).await;
