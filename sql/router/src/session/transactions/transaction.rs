@@ -324,6 +324,15 @@ impl Session {
             let ids = std::mem::take(&mut self.txn.drop_at_commit);
             Box::pin(self.drop_at_commit(&ids)).await.map_err(no_retry)?;
         }
+        if let Some(driver) = self.handle.driver.get().cloned()
+            && (is_explicit || self.txn.txn.as_ref().is_some_and(Transaction::has_writes))
+        {
+            let txn = self.transaction();
+            if is_explicit {
+                txn.begin_statement();
+            }
+            driver.before_commit(txn).await.map_err(final_in_block)?;
+        }
         let needs_intents = self.attempt > 1 || self.txn.schema.has_changes();
         if self.txn.txn.as_ref().is_some_and(|txn| txn.must_flush_before_commit(needs_intents)) {
             Box::pin(self.flush_before_commit()).await?;
