@@ -236,6 +236,7 @@ impl Binder<'_> {
                 self.need_columns(self.views.role(), &table, privilege::SELECT, []);
                 let label = alias.map_or(name.name.as_str(), |a| a.name.as_str());
                 let (mut rel, columns) = self.rows_of(&table, label)?;
+                rel = self.within_snapshot_region(&table, rel, at)?;
                 self.restrict_read(&table, &mut rel)?;
                 self.mark_source(&table, &columns);
                 let schema =

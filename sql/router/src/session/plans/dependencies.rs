@@ -3,6 +3,7 @@
 //! A plan holds for every catalog that gives the same answers. That covers a table that shadows another on the search path, and the
 //! right to use a schema. Rights on the objects themselves are checked at each execution.
 
+use catalog::publication::RegionFilter;
 use catalog::{ColumnDescriptor, RoleDescriptor};
 use datum::{DatumError, EnumTypes, TypeId};
 use planner::distribute::Summary;
@@ -112,6 +113,14 @@ impl CatalogView for Recorder<'_> {
 
     fn restricts_views(&self) -> bool {
         self.ask(("restricts_views", None, ""), |c, _, _| c.restricts_views, PartialEq::eq)
+    }
+
+    fn snapshot_region(&self, table: &TableRef) -> Result<Option<(Arc<str>, RegionFilter)>, DatumError> {
+        if self.ask(("snapshot_region", None, ""), |c, _, _| c.snapshot_region.is_none(), PartialEq::eq) {
+            return Ok(None);
+        }
+        let (id, table) = (table.id.to_string(), table.clone());
+        self.ask(("snapshot_region", None, &id), move |c, _, _| c.snapshot_region(&table), is_same_result)
     }
 
     fn row_rights(&self, table: &TableRef, role: Option<u32>) -> planner::view::RowRights {

@@ -4,23 +4,42 @@
 //! router can import it, and it stays valid for as long as old versions do.
 
 use crate::session::Session;
+use crate::session::config::parameter::SNAPSHOT_REGION;
 use crate::session::shared::SessionShared;
+use catalog::rights::Need;
 use datum::{Datum, DatumError};
-use kv::Timestamp;
+use kv::{DomicileId, Timestamp};
+use std::fmt;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use txn::Isolation;
 
-/// Three groups of hexadecimal digits, as PostgreSQL's names have.
-fn name_of(database_id: u32, at: Timestamp) -> String {
-    format!("{database_id:08X}-{:016X}-{:X}", at.wall_ns, at.logical)
+/// Written as groups of hexadecimal digits, as PostgreSQL's names are.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct SnapshotName {
+    pub database_id: u32,
+    pub at: Timestamp,
+    /// The snapshot of a replication slot may be limited to the region with this domicile.
+    pub region: Option<DomicileId>,
 }
 
-/// The database and the timestamp that `name_of` has made a name of.
-fn parse(name: &str) -> Option<(u32, Timestamp)> {
+impl fmt::Display for SnapshotName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08X}-{:016X}-{:X}", self.database_id, self.at.wall_ns, self.at.logical)?;
+        self.region.map_or(Ok(()), |domicile| write!(f, "-{:08X}", domicile.0))
+    }
+}
+
+fn name_of(database_id: u32, at: Timestamp) -> String {
+    SnapshotName { database_id, at, region: None }.to_string()
+}
+
+fn parse(name: &str) -> Option<SnapshotName> {
     let mut groups = name.split('-').map(|group| u64::from_str_radix(group, 16).ok());
     let database_id = u32::try_from(groups.next()??).ok()?;
     let at = Timestamp::new(groups.next()??, u32::try_from(groups.next()??).ok()?);
-    (at.wall_ns > 0 && name_of(database_id, at) == name).then_some((database_id, at))
+    let region = groups.next().and_then(|id| Some(DomicileId(id?.try_into().ok()?)));
+    let parsed = SnapshotName { database_id, at, region };
+    (at.wall_ns > 0 && parsed.to_string() == name).then_some(parsed)
 }
 
 impl SessionShared {
@@ -74,17 +93,32 @@ impl Session {
 
         let clock = self.shared.clock.clone();
         let latest = clock.uncertainty_limit(clock.now());
-        let Some((database_id, at)) = parse(name).filter(|(_, at)| at.wall_ns <= latest.wall_ns) else {
-            let text = format!("invalid snapshot identifier: \"{name}\"");
-            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
+        let invalid = || {
+            SqlError::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                format!("invalid snapshot identifier: \"{name}\""),
+            )
         };
+        let SnapshotName { database_id, at, region } =
+            parse(name).filter(|parsed| parsed.at.wall_ns <= latest.wall_ns).ok_or_else(invalid)?;
         if database_id != self.database_id {
             return Err(SqlError::unsupported("cannot import a snapshot from a different database"));
         }
 
         // The router's catalog stands for any later time, so it must not be older than the snapshot.
         clock.reach(at).await;
-        self.services.catalog.refresh().await?;
+        let catalog = self.services.catalog.refresh().await?;
+        if let Some(domicile) = region {
+            // Anybody can make up a name, and could hide rows from row-security policies and security-definer functions.
+            if catalog.may(self.user_id, Need::Replication).is_err() {
+                let text = "must be superuser or replication role to import the snapshot of one region";
+                return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text));
+            }
+            let region = catalog.database_by_id(database_id).and_then(|own| own.region_of(domicile));
+            let region = region.ok_or_else(invalid)?.to_owned();
+            self.shared.settings.lock().set_checked(SNAPSHOT_REGION, Some(region), true);
+        }
+
         self.txn.read_only_before_import = Some(self.txn.read_only);
         self.txn.as_of = Some(at);
         self.set_read_only(true)
@@ -99,7 +133,10 @@ mod tests {
     fn only_the_exact_name_of_a_snapshot_is_read() {
         let at = Timestamp::new(1_798_686_457_123_456_789, 26);
         let name = name_of(16_384, at);
-        assert_eq!(parse(&name), Some((16_384, at)));
+        let whole = SnapshotName { database_id: 16_384, at, region: None };
+        assert_eq!(parse(&name), Some(whole));
+        let regional = SnapshotName { region: Some(DomicileId(7)), ..whole };
+        assert_eq!(parse(&regional.to_string()), Some(regional));
 
         let others =
             [name.to_lowercase(), format!("{name}-1"), format!("+{name}"), name_of(1, Timestamp::ZERO)];

@@ -1,0 +1,32 @@
+//! Limits scans to one region, so that a consumer's initial copy agrees with the stream of a regional publication.
+
+use super::Binder;
+use super::query::filter;
+use crate::error::{PlanError, Result};
+use crate::parse::ast::OperatorName;
+use crate::plan::Rel;
+use crate::scalar::Scalar;
+use crate::view::TableRef;
+use catalog::publication::RegionFilter;
+use datum::{Datum, TypeId};
+
+impl Binder<'_> {
+    pub(super) fn within_snapshot_region(&mut self, table: &TableRef, scan: Rel, at: usize) -> Result<Rel> {
+        let condition = match self.view.snapshot_region(table)? {
+            None | Some((_, RegionFilter::All)) => return Ok(scan),
+            Some((_, RegionFilter::Nothing)) => Scalar::bool(false),
+            Some((region, RegionFilter::Column(id))) => {
+                let column = scan.columns.iter().find(|column| column.source == Some((table.id, id)));
+                let column = column.ok_or_else(|| PlanError::internal("a scan without its region column"))?;
+                let wanted = Scalar::constant(Datum::Text(region), TypeId::TEXT);
+                self.operator(
+                    &OperatorName::plain("="),
+                    Some(Scalar::column(column.id, column.ty)),
+                    wanted,
+                    at,
+                )?
+            }
+        };
+        Ok(filter(scan, condition))
+    }
+}
