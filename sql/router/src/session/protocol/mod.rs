@@ -5,3 +5,4 @@ pub(super) mod extended;
 pub(super) mod postponed;
 pub(super) mod copy;
 pub(super) mod row_output;
+pub(super) mod replication;
