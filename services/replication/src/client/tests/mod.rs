@@ -1,0 +1,5 @@
+//! Tests against scripted servers. `scripts/replication/connections.py` has those against PostgreSQL.
+
+mod config;
+mod protocol;
+mod tls;
