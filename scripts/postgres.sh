@@ -7,6 +7,7 @@
 #   alone    31       for its speed: with TLS and durable commits, and all data in memory, as in Meridian
 #   quorum   32..34   the same, and commits wait for one of the standbys a and b
 # An option is one of initdb (--NAME=VALUE) or a setting (NAME=VALUE). SUPERUSER (root): its name. MERIDIAN makes the certificate.
+# POSTGRES_BIN: the programs of another version, from postgres-programs.sh.
 set -euo pipefail
 [[ $# -ge 2 && $1 =~ ^(test|alone|quorum|stop)$ ]] || { echo "usage: $0 test|alone|quorum|stop DIR [OPTION...]" >&2; exit 2; }
 kind=$1 dir=$(realpath -m "$2") superuser=${SUPERUSER:-root}
@@ -19,7 +20,7 @@ done
 pg() {
   local as_user=()
   [ "$(id -u)" != 0 ] || as_user=(setpriv --reuid postgres --regid postgres --clear-groups)
-  env -C / "${as_user[@]}" "/usr/lib/postgresql/15/bin/$1" "${@:2}"
+  env -C / "${as_user[@]}" "${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/$1" "${@:2}"
 }
 is_running() { pg pg_ctl status -D "$dir/$1" >/dev/null 2>&1; }
 serve() { # NAME PORT

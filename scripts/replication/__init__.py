@@ -1,0 +1,1 @@
+"""The cases of test-replication.sh, their harness, and the benchmark."""
