@@ -97,7 +97,7 @@ fn clock(elapsed: Duration) -> String {
 }
 
 /// A text may name what users have named, and must not steer the terminal.
-fn printable(text: &str) -> String {
+pub fn printable(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 

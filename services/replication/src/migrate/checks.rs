@@ -1,0 +1,226 @@
+//! Finds obstacles in the source's settings and catalog. It only reads.
+
+use super::error::{Error, Result, list};
+use super::inventory::{self, Inventory, RELATIONS};
+use super::server::{Migration, Output, Server};
+use crate::client::Connection;
+
+/// The user's decisions about tables that cannot be replicated as they are.
+pub struct TableOptions {
+    /// Tables and sequences whose contents stay behind, as `schema.name`.
+    pub skipped: Vec<String>,
+    /// Allows REPLICA IDENTITY FULL for tables without a replica identity.
+    pub replica_identity_full: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Severity {
+    Blocker,
+    Warning,
+}
+
+struct Finding {
+    severity: Severity,
+    problem: String,
+    subjects: Vec<String>,
+    remedy: String,
+}
+
+#[derive(Default)]
+pub(super) struct Findings(Vec<Finding>);
+
+impl Findings {
+    /// Adds subjects to the finding for this problem.
+    pub fn add(&mut self, severity: Severity, problem: &str, subjects: Vec<String>, remedy: &str) {
+        if let Some(known) =
+            self.0.iter_mut().find(|known| known.severity == severity && known.problem == problem)
+        {
+            known.subjects.extend(subjects);
+        } else if !subjects.is_empty() {
+            self.0.push(Finding {
+                severity,
+                problem: problem.to_owned(),
+                subjects,
+                remedy: remedy.to_owned(),
+            });
+        }
+    }
+
+    /// Prints the findings with the blockers last, and fails if there are any.
+    pub fn report(mut self, output: &dyn Output) -> Result<()> {
+        self.0.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        for Finding { severity, problem, subjects, remedy } in &self.0 {
+            let severity = if *severity == Severity::Blocker { "blocker" } else { "warning" };
+            output.line(&format!("{severity}: {problem}\n  found:  {}\n  remedy: {remedy}", list(subjects)));
+        }
+        match self.0.iter().filter(|finding| finding.severity == Severity::Blocker).count() {
+            0 => Ok(()),
+            count => Err(Error::Refused(format!("the database cannot be moved yet; blockers: {count}"))),
+        }
+    }
+}
+
+enum Subjects {
+    Query(&'static str),
+    /// A condition on `pg_class c`.
+    Relations(&'static str),
+}
+
+struct Check {
+    problem: &'static str,
+    subjects: Subjects,
+    remedy: &'static str,
+}
+
+const BLOCKERS: &[Check] = &[
+    Check {
+        problem: "the source does not log enough for logical replication",
+        subjects: Subjects::Query("SELECT 'wal_level = ' || setting FROM pg_settings WHERE name = 'wal_level' AND setting <> 'logical'"),
+        remedy: "Set wal_level = logical, and restart the source.",
+    },
+    Check {
+        problem: "the source is a standby, or older than PostgreSQL 13",
+        subjects: Subjects::Query("SELECT version() WHERE pg_is_in_recovery() OR current_setting('server_version_num')::int < 130000"),
+        remedy: "Name the primary server with --from, and upgrade it if necessary.",
+    },
+    Check {
+        problem: "the source has fewer than two free replication slots or senders",
+        subjects: Subjects::Query(
+            "SELECT name || ' = ' || setting FROM pg_settings JOIN (
+                SELECT 'max_replication_slots', count(*) FROM pg_replication_slots
+                UNION ALL SELECT 'max_wal_senders', count(*) FROM pg_stat_replication) u (name, used) USING (name)
+            WHERE setting::int < used + 2",
+        ),
+        remedy: "Raise the setting and restart the source, or drop unused slots.",
+    },
+    Check {
+        problem: "the role of --from does not own the database",
+        subjects: Subjects::Query("SELECT datname FROM pg_database WHERE datname = current_database() AND NOT pg_has_role(datdba, 'USAGE')"),
+        remedy: "Connect as a superuser, or grant the owner's role to this one.",
+    },
+    Check {
+        problem: "the role of --from does not own all tables, or row-level security hides rows from it",
+        subjects: Subjects::Relations("c.relkind IN ('r', 'p') AND (NOT pg_has_role(c.relowner, 'USAGE') OR row_security_active(c.oid))"),
+        remedy: "Connect as a superuser, or give this role the owners' roles and BYPASSRLS.",
+    },
+];
+
+const WARNINGS: &[Check] = &[
+    Check {
+        problem: "a stalled migration would fill the source's disk",
+        subjects: Subjects::Query("SELECT name || ' = -1' FROM pg_settings WHERE name = 'max_slot_wal_keep_size' AND setting = '-1'"),
+        remedy: "Set it below the free space, and above the WAL that the source writes during the copy.",
+    },
+    Check {
+        problem: "large objects are not moved",
+        subjects: Subjects::Query("SELECT count(*) FROM pg_largeobject_metadata HAVING count(*) > 0"),
+        remedy: "Store their contents in bytea columns.",
+    },
+    Check {
+        problem: "materialized views are refreshed instead of copied",
+        subjects: Subjects::Relations("c.relkind = 'm'"),
+        remedy: "Expect old contents until the cut-over has finished.",
+    },
+    Check {
+        problem: "publications and subscriptions are not moved",
+        subjects: Subjects::Query(
+            "SELECT pubname FROM pg_publication UNION SELECT subname FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
+            WHERE datname = current_database() EXCEPT SELECT 'meridian_migrate'",
+        ),
+        remedy: "Create them at the target. A publication FOR ALL TABLES also sends the tables of the schema meridian_migrate, which its subscribers then need.",
+    },
+    Check {
+        problem: "ALWAYS and REPLICA triggers also fire for the rows that arrive at the target",
+        subjects: Subjects::Relations("c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))"),
+        remedy: "Remove their ENABLE statements from a dump for --schema, and run those after the cut-over.",
+    },
+    Check {
+        problem: "on the way back, PostgreSQL cannot update or delete rows without a key whose types have no equality",
+        subjects: Subjects::Relations(
+            "c.relkind = 'r' AND c.oid NOT IN (SELECT indrelid FROM pg_index WHERE indisprimary OR indisreplident)
+            AND c.oid IN (SELECT attrelid FROM pg_attribute WHERE atttypid::regtype::text ~ '^(json|jsonpath|xml|point)([[]|$)')",
+        ),
+        remedy: "Add a primary key, unless rows are only inserted.",
+    },
+    Check {
+        problem: "text under a libc collation may sort differently",
+        subjects: Subjects::Query(
+            "SELECT locale FROM (
+                SELECT datcollate::text FROM pg_database d
+                WHERE datname = current_database() AND coalesce(to_jsonb(d) ->> 'datlocprovider', 'c') = 'c'
+                UNION SELECT collcollate::text FROM pg_collation WHERE collprovider = 'c' AND oid IN (SELECT attcollation FROM pg_attribute)
+            ) l (locale) WHERE locale !~ '^(C|POSIX|C[.].*)$'",
+        ),
+        remedy: "Create the target database with the same LOCALE, and test the queries that depend on the order of text.",
+    },
+    Check {
+        problem: "an ascending primary key sends all inserts to one range",
+        subjects: Subjects::Relations(
+            "c.oid IN (SELECT indrelid FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+                LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+                WHERE indisprimary AND (attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%'
+                    OR atttypid IN ('timestamp'::regtype, 'timestamptz'::regtype)))",
+        ),
+        remedy: "If one cell cannot take a table's inserts, append USING HASH to its PRIMARY KEY in a dump for --schema.",
+    },
+];
+
+pub(super) async fn check_source(
+    migration: &Migration,
+    source: &mut Server,
+    options: &TableOptions,
+) -> Result<Findings> {
+    let mut findings = Findings::default();
+    for (severity, checks) in [(Severity::Blocker, BLOCKERS), (Severity::Warning, WARNINGS)] {
+        for check in checks {
+            let sql = match check.subjects {
+                Subjects::Query(sql) => sql.to_owned(),
+                Subjects::Relations(condition) => {
+                    format!(
+                        "SELECT n.nspname || '.' || c.relname FROM {RELATIONS} AND {condition} ORDER BY 1"
+                    )
+                }
+            };
+            findings.add(severity, check.problem, source.texts(&sql).await?, check.remedy);
+        }
+    }
+
+    // Hosted services grant replication in ways of their own, so only an attempt can tell.
+    match Connection::connect(&migration.source.clone().for_replication()).await {
+        Ok(connection) => connection.close().await,
+        Err(error) => {
+            let remedy = "Give the role REPLICATION, and connect without a pooler.";
+            findings.add(
+                Severity::Blocker,
+                "the source refuses a replication connection",
+                vec![error.to_string()],
+                remedy,
+            );
+        }
+    }
+    check_tables(source, options, &mut findings).await?;
+    Ok(findings)
+}
+
+async fn check_tables(source: &mut Server, options: &TableOptions, findings: &mut Findings) -> Result<()> {
+    let known = inventory::names(source, "c.relkind IN ('r', 'S')").await?;
+    let unknown =
+        options.skipped.iter().filter(|skipped| !known.iter().any(|name| name.to_string() == **skipped));
+    let remedy = "Write schema.table without quotes. For a partitioned table, name its partitions.";
+    findings.add(Severity::Blocker, "--skip-table names no table", unknown.cloned().collect(), remedy);
+
+    let inventory = Inventory::read(source, &options.skipped).await?;
+    let remedy = "Run ALTER TABLE ... SET LOGGED, or leave the rows behind with --skip-table.";
+    let unlogged = inventory.select(|table| table.is_unlogged);
+    findings.add(Severity::Blocker, "unlogged tables cannot be replicated", unlogged, remedy);
+
+    if !options.replica_identity_full {
+        findings.add(
+            Severity::Blocker,
+            "the source would refuse UPDATE and DELETE of published tables without a replica identity",
+            inventory.select(|table| !table.has_replica_identity),
+            "Add primary keys, or pass --replica-identity-full, with which each replicated update searches the table.",
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,167 @@
+//! Lists the tables, sequences and materialized views of a database. The same queries run on both servers.
+
+use super::error::{Result, list, refuse_any};
+use super::server::Server;
+use crate::client::{Row, identifier};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// The application's relations, as `c` and `n`. A query may append conditions.
+pub(super) const RELATIONS: &str = "pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+    WHERE n.nspname !~ '^(pg_.*|information_schema|meridian_catalog|meridian_migrate)$'
+    AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')";
+
+/// The name of a relation. It displays without quotes, as `--skip-table` takes it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Name {
+    schema: String,
+    relation: String,
+}
+
+impl Name {
+    /// Reads a row's first two columns.
+    pub fn of(row: &Row) -> Result<Name> {
+        Ok(Name { schema: row.text(0)?.to_owned(), relation: row.text(1)?.to_owned() })
+    }
+
+    pub fn sql(&self) -> String {
+        format!("{}.{}", identifier(&self.schema), identifier(&self.relation))
+    }
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.schema, self.relation)
+    }
+}
+
+/// Lists the relations that meet a condition on `pg_class c`.
+pub(super) async fn names(server: &mut Server, condition: &str) -> Result<Vec<Name>> {
+    let sql = format!("SELECT n.nspname, c.relname FROM {RELATIONS} AND {condition} ORDER BY 1, 2");
+    server.run(&sql).await?.iter().map(Name::of).collect()
+}
+
+/// A table that stores rows. A partitioned table is moved as its partitions.
+#[derive(Default, PartialEq, Eq)]
+pub(super) struct Table {
+    /// Tells a table from a later one of the same name.
+    oid: u32,
+    pub is_unlogged: bool,
+    pub has_replica_identity: bool,
+    /// The type of each column, by its name.
+    pub columns: BTreeMap<String, String>,
+    pub primary_key: Vec<String>,
+}
+
+/// The relations whose contents a migration moves.
+#[derive(PartialEq, Eq)]
+pub(super) struct Inventory {
+    pub tables: BTreeMap<Name, Table>,
+    pub sequences: Vec<Name>,
+}
+
+impl Inventory {
+    pub async fn read(server: &mut Server, skipped: &[String]) -> Result<Inventory> {
+        let sql = format!(
+            "SELECT t.*, a.attname, format_type(a.atttypid, a.atttypmod), a.attnum = ANY (k.conkey)
+            FROM (SELECT n.nspname, c.relname, c.oid, c.relpersistence = 'u' AS is_unlogged, CASE c.relreplident
+                    WHEN 'd' THEN c.oid IN (SELECT indrelid FROM pg_index WHERE indisprimary AND indimmediate)
+                    WHEN 'i' THEN c.oid IN (SELECT indrelid FROM pg_index WHERE indisreplident)
+                    ELSE c.relreplident = 'f' END AS has_identity
+                FROM {RELATIONS} AND c.relkind = 'r') t
+            LEFT JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped
+            LEFT JOIN pg_constraint k ON k.conrelid = t.oid AND k.contype = 'p' ORDER BY a.attnum"
+        );
+        let mut tables = BTreeMap::<Name, Table>::new();
+        for row in server.run(&sql).await? {
+            let table = tables.entry(Name::of(&row)?).or_default();
+            table.oid = row.parse(2)?;
+            table.is_unlogged = row.is_true(3);
+            table.has_replica_identity = row.is_true(4);
+            if let Some(column) = row.get(5) {
+                table.columns.insert(column.to_owned(), row.text(6)?.to_owned());
+                table.primary_key.extend(row.is_true(7).then(|| column.to_owned()));
+            }
+        }
+
+        let mut sequences = names(server, "c.relkind = 'S'").await?;
+        tables.retain(|name, _| !skipped.contains(&name.to_string()));
+        sequences.retain(|name| !skipped.contains(&name.to_string()));
+        Ok(Inventory { tables, sequences })
+    }
+
+    /// Names the tables that meet a condition.
+    pub fn select(&self, condition: impl Fn(&Table) -> bool) -> Vec<String> {
+        self.tables.iter().filter(|(_, table)| condition(table)).map(|(name, _)| name.to_string()).collect()
+    }
+
+    /// Fails unless the other server has all these relations and columns. Types count, because a narrower one would round values silently.
+    pub async fn require_at(&self, server: &mut Server) -> Result<()> {
+        let other = Inventory::read(server, &[]).await?;
+        let mut missing = Vec::new();
+        for (name, table) in &self.tables {
+            let Some(copy) = other.tables.get(name) else {
+                missing.push(format!("table {name}"));
+                continue;
+            };
+            let columns =
+                table.columns.iter().filter(|(column, kind)| copy.columns.get(*column) != Some(*kind));
+            missing.extend(columns.map(|(column, kind)| format!("column {name}.{column} {kind}")));
+        }
+        let sequences = self.sequences.iter().filter(|name| !other.sequences.contains(name));
+        missing.extend(sequences.map(|name| format!("sequence {name}")));
+
+        let remedy =
+            "Schema changes are not replicated. Make the same change there, with the same values in old rows";
+        refuse_any(&missing, &format!("the {} lacks", server.name()), remedy)
+    }
+}
+
+/// Warns of objects that only the original has, such as an index that was created after `start`. It compares names, not definitions.
+pub(super) async fn warn_of_missing_objects(original: &mut Server, copy: &mut Server) -> Result<()> {
+    let sql = format!(
+        "WITH own AS (SELECT c.oid, c.relkind, n.nspname || '.' || c.relname AS name FROM {RELATIONS})
+        SELECT CASE WHEN relkind IN ('i', 'I') THEN 'index ' ELSE 'view ' END || name FROM own WHERE relkind IN ('i', 'I', 'v', 'm')
+        UNION SELECT 'constraint ' || conname || ' on ' || name FROM pg_constraint JOIN own ON own.oid = conrelid
+            WHERE contype IN ('c', 'f') AND conparentid = 0
+        UNION SELECT 'trigger ' || tgname || ' on ' || name FROM pg_trigger JOIN own ON own.oid = tgrelid
+            WHERE NOT tgisinternal AND tgname <> 'meridian_migrate'
+        UNION SELECT 'policy ' || polname || ' on ' || name FROM pg_policy JOIN own ON own.oid = polrelid
+        UNION SELECT 'label ' || enumlabel || ' of ' || format_type(enumtypid, NULL) FROM pg_enum"
+    );
+    let present = BTreeSet::from_iter(copy.texts(&sql).await?);
+    let mut missing = original.texts(&format!("{sql} ORDER BY 1")).await?;
+    missing.retain(|object| !present.contains(object));
+    if !missing.is_empty() {
+        copy.output.line(&format!("warning: the {} lacks {}", copy.name(), list(&missing)));
+    }
+    Ok(())
+}
+
+/// Refreshes the materialized views that are populated in the original, each after those that it reads.
+pub(super) async fn refresh_views(original: &mut Server, copy: &mut Server) -> Result<()> {
+    let sql = format!(
+        "WITH RECURSIVE reads AS (
+            SELECT DISTINCT r.ev_class AS reader, d.refobjid AS input FROM pg_rewrite r JOIN pg_depend d ON d.objid = r.oid
+            WHERE d.classid = 'pg_rewrite'::regclass AND d.refclassid = 'pg_class'::regclass
+        ), inputs AS (
+            SELECT n.nspname, c.relname, c.oid AS input FROM {RELATIONS} AND c.relkind = 'm' AND c.relispopulated
+            UNION SELECT i.nspname, i.relname, r.input FROM inputs i JOIN reads r ON r.reader = i.input
+        ) SELECT nspname, relname FROM inputs GROUP BY 1, 2 ORDER BY count(*), 1, 2"
+    );
+    let present = names(copy, "c.relkind = 'm'").await?;
+    if present.is_empty() {
+        return Ok(());
+    }
+
+    for row in original.run(&sql).await? {
+        let name = Name::of(&row)?;
+        if present.contains(&name) {
+            // The view's functions may rely on the usual search path.
+            let refresh = format!("REFRESH MATERIALIZED VIEW {}", name.sql());
+            copy.say(&refresh);
+            copy.run(&format!("RESET search_path; {refresh}; SET search_path = ''")).await?;
+        }
+    }
+    Ok(())
+}

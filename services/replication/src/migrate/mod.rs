@@ -1,0 +1,29 @@
+//! `meridian migrate`: moves a database in from a running PostgreSQL, and back. It is a client, and only sends SQL to both servers.
+//!
+//! The commands store their progress in the two databases (`state`), so each can be killed at any point and run again from any machine.
+//! At most one of the databases accepts writes at any time (`fence`).
+
+mod error;
+mod server;
+mod inventory;
+mod state;
+mod fence;
+mod stream;
+mod dump;
+mod checks;
+mod roles;
+mod assess;
+mod start;
+mod verify;
+mod cutover;
+mod cleanup;
+
+pub use assess::assess;
+pub use checks::TableOptions;
+pub use cleanup::cleanup;
+pub use cutover::{CutoverOptions, Direction, cutover};
+pub use dump::SchemaSource;
+pub use error::Error;
+pub use server::{Migration, Output};
+pub use start::start;
+pub use verify::verify;

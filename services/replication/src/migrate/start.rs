@@ -1,0 +1,179 @@
+//! `meridian migrate start`: creates the schema, copies the rows, and leaves the target following the source.
+
+use super::checks::{self, TableOptions};
+use super::dump::{Object, Phase, SchemaSource};
+use super::error::{Error, Result, refuse_any};
+use super::fence::{self, Blockers};
+use super::inventory::{self, Inventory};
+use super::roles::{self, NewRoles};
+use super::server::{Migration, Server, Side};
+use super::state::{self, Role, State, States};
+use super::stream::Stream;
+use crate::client::{Config, literal};
+
+/// Starts or continues a migration, and returns once it is ready for the cut-over. The target reaches the source by `address`.
+pub async fn start(
+    migration: &Migration,
+    schema: &SchemaSource,
+    tables: &TableOptions,
+    address: &Config,
+) -> Result<()> {
+    let mut source = migration.lock(Side::Source).await?;
+    let mut target = migration.lock(Side::Target).await?;
+    let states = States::read(&mut source, &mut target).await?;
+    let is_subscribed = Stream::new(&mut source, &mut target, &states.id).exists().await?;
+    let objects = match states.roles {
+        (None, Some(Role::Loading)) if is_subscribed => {
+            return Err(Error::Refused(
+                "the target follows another source; check --from and --to".to_owned(),
+            ));
+        }
+        (None, None) | (None | Some(Role::Primary), Some(Role::Loading)) => {
+            migration.output.progress("reading the schema", None);
+            Some(schema.read(&migration.source).await?)
+        }
+        (Some(Role::Primary), Some(Role::Standby)) => None,
+        (Some(_), Some(Role::Primary)) => {
+            migration.output.line("The application has already been cut over.");
+            return Ok(());
+        }
+        _ => return Err(states.refusal()),
+    };
+
+    let mut id = states.id;
+    if let (None, Some(objects)) = (states.roles.1, &objects) {
+        id = create_target(migration, &mut source, &mut target, objects, tables).await?;
+    }
+    if states.roles.0.is_none() {
+        roles::copy_settings(&mut source, &mut target).await?;
+        let state = State { id: id.clone(), role: Role::Primary };
+        source.say("CREATE SCHEMA meridian_migrate");
+        source.run(&format!("{}; {}", state.definition(), fence::function(state.role))).await?;
+    }
+    let inventory = choose_tables(&mut source, &mut target, tables).await?;
+
+    let mut stream = Stream::new(&mut source, &mut target, &id);
+    if !is_subscribed {
+        stream.create(&inventory.tables.keys().collect::<Vec<_>>(), address).await?;
+    }
+    stream.cover(&inventory).await?;
+    if let Some(objects) = &objects {
+        // Each table was copied at its own snapshot. Foreign keys hold once the stream has passed them all.
+        stream.catch_up().await?;
+        finish_target(&mut stream, objects).await?;
+    }
+
+    let lag = stream.catch_up().await?.as_secs_f64();
+    migration.output.line(&format!(
+        "The target follows {} tables of the source, {lag:.1} s behind. Next: `meridian migrate verify`.",
+        inventory.tables.len()
+    ));
+    Ok(())
+}
+
+/// Creates roles, tables and the migration's state in one transaction, and returns the migration's id.
+async fn create_target(
+    migration: &Migration,
+    source: &mut Server,
+    target: &mut Server,
+    objects: &[Object],
+    tables: &TableOptions,
+) -> Result<String> {
+    let present = inventory::names(target, "c.relkind IN ('r', 'p')").await?;
+    let present: Vec<String> = present.iter().map(ToString::to_string).collect();
+    refuse_any(&present, "the target already has tables", "Name an empty database with --to")?;
+    let mut findings = checks::check_source(migration, source, tables).await?;
+    let roles = NewRoles::read(source, target, &mut findings).await?;
+    findings.report(&*migration.output)?;
+
+    let state = State {
+        id: target.text("SELECT left(md5(gen_random_uuid()::text), 16)").await?,
+        role: Role::Loading,
+    };
+    target.run("BEGIN").await?;
+    target
+        .run(&format!("{}; {}; {}", state.definition(), state::TARGET_TABLES, fence::function(state.role)))
+        .await?;
+    target.say(&format!("creating {} roles", roles.names.len()));
+    for sql in &roles.statements {
+        target.run(sql).await?;
+    }
+    roles::copy_privileges(source, target).await?;
+
+    let early: Vec<&Object> = objects.iter().filter(|object| object.phase == Phase::BeforeCopy).collect();
+    target.say(&format!("creating {} objects of the schema", early.len()));
+    for (done, object) in early.iter().enumerate() {
+        target.output.progress("creating the schema", Some((done as u64, early.len() as u64)));
+        create(target, object, &object.statements.join(";\n")).await?;
+    }
+    target.run("SET search_path = ''").await?;
+    fence::install(target).await?;
+    target.run("COMMIT").await?;
+    Ok(state.id)
+}
+
+async fn create(target: &mut Server, object: &Object, sql: &str) -> Result<()> {
+    target.take_warnings();
+    target.run(sql).await.map_err(|cause| match &cause {
+        Error::Server { error, .. } if error.is_transient() => cause,
+        _ => Error::ObjectFailed { object: object.label(), cause: Box::new(cause) },
+    })?;
+    for warning in target.take_warnings() {
+        target.output.line(&format!("warning: {}: {warning}", object.label()));
+    }
+    Ok(())
+}
+
+/// Applies the user's decisions about tables, and returns the relations to move.
+async fn choose_tables(
+    source: &mut Server,
+    target: &mut Server,
+    options: &TableOptions,
+) -> Result<Inventory> {
+    for name in &options.skipped {
+        target
+            .run(&format!(
+                "INSERT INTO meridian_migrate.skipped VALUES ({}) ON CONFLICT DO NOTHING",
+                literal(name)
+            ))
+            .await?;
+    }
+    let inventory = Inventory::read(source, &state::skipped(target).await?).await?;
+    inventory.require_at(target).await?;
+
+    for (name, table) in &inventory.tables {
+        if options.replica_identity_full && !table.has_replica_identity {
+            // The target needs it for the way back. It goes first, because a second run asks only the source.
+            let sql = format!("ALTER TABLE {} REPLICA IDENTITY FULL", name.sql());
+            target.change(&sql).await?;
+            source.say(&sql);
+            fence::alter(source, &sql, Blockers::Spare).await?;
+        }
+    }
+    Ok(inventory)
+}
+
+/// Builds the remaining indexes and constraints. Each commits with the record that it is done.
+async fn finish_target(stream: &mut Stream<'_>, objects: &[Object]) -> Result<()> {
+    let target = &mut *stream.subscriber;
+    let late: Vec<&Object> = objects.iter().filter(|object| object.phase == Phase::AfterCopy).collect();
+    target.say(&format!("building {} indexes and constraints", late.len()));
+    for (done, object) in late.iter().enumerate() {
+        let sql = object.statements.join(";\n");
+        let digest = format!("md5({})", literal(&sql));
+        if !target
+            .is_true(&format!("SELECT true FROM meridian_migrate.steps WHERE digest = {digest}"))
+            .await?
+        {
+            target
+                .output
+                .progress(&format!("building {}", object.label()), Some((done as u64, late.len() as u64)));
+            create(target, object, &format!("{sql}; INSERT INTO meridian_migrate.steps VALUES ({digest})"))
+                .await?;
+        }
+    }
+
+    target.change("ANALYZE").await?;
+    inventory::refresh_views(stream.publisher, target).await?;
+    target.run(&Role::Standby.update()).await.map(drop)
+}
