@@ -11,15 +11,17 @@ use super::scope::column_named;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
 use crate::parse::ddl::WrittenExpr;
+use crate::parse::literals::search_objects_in;
 use crate::parse::parse_expr;
 use crate::parse::stored::{column_names, rename_columns};
 use crate::rules::{fold, is_immutable, number_scalar};
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::index::IndexExpression;
+use catalog::reserved::FIRST_USER_ID;
 use catalog::{ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
-use datum::{EvalContext, TypeId};
+use datum::{EvalContext, TypeId, collation, extensions};
 
 /// What an expression is to its index.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub enum Place {
     PartitionKey,
     /// The same of CREATE STATISTICS. Nothing stores its values, so it need not be immutable.
     Statistics,
+    /// The row filter of a publication, which is kept like a predicate.
+    RowFilter,
 }
 
 impl Place {
@@ -39,6 +43,7 @@ impl Place {
             Place::Predicate => "index predicate",
             Place::PartitionKey => "partition key expression",
             Place::Statistics => "statistics expression",
+            Place::RowFilter => "publication WHERE expression",
         }
     }
 
@@ -48,6 +53,7 @@ impl Place {
             Place::Predicate => "index predicates",
             Place::PartitionKey => "partition key expressions",
             Place::Statistics => "statistics expressions",
+            Place::RowFilter => "WHERE",
         }
     }
 }
@@ -117,13 +123,14 @@ pub fn define(
     }
     let bound = bind_over(Binder::keeping_calls(view).taking_names(), table, name, &written.expr, place)?.1;
 
+    let subject = if place == Place::RowFilter { "a row filter" } else { "an index" };
     let mut column_ids = Vec::new();
     for name in column_names(&written.expr) {
-        let what = || format!("an index on a whole row or system column (\"{name}\")");
+        let what = || format!("{subject} on a whole row or system column (\"{name}\")");
         column_ids.push(column_id(table, &name).ok_or_else(|| PlanError::not_supported(what()))?);
     }
     if bound.any(&mut |part| matches!(part, Scalar::WholeRow { .. })) {
-        return Err(PlanError::not_supported("an index on a whole row"));
+        return Err(PlanError::not_supported(format!("{subject} on a whole row")));
     }
 
     let columns: Vec<ColumnDescriptor> = table.columns.iter().filter(|c| !c.is_leaving()).cloned().collect();
@@ -212,6 +219,12 @@ pub fn check(
     })?;
 
     let may_change = !is_immutable(&bound) || bound.any(&mut |part| goes_by_changing_text(part));
+    if place == Place::RowFilter && (may_change || !is_built_in(table, expression, &bound)) {
+        let text = format!("invalid {}", place.name());
+        return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)).with_detail(
+            "A row filter can use visible columns, and built-in types, collations and immutable functions.",
+        ));
+    }
     if may_change && place != Place::Statistics {
         let text = format!("functions in {} must be marked IMMUTABLE", place.name());
         return Err(binder.with_reason(PlanErrorKind::InvalidObjectDefinition(text).into(), &bound));
@@ -225,6 +238,25 @@ pub fn check(
     }
     expression.type_oid = bound.ty().id.0;
     Ok(())
+}
+
+/// Whether an expression depends on no object of the database besides visible columns.
+fn is_built_in(table: &TableDescriptor, expression: &IndexExpression, bound: &Scalar) -> bool {
+    let mut columns = expression.column_ids.iter().filter_map(|id| table.column(*id));
+    let is_users_collation = |oid: u32| oid != 0 && collation::predefined::by_oid(oid).is_none();
+    let mut is_users = |part: &Scalar| match part {
+        _ if part.ty().id.catalog_type().is_some() || part.ty().id.is_of_citext() => true,
+        Scalar::Call { function, .. } => extensions::of_function(function.name).is_some(),
+        Scalar::Operator { operator, .. } => extensions::of_operator(operator.oid).is_some(),
+        _ => false,
+    };
+
+    expression.routines.is_none()
+        && !columns.any(|c| c.hidden || c.domain_oid != 0 || is_users_collation(c.collation_id))
+        && !collation::marked(&expression.sql).any(is_users_collation)
+        && datum::types::marked(&expression.sql).next().is_none()
+        && search_objects_in(&expression.sql).iter().all(|oid| *oid < FIRST_USER_ID)
+        && !bound.any(&mut is_users)
 }
 
 /// Whether it casts by the text of a type whose text depends on settings or on the catalog, as the label of an enum does.
@@ -356,7 +388,7 @@ pub(super) fn bind_with<'v>(
     binder.scopes.push(scope);
 
     let mut bound = binder.stored_expr(expr, place.plural())?;
-    if place == Place::Predicate {
+    if matches!(place, Place::Predicate | Place::RowFilter) {
         bound = binder.coerce_bool(bound, "WHERE", expr.location())?;
     }
     Ok((binder, bound, ids))

@@ -78,6 +78,10 @@ impl Binder<'_> {
                 actions.iter_mut().try_for_each(|action| self.resolve_action(action))
             }
             Ddl::CreateIndex(index) => self.mark_index(index),
+            Ddl::Publication(statement) => {
+                let mut filters = statement.tables_mut().iter_mut().flat_map(|table| &mut table.filter);
+                filters.try_for_each(|filter| self.mark_types(&mut filter.sql))
+            }
             Ddl::Statistics(StatisticsStatement::Create(create)) => {
                 create.keys.iter_mut().try_for_each(|key| match key {
                     IndexKey::Expression(written) => self.mark_types(&mut written.sql),

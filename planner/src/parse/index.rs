@@ -212,7 +212,7 @@ impl Parser<'_> {
         self.eat("where").then(|| self.written_expr()).transpose()
     }
 
-    fn written_expr(&mut self) -> Result<WrittenExpr> {
+    pub(super) fn written_expr(&mut self) -> Result<WrittenExpr> {
         let start = self.start();
         let expr = Box::new(self.expr()?);
         Ok(WrittenExpr { sql: self.text_since(start), expr })

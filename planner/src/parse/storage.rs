@@ -113,7 +113,7 @@ impl Parser<'_> {
         })
     }
 
-    fn parameter_value(&mut self) -> Result<String> {
+    pub(super) fn parameter_value(&mut self) -> Result<String> {
         let sign = if !self.eat_op("+") && self.eat_op("-") { "-" } else { "" };
         let value = match self.peek() {
             Tok::Number(number) => format!("{sign}{number}"),

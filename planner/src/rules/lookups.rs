@@ -99,6 +99,7 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
 fn add_set_call(lookups: &mut Lookups, call: &SetCall) {
     let SetFunction::Table(function) = call.function else { return };
     lookups.by_rows |= function.name.starts_with("pg_partition_");
+    lookups.by_rows |= function.name == "pg_get_publication_tables";
     if layout::NAMES.contains(&function.name) {
         lookups.views.insert(("meridian_catalog".to_owned(), function.name.to_owned()));
     }

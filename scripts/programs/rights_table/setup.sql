@@ -9,6 +9,8 @@ create table closed.t (id int);
 grant all on closed.t to public;
 create schema bare;
 grant all on schema bare to rt_owner;
+create publication feed with (publish = 'insert');
+alter publication feed owner to rt_owner;
 
 set role rt_owner;
 create table s.t (id int primary key, v int constraint positive check (v > 0), list int[]);

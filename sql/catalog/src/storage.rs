@@ -1,8 +1,8 @@
 //! What PostgreSQL is told about storing a table: parameters, the index to cluster on, the replica identity, options of columns.
 //!
-//! The catalog keeps it for tools and dumps. Nothing here changes how rows are stored or read.
+//! The catalog keeps it for tools and dumps, and publications use the replica identity. Nothing here changes how rows are stored or read.
 
-use crate::descriptor::TableDescriptor;
+use crate::descriptor::{ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -12,6 +12,18 @@ pub enum ReplicaIdentity {
     Full = 1,
     Nothing = 2,
     Index = 3,
+}
+
+impl ReplicaIdentity {
+    /// The letter in `pg_class.relreplident` and in pgoutput.
+    pub fn letter(self) -> u8 {
+        match self {
+            ReplicaIdentity::PrimaryKey => b'd',
+            ReplicaIdentity::Full => b'f',
+            ReplicaIdentity::Nothing => b'n',
+            ReplicaIdentity::Index => b'i',
+        }
+    }
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -59,6 +71,28 @@ pub fn letter(list: &[(&str, u8)], name: &str) -> Option<u8> {
 }
 
 impl TableDescriptor {
+    pub fn replica_identity(&self) -> ReplicaIdentity {
+        self.storage.as_ref().map_or(ReplicaIdentity::PrimaryKey, |storage| storage.replica_identity())
+    }
+
+    /// The index whose key identifies rows for consumers of changes. A deferrable primary key does not.
+    pub fn identity_index(&self) -> Option<&IndexDescriptor> {
+        match self.replica_identity() {
+            ReplicaIdentity::PrimaryKey => self.primary_key().filter(|key| !key.is_deferrable()),
+            ReplicaIdentity::Index => {
+                let oid = self.storage.as_ref()?.identity_oid;
+                self.all_indexes().find(|index| index.oid == oid && index.is_public() && index.is_named())
+            }
+            ReplicaIdentity::Full | ReplicaIdentity::Nothing => None,
+        }
+    }
+
+    /// The key columns of `identity_index`.
+    pub fn identity_columns(&self) -> impl Iterator<Item = &ColumnDescriptor> {
+        let keys = self.identity_index().into_iter().flat_map(|index| &index.columns);
+        keys.filter_map(|key| self.column(key.declared_column_id()))
+    }
+
     pub fn column_storage(&self, column_id: u32) -> Option<&ColumnStorage> {
         self.storage.as_ref()?.columns.get(&column_id)
     }

@@ -19,6 +19,7 @@
 //! budget           what a statement may take of memory and of its thread
 //! compiled         plans -> key-value requests of a transaction
 //! update_runner    computes a lone update in the cell that stores its row
+//! publications     evaluates their row filters
 //! ```
 
 pub mod error;
@@ -47,6 +48,7 @@ pub mod query;
 pub mod budget;
 pub mod compiled;
 pub mod update_runner;
+pub mod publications;
 
 pub use error::{SqlError, SqlResult, SqlState};
 pub use session_catalog::{SessionCatalog, SettingRow, VirtualCatalog};

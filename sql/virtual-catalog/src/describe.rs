@@ -1,7 +1,9 @@
 //! `pg_describe_object`: the words for an object that `pg_depend` names by its catalog and its OID.
 
 use super::selection::Selection;
-use super::{definition, extensions, gist, key_oids, names, row_security, usage_grants, user_types};
+use super::{
+    definition, extensions, gist, key_oids, names, publications, row_security, usage_grants, user_types,
+};
 use datum::operator_class::{CLASSES, FAMILIES};
 use datum::{DatumError, TypeId};
 use tables::SessionCatalog;
@@ -40,6 +42,16 @@ pub fn object(
         "pg_language" => usage_grants::language_name(oid).map(|name| format!("language {name}")),
         "pg_opclass" => gist::describe_class(catalog, oid).or_else(|| operator_class(oid)),
         "pg_opfamily" => gist::describe_family(catalog, oid).or_else(|| operator_family(oid)),
+        "pg_publication" => publications::by_oid(catalog, oid).map(|own| format!("publication {}", own.name)),
+        "pg_publication_rel" => publications::all(catalog).iter().find_map(|own| {
+            let (id, _) = own.tables.iter().find(|(_, listed)| listed.oid == oid)?;
+            Some(format!("publication of {} in publication {}", relation(catalog, *id)?, own.name))
+        }),
+        "pg_publication_namespace" => publications::all(catalog).iter().find_map(|own| {
+            let (id, _) = own.schemas.iter().find(|(_, listed)| **listed == oid)?;
+            let schema = catalog.snapshot.schema_name(*id)?;
+            Some(format!("publication of schema {schema} in publication {}", own.name))
+        }),
         "pg_constraint" => constraint(catalog, oid),
         "pg_attrdef" => default(catalog, oid),
         "pg_rewrite" => Selection::of_part(catalog, oid)

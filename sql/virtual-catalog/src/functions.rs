@@ -23,7 +23,7 @@ fn text(value: Option<String>) -> Datum {
 }
 
 /// The catalogs that `obj_description` searches if the call names none. `own_routines` answers for routines.
-const DESCRIBED_CLASSES: [&str; 11] = [
+const DESCRIBED_CLASSES: &[&str] = &[
     "pg_class",
     "pg_namespace",
     "pg_type",
@@ -35,6 +35,7 @@ const DESCRIBED_CLASSES: [&str; 11] = [
     "pg_statistic_ext",
     "pg_ts_config",
     "pg_ts_dict",
+    "pg_publication",
 ];
 
 fn is_table_or_index(catalog: &SessionCatalog, oid: u32) -> bool {
@@ -51,6 +52,7 @@ fn description(catalog: &SessionCatalog, oid: u32, class: &str) -> Datum {
         "pg_collation" => catalog.collation_by_oid(oid).and_then(|own| own.comment),
         "pg_statistic_ext" => super::statistics_objects::comment(catalog, oid),
         "pg_trigger" => super::triggers::by_oid(catalog, oid).and_then(|(.., own)| own.comment.clone()),
+        "pg_publication" => super::publications::by_oid(catalog, oid).and_then(|own| own.comment.clone()),
         "pg_extension" => super::extensions::comment(catalog, oid),
         "pg_constraint" => super::comments::of_part(catalog, relations::PG_CONSTRAINT, oid, 0)
             .or_else(|| relations::element_comment(catalog, relations::PG_CONSTRAINT, oid)),
@@ -169,7 +171,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_replica_identity_index" => {
             let table = catalog.snapshot.table(first);
             table
-                .and_then(|table| super::storage::identity_index(&table.descriptor))
+                .and_then(|table| table.descriptor.identity_index().map(|index| index.oid))
                 .map_or(Datum::Null, Datum::Oid)
         }
         "pg_get_function_sqlbody"
@@ -187,7 +189,11 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_stat_get_numscans"
         | "pg_stat_get_tuples_inserted" => Datum::Int8(0),
         "pg_tablespace_location" => Datum::text(""),
-        "pg_relation_is_publishable" => Datum::Bool(false),
+        "pg_get_publication_tables" => super::publications::tables_of(catalog, arg_text(args, 0))?,
+        "pg_relation_is_publishable" => match catalog.snapshot.table(first) {
+            Some(table) => Datum::Bool(catalog.snapshot.is_publishable(&table.descriptor)),
+            None => names::relation_name(catalog, first).map_or(Datum::Null, |_| Datum::Bool(false)),
+        },
         "pg_relation_is_updatable" => {
             let by_triggers = if arg_bool(args, 1) { views::writes_by_triggers(catalog, first) } else { 0 };
             Datum::Int4(views::possible_writes(catalog, first) | by_triggers)

@@ -3,7 +3,6 @@
 use super::definition::texts;
 use super::{print, relations, views};
 use catalog::descriptor::VoterWish;
-use catalog::foreign_key::Timing;
 use catalog::storage::ReplicaIdentity;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::Datum;
@@ -21,23 +20,7 @@ pub fn table_options(table: &TableDescriptor) -> Datum {
 
 /// `relreplident`.
 pub fn replica_identity(table: &TableDescriptor) -> u8 {
-    match table.storage.as_ref().map(|storage| storage.replica_identity()) {
-        None if table.is_plain_view() => b'n',
-        None | Some(ReplicaIdentity::PrimaryKey) => b'd',
-        Some(ReplicaIdentity::Full) => b'f',
-        Some(ReplicaIdentity::Nothing) => b'n',
-        Some(ReplicaIdentity::Index) => b'i',
-    }
-}
-
-/// `pg_get_replica_identity_index`. A deferrable primary key does not identify rows.
-pub fn identity_index(table: &TableDescriptor) -> Option<u32> {
-    let identifies = |index: &&IndexDescriptor| match replica_identity(table) {
-        b'd' => table.is_primary_key(index) && index.timing() == Timing::NotDeferrable,
-        b'i' => is_identity(table, index),
-        _ => false,
-    };
-    relations::shown_indexes(table).filter(|index| index.is_public()).find(identifies).map(|index| index.oid)
+    if table.is_plain_view() { b'n' } else { table.replica_identity().letter() }
 }
 
 pub fn is_clustered(table: &TableDescriptor, index: &IndexDescriptor) -> bool {

@@ -4,7 +4,8 @@ use super::defaults::{self, Dropped};
 use super::views::{self, Going};
 use super::{
     add_column, alter_column, alter_constraint, distribution, foreign_key, in_steps, index, keys, locality,
-    moving, owner, policy_column, references, row_security, storage, table as create_table, triggers, wishes,
+    moving, owner, policy_column, publication, references, row_security, storage, table as create_table,
+    triggers, wishes,
 };
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
@@ -167,7 +168,9 @@ pub async fn drop_column(
     }
     references::release_column(edit, id, table.columns[position(&table, name)?].id, Dependents::of(cascade))
         .await?;
-    let column = droppable(&table, name)?.id;
+    let column = droppable(&table, name)?;
+    Box::pin(publication::release_column(edit, id, &column, Dependents::of(cascade))).await?;
+    let column = column.id;
     views::release(edit, Going::Column { table: id, column }, Dependents::of(cascade)).await?;
     defaults::release(edit, Dropped::Column { table: id, column }, Dependents::of(cascade)).await?;
     if let Some(attribute) = super::types::Attribute::of_column(id, &table, name) {
@@ -192,7 +195,9 @@ pub async fn drop_column(
             return Err(being_built(&table, &format!("generated column \"{reader}\"")));
         }
         edit.notice(format!("drop cascades to column {reader} of table {of_table}"));
-        let column = table.columns[position(&table, reader)?].id;
+        let column = &table.columns[position(&table, reader)?];
+        Box::pin(publication::release_column(edit, id, column, Dependents::Cascade)).await?;
+        let column = column.id;
         views::release(edit, Going::Column { table: id, column }, Dependents::Cascade).await?;
         references::release_column(edit, id, column, Dependents::Cascade).await?;
         drop_alone(edit, id, reader).await?;

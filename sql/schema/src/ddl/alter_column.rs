@@ -111,6 +111,12 @@ pub async fn drop_not_null(
             format!("column \"{column}\" is in a primary key"),
         ));
     }
+    if table.identity_columns().any(|key| key.id == column_id) {
+        return Err(SqlError::new(
+            SqlState::INVALID_TABLE_DEFINITION,
+            format!("column \"{column}\" is in index used as replica identity"),
+        ));
+    }
     if table.columns[at].identity != 0 {
         return Err(SqlError::new(
             SqlState::SYNTAX_ERROR,

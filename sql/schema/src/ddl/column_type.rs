@@ -119,6 +119,7 @@ pub async fn change(
             ..old.clone().with_type(change.ty)
         };
         check_use(&table, &new)?;
+        super::publication::check_retyped_column(edit, id, &old)?;
         if rewrites {
             check_placement(&table, &old)?;
             let assignment = Assignment { column: new.clone(), sql: conversion_sql(&old, change)? };

@@ -261,6 +261,7 @@ pub async fn alter(
                 return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
             }
             may_go(edit, id, &database, region)?;
+            super::publication::check_dropped_region(&database, region)?;
             super_region::check_dropped_region(&database, &premises, region)?;
             must_keep_goal(&database, region)?;
             Box::pin(super::sequence_home::evacuate(edit, (id, &database), region)).await?;

@@ -73,6 +73,11 @@ impl<'a> Asking<'a> {
             R::OwnExtension(name) => catalog.extension(name).map_or(Ok(()), |extension| {
                 Ok(catalog.may(Need::Own(Object::owned("extension", name, extension.owner)))?)
             }),
+            R::OwnPublication(name) => {
+                let mut all = catalog.snapshot.publications(catalog.database_id).iter();
+                let Some(found) = all.find(|publication| publication.name == name) else { return Ok(()) };
+                Ok(catalog.may(Need::Own(Object::owned("publication", name, found.owner)))?)
+            }
             R::OwnCollation(name, statement) => self.own_collation(name, statement),
             R::OwnSearchObjects(statement) => self.own_search_objects(statement),
             R::Remove(name) => self.if_found(name, Self::remove),

@@ -14,9 +14,10 @@ impl SessionCatalog {
     /// Allows a plan for as long as the session goes by this catalog. Plans outlive catalogs, and rights change.
     ///
     /// # Errors
-    /// 42501.
+    /// 42501; 55000 or 42P10 if a published table lacks a usable replica identity.
     pub fn allow(&self, compiled: Arc<Compiled>) -> SqlResult<Allowed<Arc<Compiled>>> {
         self.may_run(&compiled.plan)?;
+        self.snapshot.check_published_writes(&compiled.plan)?;
         Ok(Allowed(compiled))
     }
 

@@ -198,6 +198,10 @@ impl CatalogSnapshot {
             for id in descriptor.referenced_above().iter().filter(|id| above.insert(**id)) {
                 todo.extend(self.table(*id).iter().flat_map(|table| &table.descriptor.referenced_by));
             }
+            // A partition may be published through an ancestor.
+            if descriptor.partition_of.is_some() && !self.publications(descriptor.database_id).is_empty() {
+                self.lineage(id);
+            }
             todo.extend(&descriptor.referenced_by);
             todo.extend(descriptor.members().iter().map(|member| member.table_id));
         }

@@ -21,6 +21,7 @@ mod coverage;
 mod find;
 mod list;
 mod partitions;
+mod publications;
 mod routines;
 mod search;
 mod superseded;

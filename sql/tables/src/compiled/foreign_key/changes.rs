@@ -8,6 +8,7 @@ use crate::compiled::triggers::Firing;
 use crate::compiled::unsettled::Unsettled;
 use crate::error::{SqlError, SqlResult};
 use catalog::foreign_key::Action;
+use catalog::trigger::Operation;
 use datum::{Datum, value_format};
 use planner::TableRef;
 use std::collections::BTreeMap;
@@ -62,6 +63,11 @@ impl Event {
             Event::Delete => link.key.on_delete(),
             Event::Update => link.key.on_update(),
         }
+    }
+
+    /// The operation that the action performs on children.
+    pub fn operation(self, link: &Link) -> Operation {
+        if self.deletes(link) { Operation::Delete } else { Operation::Update }
     }
 
     /// The values of each key of `Removals`.

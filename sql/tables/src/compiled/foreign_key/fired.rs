@@ -35,7 +35,7 @@ impl Fired {
         };
 
         let assigned = [set_by(declared.descriptor.foreign_key(oid).unwrap_or(&link.key)), set_by(&link.key)];
-        let operation = if event.deletes(link) { Operation::Delete } else { Operation::Update };
+        let operation = event.operation(link);
         Fired { firing, watch, operation, declared, child, assigned }
     }
 

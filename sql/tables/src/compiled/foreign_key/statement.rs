@@ -267,6 +267,7 @@ async fn act(
     let mut effects = Effects { changes, arrivals: Some(Arrivals::default()), fired: None };
     for lists in children.into_values() {
         let (link, keys) = (&lists[0].link, joined(&lists)?);
+        scope.links.catalog.check_replica_identity(&link.child.codec.table, event.operation(link))?;
 
         // As in PostgreSQL, the child's BEFORE triggers, defaults and checks run as the owner of the table that declares the key.
         let owner = scope.links.catalog.declaration(&link.child.codec.table, link.key.oid).0.descriptor.owner;

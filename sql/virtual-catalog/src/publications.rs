@@ -1,0 +1,158 @@
+//! Publications in `pg_catalog` and `meridian_catalog`.
+
+use super::definition::{IntoDatum, Rows, attnum, int2_vector, row};
+use catalog::TableDescriptor;
+use catalog::publication::{ListedTable, Publication, RegionFilter};
+use catalog::trigger::Operation;
+use datum::functions::string_any::{quote_ident, quote_literal};
+use datum::{Datum, DatumError, TypeId};
+use planner::bind::Style;
+use planner::bind::index::shown;
+use std::collections::BTreeSet;
+use tables::SessionCatalog;
+
+pub const PG_PUBLICATION: u32 = 6104;
+const PG_PUBLICATION_REL: u32 = 6106;
+const PG_PUBLICATION_NAMESPACE: u32 = 6237;
+const PG_CLASS: u32 = 1259;
+const PG_NAMESPACE: u32 = 2615;
+
+pub fn all(catalog: &SessionCatalog) -> &[Publication] {
+    catalog.snapshot.publications(catalog.database_id)
+}
+
+pub fn by_oid(catalog: &SessionCatalog, oid: u32) -> Option<&Publication> {
+    all(catalog).iter().find(|own| own.oid == oid)
+}
+
+/// `meridian_catalog.publications`.
+pub fn residency(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for own in all(catalog) {
+        row!(rows, { name: &own.name, region: Some(&own.region).filter(|name| !name.is_empty()), may_export: own.may_export });
+    }
+}
+
+pub fn pg_publication(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for own in all(catalog) {
+        row!(rows, {
+            oid: own.oid, pubname: &own.name, pubowner: own.owner, puballtables: own.is_for_all_tables,
+            pubinsert: own.publishes(Operation::Insert), pubupdate: own.publishes(Operation::Update),
+            pubdelete: own.publishes(Operation::Delete), pubtruncate: own.publishes(Operation::Truncate),
+            pubviaroot: own.is_via_root,
+        });
+    }
+}
+
+pub fn pg_publication_namespace(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for own in all(catalog) {
+        for (schema_id, oid) in &own.schemas {
+            row!(rows, { oid: *oid, pnpubid: own.oid, pnnspid: *schema_id });
+        }
+    }
+}
+
+pub fn pg_publication_rel(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for own in all(catalog) {
+        for (id, listed) in &own.tables {
+            let Some(table) = catalog.snapshot.table(*id) else { continue };
+            row!(rows, {
+                oid: listed.oid, prpubid: own.oid, prrelid: *id,
+                prqual: declared_filter(catalog, &table.descriptor, listed), prattrs: column_list(listed),
+            });
+        }
+    }
+}
+
+pub fn pg_publication_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let tables = catalog.snapshot.permanent_tables(catalog.database_id);
+    for own in all(catalog) {
+        for (id, table) in own.named_tables(&tables) {
+            let list = own.restriction(id, table).map_or(&[][..], |listed| &listed.column_ids[..]);
+            let columns =
+                table.visible_columns().filter(|column| list.is_empty() || list.contains(&column.id));
+            let names: Vec<Datum> = columns.map(|column| Datum::text(&column.name)).collect();
+            row!(rows, {
+                pubname: &own.name, schemaname: catalog.snapshot.schema_name(table.schema_id), tablename: &table.name,
+                attnames: (!names.is_empty()).then(|| Datum::array(TypeId::NAME, names)),
+                rowfilter: effective_filter(catalog, own, id, table).map(|sql| catalog.name_types(&sql).into_owned()),
+            });
+        }
+    }
+}
+
+/// The rows of `pg_get_publication_tables`, as an array of records.
+pub fn tables_of(catalog: &SessionCatalog, name: &str) -> Result<Datum, DatumError> {
+    let missing = || DatumError::UndefinedObject(format!("publication \"{name}\" does not exist"));
+    let own = all(catalog).iter().find(|own| own.name == name).ok_or_else(missing)?;
+
+    let tables = catalog.snapshot.permanent_tables(catalog.database_id);
+    let records = own.named_tables(&tables).into_iter().map(|(id, table)| {
+        let columns = own.restriction(id, table).and_then(column_list);
+        let filter = effective_filter(catalog, own, id, table);
+        Datum::Record(vec![Datum::Oid(id), columns.into_datum(), filter.into_datum()].into())
+    });
+    Ok(Datum::array(TypeId::RECORD, records.collect()))
+}
+
+fn column_list(listed: &ListedTable) -> Option<Datum> {
+    (!listed.column_ids.is_empty()).then(|| int2_vector(listed.column_ids.iter().copied().map(attnum)))
+}
+
+fn declared_filter(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    listed: &ListedTable,
+) -> Option<String> {
+    Some(shown(catalog, table, &listed.filter()?, Style::Plain))
+}
+
+/// The condition of a subscriber's initial copy. It includes the region, so that the copy agrees with the stream.
+fn effective_filter(
+    catalog: &SessionCatalog,
+    publication: &Publication,
+    id: u32,
+    table: &TableDescriptor,
+) -> Option<String> {
+    let declared =
+        publication.restriction(id, table).and_then(|listed| declared_filter(catalog, table, listed));
+    let column = match publication.region_filter(catalog.snapshot.database_by_id(table.database_id)?, table) {
+        RegionFilter::All => return declared,
+        RegionFilter::Nothing => return Some("false".to_owned()),
+        RegionFilter::Column(id) => table.column(id)?,
+    };
+
+    let in_region = format!("({} = {})", quote_ident(&column.name), quote_literal(&publication.region));
+    Some(match declared {
+        Some(declared) => format!("({in_region} AND ({declared}))"),
+        None => in_region,
+    })
+}
+
+/// pg_dump orders the statements of a publication by these rows.
+pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let mut add = |(class, oid): (u32, u32), (on_class, on_oid): (u32, u32), column_id: u32| {
+        row!(rows, {
+            classid: class, objid: oid, refclassid: on_class, refobjid: on_oid, refobjsubid: i32::from(attnum(column_id)),
+            deptype: if column_id == 0 { b'a' } else { b'n' },
+        });
+    };
+
+    for own in all(catalog) {
+        for (schema_id, oid) in &own.schemas {
+            add((PG_PUBLICATION_NAMESPACE, *oid), (PG_PUBLICATION, own.oid), 0);
+            add((PG_PUBLICATION_NAMESPACE, *oid), (PG_NAMESPACE, *schema_id), 0);
+        }
+        for (table_id, listed) in &own.tables {
+            add((PG_PUBLICATION_REL, listed.oid), (PG_PUBLICATION, own.oid), 0);
+            for column_id in listed.used_column_ids().chain([0]).collect::<BTreeSet<u32>>() {
+                add((PG_PUBLICATION_REL, listed.oid), (PG_CLASS, *table_id), column_id);
+            }
+        }
+    }
+}
+
+pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for own in all(catalog).iter().filter(|own| own.comment.is_some()) {
+        row!(rows, { objoid: own.oid, classoid: PG_PUBLICATION, description: own.comment.as_ref() });
+    }
+}
