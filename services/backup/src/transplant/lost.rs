@@ -79,6 +79,13 @@ pub fn drop_regions(objects: &mut Objects, database_id: u32, dropped: &[String],
     }
 
     notes.extend(listing("regions are dropped", dropped));
+    let regional = database.publications.extract_if(.., |own| dropped.contains(&own.region));
+    let names: Vec<String> = regional.map(|own| own.name).collect();
+    notes.extend(listing("publications of dropped regions are left out", names));
+    for subscription in database.subscriptions.iter_mut().filter(|own| dropped.contains(&own.region)) {
+        subscription.region.clear();
+    }
+
     if dropped.contains(&database.primary_region) {
         // The tables of the primary region keep their rows if another member remains, and must stay within the border.
         let members = database.super_region_of(&database.primary_region);

@@ -94,6 +94,8 @@ pub fn rename_in_database(database: &mut DatabaseDescriptor, map: &BTreeMap<Stri
     let names = Names(map.clone());
     names.rename(&mut database.primary_region);
     database.regions.iter_mut().for_each(|region| names.rename(&mut region.name));
+    database.publications.iter_mut().for_each(|own| names.rename(&mut own.region));
+    database.subscriptions.iter_mut().for_each(|own| names.rename(&mut own.region));
 
     let taken: Vec<String> = database.super_regions.iter().map(|own| own.name.clone()).collect();
     for own in &mut database.super_regions {

@@ -71,6 +71,9 @@ pub fn select(
     }
     let required = shared.keys().copied().collect();
     settle::unfinished_changes(&mut objects, &database, &mut notes);
+    if options.into_database.is_empty() {
+        settle::detach_subscriptions(&mut objects, database_id, &mut notes);
+    }
 
     // A copy under another name must not restrict or follow the changes of its parents.
     let is_kept =
@@ -366,6 +369,7 @@ fn without_links(object: &DescriptorKind) -> DescriptorKind {
             table.view.iter_mut().for_each(|view| view.filled_from = None);
         }
         DescriptorKind::Sequence(sequence) => sequence.owned_by_table = 0,
+        DescriptorKind::Database(database) => database.publications.clear(),
         _ => {}
     }
     object

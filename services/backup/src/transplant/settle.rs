@@ -76,6 +76,16 @@ pub fn unfinished_changes(objects: &mut Objects, database: &DatabaseDescriptor, 
     }
 }
 
+/// A restored subscription must not consume or drop the slot of the original.
+pub fn detach_subscriptions(objects: &mut Objects, database_id: u32, notes: &mut Vec<String>) {
+    let Some(DescriptorKind::Database(database)) = objects.get_mut(&database_id) else { return };
+    for subscription in &mut database.subscriptions {
+        subscription.detach();
+    }
+    let names = database.subscriptions.iter().map(|own| &own.name);
+    notes.extend(listing("subscriptions are disabled, and have no slot or password", names));
+}
+
 fn settle_table(table: &mut TableDescriptor, database: &DatabaseDescriptor) {
     table.remove_scaffolds(|_| true);
     for (id, job_id) in std::mem::take(&mut table.unproven_not_null) {
@@ -184,6 +194,12 @@ pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
                 database.collations.retain(|own| is_there(own.schema_id));
                 database.search_objects.retain(|own| is_there(own.schema_id));
                 database.default_privileges.retain(|set| is_there(set.schema_id));
+                for publication in &mut database.publications {
+                    publication.schemas.retain(|id, _| ids.contains(id));
+                    publication.tables.retain(|id, listed| {
+                        ids.contains(id) && listed.used_column_ids().all(|own| columns.contains(&(*id, own)))
+                    });
+                }
             }
             _ => {}
         }

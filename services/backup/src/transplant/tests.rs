@@ -4,9 +4,11 @@ use super::numbers::{Numbers, pair_of};
 use super::{Selection, Target, Transplant, transplant};
 use catalog::backup::{Destination, RestoreOptions, TableName};
 use catalog::descriptor::{ElementState, Grant, TemporarySession, TypeDefinition};
+use catalog::publication::{ListedTable, Publication};
 use catalog::rights::defaults::{DefaultPrivileges, DefaultsFor};
 use catalog::row::IndexCodec;
 use catalog::row_security::{RowPolicy, RowSecurity};
+use catalog::subscription::Subscription;
 use catalog::together::Buckets;
 use catalog::view::{Source, ViewDefinition};
 use catalog::{
@@ -377,4 +379,54 @@ fn the_primary_region_stays_within_its_super_region_when_it_is_omitted() {
     assert_eq!(new.primary_region, "uk");
     assert_eq!(new.super_regions[0].regions, ["uk"]);
     assert!(new.super_regions[0].leaving.is_empty() && new.dropped_super_regions.is_empty());
+}
+
+/// The catalog with a publication and a running subscription, both in the region `eu`.
+fn replicated_catalog() -> Vec<Descriptor> {
+    let listed = |oid| ListedTable { oid, column_ids: vec![1], ..Default::default() };
+    let publication = Publication {
+        oid: DATABASE + 80,
+        owner: ROLE,
+        region: "eu".to_owned(),
+        tables: [(ORDERS, listed(DATABASE + 82)), (CUSTOMERS, listed(DATABASE + 84))].into(),
+        schemas: [(SCHEMA, DATABASE + 86)].into(),
+        ..Default::default()
+    };
+    let subscription = Subscription {
+        oid: DATABASE + 88,
+        owner: ROLE,
+        region: "eu".to_owned(),
+        slot_name: Some("slot".to_owned()),
+        job_id: 7,
+        ..Default::default()
+    };
+
+    let mut all = catalog_with(orders());
+    let (publications, subscriptions) = (vec![publication], vec![subscription]);
+    all[0].kind =
+        Some(DescriptorKind::Database(DatabaseDescriptor { publications, subscriptions, ..database() }));
+    all
+}
+
+#[test]
+fn publications_follow_the_restored_tables_and_subscriptions_lose_their_slots() {
+    let selection = select(&replicated_catalog(), DATABASE, &[(None, "orders".to_owned())]).unwrap();
+    let done = transplant(&selection, &target(&[("eu", "asia")])).unwrap();
+    let DescriptorKind::Database(database) = object(&done, DATABASE) else { panic!("no database") };
+    let (publication, subscription) = (&database.publications[0], &database.subscriptions[0]);
+
+    assert!(!format!("{publication:?} {subscription:?}").contains("50000"), "an old id is left");
+    assert!(publication.tables.keys().copied().eq(done.new_id(ORDERS)));
+    assert_eq!((&*publication.region, &*subscription.region), ("asia", "asia"));
+    assert_eq!((subscription.job_id, &subscription.slot_name), (0, &None));
+}
+
+#[test]
+fn the_publication_of_an_omitted_region_is_left_out() {
+    let (lost_domiciles, dropped_regions) = (vec![16, 17, 18], vec!["eu".to_owned()]);
+    let destination =
+        Destination { source_id: DATABASE, lost_domiciles, dropped_regions, ..Default::default() };
+    let selection = super::select(&replicated_catalog(), &destination, &RestoreOptions::default()).unwrap();
+    assert!(selection.database().publications.is_empty());
+    assert!(selection.notes().iter().any(|note| note.contains("publications of dropped regions")));
 }

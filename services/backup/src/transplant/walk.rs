@@ -7,6 +7,7 @@ use super::text;
 use catalog::built_routines::{AggregateSteps, Support};
 use catalog::descriptor::TypeDefinition;
 use catalog::index::IndexExpression;
+use catalog::publication::Publication;
 use catalog::routine::StoredType;
 use catalog::routine_copies::RoutineCopies;
 use catalog::search::SearchObject;
@@ -87,6 +88,19 @@ impl Walk<'_> {
         );
         self.objects(database.collations.iter_mut().flat_map(|own| [&mut own.rules.oid, &mut own.schema_id]));
         self.search_objects(&mut database.search_objects);
+        self.objects(database.subscriptions.iter_mut().map(|own| &mut own.oid));
+        database.publications.iter_mut().for_each(|own| self.publication(own));
+    }
+
+    fn publication(&mut self, publication: &mut Publication) {
+        self.object(&mut publication.oid);
+        self.keys_of(&mut publication.schemas);
+        self.objects(publication.schemas.values_mut());
+        self.keys_of(&mut publication.tables);
+        for listed in publication.tables.values_mut() {
+            self.object(&mut listed.oid);
+            listed.filter_sql.iter_mut().for_each(|sql| self.0.text(sql, None));
+        }
     }
 
     fn search_objects(&mut self, objects: &mut [SearchObject]) {
