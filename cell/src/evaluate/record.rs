@@ -37,6 +37,7 @@ pub(super) fn reply_of(record: &TxnRecord) -> TxnReply {
         one_phase: false,
         row: None,
         accepted_ts: record.accepted_ts,
+        is_overtaken: record.is_overtaken,
     }
 }
 
@@ -185,6 +186,7 @@ impl Evaluator<'_> {
                     TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Delegated | TxnStatus::Prepared => {
                         record.heartbeat.forward(self.input.now);
                         record.epoch = record.epoch.max(txn.epoch);
+                        record.is_overtaken = r.is_overtaken;
                         if status_of(&record)? == TxnStatus::Pending {
                             record.write_ts.forward(self.write_ts);
                         }

@@ -262,6 +262,7 @@ impl Script {
             "heartbeat" => vec![Request::HeartbeatTxn(HeartbeatTxn {
                 record_key: record(DOMICILE),
                 needed_since: args.at("since"),
+                is_overtaken: false,
             })],
             "push" => {
                 let kind = match w[2] {

@@ -54,7 +54,7 @@ async fn end(range: &Range, txn: &Txn, keys: &[&str], status: TxnStatus) {
 async fn heartbeat(range: &Range, txn: &Txn) {
     let record_key = key::txn_record(DOMICILE, txn.txn_id().unwrap());
     range
-        .one(with_txn(txn), Request::HeartbeatTxn(HeartbeatTxn { record_key, needed_since: None }))
+        .one(with_txn(txn), Request::HeartbeatTxn(HeartbeatTxn { record_key, ..Default::default() }))
         .await
         .unwrap();
 }

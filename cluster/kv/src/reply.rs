@@ -153,6 +153,9 @@ pub struct TxnReply {
     /// See `TxnRecord::accepted_ts`.
     #[prost(message, optional, tag = "1077")]
     pub accepted_ts: Option<Timestamp>,
+    /// See `TxnRecord::is_overtaken`.
+    #[prost(bool, tag = "1078")]
+    pub is_overtaken: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RegisterWaitReply {

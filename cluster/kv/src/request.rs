@@ -453,6 +453,9 @@ pub struct HeartbeatTxn {
     /// [`MISSING_PROVES_NS`](crate::transaction::MISSING_PROVES_NS). Routers before 0.9 do not send it.
     #[prost(message, optional, tag = "2")]
     pub needed_since: Option<Timestamp>,
+    /// See `TxnRecord::is_overtaken`.
+    #[prost(bool, tag = "3")]
+    pub is_overtaken: bool,
 }
 /// What the pusher wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]

@@ -139,6 +139,10 @@ pub struct TxnRecord {
     /// Whether a pusher has reached this delegated record before any proposal, so that it accepts none. Since release 0.10.
     #[prost(bool, tag = "11")]
     pub is_contested: bool,
+    /// Whether a push has forced the commit to validate its reads again. Change streams then wait instead of pushing.
+    /// It is only a hint. Since release 0.10.
+    #[prost(bool, tag = "12")]
+    pub is_overtaken: bool,
 }
 
 /// Version of the record's format that this build writes.

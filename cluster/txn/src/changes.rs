@@ -13,7 +13,7 @@ use kv::{
     BatchRequest, Bytes, Header, KvError, Reply, Request, Timestamp, TxnId, TxnStatus,
     changes::{Changes, ChangesReply, Undecided},
     key,
-    request::PushKind,
+    request::{ColumnIds, PushKind},
 };
 use kv_client::recover::{self, Pushee};
 use std::time::Duration;
@@ -59,6 +59,13 @@ impl Default for ChangesOptions {
     }
 }
 
+/// Marks the reads of a change stream, which follows the leaseholders closely. It waits for a commit that pushes have overtaken.
+#[derive(Clone, Debug, Default)]
+pub struct StreamOptions {
+    /// See `Header::columns`. All values in the span must then be rows of one table.
+    pub columns: Option<ColumnIds>,
+}
+
 /// What has become of a transaction that held a read back.
 enum Fate {
     Open,
@@ -79,6 +86,16 @@ impl Db {
         at: ChangesAt,
         options: ChangesOptions,
     ) -> BoxFuture<'a, Result<ChangesReply, TxnError>> {
+        self.changes_for(ask, at, options, None)
+    }
+
+    pub(crate) fn changes_for<'a>(
+        &'a self,
+        ask: &'a Changes,
+        at: ChangesAt,
+        options: ChangesOptions,
+        stream: Option<&'a StreamOptions>,
+    ) -> BoxFuture<'a, Result<ChangesReply, TxnError>> {
         Box::pin(async move {
             let (to, follower_read) = match at {
                 ChangesAt::Closed(to) => (to, true),
@@ -91,6 +108,7 @@ impl Db {
                 bytes_max: options.bytes_max,
                 timeout_ms: options.timeout_ms,
                 is_background: options.is_background,
+                columns: stream.and_then(|stream| stream.columns.clone()),
                 ..self.header()
             };
             let (mut page, read_at) = self.send_changes(header.clone(), ask.clone()).await?;
@@ -100,7 +118,8 @@ impl Db {
                     break;
                 }
                 let fates =
-                    try_join_all(page.undecided.iter().map(|txn| self.settle(txn, read_at, options))).await?;
+                    try_join_all(page.undecided.iter().map(|txn| self.settle(txn, read_at, options, stream)))
+                        .await?;
                 if fates.iter().all(|fate| matches!(fate, Fate::Open)) {
                     break;
                 }
@@ -137,6 +156,7 @@ impl Db {
         txn: &Undecided,
         read_at: Timestamp,
         options: ChangesOptions,
+        stream: Option<&StreamOptions>,
     ) -> Result<Fate, KvError> {
         let age = Duration::from_nanos(self.services.clock.now().wall_ns.saturating_sub(txn.at.wall_ns));
         if age < options.ask_after {
@@ -154,7 +174,19 @@ impl Db {
                 let domicile = key::domicile_of(&txn.span.start).map_err(malformed)?;
                 let pushee = Pushee { id, domicile, start: txn.txn_start, epoch: 0 };
                 let kind = if age < options.push_after { PushKind::Query } else { PushKind::Timestamp };
-                recover::push(sender, &pushee, kind, read_at, None).await?
+                let first = if stream.is_some() { PushKind::Query } else { kind };
+                let record = recover::push(sender, &pushee, first, read_at, None).await?;
+
+                let may_push = match record.txn_status() {
+                    TxnStatus::Committed | TxnStatus::Aborted => false,
+                    TxnStatus::Pending => !record.is_overtaken,
+                    _ => true,
+                };
+                if first != kind && may_push && record.write_ts <= read_at {
+                    recover::push(sender, &pushee, kind, read_at, None).await?
+                } else {
+                    record
+                }
             }
         };
 

@@ -5,7 +5,7 @@
 
 use crate::{
     Db, TxnError,
-    changes::{ChangesAt, ChangesOptions},
+    changes::{ChangesAt, ChangesOptions, StreamOptions},
 };
 use futures::future::BoxFuture;
 use kv::{
@@ -96,9 +96,11 @@ pub struct ReaderOptions {
     pub source: ChangesSource,
     /// See `Changes::newest_only`: from timestamp zero it makes a copy.
     pub newest_only: bool,
-    /// A `timeout_ms` of 0 stands for 20 s, and `is_background` always holds.
+    /// A `timeout_ms` of 0 stands for 20 s, and `is_background` holds for all readers but streams.
     pub pages: ChangesOptions,
     pub hindered: Hindered,
+    /// Set by a change stream, which also gets `Version::previous`.
+    pub stream: Option<StreamOptions>,
 }
 
 /// Yields each version of its spans once: by key, and for each key the oldest first.
@@ -112,6 +114,7 @@ pub struct ChangesReader {
     unread: Vec<Changes>,
     /// For the next request, so far.
     waited: Duration,
+    has_waited: bool,
     announced: Option<Instant>,
 }
 
@@ -135,7 +138,8 @@ impl ChangesReader {
         if any.is_copy() {
             options.source = ChangesSource::Leaseholders;
         }
-        any.is_followed = options.source == ChangesSource::NearReplicas;
+        any.with_previous = options.stream.is_some() && !any.is_copy();
+        any.is_followed = any.with_previous || options.source == ChangesSource::NearReplicas;
 
         // The tables of a domicile share requests, so a quiet database costs one for each range. A copy would pay for the gaps.
         let mut unread: Vec<Changes> = Vec::new();
@@ -147,7 +151,16 @@ impl ChangesReader {
                 _ => unread.push(Changes { span: span.clone(), ..any.clone() }),
             }
         }
-        ChangesReader { db, options, spans, to, unread, waited: Duration::ZERO, announced: None }
+        ChangesReader {
+            db,
+            options,
+            spans,
+            to,
+            unread,
+            waited: Duration::ZERO,
+            has_waited: false,
+            announced: None,
+        }
     }
 
     /// All versions of lesser keys have been yielded; `None`: all have.
@@ -193,13 +206,18 @@ impl ChangesReader {
             ChangesSource::Leaseholders => ChangesAt::Exactly(self.to),
             ChangesSource::NearReplicas => ChangesAt::Closed(self.to),
         };
-        let pages = ChangesOptions {
+        let stream = self.options.stream.as_ref();
+        let mut pages = ChangesOptions {
             timeout_ms: Some(self.options.pages.timeout_ms).filter(|ms| *ms > 0).unwrap_or(TIMEOUT_MS),
-            is_background: true,
+            is_background: stream.is_none(),
             ..self.options.pages
         };
+        // Writes that a stream has pushed look old at once. Asking about a parallel commit that is still under way would abort it.
+        if stream.is_some() && !self.has_waited {
+            pages.ask_after = Duration::MAX;
+        }
 
-        let page = self.db.changes(ask, at, pages).await;
+        let page = self.db.changes_for(ask, at, pages, stream).await;
         if matches!(page, Err(TxnError::Unavailable { .. } | TxnError::StatementTimeout { .. })) {
             let range = self.range_of(&ask.span.start).await;
             self.show(range, &ask.span.start, Awaited::Answer);
@@ -259,6 +277,7 @@ impl ChangesReader {
 
         let pause = self.waited.clamp(PAUSE_FIRST, PAUSE_MAX);
         self.waited += pause;
+        self.has_waited = true;
         tokio::time::sleep(pause).await;
     }
 

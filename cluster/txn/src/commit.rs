@@ -25,7 +25,7 @@ use kv::{
     transaction::HEARTBEAT_EXPIRY_MS,
 };
 use kv_client::resolve::Ended;
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 use tokio::time::{Duration, Instant};
 
 /// A transaction that is older makes sure of its records before it decides.
@@ -235,6 +235,9 @@ impl Coordinator {
             (state.weak.is_some(), state.stored.may_hold_scans)
         };
         for round in 0..REFRESHES_MAX {
+            if round > 0 {
+                Box::pin(self.ask_streams_to_wait(round)).await;
+            }
             if (is_weak || may_hold_scans) && round >= OVERTAKEN_DECISIONS_MAX {
                 self.move_ahead_of_readers(began.elapsed());
             }
@@ -267,6 +270,18 @@ impl Coordinator {
             }
         }
         Err(self.too_many_refreshes())
+    }
+
+    /// A change stream pushes several times a second, which no long validation survives. Heartbeats therefore mark the record of an
+    /// overtaken commit. The mark came with the same release as unanimous commits.
+    async fn ask_streams_to_wait(&self, round: usize) {
+        if self.services.unanimous_commits.load(Ordering::Relaxed) {
+            self.state.lock().is_overtaken = true;
+            // Short rounds could all fail before the next regular heartbeat.
+            if round == REFRESHES_MAX / 2 {
+                self.beat().await;
+            }
+        }
     }
 
     /// Gives an overloaded process time to renew the leases that have expired before the commit timestamp.

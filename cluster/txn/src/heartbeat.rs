@@ -173,19 +173,19 @@ impl Coordinator {
         true
     }
     async fn beat_in(&self, domicile: DomicileId) -> Result<(), KvError> {
-        let (header, needed_since) = {
+        let (header, needed_since, is_overtaken) = {
             let state = self.state.lock();
             let mut header = self.header_without_deadline(&state, state.sequences.last(), WaitPolicy::Block);
             if let Some(txn) = &mut header.txn {
                 txn.has_record = state.footprint.has_record(domicile);
             }
             header.timeout_ms = HEARTBEAT_TIMEOUT_MS;
-            (header, state.footprint.records_needed_since.get(&domicile).copied())
+            (header, state.footprint.records_needed_since.get(&domicile).copied(), state.is_overtaken)
         };
         let sent = self.services.clock.now().to_timestamp();
         let record_key = kv::key::txn_record(domicile, self.id);
-        let reply =
-            self.send(header, vec![Request::HeartbeatTxn(HeartbeatTxn { record_key, needed_since })]).await?;
+        let heartbeat = HeartbeatTxn { record_key, needed_since, is_overtaken };
+        let reply = self.send(header, vec![Request::HeartbeatTxn(heartbeat)]).await?;
         let mut state = self.state.lock();
         state.footprint.set_record(domicile);
         state.heard.insert(domicile, sent);

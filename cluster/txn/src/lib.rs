@@ -113,7 +113,7 @@ mod view;
 mod weak;
 mod write;
 
-pub use changes::{ChangesAt, ChangesOptions};
+pub use changes::{ChangesAt, ChangesOptions, StreamOptions};
 pub use changes_reader::{Awaited, ChangesReader, ChangesSource, Hindered, Hindrance, ReaderOptions};
 pub use commit::CommitInfo;
 pub use copy_reads::CopyReads;

@@ -100,6 +100,8 @@ pub(crate) struct State {
     /// Set while a commit may have happened of which no answer has come.
     pub decision: Option<Decision>,
     pub committed: Option<CommitInfo>,
+    /// See `TxnRecord::is_overtaken`.
+    pub is_overtaken: bool,
     /// See `Header::returns_row`. The row is kept here, because an interruption drops the future of the commit.
     pub returns_row: bool,
     pub committed_row: Option<Bytes>,
@@ -170,6 +172,7 @@ impl State {
             phase: Phase::Active,
             decision: None,
             committed: None,
+            is_overtaken: false,
             returns_row: false,
             committed_row: None,
             counter: None,

@@ -326,6 +326,7 @@ impl Eval<'_> {
             one_phase: false,
             row: None,
             accepted_ts: None,
+            is_overtaken: false,
         })
     }
     fn end(&mut self, r: &kv::request::EndTxn) -> Result<Reply, Stop> {
