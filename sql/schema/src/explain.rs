@@ -112,10 +112,10 @@ pub async fn forecast(
 async fn emptied_row_by_row(statement: &Statement<'_>, tables: &[TableRef]) -> SqlResult<BTreeSet<u32>> {
     let (desk, catalog) = (statement.desk, &*statement.session.catalog);
     let mut ids = BTreeSet::new();
-    for table in tables {
+    let limits = truncate::deletion_limits(statement.session, tables, desk.small_table_rows_max);
+    for (table, limit) in tables.iter().zip(limits) {
         let parts = Inspector { db: desk.db, catalog }.estimate(table.id, &table.descriptor.primary).await?;
-        let is_small = parts.iter().sum::<u64>() <= desk.small_table_rows_max;
-        if is_small || !truncate::can_replace_indexes(&catalog.snapshot, table.id) {
+        if limit.is_some_and(|limit| parts.iter().sum::<u64>() <= limit) {
             ids.insert(table.id);
         }
     }

@@ -98,11 +98,14 @@ async fn hold_for(edit: &mut Editor<'_>, conversion: &Conversion) -> SqlResult<(
 
 /// Whether the transaction converts the table itself if that is small. A lone statement holds nobody for it: a writer that
 /// interferes makes the commit fail, and the next attempt leaves the rows to a job.
+///
+/// A published table always gets a job, because a change stream could not tell converted rows from written ones.
 pub fn tries_in_place(edit: &Editor<'_>, table: &TableRef) -> SqlResult<bool> {
     let is_undisturbed = owns(edit, table.id) || is_lone(edit) && !edit.session.is_repeated;
     Ok(is_undisturbed
         && !edit.is_dry_run()
         && edit.desk.small_table_rows_max > 0
+        && !edit.snapshot().is_published(table)
         && is_readable(edit, table)?)
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The scan that finds the rows also counts them, so a small table pays nothing for the choice between deleting and replacing.
 
-use super::replace::can_replace_indexes;
+use super::replace::deletion_limits;
 use crate::seam::DdlSession;
 use catalog::descriptor::ElementState;
 use catalog::rewrite::RewriteStage;
@@ -23,7 +23,7 @@ enum Deletion {
     TooManyRows,
 }
 
-/// Empties the tables that have at most `rows_max` rows or must keep their indexes, and returns their ids.
+/// Empties the tables whose rows are within their `deletion_limits`, and returns their ids.
 ///
 /// # Errors
 /// As writes of the transaction.
@@ -34,10 +34,9 @@ pub async fn empty_small_tables(
     rows_max: u64,
 ) -> SqlResult<BTreeSet<u32>> {
     let mut emptied_ids = BTreeSet::new();
-    for table in tables {
-        let is_replaceable = !session.pinned_table_ids.contains(&table.id)
-            && can_replace_indexes(&session.catalog.snapshot, table.id);
-        let deleting = Box::pin(delete_entries(txn, table, if is_replaceable { rows_max } else { u64::MAX }));
+    for (table, limit) in tables.iter().zip(deletion_limits(session, tables, rows_max)) {
+        let Some(limit) = limit else { continue };
+        let deleting = Box::pin(delete_entries(txn, table, limit));
 
         let start = txn.savepoint();
         let deletion = Box::pin(session.waiter.behind_writers(&table.descriptor.name, deleting)).await;

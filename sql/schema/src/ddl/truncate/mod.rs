@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! targets   the tables and sequences that a statement affects
-//! replace   gives a large table new, empty indexes
+//! replace   gives a large or published table new, empty indexes
 //! delete    deletes the rows of a small table, and finds out which tables are large
 //! ```
 //! Replacing indexes costs the same for any number of rows. But it is a schema change, which waits for the table's readers and
@@ -13,7 +13,7 @@ mod replace;
 mod delete;
 
 pub use delete::empty_small_tables;
-pub use replace::{can_replace_indexes, edit_catalog};
+pub use replace::{deletion_limits, edit_catalog};
 pub use targets::{restarted_sequences, tables_of};
 
 pub const TAG: &str = "TRUNCATE TABLE";

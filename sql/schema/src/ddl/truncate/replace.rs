@@ -6,17 +6,19 @@
 use super::targets::{restarted_sequences, tables_of};
 use crate::ddl::{index, locality, sequence};
 use crate::editor::Editor;
+use crate::seam::DdlSession;
 use crate::{attached, cuts, jobs};
 use catalog::{DescriptorKind, Feature, TableDescriptor};
 use kv::Key;
 use kv::key::index_prefix;
+use planner::TableRef;
 use planner::parse::ddl::{Ddl, SequenceOptions};
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
 use tables::snapshot::CatalogSnapshot;
 
 /// Whether a table can get new indexes now. Unfinished schema changes refer to the present ones.
-pub fn can_replace_indexes(catalog: &CatalogSnapshot, id: u32) -> bool {
+fn can_replace_indexes(catalog: &CatalogSnapshot, id: u32) -> bool {
     let Some(table) = catalog.table(id).map(|table| table.descriptor) else { return false };
     let is_idle = |table: &TableDescriptor| jobs::jobs_of(table).is_empty();
     let is_being_replaced =
@@ -30,6 +32,25 @@ pub fn can_replace_indexes(catalog: &CatalogSnapshot, id: u32) -> bool {
             .database_by_id(table.database_id)
             .is_some_and(|own| locality::regions_must_rest(own).is_ok())
         && !tables::policy::uses(&table).any(|(_, used)| is_being_replaced(used.module))
+}
+
+/// Returns, for each table, the most rows that TRUNCATE deletes one by one. `None`: it replaces the indexes of even an empty table.
+///
+/// Only new indexes tell a change stream of a truncation. A subscriber cannot truncate one side of a foreign key, so either all
+/// published tables get new indexes, or none does.
+pub fn deletion_limits(session: &DdlSession, tables: &[TableRef], small_rows_max: u64) -> Vec<Option<u64>> {
+    let catalog = &session.catalog.snapshot;
+    let is_replaceable = |table: &TableRef| {
+        !session.pinned_table_ids.contains(&table.id) && can_replace_indexes(catalog, table.id)
+    };
+    let is_published = |table: &TableRef| !table.descriptor.is_partitioned() && catalog.is_published(table);
+
+    let deletes_published = tables.iter().any(|table| is_published(table) && !is_replaceable(table));
+    let limit = |table: &TableRef| match is_published(table) {
+        true => deletes_published.then_some(u64::MAX),
+        false => Some(if is_replaceable(table) { small_rows_max } else { u64::MAX }),
+    };
+    tables.iter().map(limit).collect()
 }
 
 /// Replaces the indexes of the statement's tables, except those of `DdlSession::pinned_table_ids`, and restarts their sequences.
