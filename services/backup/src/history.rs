@@ -81,7 +81,7 @@ impl History {
             ChangesReader::new(db.clone(), vec![reserved::descriptor_span()], from, self.to, options);
         while let Some(page) = reader.next_page().await? {
             for version in page {
-                let id = descriptor_id(&version.key);
+                let id = reserved::descriptor_id(&version.key);
                 self.add(
                     id,
                     version.at,
@@ -301,10 +301,6 @@ impl History {
         }
         digests
     }
-}
-
-pub fn descriptor_id(key: &[u8]) -> u32 {
-    key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes))
 }
 
 fn is_temporary(kind: &DescriptorKind) -> bool {

@@ -4,7 +4,7 @@
 //! its place without a word.
 
 use crate::failure::not_now;
-use crate::history::{descriptor_id, domiciles_of, is_open};
+use crate::history::{domiciles_of, is_open};
 use crate::moment;
 use crate::order::{About, Entry, Found, ReadCatalog, Survey, Task, Wanted};
 use crate::placement::{area_name, site_name, site_near, site_serving};
@@ -135,7 +135,7 @@ impl Source {
         let (about, entries) = source.catalog(sites, reserved::descriptor_span()).await?;
 
         for entry in entries {
-            let descriptor = Descriptor::decode_checked(descriptor_id(&entry.key), &entry.value)?;
+            let descriptor = Descriptor::decode_checked(reserved::descriptor_id(&entry.key), &entry.value)?;
             if let Some(DescriptorKind::Database(database)) = &descriptor.kind
                 && is_open(database)
                 && (about.database_id != 0 || name.is_empty() || database.name == name)

@@ -2,7 +2,6 @@
 
 use crate::context::Context;
 use crate::failure::{not_now, of_bucket, with_last_whole};
-use crate::history::descriptor_id;
 use crate::moment;
 use crate::order::{About, Answer, Entry, Found, Order, Part, ReadCatalog, Verify};
 use crate::placement::site_name;
@@ -115,7 +114,7 @@ impl Stored {
             let page = rows.next().await;
             let Some(page) = self.explained(page).await? else { return Ok(all) };
             for (key, value) in &page.rows {
-                all.push(Descriptor::decode_checked(descriptor_id(key), value)?);
+                all.push(Descriptor::decode_checked(reserved::descriptor_id(key), value)?);
             }
         }
     }

@@ -297,7 +297,7 @@ fn travel(
 ///
 /// # Errors
 /// `InsufficientPrivilege`: they may not. Any other: the module has no answer.
-pub(super) fn may_travel(
+pub fn may_travel(
     module: &PolicyModule,
     columns: &[&str],
     source: &str,

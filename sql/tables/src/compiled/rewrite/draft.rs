@@ -192,7 +192,7 @@ fn converts_into(conversion: &Conversion, old: &[Datum], new: &[Datum]) -> bool 
 }
 
 /// Whether two values are stored alike, which is more than equal: 1.0 is not 1.00.
-pub(in crate::compiled) fn is_same(a: &Datum, b: &Datum) -> bool {
+pub fn is_same(a: &Datum, b: &Datum) -> bool {
     let stored = |value| {
         let mut bytes = Vec::new();
         datum::value_format::encode(&mut bytes, value);

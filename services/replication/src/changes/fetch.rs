@@ -1,0 +1,192 @@
+//! Reads the descriptors and the rows of a window from their leaseholders.
+//!
+//! A follower would do without waking the range, but it knows a time to be final only up to 11 s later.
+
+use super::plan::{Plan, Read, ReadKind};
+use super::published::CatalogCommit;
+use super::residency::Borders;
+use super::tick::Tick;
+use catalog::{Descriptor, reserved};
+use futures::FutureExt;
+use futures::stream::{self, BoxStream, StreamExt};
+use kv::changes::Version;
+use kv::{DomicileId, Span, Timestamp, key};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tables::snapshot::CatalogSnapshot;
+use tables::{SqlError, SqlResult, SqlState};
+use txn::{ChangesOptions, ChangesReader, Db, Hindered, ReaderOptions, StreamOptions, TxnError};
+
+const READERS_MAX: usize = 16;
+const PAGE_BYTES: u64 = 256 << 10;
+/// The age from which an open transaction's intents no longer hold the stream back.
+const PUSH_AFTER: Duration = Duration::from_secs(1);
+/// More tables of a domicile share their requests, which also return the changes of the indexes and tables between them.
+const SEPARATE_TABLES_MAX: usize = 16;
+/// A window with more schema changes ends early.
+const CATALOG_COMMITS_MAX: usize = 256;
+
+/// Versions, each with the index of its read in the plan.
+pub type Page = Vec<(usize, Version)>;
+
+/// Whether a stream has failed because garbage collection has removed versions that it needs.
+pub fn is_history_lost(error: &SqlError) -> bool {
+    error.code() == SqlState::SNAPSHOT_TOO_OLD
+}
+
+pub struct Fetcher {
+    pub db: Db,
+    pub database_id: u32,
+    pub hindered: Hindered,
+}
+
+impl Fetcher {
+    /// Returns the descriptors of the database as of a time.
+    pub async fn catalog(&self, at: Timestamp) -> SqlResult<CatalogCommit> {
+        let mut reader =
+            self.reader(vec![reserved::descriptor_span()], Timestamp::ZERO, at, StreamOptions::default());
+        let mut descriptors = Vec::new();
+        while let Some(page) = next_page(&mut reader).await? {
+            for version in page {
+                descriptors.extend(self.own_descriptor(&version)?);
+            }
+        }
+        Ok(descriptors)
+    }
+
+    /// Returns the schema changes of the database in a window, and the end of the window, which may be earlier than `last`.
+    pub async fn catalog_commits(
+        &self,
+        after: Tick,
+        mut last: Tick,
+    ) -> SqlResult<(BTreeMap<Timestamp, CatalogCommit>, Tick)> {
+        let mut reader =
+            self.reader(vec![reserved::descriptor_span()], after.end(), last.end(), StreamOptions::default());
+        let mut commits = BTreeMap::<Timestamp, CatalogCommit>::new();
+        while let Some(page) = next_page(&mut reader).await? {
+            for version in page {
+                if let Some(descriptor) = self.own_descriptor(&version)? {
+                    commits.entry(version.at).or_default().push(descriptor);
+                }
+            }
+            if let Some(at) = commits.keys().nth(CATALOG_COMMITS_MAX) {
+                last = last.min(Tick::of(*at));
+            }
+            commits.retain(|at, _| *at <= last.end());
+        }
+        Ok((commits, last))
+    }
+
+    fn own_descriptor(&self, version: &Version) -> SqlResult<Option<(u32, Option<Descriptor>)>> {
+        let Some(bytes) = version.value.as_ref().or(version.previous.as_ref()) else { return Ok(None) };
+        let id = reserved::descriptor_id(&version.key);
+        let descriptor = Descriptor::decode_checked(id, bytes)?;
+        let is_own = CatalogSnapshot::database_of(&descriptor).unwrap_or(id) == self.database_id;
+        Ok(is_own.then_some((id, version.value.is_some().then_some(descriptor))))
+    }
+
+    /// Runs the reads of a plan, which `borders` has allowed. The pages come in no particular order.
+    pub fn rows(&self, plan: &Plan, borders: &Borders) -> BoxStream<'static, SqlResult<Page>> {
+        let mut groups = BTreeMap::<_, Vec<usize>>::new();
+        for (index, read) in plan.reads.iter().enumerate() {
+            for domicile in &read.shape.domiciles {
+                groups.entry((*domicile, read.kind, read.from, read.to)).or_default().push(index);
+            }
+        }
+
+        let mut readers = Vec::new();
+        for ((domicile, ..), indexes) in groups {
+            let is_open = borders.is_open(domicile);
+            if is_open && indexes.len() > SEPARATE_TABLES_MAX {
+                readers.push(self.row_reader(plan, &indexes, domicile, StreamOptions::default()));
+                continue;
+            }
+            for index in indexes {
+                let columns = (!is_open).then(|| plan.reads[index].shape.value_columns());
+                readers.push(self.row_reader(plan, &[index], domicile, StreamOptions { columns }));
+            }
+        }
+        stream::iter(readers).map(RowReader::into_pages).flatten_unordered(READERS_MAX).boxed()
+    }
+
+    /// The reads differ only in their tables.
+    fn row_reader(
+        &self,
+        plan: &Plan,
+        indexes: &[usize],
+        domicile: DomicileId,
+        options: StreamOptions,
+    ) -> RowReader {
+        let Read { kind, from, to, .. } = plan.reads[indexes[0]];
+        let (from, to, copied_for) = match kind {
+            ReadKind::Versions { .. } => (from, to, None),
+            ReadKind::RowsBefore => (Timestamp::ZERO, from, Some(to)),
+            ReadKind::NewRows | ReadKind::RowsAfter => (Timestamp::ZERO, to, Some(to)),
+        };
+        let spans = indexes.iter().map(|index| plan.reads[*index].shape.span(domicile)).collect();
+        let by_table = indexes.iter().map(|index| (plan.reads[*index].shape.table_id(), *index)).collect();
+        RowReader { reader: self.reader(spans, from, to, options), by_table, copied_for }
+    }
+
+    /// From timestamp zero, it reads the rows as of `to`.
+    fn reader(
+        &self,
+        spans: Vec<Span>,
+        from: Timestamp,
+        to: Timestamp,
+        stream: StreamOptions,
+    ) -> ChangesReader {
+        let options = ReaderOptions {
+            newest_only: from.is_zero(),
+            pages: ChangesOptions {
+                bytes_max: PAGE_BYTES,
+                ask_after: PUSH_AFTER,
+                push_after: PUSH_AFTER,
+                ..Default::default()
+            },
+            hindered: self.hindered.clone(),
+            stream: Some(stream),
+            ..Default::default()
+        };
+        ChangesReader::new(self.db.clone(), spans, from, to, options)
+    }
+}
+
+struct RowReader {
+    reader: ChangesReader,
+    /// The index of each table's read.
+    by_table: BTreeMap<u32, usize>,
+    /// The commit to which the rows of a copy are attributed.
+    copied_for: Option<Timestamp>,
+}
+
+impl RowReader {
+    fn into_pages(self) -> BoxStream<'static, SqlResult<Page>> {
+        // The caller does not poll while it sorts, and a request may hold locks.
+        stream::try_unfold(self, |reader| runtime::driven(reader.advance().boxed())).boxed()
+    }
+
+    async fn advance(mut self) -> SqlResult<Option<(Page, RowReader)>> {
+        let Some(versions) = next_page(&mut self.reader).await? else { return Ok(None) };
+        let mut page = Page::with_capacity(versions.len());
+        for version in versions {
+            let (_, table_id, _, _) = key::split_prefix(&version.key).map_err(SqlError::internal)?;
+            page.push((
+                self.by_table[&table_id],
+                Version { at: self.copied_for.unwrap_or(version.at), ..version },
+            ));
+        }
+        Ok(Some((page, self)))
+    }
+}
+
+async fn next_page(reader: &mut ChangesReader) -> SqlResult<Option<Vec<Version>>> {
+    reader.next_page().await.map_err(|error| match error {
+        TxnError::BelowCollection { .. } => SqlError::new(
+            SqlState::SNAPSHOT_TOO_OLD,
+            "garbage collection has removed changes that the slot needs",
+        )
+        .with_hint("Create a new slot, and copy the tables again."),
+        other => other.into(),
+    })
+}

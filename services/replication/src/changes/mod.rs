@@ -1,0 +1,39 @@
+//! The changes of a database's published tables, as one ordered stream of whole transactions.
+//!
+//! No log orders the commits of all ranges. The stream therefore reads a *window* of time from each range, by key, and sorts the versions
+//! by timestamp. Its output depends only on stored versions and descriptors, so any router can repeat it from any position.
+//!
+//! ```text
+//! tick        commit timestamps as positions
+//! event       the stream's output
+//! sorter      an external merge sort
+//! shape       one version of a published table: decodes and filters its rows
+//! published   all shapes of one catalog version
+//! plan        the indexes to read in a window, given the schema changes within it
+//! order       pairs moved rows, and sorts changes so that a subscriber can apply them
+//! framing     groups sorted changes into transactions
+//! residency   decides whether rows may come to this region
+//! fetch       reads descriptors and rows from the leaseholders
+//! stream      the task that does this for one window after another
+//! ```
+
+mod tick;
+mod event;
+mod sorter;
+mod shape;
+mod published;
+mod plan;
+mod order;
+mod framing;
+mod residency;
+mod fetch;
+mod stream;
+
+#[cfg(test)]
+mod tests;
+
+pub use event::{Change, Column, Event, Relation};
+pub use fetch::is_history_lost;
+pub use published::Selection;
+pub use stream::{ChangeStream, Request, Source};
+pub use tick::Tick;

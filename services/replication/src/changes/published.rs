@@ -1,0 +1,135 @@
+//! The tables that a stream covers at one version of the catalog.
+
+use super::shape::{Definition, Shape};
+use catalog::publication::{Publication, PublishedColumn, PublishedTable, published_tables};
+use catalog::storage::ReplicaIdentity;
+use catalog::{DatabaseDescriptor, Descriptor, TableDescriptor};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::snapshot::CatalogSnapshot;
+use tables::{SqlError, SqlResult, SqlState};
+
+#[derive(Clone, Debug)]
+pub enum Selection {
+    /// A publication covers the commits from its creation on.
+    Publications(Vec<String>),
+    /// All permanent tables, including their generated columns.
+    AllTables,
+}
+
+/// The descriptors that one commit has written or deleted, by id.
+pub type CatalogCommit = Vec<(u32, Option<Descriptor>)>;
+
+pub struct Published {
+    pub database_id: u32,
+    pub selection: Selection,
+    /// Holds only the stream's database.
+    pub catalog: Arc<CatalogSnapshot>,
+    /// By the id of the table that stores the rows.
+    pub shapes: BTreeMap<u32, Arc<Shape>>,
+}
+
+impl Published {
+    pub fn new(database_id: u32, selection: Selection, descriptors: CatalogCommit) -> SqlResult<Published> {
+        Published { database_id, selection, catalog: Arc::default(), shapes: BTreeMap::new() }
+            .after(descriptors)
+    }
+
+    /// Returns the next version, which shares the shapes of unchanged tables.
+    pub fn after(&self, commit: CatalogCommit) -> SqlResult<Published> {
+        let mut catalog = (*self.catalog).clone();
+        for (id, descriptor) in commit {
+            match descriptor {
+                Some(descriptor) => catalog.put(descriptor),
+                None => catalog.remove(id),
+            }
+        }
+        let catalog = Arc::new(catalog);
+
+        let (mut shapes, mut by_root) = (BTreeMap::new(), BTreeMap::<u32, Arc<Shape>>::new());
+        for published in self.tables_in(&catalog)? {
+            let (table_id, root_id) = (published.table_id, published.root_id);
+            let definition = self.definition(&catalog, published);
+            let definition =
+                definition.ok_or_else(|| SqlError::internal(format!("table {table_id} is gone")))?;
+            if let Some(known) = self.shapes.get(&table_id).filter(|known| known.is_valid_for(&definition)) {
+                by_root.insert(root_id, known.clone());
+                shapes.insert(table_id, known.clone());
+                continue;
+            }
+
+            let mut shape = Shape::new(definition, &catalog)?;
+            if matches!(self.selection, Selection::Publications(_)) {
+                shape.identify_all_rows();
+            }
+            if let Some(sibling) = by_root.get(&root_id) {
+                shape.share_relation(sibling);
+            }
+            let shape = Arc::new(shape);
+            by_root.insert(root_id, shape.clone());
+            shapes.insert(table_id, shape);
+        }
+        Ok(Published { database_id: self.database_id, selection: self.selection.clone(), catalog, shapes })
+    }
+
+    /// # Errors
+    /// 3D000: the catalog lacks the stream's database.
+    pub fn database_in<'c>(&self, catalog: &'c CatalogSnapshot) -> SqlResult<&'c Arc<DatabaseDescriptor>> {
+        let dropped =
+            || SqlError::new(SqlState::INVALID_CATALOG_NAME, "the database of the slot has been dropped");
+        catalog.database_by_id(self.database_id).ok_or_else(dropped)
+    }
+
+    /// Applies the selection to any version of the catalog.
+    ///
+    /// # Errors
+    /// 3D000; 0A000: two publications have different column lists for a table.
+    pub fn tables_in(&self, catalog: &CatalogSnapshot) -> SqlResult<Vec<PublishedTable>> {
+        let (database, tables) = (self.database_in(catalog)?, catalog.permanent_tables(self.database_id));
+        if let Selection::Publications(names) = &self.selection {
+            let publications: Vec<&Publication> =
+                names.iter().filter_map(|name| database.publication(name)).collect();
+            return Ok(published_tables(&publications, &tables)?);
+        }
+
+        let everything = Publication { is_for_all_tables: true, operations: u32::MAX, ..Default::default() };
+        let mut all = published_tables(&[&everything], &tables)?;
+        for published in &mut all {
+            published.columns = with_generated_columns(published, tables[&published.table_id]);
+        }
+        Ok(all)
+    }
+
+    /// # Errors
+    /// 42704: a selected publication exists neither in this version nor in the `present` one.
+    pub fn require_publications(&self, present: &CatalogSnapshot) -> SqlResult<()> {
+        let Selection::Publications(names) = &self.selection else { return Ok(()) };
+        let versions = [self.database_in(&self.catalog)?, self.database_in(present)?];
+        match names.iter().find(|name| versions.iter().all(|database| database.publication(name).is_none())) {
+            Some(name) => Err(SqlError::new(
+                SqlState::UNDEFINED_OBJECT,
+                format!("publication \"{name}\" does not exist"),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn definition(&self, catalog: &CatalogSnapshot, published: PublishedTable) -> Option<Definition> {
+        let root = catalog.table(published.root_id)?.descriptor;
+        Some(Definition {
+            database: catalog.database_by_id(self.database_id)?.clone(),
+            table: catalog.table(published.table_id)?,
+            schema: catalog.schema_name(root.schema_id)?,
+            root,
+            published,
+        })
+    }
+}
+
+fn with_generated_columns(published: &PublishedTable, table: &TableDescriptor) -> Vec<PublishedColumn> {
+    let is_key = |id: u32| {
+        published.identity == ReplicaIdentity::Full || table.identity_columns().any(|key| key.id == id)
+    };
+    let ids = table.visible_columns().map(|column| column.id);
+    ids.map(|id| PublishedColumn { id, root_id: id, is_key: is_key(id) }).collect()
+}

@@ -1,0 +1,148 @@
+//! Decides whether published rows may come to the region of this router.
+//!
+//! A consumer stores what it gets, so a stream follows the rule for copies (`tables::residency`). The present rules count, also for
+//! older changes: a new border stops a stream that lags, and lifting a border lets it continue. The rules of the change's own time count
+//! only for tables and regions that have been dropped since.
+
+use super::plan::{Plan, Read, ReadKind};
+use super::published::Published;
+use super::shape::Shape;
+use catalog::publication::Rule;
+use catalog::{DatabaseDescriptor, TableDescriptor};
+use kv::{DomicileId, Timestamp};
+use schema::CatalogStore;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::policy::{self, Border, Purpose};
+use tables::residency::{Leak, may_confine, rule_against};
+use tables::snapshot::{CatalogSnapshot, Lack};
+use tables::{SqlError, SqlResult, SqlState};
+
+/// The rules of one version of the catalog, for a stream to one region.
+pub struct Borders {
+    store: Arc<dyn CatalogStore>,
+    region: String,
+    pub catalog: Arc<CatalogSnapshot>,
+    database_id: u32,
+    database: Arc<DatabaseDescriptor>,
+    /// The rules of the selected publications, by table id.
+    rules: BTreeMap<u32, Vec<Rule>>,
+}
+
+impl Borders {
+    pub async fn load(
+        store: &Arc<dyn CatalogStore>,
+        region: &str,
+        published: &Published,
+    ) -> SqlResult<Borders> {
+        let database_id = published.database_id;
+        let catalog =
+            Arc::new(store.at(Timestamp::MAX, &[Lack::Database(database_id)]).await?.within(database_id));
+        let database = published.database_in(&catalog)?.clone();
+        let rules =
+            published.tables_in(&catalog)?.into_iter().map(|table| (table.table_id, table.rules)).collect();
+        Ok(Borders { store: store.clone(), region: region.to_owned(), catalog, database_id, database, rules })
+    }
+
+    /// Whether these are still the present rules. A change is acknowledged only once it has reached all routers with a lease.
+    pub fn are_current(&self) -> bool {
+        self.store.current().is_some_and(|current| current.version == self.catalog.version)
+    }
+
+    /// Whether all data of a domicile may come here, including unpublished tables and columns.
+    pub fn is_open(&self, domicile: DomicileId) -> bool {
+        self.database.regions.is_empty()
+            || domicile.0 == self.database.global_domicile_id
+            || self.database.region_of(domicile) == Some(self.region.as_str())
+            || !may_confine(&self.catalog, self.database_id)
+    }
+
+    /// Whether requests that were made under the `earlier` rules could bring too much.
+    pub fn closes_any(&self, earlier: &Borders) -> bool {
+        earlier
+            .database
+            .domiciles()
+            .into_iter()
+            .any(|domicile| earlier.is_open(domicile) && !self.is_open(domicile))
+    }
+
+    /// # Errors
+    /// 42501: the plan reads rows that may not be stored here. 38000: a policy has no answer.
+    pub async fn check(&self, plan: &Plan) -> SqlResult<()> {
+        for read in &plan.reads {
+            for domicile in &read.shape.domiciles {
+                self.check_domicile(read, *domicile).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_domicile(&self, read: &Read, domicile: DomicileId) -> SqlResult<()> {
+        let then = &read.shape.definition;
+        let database =
+            if self.database.region_of(domicile).is_some() { &self.database } else { &then.database };
+        let present_table = self.catalog.table(then.table.id);
+        let table = &*present_table.as_ref().unwrap_or(&then.table).descriptor;
+        let Some(rule) = rule_against(database, table, domicile, &self.region) else { return Ok(()) };
+
+        let home = database.region_of(domicile).unwrap_or(&database.primary_region);
+        if !self.may_export(&read.shape, database, domicile) {
+            let text = format!("the change stream would store {}", Leak::of_table(table, &self.region, rule));
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
+                .with_detail(format!("The stream includes the table's rows of region \"{home}\"."))
+                .with_hint("Give each region a publication WITH (region = '...'), and then create a slot there. A superuser can instead set may_export on the publication."));
+        }
+
+        if Border::of(table).separates(Some(database), home, &self.region) {
+            self.ask_policy(read, table, home).await?;
+        }
+        Ok(())
+    }
+
+    /// Every publication that covers the rows must allow their export.
+    fn may_export(&self, shape: &Shape, database: &DatabaseDescriptor, domicile: DomicileId) -> bool {
+        let verdict = |rules: &[Rule]| {
+            rules
+                .iter()
+                .filter(|rule| rule.takes_domicile(database, domicile))
+                .map(|rule| rule.may_export)
+                .min()
+        };
+        let present = self.rules.get(&shape.table_id()).and_then(|rules| verdict(rules));
+        present.or_else(|| verdict(shape.rules())).unwrap_or(false)
+    }
+
+    /// Even an exporting publication gets only the columns that a query from this region would get.
+    async fn ask_policy(&self, read: &Read, table: &TableDescriptor, home: &str) -> SqlResult<()> {
+        let module_id = policy::uses(table)
+            .find(|(_, used)| used.purpose == Purpose::Region)
+            .map(|(_, used)| used.module);
+        let Some(module_id) = module_id else { return Ok(()) };
+        let mut module = self.catalog.policy_module(module_id).cloned();
+        if module.is_none() {
+            let at = if read.kind == ReadKind::RowsBefore { read.from } else { read.to };
+            module = self
+                .store
+                .at(at, &[Lack::Outline(self.database_id)])
+                .await?
+                .policy_module(module_id)
+                .cloned();
+        }
+        let module =
+            module.ok_or_else(|| SqlError::internal(format!("policy module {module_id} is gone")))?;
+
+        // A policy knows columns by name, and they may have been renamed or dropped since.
+        let names = [table, read.shape.descriptor()].map(|version| {
+            policy::named_columns(version, |at| read.shape.reads_column(version.columns[at].id))
+        });
+        let mut columns: Vec<&str> = names.iter().flatten().map(String::as_str).collect();
+        columns.sort_unstable();
+        columns.dedup();
+
+        policy::may_travel(&module, &columns, home, &self.region).map_err(|error| {
+            SqlError::from(error)
+                .with_detail(format!("The stream includes the rows of table \"{}\" in region \"{home}\".", table.name))
+                .with_hint("Publish the table with a column list that the policy allows, and then create a new slot.")
+        })
+    }
+}
