@@ -95,8 +95,9 @@ impl Trial {
                 0 => object.clone(),
                 _ => format!("{object} (dependent objects: {dependents})"),
             };
-            let remedy =
-                error.hint.as_ref().map_or_else(|| REMEDY.to_owned(), |hint| format!("{hint} {REMEDY}"));
+            // The dump's casts are right, so the usual hint for a missing function would mislead.
+            let hint = error.hint.as_ref().filter(|_| error.code != "42883");
+            let remedy = hint.map_or_else(|| REMEDY.to_owned(), |hint| format!("{hint} {REMEDY}"));
             self.findings.add(Severity::Blocker, &error.message, vec![subject], &remedy);
         }
         self.scratch.say(&format!("tried {} objects of the schema", objects.len()));

@@ -257,7 +257,7 @@ impl Watch {
     }
 
     async fn ask_meridian(&mut self, subscriber: &mut Server) -> Result<Option<String>> {
-        let sql = "SELECT state, error, tables_copied, tables, coalesce(rows_copied, 0), coalesce(rows_estimated, 0),
+        let sql = "SELECT state, error, tables - tables_copied, coalesce(rows_copied, 0), coalesce(rows_estimated, 0),
             round(lag_seconds::numeric, 1) FROM meridian_catalog.subscriptions WHERE name = 'meridian_migrate'";
         let rows = subscriber.run(sql).await?;
         let Some(row) = rows.first() else { return Ok(Some("it was dropped".to_owned())) };
@@ -269,15 +269,15 @@ impl Watch {
                 return Err(Error::SubscriptionStopped { server: subscriber.name(), reason });
             }
             "copying" => {
-                let (copied, total): (u64, u64) = (row.parse(4)?, row.parse(5)?);
+                let (copied, total): (u64, u64) = (row.parse(3)?, row.parse(4)?);
                 let (since, first) = *self.first_count.get_or_insert((Instant::now(), copied));
                 let left =
                     time_left(copied.saturating_sub(first), since.elapsed(), total.saturating_sub(copied));
-                let text = format!("copied {} of {} tables, {copied} rows{left}", row.text(2)?, row.text(3)?);
+                let text = format!("copied {copied} rows, {} tables to go{left}", row.text(2)?);
                 subscriber.output.progress(&text, Some((copied, total)));
             }
             "streaming" => {
-                let lag = row.get(6).map(|seconds| format!(", {seconds} s behind")).unwrap_or_default();
+                let lag = row.get(5).map(|seconds| format!(", {seconds} s behind")).unwrap_or_default();
                 subscriber.output.progress(&format!("the target is catching up{lag}"), None);
             }
             _ => return Ok(Some(reason)),
