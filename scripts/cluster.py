@@ -89,6 +89,11 @@ def run_script(name: str, *arguments: str | Path, **settings: str) -> str:
     return subprocess.check_output([SCRIPTS / name, *arguments], env=os.environ | settings, text=True, process_group=0).strip()
 
 
+def resident_bytes(pid: int | None) -> int:
+    """The resident memory of a process, without mapped files."""
+    return int(Path(f"/proc/{pid}/status").read_text().partition("RssAnon:")[2].split()[0]) << 10
+
+
 def start_postgres(kind: str, home: Path, *options: str, base_port: int = BASE_PORT) -> str:
     """Gives its URL. postgres.sh explains kinds and options."""
     return run_script("postgres.sh", kind, home, *options, BASE_PORT=str(base_port))
@@ -284,9 +289,7 @@ class Cluster:
         return [(int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") for fields in stats]
 
     def memory_bytes(self) -> list[int]:
-        """The resident memory of each cell, without mapped files."""
-        statuses = (Path(f"/proc/{self.process_id(cell)}/status").read_text() for cell in self.cells)
-        return [int(status.partition("RssAnon:")[2].split()[0]) << 10 for status in statuses]
+        return [resident_bytes(self.process_id(cell)) for cell in self.cells]
 
     def logs(self) -> list[Path]:
         return sorted(self.home.glob("*.log"))
