@@ -1,0 +1,187 @@
+"""A change stream takes no row across a border. Each confined value is a marker, which must not show up in traffic or files abroad."""
+
+import re
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import psycopg
+
+from cluster import Failure, until
+
+from .harness import Database, Scene, case, equal
+from .replica import Replica
+
+REGIONS = ("paris", "dublin", "ohio") * 3
+PEOPLE = "create table people (id uuid primary key default gen_random_uuid(), name text) locality regional by row"
+
+
+@dataclass
+class World:
+    """One database through the router of each region, and the record of all messages between regions."""
+
+    paris: Database
+    dublin: Database
+    ohio: Database
+    tap: Path
+
+    def destinations(self, marker: str) -> set[str]:
+        found = set()
+        with self.tap.open("rb") as tap:
+            while len(head := tap.readline().split(b" ")) == 4:
+                if marker.encode() in tap.read(int(head[3]) + 1):
+                    found.add(head[1].decode())
+        return found
+
+    def check_absent_from_ohio(self, marker: str) -> None:
+        equal(f"{marker} was sent abroad", "ohio" in self.destinations(marker), False)
+        home = self.ohio.cluster.home
+        files = [path for pattern in ("cell[369]/**/*", "cell[369].log") for path in home.glob(pattern) if path.is_file()]
+        equal("the cells' stores are found", len(files) > 3, True)
+        for path in files:
+            with suppress(FileNotFoundError):
+                equal(f"{marker} is in a file abroad\n{path}", marker.encode() in path.read_bytes(), False)
+
+
+def start(scene: Scene, placement: str = "") -> World:
+    tap = scene.work / scene.name("tap")
+    admin = scene.meridian(REGIONS, f"--tap-file {tap}")
+    admin.run(f"create database world primary region paris regions dublin, ohio {placement}")
+    database = Database(admin.server, "world", admin.port)
+    return World(database, database.at(2), database.at(3), tap)
+
+
+def subscribe(database: Database, name: str, definition: str) -> Replica:
+    replica = Replica(name)
+    replica.subscribe(database, definition)
+    return replica
+
+
+@contextmanager
+def refusal(pattern: str) -> Iterator[None]:
+    try:
+        yield
+    except psycopg.errors.InsufficientPrivilege as error:
+        equal(f"the refusal matches {pattern}\n{error}", bool(re.search(pattern, str(error), re.DOTALL)), True)
+    else:
+        raise Failure(f"the stream was not refused: {pattern}")
+
+
+def names(replica: Replica, database: Database, table: str = "people") -> list[str]:
+    replica.catch_up(database)
+    return sorted(name.decode() for name in replica.column(table, "name"))
+
+
+@case()
+def restricted_rows_stream_only_at_home(scene: Scene) -> None:
+    """Each region streams its own rows, a move leaves one stream for another, and only may_export crosses the border."""
+    world = start(scene, "placement restricted")
+    paris, ohio = world.paris, world.ohio
+    paris.run(f"{PEOPLE}; create table everywhere (name text primary key) locality global")
+    at_home = subscribe(paris, "at_home", "for all tables with (region = 'paris')")
+    abroad = subscribe(ohio, "abroad", "for all tables with (region = 'ohio')")
+    whole = subscribe(ohio, "whole", "for table people")
+    misplaced = subscribe(ohio, "misplaced", "for table people with (region = 'paris')")
+
+    paris.run("insert into people (name) values ('QZXParisMarker'), ('mover'); insert into everywhere values ('global')")
+    ohio.run("insert into people (name) values ('american')")
+    paris.run("update people set meridian_region = 'ohio' where name = 'mover' and meridian_region = 'paris'")
+    equal("the rows of paris", (names(at_home, paris), at_home.column("everywhere", "name")), (["QZXParisMarker"], [b"global"]))
+    equal("the rows of ohio", (names(abroad, ohio), abroad.column("everywhere", "name")), (["american", "mover"], []))
+
+    for replica in whole, misplaced:
+        with refusal('"people" in region "ohio".*RESTRICTED'):
+            replica.catch_up(ohio)
+    ohio.run("select pg_create_logical_replication_slot('text', 'test_decoding')")
+    ohio.refuses("select pg_logical_slot_get_changes('text', null, null)", "42501")
+    world.check_absent_from_ohio("QZXParisMarker")
+
+    ohio.run("alter publication whole set (may_export)")
+    equal("the exported rows", names(whole, ohio), ["QZXParisMarker", "american", "mover"])
+    equal("a move is neither a deletion nor an update", (whole.kinds["D"], whole.kinds["U"]), (0, 0))
+    equal("the tap sees an export", world.destinations("QZXParisMarker"), {"ohio"})
+
+
+@case()
+def an_export_takes_only_what_is_published_and_may_travel(scene: Scene) -> None:
+    """Protected columns, unlisted columns and neighbouring tables stay at home under may_export, also across a TRUNCATE."""
+    world = start(scene, "placement restricted")
+    paris, ohio = world.paris, world.ohio
+    paris.run("create policy module homes from builtin 'by-country' with (paris = 'FR', otherwise = 'ohio', stay = 'iban')")
+    paris.run("""create table people (id uuid primary key default gen_random_uuid(), name text, country text, iban text, note text)
+        residency homes(country); create index on people (iban)""")
+    tables = [f"t{number}" for number in range(20)]
+    paris.run(";".join(f"create table {table} (name text primary key)" for table in tables))
+    unpublished = tables.pop(10)
+    whole = subscribe(ohio, "whole", "for table people with (may_export)")
+    listed = subscribe(ohio, "listed", f"for table people (id, name), {', '.join(tables)} with (may_export)")
+
+    insert = "insert into people (name, country, iban, note) values ('first', 'FR', 'QZXMarker', repeat('QZXMarker', 1000))"
+    paris.run(f"{insert}; insert into {unpublished} values ('QZXMarker')")
+    paris.run("truncate people")
+    paris.run(insert)
+    paris.run("update people set name = 'second' where meridian_region = 'paris'")
+    equal("the listed columns", names(listed, ohio), ["second"])
+    for statement in ("select", "alter table people drop iban", "drop table people", "drop policy module homes"):
+        paris.run(statement)
+        with refusal("does not let rows travel.*iban"):
+            whole.catch_up(ohio)
+    world.check_absent_from_ohio("QZXMarker")
+
+
+@case()
+def a_new_super_region_stops_streams_outside_it(scene: Scene) -> None:
+    """A member streams the rows of another member. An outsider's stream ends when the border appears, even for older changes."""
+    world = start(scene)
+    paris, dublin, ohio = world.paris, world.dublin, world.ohio
+    paris.run(PEOPLE)
+    member, running, lagging = (
+        subscribe(database, name, "for table people")
+        for database, name in [(dublin, "member"), (ohio, "running"), (ohio, "lagging")]
+    )
+    with ThreadPoolExecutor() as pool:
+        end = time.monotonic() + 120
+        follower = pool.submit(running.follow, ohio, lambda _: time.monotonic() > end)
+        paris.run("insert into people (name) values ('early')")
+        until("the unconfined row arrives", lambda: running.applied)
+        paris.run("alter database world add super region eu values paris, dublin")
+        paris.run("insert into people (name) values ('QZXMarker')")
+        with refusal('"people" in region "ohio".*super region'):
+            follower.result()
+
+    with refusal("super region"):
+        lagging.catch_up(ohio)
+    equal("the transactions of the lagging stream", lagging.applied, {})
+    equal("the member's rows", names(member, dublin), ["QZXMarker", "early"])
+    equal("the tap sees the member's", world.destinations("QZXMarker"), {"dublin"})
+    world.check_absent_from_ohio("QZXMarker")
+
+    paris.run("alter database world drop super region eu")
+    equal("the stream continues without a gap", names(running, ohio), ["QZXMarker", "early"])
+
+
+@case()
+def a_new_locality_moves_rows_between_regional_streams(scene: Scene) -> None:
+    """A table that moves leaves one regional stream and enters another. A stream of all regions ends at a new policy."""
+    world = start(scene)
+    paris, ohio = world.paris, world.ohio
+    paris.run("create table people (id uuid primary key default gen_random_uuid(), name text)")
+    paris.run("create policy module homes from builtin 'by-country' with (paris = 'FR', otherwise = 'ohio')")
+    french = subscribe(paris, "french", "for all tables with (region = 'paris')")
+    american = subscribe(ohio, "american", "for all tables with (region = 'ohio')")
+    whole = subscribe(paris, "whole", "for all tables")
+
+    paris.run("insert into people (name) values ('FR'), ('US')")
+    paris.run("alter table people set locality regional by table in ohio")
+    equal("after the move", (names(french, paris), names(american, ohio)), ([], ["FR", "US"]))
+    equal("the whole stream", (names(whole, paris), len(whole.applied)), (["FR", "US"], 1))
+
+    paris.run("alter table people set locality regional by table in primary region")
+    equal("after the way back", (names(french, paris), names(american, ohio)), (["FR", "US"], []))
+    paris.run("alter table people set residency homes(name)")
+    equal("under the policy", (names(french, paris), names(american, ohio)), (["FR"], ["US"]))
+    with refusal("residency policy"):
+        whole.catch_up(paris)
