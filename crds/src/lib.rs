@@ -5,6 +5,7 @@
 
 mod clusters;
 mod moves;
+mod migration;
 mod status;
 mod backup_location;
 mod backup_schedule;
@@ -24,6 +25,7 @@ pub use database::{
     Script, ServiceType, Storage, Tls, Traces, User,
 };
 pub use logical::{Locality, LogicalDatabase, Placement, Residency, SuperRegion, Survive, Table};
+pub use migration::{MigrationSource, MigrationStage, MigrationStatus, SslMode};
 pub use module::{
     CONDITION_SETTINGS_KNOWN, ConfigMapKey, Mode, PolicyKind, PolicyModule, PolicyModuleSpec,
     PolicyModuleStatus,

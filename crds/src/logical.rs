@@ -1,6 +1,7 @@
 //! A database within the cluster: its owner, and where its rows live.
 
 use crate::backup_jobs::BackupSource;
+use crate::migration::MigrationSource;
 use crate::moves::ShardBy;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -16,6 +17,8 @@ use serde::{Deserialize, Serialize};
     .message("superRegions need primaryRegion"))]
 #[x_kube(validation = Rule::new("!has(self.superRegions) || self.superRegions.all(a, a.regions.all(n, self.superRegions.exists_one(b, n in b.regions)))")
     .message("a region belongs to at most one super region"))]
+#[x_kube(validation = Rule::new("!has(self.restoreFrom) || !has(self.migrateFrom)")
+    .message("restoreFrom and migrateFrom exclude each other: take migrateFrom out when the migration is over"))]
 #[serde(rename_all = "camelCase")]
 pub struct LogicalDatabase {
     /// Its name in SQL. Applications find address and password in the Secret `NAME-` and this name.
@@ -60,6 +63,10 @@ pub struct LogicalDatabase {
     /// the backup of its own name. That happens once in the life of the cells' volumes, and never to a database that exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<BackupSource>,
+    /// Fills the empty database from a running PostgreSQL, and follows that until `meridian migrate cutover`. Take it out after
+    /// `meridian migrate cleanup`: the database's scripts and `tables` wait until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migrate_from: Option<MigrationSource>,
 }
 
 /// A set of regions within which rows may be replicated.

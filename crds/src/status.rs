@@ -2,6 +2,7 @@
 
 use crate::clusters::ClusterStatus;
 use crate::logical::Survive;
+use crate::migration::MigrationStatus;
 use crate::moves::{MovePlan, ReshardStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::KubeSchema;
@@ -94,6 +95,9 @@ pub struct DatabaseStatus {
     /// The super regions that are in force, including those that SQL manages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub super_regions: Vec<SuperRegionStatus>,
+    /// The stage and lag of each database with `migrateFrom`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub migrations: Vec<MigrationStatus>,
 }
 
 /// A super region as the catalog has it.

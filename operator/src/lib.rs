@@ -15,6 +15,7 @@
 //!   apply       what differs is written                    (apply)
 //!   direct      which cell each region's Service selects   (leaseholders)
 //!   act         the step                                   (reconcile)
+//!   migrate     databases that come from a PostgreSQL      (migrations)
 //!   converge    SQL, in the background                     (converge)
 //!     roles, databases, scripts                            (sql)
 //!     databases that begin from a backup                   (first_restore)
@@ -71,6 +72,7 @@ mod shard_keys;
 mod backup_sql;
 mod first_restore;
 mod backup_status;
+mod migrations;
 mod converge;
 mod status;
 mod move_status;

@@ -166,14 +166,16 @@ pub fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a str> {
     conditions.iter().find(|c| c.type_ == kind).map(|c| c.status.as_str())
 }
 
-fn trouble(pod: &Pod) -> Option<String> {
+/// Explains why a pod does not start.
+pub fn trouble(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let unscheduled =
         status.conditions.iter().flatten().find(|c| c.type_ == "PodScheduled" && c.status == "False");
     if let Some(c) = unscheduled {
         return Some(c.message.clone().unwrap_or_else(|| "no node takes it".to_owned()));
     }
-    status.container_statuses.iter().flatten().find_map(container_trouble)
+    let containers = status.init_container_statuses.iter().chain(&status.container_statuses);
+    containers.flatten().find_map(container_trouble)
 }
 
 fn container_trouble(status: &ContainerStatus) -> Option<String> {

@@ -15,6 +15,7 @@ use crate::finalize;
 use crate::identity::OTHER_DATABASE;
 use crate::leaseholders::Leaseholders;
 use crate::metrics::Metrics;
+use crate::migrations::{self, Migrations};
 use crate::move_status;
 use crate::names::{Names, OPERATOR_NAME};
 use crate::observe::{Observed, observe};
@@ -300,17 +301,32 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
 
     let charge = context.stewards.charge(database);
     let can_ask = matches!(cluster, Cluster::Running(_)) && observed.routers_ready() > 0;
+    let migrations = Migrations {
+        kubernetes: client,
+        database,
+        names: &names,
+        keys: can_ask.then_some(&keys),
+        charge: &charge,
+        image: router_image,
+    };
+    let migrations = migrations.reconcile(&mut problems).await?;
+    let due = migrations::without_deferred(database);
+
     let cells = (&dialer, addresses.as_slice());
     let look = context.converging.look(
         client,
-        database,
+        &due,
         &names,
         can_ask.then_some(cells),
         &keys,
         &charge,
         &mut problems,
     );
-    let sql = span("converge").run(look).await?;
+    let mut sql = span("converge").run(look).await?;
+    if let Some(why) = migrations::awaited(&migrations).filter(|_| !keys.was_ready) {
+        sql.serves = sql.serves.and(Err(why));
+    }
+
     let backups = backup_status::look(client, database, &backup_sites, can_ask.then_some(&keys), &charge);
     let backups = span("backups").run(backups).await?;
     explain_pods(&observed, &mut problems);
@@ -328,6 +344,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     };
     let now = Time(Timestamp::now());
     let mut new = status(&seen, now.clone());
+    new.migrations = migrations;
     if let Some(several) = several {
         several.add_to(&mut new, &homes, &now);
     }

@@ -143,6 +143,53 @@ spec:
                 items:
                   description: A database within the cluster.
                   properties:
+                    migrateFrom:
+                      description: "Fills the empty database from a running PostgreSQL, and follows that until `meridian migrate cutover`. Take it out after `meridian migrate cleanup`: the database's scripts and `tables` wait until then."
+                      nullable: true
+                      properties:
+                        pgDumpImage:
+                          description: >-
+                            A container image with `pg_dump` of the source's major version, such as
+                            postgres:17.
+                          maxLength: 500
+                          minLength: 1
+                          type: string
+                        replicaIdentityFull:
+                          default: false
+                          description: >-
+                            Sets REPLICA IDENTITY FULL on the source's tables that have no replica
+                            identity. Otherwise such a table stops the migration.
+                          type: boolean
+                        secretName:
+                          description: >-
+                            A Secret with the source's `host`, `dbname`, `user` and `password`, and
+                            optionally its `port`.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        skipTables:
+                          description: Tables whose rows are not copied, each as schema.table.
+                          items:
+                            maxLength: 200
+                            minLength: 1
+                            type: string
+                          maxItems: 100
+                          type: array
+                        sslMode:
+                          default: Require
+                          description: >-
+                            As libpq's `sslmode`. VerifyCa and VerifyFull read the certificate authority
+                            from the Secret's key `ca.crt`.
+                          enum:
+                          - Disable
+                          - Require
+                          - VerifyCa
+                          - VerifyFull
+                          type: string
+                      required:
+                      - pgDumpImage
+                      - secretName
+                      type: object
                     name:
                       description: >-
                         Its name in SQL. Applications find address and password in the Secret `NAME-`
@@ -464,6 +511,8 @@ spec:
                     rule: has(self.primaryRegion) || !has(self.superRegions)
                   - message: a region belongs to at most one super region
                     rule: "!has(self.superRegions) || self.superRegions.all(a, a.regions.all(n, self.superRegions.exists_one(b, n in b.regions)))"
+                  - message: "restoreFrom and migrateFrom exclude each other: take migrateFrom out when the migration is over"
+                    rule: "!has(self.restoreFrom) || !has(self.migrateFrom)"
                 maxItems: 32
                 minItems: 1
                 type: array
@@ -1150,6 +1199,42 @@ spec:
                 description: The image that cells and routers have, or are getting.
                 nullable: true
                 type: string
+              migrations:
+                description: The stage and lag of each database with `migrateFrom`.
+                items:
+                  description: The progress of a database with `migrateFrom`.
+                  properties:
+                    database:
+                      description: Its name in SQL.
+                      type: string
+                    error:
+                      description: Why the migration does not advance.
+                      nullable: true
+                      type: string
+                    lagSeconds:
+                      description: How far the database is behind its source. Absent while that is unknown.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    percent:
+                      description: The estimated share of the rows that are copied, while Copying.
+                      format: int32
+                      nullable: true
+                      type: integer
+                    stage:
+                      description: "Copying includes the schema and the indexes. Streaming allows a cut-over. Returned: the source has the writes for good."
+                      enum:
+                      - Pending
+                      - Copying
+                      - Streaming
+                      - CutOver
+                      - Returned
+                      type: string
+                  required:
+                  - database
+                  - stage
+                  type: object
+                type: array
               observedGeneration:
                 description: The generation of the spec that all of this is about.
                 format: int64

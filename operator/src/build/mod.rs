@@ -5,6 +5,7 @@
 mod routers;
 mod cells;
 mod access;
+pub(crate) mod migration;
 
 pub use routers::leaseholder_service;
 
