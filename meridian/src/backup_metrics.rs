@@ -1,12 +1,14 @@
 //! The gauges of backup schedules. Every router computes them from the system domicile, so they go on when a schedule's worker is gone.
 
-use catalog::backup::{Schedule, Status};
+use catalog::backup::{BackupIndex, Schedule, Status};
+use catalog::slot::Slot;
 use kv::Timestamp;
 use prometheus::{GaugeVec, Opts};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tables::error::SqlResult;
-use txn::Db;
+use tokio::sync::watch;
+use txn::{Db, ScanOptions, ScanPage, TxnOptions};
 use virtual_catalog::BackupRows;
 
 const READ_EVERY: Duration = Duration::from_secs(5);
@@ -51,13 +53,16 @@ pub fn gauges() -> Vec<GaugeVec> {
 }
 
 /// Keeps `gauges` up to date; never ends. While the system domicile does not answer, the ages grow from what it last said.
-pub async fn follow(db: Db, gauges: Vec<GaugeVec>) {
+///
+/// The same request reads the replication slots for `slot_metrics`, so a cluster without slots pays no call for them.
+pub async fn follow(db: Db, gauges: Vec<GaugeVec>, slot_readings: watch::Sender<Option<Vec<Slot>>>) {
     let (mut rows, mut shown) = (BackupRows::default(), BTreeSet::<[String; 3]>::new());
     loop {
         runtime::beat::pause(READ_EVERY).await;
-        if let Ok(Ok(read)) = tokio::time::timeout(READ_EVERY, read(&db)).await {
-            rows = read;
-        }
+        let (backups, slots) =
+            tokio::time::timeout(READ_EVERY, read(&db)).await.ok().and_then(Result::ok).unzip();
+        rows = backups.unwrap_or(rows);
+        slot_readings.send_replace(slots);
 
         let (now, blank, earlier) =
             (db.clock().now().to_timestamp(), Status::default(), std::mem::take(&mut shown));
@@ -78,8 +83,16 @@ pub async fn follow(db: Db, gauges: Vec<GaugeVec>) {
     }
 }
 
-async fn read(db: &Db) -> SqlResult<BackupRows> {
-    let schedules = backup::records::all_schedules(db).await?;
+async fn read(db: &Db) -> SqlResult<(BackupRows, Vec<Slot>)> {
+    let reader = db.begin(TxnOptions { start: Some(db.clock().now().to_timestamp()), ..Default::default() });
+    let spans = [BackupIndex::Schedules.span(&[]), Slot::span()];
+    let pages = reader.scan_many(&spans, ScanOptions::default()).await?;
+
+    let schedules: Vec<Schedule> = decoded(&pages[0])?;
     let statuses = if schedules.is_empty() { Vec::new() } else { backup::records::all_statuses(db).await? };
-    Ok(BackupRows { schedules, statuses, sites: Vec::new() })
+    Ok((BackupRows { schedules, statuses, sites: Vec::new() }, decoded(&pages[1])?))
+}
+
+fn decoded<R: prost::Message + Default>(page: &ScanPage) -> SqlResult<Vec<R>> {
+    page.rows.iter().map(|row| schema::claim::decode(&row.value)).collect()
 }

@@ -6,6 +6,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Argument, Call, Expr, ExprKind};
 use crate::plan::{SetCall, SetFunction};
 use crate::scalar::Scalar;
+use datum::table_functions::slots;
 use datum::{CastContext, SqlType, TypeId};
 
 /// Whether a call is of a hypothetical-set aggregate.
@@ -222,9 +223,13 @@ impl Binder<'_> {
     ) -> Result<SetCall> {
         self.citext_flags(name, &mut args, at)?;
         let functions = datum::table_functions::by_name(name);
+        let ends_in_array = args.last().is_some_and(|last| last.ty().id.element().is_some());
         let overloads: Vec<Overload> = functions
             .iter()
-            .map(|f| Overload { args: f.args, variadic: false, optional: f.optional, result: f.result })
+            .map(|f| {
+                let variadic = f.is_variadic() && args.len() >= f.args.len() && !ends_in_array;
+                Overload { args: f.args, variadic, optional: f.optional, result: f.result }
+            })
             .collect();
         let actual: Vec<TypeId> = args.iter().map(|a| a.ty().id).collect();
         let (i, signature) = choose_overload(&overloads, &actual, false)
@@ -247,6 +252,12 @@ impl Binder<'_> {
             let concrete = |ty| element.filter(|_| ty == TypeId::ANYELEMENT).unwrap_or(ty);
             function.columns.iter().map(|(_, ty)| concrete(*ty).plain()).collect()
         };
+
+        if function.is_on_slots() {
+            args.insert(0, Scalar::constant(datum::Datum::text(name), TypeId::TEXT));
+            let ty = slots::CALL.result.plain();
+            args = vec![Scalar::Call { function: &slots::CALL, args, spread: false, ty }];
+        }
         Ok(SetCall { function: SetFunction::Table(function), args, types })
     }
     pub(super) fn value_function(&mut self, name: &str, precision: Option<i32>, at: usize) -> Result<Scalar> {

@@ -19,13 +19,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 type Result<T> = std::result::Result<T, DatumError>;
 
 /// The built-in functions that may wait, besides `nextval` and the advisory locks.
-const WAITING: [&str; 6] = [
+const WAITING: [&str; 11] = [
     "setval",
     "pg_sleep",
     "pg_sleep_for",
     "pg_sleep_until",
     "pg_export_snapshot",
     "meridian_residency_report",
+    "pg_current_wal_lsn",
+    "pg_current_wal_insert_lsn",
+    "pg_current_wal_flush_lsn",
+    "pg_drop_replication_slot",
+    datum::table_functions::slots::CALL_NAME,
 ];
 
 /// What an expression or a plan asks of the session while it runs. Each includes those before it.
@@ -121,6 +126,8 @@ pub enum Wait {
     Report(u32),
     /// Ends as soon as the session wants more rows, so that a query does not read ahead.
     Demand,
+    /// Runs the function on replication slots that the expression has left with the session.
+    SlotCall,
 }
 
 impl Wait {
@@ -131,6 +138,7 @@ impl Wait {
             DatumError::LockWanted(lock, patience) => Wait::Lock(lock, patience),
             DatumError::SnapshotWanted => Wait::Snapshot,
             DatumError::ReportWanted(database_id) => Wait::Report(database_id),
+            DatumError::SlotCallWanted => Wait::SlotCall,
             _ => return None,
         })
     }

@@ -11,7 +11,7 @@ use datum::functions::advisory::scope_of;
 use datum::{Datum, Function, TypeId};
 
 /// Beside the advisory locks and `nextval`.
-const ACTIONS: [&str; 12] = [
+const ACTIONS: [&str; 14] = [
     "set_config",
     "setval",
     "setseed",
@@ -24,6 +24,8 @@ const ACTIONS: [&str; 12] = [
     "pg_advisory_unlock_all",
     "meridian_inject_fault",
     "meridian_residency_report",
+    "pg_drop_replication_slot",
+    datum::table_functions::slots::CALL_NAME,
 ];
 
 fn calls(scalar: &Scalar, test: impl Fn(&'static Function) -> bool) -> bool {

@@ -9,7 +9,7 @@
 
 use crate::jobs::after_loss::pause_jobs_in_doubt;
 use crate::lease::PreparedDetails;
-use crate::rows;
+use crate::{rows, slots};
 use catalog::{Descriptor, DescriptorKind, SequenceDescriptor, reserved};
 use datum::{TypeId, TypeKind, catalog_types::OBJECT_IDS_END, range_types::RANGE_IDS_END};
 use futures::{StreamExt, future::BoxFuture};
@@ -66,6 +66,7 @@ pub fn advance<'a>(
         if current(db).await? < epoch {
             end_prepared_schema_changes(db).await?;
             pause_jobs_in_doubt(db).await?;
+            slots::invalidate_after_repair(db).await?;
         }
         let work =
             |txn: Transaction| async move { came_of(advance_catalog(&txn, epoch, at_risk, stored).await) };

@@ -1,10 +1,10 @@
-//! The type `pg_lsn` (manual 8.20): a position in a PostgreSQL's log, which applications store. Meridian's own logs have none.
+//! The type `pg_lsn` (manual 8.20): a position in PostgreSQL's log, or in Meridian's stream of changes.
 
-use super::args::{Lsn, eval, pure};
-use super::f;
+use super::args::{Lsn, eval, pure, session};
+use super::{f, fv};
 use crate::function::{EvalFn, Function, Operator};
 use crate::operators::op;
-use crate::{DatumError, Numeric, TypeId as T};
+use crate::{DatumError, Numeric, Release, TypeId as T};
 use num_traits::ToPrimitive;
 
 /// Two hexadecimal numbers of up to eight digits, with a slash between them.
@@ -39,9 +39,19 @@ fn moved(position: Lsn, bytes: &Numeric, of_nan: &str) -> Result<Lsn, DatumError
 
 const DIFFERENCE: EvalFn = pure!(|a: Lsn, b: Lsn| Numeric::new(i128::from(a.0) - i128::from(b.0), 0));
 
+pub const CURRENT: &str = "pg_current_wal_lsn";
+pub const DROP_SLOT: &str = "pg_drop_replication_slot";
+
+const ASK_CURRENT: EvalFn = |ctx, args| session(ctx)?.catalog_function(CURRENT, args);
+const ASK_DROP_SLOT: EvalFn = |ctx, args| session(ctx)?.catalog_function(DROP_SLOT, args);
+
 pub static FUNCTIONS: &[Function] = &[
     f(6103, "pg_lsn", &[T::NUMERIC], T::PG_LSN, eval!(|n: &Numeric| of_number(n))),
     f(3165, "pg_wal_lsn_diff", &[T::PG_LSN, T::PG_LSN], T::NUMERIC, DIFFERENCE),
+    fv(2849, CURRENT, &[], T::PG_LSN, ASK_CURRENT).since(Release::V0_10),
+    fv(2852, "pg_current_wal_insert_lsn", &[], T::PG_LSN, ASK_CURRENT).since(Release::V0_10),
+    fv(3330, "pg_current_wal_flush_lsn", &[], T::PG_LSN, ASK_CURRENT).since(Release::V0_10),
+    fv(3780, DROP_SLOT, &[T::NAME], T::VOID, ASK_DROP_SLOT).since(Release::V0_10),
 ];
 
 pub static OPERATORS: &[Operator] = &[

@@ -1,10 +1,11 @@
-//! Claims: a row names the router that works on it, and until when. Jobs, errands and the eraser all use them.
+//! Claims: a row names the router that works on it, and until when. Jobs, errands, the eraser and replication slots all use them.
 //!
 //! The time only decides when another router may take over. Safety does not rest on it: every write of a holder is conditional on the
 //! row still naming its router, and a router never holds two claims on one row.
 
 use super::failure;
 use catalog::job::{Errand, Job};
+use catalog::slot::Slot;
 use kv::{Bytes, Key, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
@@ -47,6 +48,16 @@ impl Claimable for Job {
 }
 
 impl Claimable for Errand {
+    fn holder(&self) -> (u64, Timestamp) {
+        (self.claimed_by, self.claim_expiration)
+    }
+
+    fn set_holder(&mut self, router_id: u64, expiration: Timestamp) {
+        (self.claimed_by, self.claim_expiration) = (router_id, expiration);
+    }
+}
+
+impl Claimable for Slot {
     fn holder(&self) -> (u64, Timestamp) {
         (self.claimed_by, self.claim_expiration)
     }

@@ -30,6 +30,7 @@ pub(crate) struct Attempt {
     notifications: pending::Mark,
     locks: Checkpoint,
     random: Option<SmallRng>,
+    slot_calls: u64,
 }
 
 impl Attempt {
@@ -42,6 +43,7 @@ impl Attempt {
         let notifications = shared.notifications.lock().mark();
         let locks = shared.locks.lock().counts.checkpoint();
         let random = shared.random.lock().clone();
+        let slot_calls = shared.others.lock().slot_calls.mark();
 
         Attempt {
             statement_notices: session.notices.len(),
@@ -53,6 +55,7 @@ impl Attempt {
             notifications,
             locks,
             random,
+            slot_calls,
         }
     }
 
@@ -75,6 +78,7 @@ impl Attempt {
         shared.notifications.lock().return_to(self.notifications);
         shared.locks.lock().counts.return_to(&self.locks);
         shared.random.lock().clone_from(&self.random);
+        shared.others.lock().slot_calls.return_to(self.slot_calls);
 
         // An enclosing query may have taken sequence values meanwhile, and it keeps its snapshot.
         if !session.frames.is_nested() {

@@ -3,6 +3,7 @@
 use super::entry::Entry;
 use crate::session::Session;
 use crate::session::admin::residency::make_residency_report;
+use crate::session::admin::slots;
 use crate::session::execution::source::{Apart, Source};
 use crate::session::execution::subqueries::Reading;
 use datum::{Datum, EvalContext};
@@ -205,6 +206,7 @@ impl Session {
                 Box::pin(make_residency_report(&self.services, &self.shared, database_id)).await
             }
             Wait::Demand => Ok(()),
+            Wait::SlotCall => Box::pin(slots::run_wanted_call(self)).await,
         }
     }
 
