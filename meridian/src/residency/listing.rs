@@ -1,4 +1,4 @@
-//! What a router lists for a report: the rules of the tables, the copies of the ranges, and the sites of backups.
+//! What a router lists for a report: the rules of the tables, the copies of the ranges, the sites of backups, and the replication slots.
 
 use super::premises::{present_domiciles, unavailable};
 use backup::records;
@@ -8,7 +8,7 @@ use control::{registry, view};
 use datum::functions::string_any::quote_ident;
 use evidence::Time;
 use evidence::subject::{
-    Backup, CopyKind, Policy, Premises, Range, RangeCopy, Table, Unverified, settings_digest,
+    Backup, CopyKind, Policy, Premises, Range, RangeCopy, Slot, Table, Unverified, settings_digest,
 };
 use futures::future::try_join_all;
 use kv::{DomicileId, RangeDescriptor};
@@ -166,4 +166,25 @@ pub async fn backups(db: &Db, database: &DatabaseDescriptor) -> SqlResult<Vec<Ba
         }
     }
     Ok(backups)
+}
+
+/// The replication slots of a database, by name.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub async fn slots(db: &Db, database_id: u32, database: &DatabaseDescriptor) -> SqlResult<Vec<Slot>> {
+    let now = db.clock().now().to_timestamp();
+    let all = schema::slots::all(db).await?;
+
+    let may_export =
+        |name: &String| database.publication(name).is_some_and(|publication| publication.may_export);
+    let listed = all.into_iter().filter(|slot| slot.database_id == database_id).map(|slot| Slot {
+        may_export: slot.publications.iter().any(may_export),
+        is_lost: slot.loss(now).is_some(),
+        name: slot.name,
+        plugin: slot.plugin,
+        region: slot.region,
+        publications: slot.publications,
+    });
+    Ok(listed.collect())
 }

@@ -75,6 +75,7 @@ impl Reporter {
         let (ranges, unlisted_domiciles) = listing::ranges(&self.db, &premises).await?;
         let backups = listing::backups(&self.db, &database).await?;
         let unverified = listing::unverified(&self.db, catalog, database_id, &database).await?;
+        let slots = listing::slots(&self.db, database_id, &database).await?;
         let stored = self.db.get(baseline_key(database_id)).await?;
         let earlier = stored.and_then(|bytes| serde_json::from_slice::<Baseline>(&bytes).ok());
 
@@ -95,6 +96,7 @@ impl Reporter {
             routers,
             silent_routers,
             unverified,
+            slots,
         })
     }
 

@@ -1,7 +1,7 @@
 //! The residency report: its form, its verdict, its check without a connection, and its page for an auditor.
 //!
 //! ```text
-//! subject        what a router has read: cells, rules, tables, ranges, backups
+//! subject        what a router has read: cells, rules, tables, ranges, backups, replication slots
 //! attestations   one for each cell: what it has found on its disk, and the digest of the subject      signed by that cell
 //! summary        verdict, findings and traffic, which follow from the two
 //! seal           over all of it                                                                       signed by the router

@@ -30,6 +30,7 @@ pub fn page(report: &Report, verified: Option<&Verified>) -> String {
     rules(&mut html, report);
     cells(&mut html, report);
     copies(&mut html, report);
+    slots(&mut html, report);
     traffic(&mut html, report);
 
     html.element("h2", "How to check it");
@@ -286,6 +287,25 @@ fn copies(html: &mut Html, report: &Report) {
         ]
     });
     html.table(["domicile", "ranges", "voters", "non-voters", "witnesses", "columns", "backups"], rows);
+}
+
+fn slots(html: &mut Html, report: &Report) {
+    if report.subject.slots.is_empty() {
+        return;
+    }
+    html.element("h2", "Replication slots");
+    html.element(
+        "p class=\"caution\"",
+        "A slot sends changed rows to a consumer outside the cluster. Nothing here shows where that consumer stores them, and the \
+         verdict does not cover them. A publication that may export sends rows to a slot of any region.",
+    );
+
+    let answer = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
+    let rows = report.subject.slots.iter().cloned().map(|slot| {
+        let publications = joined(slot.publications.iter().cloned());
+        [slot.name, slot.region, slot.plugin, publications, answer(slot.may_export), answer(slot.is_lost)]
+    });
+    html.table(["slot", "region", "plug-in", "publications last read", "may export", "lost"], rows);
 }
 
 fn traffic(html: &mut Html, report: &Report) {

@@ -9,7 +9,7 @@ use proto::TlsFiles;
 use proto::signature::SignatureError;
 use serde::{Deserialize, Serialize};
 
-/// The newest format, which adds `Subject::unverified` and super regions. A report without them keeps format 1, so release 0.9 can verify it.
+/// The newest format, which adds `Subject::unverified`, slots and super regions. A report without them keeps format 1, so release 0.9 can verify it.
 pub const FORMAT: u32 = 2;
 
 /// Why the router has no attestation of a cell.

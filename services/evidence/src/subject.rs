@@ -113,6 +113,24 @@ pub struct Subject {
     /// Needs format 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unverified: Option<Unverified>,
+    /// Needs format 2.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub slots: Vec<Slot>,
+}
+
+/// A replication slot, through which a consumer outside the cluster gets the changes of rows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Slot {
+    pub name: String,
+    pub plugin: String,
+    /// The region whose routers serve it.
+    pub region: String,
+    /// The publications that were last read through it.
+    pub publications: Vec<String>,
+    /// One of these may send rows out of their region.
+    pub may_export: bool,
+    pub is_lost: bool,
 }
 
 /// Places to which a release before 0.10 may have copied values of rows. Cells search for keys, and cannot recognize such copies.
@@ -129,6 +147,7 @@ impl Subject {
     /// Whether it has a field that format 1 lacks.
     pub(crate) fn needs_format_2(&self) -> bool {
         self.unverified.is_some()
+            || !self.slots.is_empty()
             || !self.premises.super_regions.is_empty()
             || !self.premises.separated_members.is_empty()
             || self.backups.iter().any(|backup| backup.super_region.is_some())

@@ -109,6 +109,7 @@ fn subject() -> Subject {
         routers: Vec::new(),
         silent_routers: 0,
         unverified: None,
+        slots: Vec::new(),
     }
 }
 
@@ -470,4 +471,20 @@ fn a_report_without_super_regions_signs_the_same_fields_as_in_release_0_9() {
     subject.backups.push(serde_json::from_str(backup).unwrap());
     let report = World::new().report(subject, &[]);
     assert!(report.format == 1 && !report.to_json().contains("super_region"));
+}
+
+#[test]
+fn slots_need_format_2_and_cannot_be_removed_after_the_cells_have_signed() {
+    let (world, mut subject) = (World::new(), subject());
+    let without = world.report(subject.clone(), &[]);
+    assert!(without.format == 1 && !without.to_json().contains(r#""slots""#));
+
+    let slot = r#"{"name":"feed","plugin":"pgoutput","region":"us","publications":["<p>"],"may_export":true,"is_lost":false}"#;
+    subject.slots.push(serde_json::from_str(slot).unwrap());
+    let mut report = world.report(subject, &[]);
+    let shown = page(&report, Some(&world.verify(&report).unwrap()));
+    assert!(report.format == 2 && shown.contains("<td>feed</td>") && shown.contains("<td>&lt;p&gt;</td>"));
+
+    report.subject.slots.clear();
+    assert_eq!(world.verify(&world.judged_anew(report)), Err(Forgery::OtherReport(1)));
 }
