@@ -1,4 +1,7 @@
-"""A repair loses commits that the buckets have. No later backup may build on them, and the earlier ones must keep them."""
+"""A repair loses commits that the buckets have. No later backup may build on them, and the earlier ones must keep them.
+
+A replication slot that has delivered these commits must be lost.
+"""
 
 import socket
 import sys
@@ -6,6 +9,7 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
+import psycopg
 from chaos.cells import LAYOUTS, Cells
 
 from cluster import LOOPBACK, Failure, until, work_folder
@@ -14,6 +18,7 @@ from .location import Job
 
 CONTENTS = "select (select array_agg(v order by id) from t), (select array_agg(id) from u)"
 MANUAL = "backup database shop into location manual"
+CHANGES = "select count(*) from pg_logical_slot_get_changes('feed', null, null) where data like 'table%'"
 
 
 def expect(what: str, found: object, wanted: object) -> None:
@@ -86,11 +91,13 @@ def check_repair(cells: Cells, work: Path) -> None:
     interrupted = interrupted_backup(cells, work)
     drop_old = f"drop backup series '{series_of(cells, interrupted)}' in location"
     Job(cells, f"{drop_old} slow").fail("55006", f"job {interrupted.id}")
+    cells.ask("select pg_create_logical_replication_slot('feed', 'test_decoding')", "shop")
     logged_moment(cells)
     cells.await_replicated()
 
     cells.stop(3)
     cells.ask("update t set v = 10 + 60 * id; insert into u values (1, 'a@example.com') on conflict do nothing", "shop")
+    cells.ask(CHANGES, "shop")
     Job(cells, MANUAL).succeed()
     before = logged_moment(cells)
     lose_two_cells(cells)
@@ -112,6 +119,17 @@ def check_repair(cells: Cells, work: Path) -> None:
     Job(cells, f"{drop_old} log").succeed()
 
 
+def check_slot(cells: Cells) -> None:
+    slots = cells.ask("select database, slot_name, wal_status from pg_replication_slots")
+    expect("the slot is lost, and the restored database has none", slots, [("shop", "feed", "lost")])
+    refusal = ""
+    try:
+        cells.ask(CHANGES, "shop")
+    except psycopg.errors.ObjectNotInPrerequisiteState as error:
+        refusal = str(error)
+    expect("its consumer learns of the repair", "a repair may have lost commits" in refusal, True)
+
+
 def check_events(cells: Cells) -> None:
     """The new series works without the old one, and records the end of its database."""
     events = "show backup events for database shop in location log with min_rows = 1"
@@ -129,6 +147,7 @@ def main() -> None:
     try:
         with work_folder() as work, Cells(work / "cells", LAYOUTS["three"]) as cells:
             check_repair(cells, work)
+            check_slot(cells)
             check_events(cells)
             cells.check_health()
     except Failure as failure:

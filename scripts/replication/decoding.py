@@ -1,0 +1,61 @@
+"""Runs scripts on PostgreSQL and on Meridian, and compares what the slot functions and `test_decoding` answer.
+
+Meridian sends a transaction's net changes in key order, so each transaction of these scripts writes its rows once, in that order.
+"""
+
+import time
+from difflib import unified_diff
+from pathlib import Path
+
+import psycopg
+
+from cluster import Failure
+
+from .harness import TEXT_FORMATS, Database, Scene, case
+
+SCRIPTS = Path(__file__).with_name("decoding_scripts")
+# Commits within one tick of 8 ms would be joined.
+BETWEEN_COMMITS_S = 0.02
+PLAIN = "'include-xids', '0', 'skip-empty-xacts', '1'"
+
+
+def transcript(database: Database, script: str) -> list[str]:
+    """Returns each line of a script, followed by its rows or its SQLSTATE."""
+    lines = []
+    with database.connect(options=TEXT_FORMATS) as client:
+        for statement in script.replace(":plain", PLAIN).splitlines():
+            lines.append(statement)
+            try:
+                cursor = client.execute(statement)
+                lines += [f"    {row}" for row in (cursor.fetchall() if cursor.description else [])]
+            except psycopg.Error as error:
+                if not statement.endswith("-- fails"):
+                    raise Failure(f"{statement}\n{error}") from error
+                lines.append(f"    ERROR {error.sqlstate}")
+            time.sleep(BETWEEN_COMMITS_S)
+    return lines
+
+
+def compare(scene: Scene, name: str) -> None:
+    script = (SCRIPTS / f"{name}.sql").read_text()
+    expected, actual = transcript(scene.postgres(), script), transcript(scene.meridian(), script)
+    if actual != expected:
+        raise Failure("\n".join([f"{name}.sql differs", *unified_diff(expected, actual, "PostgreSQL", "Meridian", lineterm="")]))
+
+
+@case(short=True)
+def decoded_rows_match(scene: Scene) -> None:
+    """Types, quoting and replica identities are decoded as in PostgreSQL."""
+    compare(scene, "rows")
+
+
+@case()
+def decoded_schema_changes_match(scene: Scene) -> None:
+    """Each change is decoded by the schema of its time."""
+    compare(scene, "schema_changes")
+
+
+@case(short=True)
+def slot_functions_match(scene: Scene) -> None:
+    """The functions on slots give PostgreSQL's results and errors."""
+    compare(scene, "functions")

@@ -1,0 +1,37 @@
+-- Meridian decodes the rewrite or TRUNCATE of a small unpublished table as changes of its rows.
+create publication everything for all tables
+select slot_name from pg_create_logical_replication_slot('s', 'test_decoding')
+create table t (id int primary key, a text)
+insert into t values (1, 'a')
+alter table t add b int default 7
+update t set a = 'b'
+alter table t rename a to c
+alter table t rename to u
+insert into u values (2, 'c', 8)
+create index on u (b)
+alter table u alter b type text using b || '!'
+update u set c = 'd' where id = 2
+alter table u drop c
+insert into u values (3, 'e')
+drop table u
+select data from pg_logical_slot_get_changes('s', null, null, :plain)
+
+create type mood as enum ('sad'); create table moods (m mood primary key)
+insert into moods values ('sad')
+alter type mood rename value 'sad' to 'blue'
+alter type mood add value 'glad'
+insert into moods values ('glad')
+delete from moods where m = 'blue'
+select data from pg_logical_slot_get_changes('s', null, null, :plain)
+
+create table parts (id int primary key, v int) partition by range (id)
+create table low partition of parts for values from (0) to (10); create table high partition of parts default
+insert into parts values (1, 1), (11, 11)
+update parts set id = 12 where id = 1
+begin; create table filled (id int primary key); insert into filled values (1), (2); commit
+create table copied as select 1 as a
+create table computed (id int primary key, twice int generated always as (id * 2) stored)
+insert into computed values (1)
+truncate filled
+insert into filled values (3)
+select data from pg_logical_slot_get_changes('s', null, null, :plain)
