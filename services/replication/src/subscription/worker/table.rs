@@ -1,0 +1,247 @@
+//! Describes a local table, and maps the source's columns to its own by name.
+
+use super::target::Target;
+use crate::client::{Row, identifier};
+use crate::pgoutput::{Identity, Relation};
+use crate::subscription::state::{SourceColumn, SourceTable};
+use std::str::FromStr;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Lower OIDs name the same type on every server.
+const FIRST_LOCAL_OID: u32 = 10_000;
+
+pub const REFRESH: &str = "ALTER SUBSCRIPTION ... REFRESH PUBLICATION";
+pub const ENABLE: &str = "ALTER SUBSCRIPTION ... ENABLE";
+
+const TABLE: &str = "
+    SELECT n.nspname, c.relname, EXISTS (
+        SELECT FROM pg_trigger g WHERE g.tgenabled IN ('R', 'A')
+        AND (g.tgrelid = $1::oid OR g.tgrelid IN (SELECT relid::oid FROM pg_partition_tree($1::oid))))
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = $1::oid AND c.relkind IN ('r', 'p')";
+
+const COLUMNS: &str = "
+    SELECT a.attname, a.atttypid, a.atttypmod, format_type(a.atttypid, a.atttypmod),
+        format_type(CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.oid END, -1), a.attgenerated <> '', a.attidentity = 'a',
+        EXISTS (SELECT FROM pg_constraint k WHERE k.conrelid = $1::oid AND k.contype = 'p' AND NOT k.condeferrable AND a.attnum = ANY (k.conkey))
+    FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped";
+
+#[derive(Clone, Debug, Default)]
+pub struct Column {
+    pub name: String,
+    pub type_oid: u32,
+    pub typmod: i32,
+    pub declared_type: String,
+    /// The type without its length. A cast to `varchar(5)` would truncate a value, whereas the assignment rejects it.
+    pub base_type: String,
+    pub is_generated: bool,
+    /// GENERATED ALWAYS AS IDENTITY, which no UPDATE may set.
+    pub is_fixed: bool,
+    /// Part of a primary key that is not deferrable.
+    pub is_primary: bool,
+}
+
+impl Column {
+    fn has_type_of(&self, source: &SourceColumn) -> bool {
+        self.type_oid.min(FIRST_LOCAL_OID) == source.type_oid.min(FIRST_LOCAL_OID)
+            && self.typmod == source.typmod
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Table {
+    pub id: u32,
+    pub schema: String,
+    pub name: String,
+    pub columns: Vec<Column>,
+    /// The table or one of its partitions has a trigger that fires for replicated rows.
+    pub has_triggers: bool,
+}
+
+impl Table {
+    pub async fn named(target: &mut Target, schema: &str, name: &str) -> SqlResult<Option<Table>> {
+        let rows = target.query("SELECT to_regclass($1)::oid", &[&qualified(schema, name)]).await?;
+        let Some(row) = rows.first().filter(|row| row.get(0).is_some()) else { return Ok(None) };
+        Table::with_id(target, field(row, 0)?).await
+    }
+
+    pub async fn with_id(target: &mut Target, id: u32) -> SqlResult<Option<Table>> {
+        let oid = id.to_string();
+        let Some(table) = target.query(TABLE, &[&oid]).await?.pop() else { return Ok(None) };
+
+        let mut columns = Vec::new();
+        for row in &target.query(COLUMNS, &[&oid]).await? {
+            columns.push(Column {
+                name: field(row, 0)?,
+                type_oid: field(row, 1)?,
+                typmod: field(row, 2)?,
+                declared_type: field(row, 3)?,
+                base_type: field(row, 4)?,
+                is_generated: row.is_true(5),
+                is_fixed: row.is_true(6),
+                is_primary: row.is_true(7),
+            });
+        }
+        Ok(Some(Table {
+            id,
+            schema: field(&table, 0)?,
+            name: field(&table, 1)?,
+            columns,
+            has_triggers: table.is_true(2),
+        }))
+    }
+
+    /// The ids of the table, its partitions and its parents, which all share rows with it.
+    pub async fn relatives(&self, target: &mut Target) -> SqlResult<Vec<u32>> {
+        let sql = "SELECT $1::oid UNION SELECT relid::oid FROM pg_partition_tree($1::oid)
+            UNION SELECT relid::oid FROM pg_partition_ancestors($1::oid)";
+        target.query(sql, &[&self.id.to_string()]).await?.iter().map(|row| field(row, 0)).collect()
+    }
+
+    pub fn qualified(&self) -> String {
+        qualified(&self.schema, &self.name)
+    }
+
+    fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// The local column for each of the source's.
+    ///
+    /// # Errors
+    /// 55000: one is missing or generated.
+    pub fn columns_for(&self, source: &SourceTable) -> SqlResult<Vec<Column>> {
+        let find = |SourceColumn { name, .. }: &SourceColumn| match self.column(name) {
+            Some(column) if !column.is_generated => Ok(column.clone()),
+            Some(_) => Err(mismatch(
+                format!("the source publishes column \"{name}\", which is generated here"),
+                format!("Run ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION here, and then {ENABLE}."),
+            )),
+            None => Err(mismatch(
+                format!("the source publishes column \"{name}\", which does not exist here"),
+                format!("Add or rename the column here, and then run {ENABLE}."),
+            )),
+        };
+        source.columns.iter().map(find).collect()
+    }
+
+    /// Checks that this table has followed the source's change from `old` to `new`. Otherwise the two would silently diverge.
+    ///
+    /// # Errors
+    /// 55000.
+    pub fn check_follows(&self, old: &SourceTable, new: &SourceTable) -> SqlResult<()> {
+        if old.oid != new.oid {
+            let hint = format!(
+                "Give this table the rows with which the source's has started, and then run {REFRESH}."
+            );
+            return Err(mismatch("the source has replaced the table by another of the same name", hint));
+        }
+
+        for before in &old.columns {
+            let Some(local) = self.column(&before.name) else { continue };
+            let change = match new.columns.iter().find(|after| after.name == before.name) {
+                None => "no longer publishes",
+                Some(after) if after != before && !local.has_type_of(after) => "has changed the type of",
+                Some(_) => continue,
+            };
+            let hint = format!(
+                "Make the same change here and run {ENABLE}, or accept the difference with {REFRESH}."
+            );
+            return Err(mismatch(format!("the source {change} column \"{}\"", before.name), hint));
+        }
+        Ok(())
+    }
+}
+
+/// How an UPDATE or a DELETE finds its row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lookup {
+    /// By the source's replica identity, which is unique there at all times.
+    SourceKey,
+    /// By the local primary key, under REPLICA IDENTITY FULL. The source may have several rows with one key.
+    LocalKey,
+    /// By all columns. Only one of several equal rows changes.
+    WholeRow,
+}
+
+/// How freely a table's changes may be rearranged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// Only the net change of each key matters.
+    Folded,
+    /// They keep their order among themselves.
+    WithinTable,
+    /// Triggers see each change after all earlier ones, also those of other tables.
+    Strict,
+}
+
+/// Says how to apply the tuples of one Relation message.
+#[derive(Debug)]
+pub struct Mapping {
+    pub table_id: u32,
+    /// Qualified and quoted.
+    pub name: String,
+    /// In the order of the tuples.
+    pub columns: Vec<Column>,
+    /// The positions of the columns that `lookup` compares.
+    pub key: Vec<usize>,
+    pub lookup: Lookup,
+    pub order: Order,
+    /// The table has columns whose values a deletion and an insertion would reset.
+    pub has_own_columns: bool,
+}
+
+impl Mapping {
+    /// `order` applies unless the table needs a stricter one.
+    pub fn new(table: &Table, relation: &Relation, order: Order) -> SqlResult<Mapping> {
+        let columns = table.columns_for(&definition(relation))?;
+        let identity: Vec<usize> = (0..columns.len()).filter(|at| relation.columns[*at].is_key).collect();
+        let primary: Vec<usize> = (0..columns.len()).filter(|at| columns[*at].is_primary).collect();
+        let has_primary = !primary.is_empty()
+            && primary.len() == table.columns.iter().filter(|column| column.is_primary).count();
+        let (lookup, key) = match relation.identity {
+            Identity::Default | Identity::Index if !identity.is_empty() => (Lookup::SourceKey, identity),
+            _ if has_primary => (Lookup::LocalKey, primary),
+            _ => (Lookup::WholeRow, (0..columns.len()).collect()),
+        };
+
+        let order = match lookup {
+            _ if table.has_triggers => Order::Strict,
+            Lookup::WholeRow => Order::WithinTable,
+            Lookup::SourceKey | Lookup::LocalKey => order,
+        };
+        let has_own_columns =
+            table.columns.iter().filter(|column| !column.is_generated).count() > columns.len();
+        Ok(Mapping {
+            table_id: table.id,
+            name: table.qualified(),
+            columns,
+            key,
+            lookup,
+            order,
+            has_own_columns,
+        })
+    }
+}
+
+pub fn definition(relation: &Relation) -> SourceTable {
+    let columns = relation.columns.iter().map(|column| SourceColumn {
+        name: column.name.clone(),
+        type_oid: column.type_oid,
+        typmod: column.typmod,
+    });
+    SourceTable { oid: relation.id, columns: columns.collect() }
+}
+
+pub fn qualified(schema: &str, name: &str) -> String {
+    format!("{}.{}", identifier(schema), identifier(name))
+}
+
+/// A difference between the two sides that only the user can resolve.
+pub fn mismatch(text: impl Into<String>, remedy: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(remedy)
+}
+
+/// Parses a value of a catalog query or a replication command.
+pub fn field<T: FromStr>(row: &Row, column: usize) -> SqlResult<T> {
+    row.parse(column).map_err(|error| SqlError::protocol(error.to_string()))
+}
