@@ -9,6 +9,7 @@ use crate::order::{Expected, Found, Task};
 use crate::records;
 use crate::sites::{Asker, Sites};
 use catalog::backup::{BackupIndex, Status, Work, WorkKind};
+use catalog::job::ServiceKind;
 use schema::ServiceWorker;
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -53,7 +54,7 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
 /// # Errors
 /// 55006: a job is deleting this series.
 pub async fn require_not_being_dropped(sites: &Sites<'_>, series: &str) -> SqlResult<()> {
-    for job in sites.cx.jobs.open().await? {
+    for job in sites.cx.jobs.open(ServiceKind::Backup).await? {
         let work = records::work_of(&job)?;
         let is_dropped = work.kind() == WorkKind::Drop && work.series == series;
         if is_dropped && locations_sharing(sites).await?.contains(&work.location) {
@@ -97,7 +98,7 @@ async fn require_unused(
         }
     }
 
-    for job in cx.jobs.open().await? {
+    for job in cx.jobs.open(ServiceKind::Backup).await? {
         // A job without a series has yet to choose one.
         let work = records::work_of(&job)?;
         let may_use = locations.contains(&work.location) && (work.series == series || work.series.is_empty());

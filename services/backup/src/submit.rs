@@ -7,7 +7,7 @@ use crate::options::Waiting;
 use crate::records::{self, Subject};
 use catalog::Feature;
 use catalog::backup::{BackupIndex, Label, RestoredGoal, Work, WorkKind};
-use catalog::job::{Job, JobState, ServiceJob};
+use catalog::job::{Job, JobState, ServiceJob, ServiceKind};
 use datum::Datum;
 use prost::Message;
 use schema::DdlSession;
@@ -21,8 +21,11 @@ const FORGOTTEN_MAX: usize = 16;
 
 /// A job that is still to be filed.
 pub async fn new_job(cx: &Context, work: &Work, description: &str, role_id: u32) -> SqlResult<Job> {
-    let details =
-        ServiceJob { is_standing: work.kind() == WorkKind::Schedule, state: work.encode_to_vec().into() };
+    let details = ServiceJob {
+        is_standing: work.kind() == WorkKind::Schedule,
+        state: work.encode_to_vec().into(),
+        kind: ServiceKind::Backup as i32,
+    };
     cx.jobs.new_job(details, description, role_id).await
 }
 

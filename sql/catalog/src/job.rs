@@ -115,6 +115,10 @@ impl Job {
         }
     }
 
+    pub fn service_kind(&self) -> Option<ServiceKind> {
+        self.service().map(ServiceJob::kind)
+    }
+
     pub fn reshard(&self) -> Option<&ReshardTables> {
         match &self.details {
             Some(JobDetails::ReshardTables(reshard)) => Some(reshard),
@@ -202,6 +206,9 @@ pub struct Errand {
     /// The members of a super region, whose routers may all claim it. Empty: only those of the region in its key. Since release 0.10.
     #[prost(string, repeated, tag = "1077")]
     pub regions: Vec<String>,
+    /// The service that does the `order`.
+    #[prost(enumeration = "ServiceKind", tag = "1781")]
+    pub service: i32,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -278,6 +285,14 @@ pub struct BuildCopies {
     pub earlier: BTreeMap<u32, u32>,
 }
 
+/// Releases before 0.10 take every service's job for a backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
+pub enum ServiceKind {
+    Backup = 0,
+    Subscription = 1,
+}
+
 /// A job that a service above the catalog does (`schema::JobService`).
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct ServiceJob {
@@ -287,6 +302,8 @@ pub struct ServiceJob {
     /// Its parameters and how far it is. Only the service reads it. It lies in all regions, so it holds nothing of any row.
     #[prost(bytes = "bytes", tag = "2")]
     pub state: Bytes,
+    #[prost(enumeration = "ServiceKind", tag = "3")]
+    pub kind: i32,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

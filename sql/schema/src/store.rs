@@ -49,9 +49,9 @@ impl KvCatalogStore {
         Publisher::new(self.lease.clone())
     }
 
-    /// Lets `service` do the jobs that are no schema changes, until `run` ends.
-    pub fn serve(&self, service: Arc<dyn JobService>) {
-        self.jobs.serve(service);
+    /// Lets `service` do the jobs of this kind, until `run` ends.
+    pub fn serve(&self, kind: catalog::job::ServiceKind, service: Arc<dyn JobService>) {
+        self.jobs.serve(kind, service);
     }
 
     pub fn service_jobs(&self) -> ServiceJobs {

@@ -12,6 +12,7 @@ use crate::records;
 use crate::sites::{Asker, Sites};
 use crate::step;
 use catalog::backup::{Schedule, StandbyCopy, Status, VerifyLevel, Work, WorkKind};
+use catalog::job::ServiceKind;
 use kv::Timestamp;
 use layers::{Kind, Window};
 use std::convert::Infallible;
@@ -111,7 +112,7 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
     // A backup that begins from here on sees this mark, and one that has begun is among the open jobs or the copies.
     let mark = asked.sweep_before;
     following.update(|status| status.swept_before = status.swept_before.max(mark)).await?;
-    for job in cx.jobs.open().await? {
+    for job in cx.jobs.open(ServiceKind::Backup).await? {
         spare(&mut asked, schedule, series, &records::work_of(&job)?);
     }
 

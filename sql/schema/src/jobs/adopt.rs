@@ -5,7 +5,7 @@ use super::context::Context;
 use super::errand::{self, EXPECTED_FOR, LOOK_EVERY, LOOK_SOON};
 use super::kinds::kind_of_job;
 use super::{errand_row, record, run};
-use catalog::job::JobDetails;
+use catalog::job::{JobDetails, ServiceKind};
 use runtime::beat;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -44,8 +44,8 @@ impl<T: 'static> InWork<T> {
         (self.of_schema.len() < AT_ONCE_MAX).then_some(&mut self.of_schema)
     }
 
-    fn room_for_service(&mut self, cx: &Context) -> Option<&mut JoinSet<T>> {
-        self.room_for_endless().filter(|_| cx.service().is_some_and(|service| service.takes_work()))
+    fn room_for_service(&mut self, cx: &Context, kind: ServiceKind) -> Option<&mut JoinSet<T>> {
+        self.room_for_endless().filter(|_| cx.service(kind).is_some_and(|service| service.takes_work()))
     }
 
     fn room_for_endless(&mut self) -> Option<&mut JoinSet<T>> {
@@ -73,8 +73,8 @@ async fn look_at_jobs(cx: &Arc<Context>, adopted: &mut InWork<Option<SqlResult<(
 
     let orphans = jobs.extract_if(.., |job| run::needs_worker(job) && job.is_free(now));
     for job in orphans {
-        let room = match job.service() {
-            Some(_) => adopted.room_for_service(cx),
+        let room = match job.service_kind() {
+            Some(kind) => adopted.room_for_service(cx, kind),
             None if matches!(job.details, Some(JobDetails::MoveReplicas(_))) => adopted.room_for_endless(),
             None if job.is_awaited() => adopted.room_for_schema(),
             None => adopted.room_for_endless(),
@@ -142,9 +142,11 @@ async fn look_at_errands(cx: &Arc<Context>, in_work: &mut InWork<()>) -> SqlResu
     errands.retain(|(key, errand)| errand_row::is_offered_to(&cx.options.region, key, errand, cx.now()));
 
     for (key, seen) in errands {
-        let service = cx.service().filter(|_| seen.order.is_some());
-        let room =
-            if seen.order.is_some() { in_work.room_for_service(cx) } else { in_work.room_for_schema() };
+        let service = cx.service(seen.service()).filter(|_| seen.order.is_some());
+        let room = match seen.order {
+            Some(_) => in_work.room_for_service(cx, seen.service()),
+            None => in_work.room_for_schema(),
+        };
         let Some(tasks) = room else { continue };
 
         let (cx, job) = (cx.clone(), seen.job_id);

@@ -9,7 +9,7 @@ use super::kind::RowWork;
 use super::kinds::kind_of_job;
 use super::record;
 use catalog::backup::{Work, WorkKind};
-use catalog::job::{Job, JobState};
+use catalog::job::{Job, JobState, ServiceKind};
 use kv::Timestamp;
 use prost::Message;
 use tables::error::SqlResult;
@@ -37,6 +37,7 @@ pub(crate) async fn pause_jobs_in_doubt(db: &Db) -> SqlResult<()> {
 /// A job that is attached to a transaction fails with that transaction.
 fn is_in_doubt(job: &Job) -> bool {
     let writes_rows = match job.service() {
+        Some(service) if service.kind() == ServiceKind::Subscription => true,
         Some(service) => Work::decode(&service.state[..]).is_ok_and(|work| work.kind() == WorkKind::Restore),
         None => kind_of_job(job).is_ok_and(|kind| kind.row_work() >= RowWork::Index),
     };

@@ -5,10 +5,11 @@ use super::service_worker::JobService;
 use crate::cache::CatalogCache;
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
+use catalog::job::ServiceKind;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
 use kv::{DomicileDescriptor, DomicileId, Span, Timestamp, key};
 use parking_lot::Mutex;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use tables::error::SqlResult;
@@ -25,8 +26,8 @@ pub struct Context {
     pub claims: Arc<Claims>,
     /// Jobs, each with the part of an index whose keys its fill has found to be unique (`kinds::rewrite_rows`).
     pub proved_unique: Mutex<VecDeque<(u64, Option<Span>)>>,
-    /// A router without one leaves the jobs of services to others.
-    pub service: Mutex<Option<Arc<dyn JobService>>>,
+    /// The router leaves the jobs of all other services to other routers.
+    pub services: Mutex<BTreeMap<ServiceKind, Arc<dyn JobService>>>,
     /// One of those jobs was open at the last look, so errands may come.
     pub has_service_jobs: AtomicBool,
     /// Cancelled when the router stops.
@@ -38,8 +39,8 @@ impl Context {
         self.db.clock().now().to_timestamp()
     }
 
-    pub fn service(&self) -> Option<Arc<dyn JobService>> {
-        self.service.lock().clone()
+    pub fn service(&self, kind: ServiceKind) -> Option<Arc<dyn JobService>> {
+        self.services.lock().get(&kind).cloned()
     }
 
     /// Starts a task that outlives its caller, but not the router.

@@ -96,7 +96,7 @@ impl Run {
     }
 
     async fn claim(cx: Arc<Context>, job: Job) -> SqlResult<Option<Run>> {
-        if job.service().is_some() && cx.service().is_some_and(|service| !service.takes_work()) {
+        if job.service_kind().and_then(|kind| cx.service(kind)).is_some_and(|service| !service.takes_work()) {
             return Ok(None);
         }
 

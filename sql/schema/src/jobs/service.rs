@@ -10,19 +10,19 @@ use super::{adopt, erase, follow, record, run};
 use crate::lease::Waiter;
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
-use catalog::job::Job;
+use catalog::job::{Job, ServiceKind};
 use datum::Datum;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
 
-/// Lets go of the service, which holds the router's jobs in turn.
+/// Lets go of the services, which hold the router's jobs in turn.
 struct Dismiss<'a>(&'a Context);
 
 impl Drop for Dismiss<'_> {
     fn drop(&mut self) {
-        self.0.service.lock().take();
+        self.0.services.lock().clear();
     }
 }
 
@@ -34,7 +34,7 @@ impl Jobs {
     pub fn new(publisher: Publisher, domiciles: Arc<dyn DomicileMaker>, options: CatalogOptions) -> Jobs {
         let (db, cache) = (publisher.db().clone(), publisher.cache().clone());
         let claims = Claims::new(db.clone(), options.router_id);
-        let (proved_unique, service, has_service_jobs, stopped) = Default::default();
+        let (proved_unique, services, has_service_jobs, stopped) = Default::default();
         Jobs(Arc::new(Context {
             db,
             cache,
@@ -43,15 +43,15 @@ impl Jobs {
             options,
             claims,
             proved_unique,
-            service,
+            services,
             has_service_jobs,
             stopped,
         }))
     }
 
-    /// Lets `service` do the jobs of services, until `run` ends.
-    pub fn serve(&self, service: Arc<dyn JobService>) {
-        *self.0.service.lock() = Some(service);
+    /// Lets `service` do the jobs of this kind, until `run` ends.
+    pub fn serve(&self, kind: ServiceKind, service: Arc<dyn JobService>) {
+        self.0.services.lock().insert(kind, service);
     }
 
     pub fn of_service(&self) -> ServiceJobs {

@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use super::{record, run};
-use catalog::job::{Job, JobDetails, JobState, ServiceJob};
+use catalog::job::{Job, JobDetails, JobState, ServiceJob, ServiceKind};
 use catalog::{reserved, version};
 use futures::future::BoxFuture;
 use kv::Timestamp;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tables::error::SqlResult;
 use txn::Transaction;
 
-/// The jobs of one router, for the service that it has. Rights are the caller's business.
+/// The jobs of one router, for its services. Rights are the caller's business.
 #[derive(Clone)]
 pub struct ServiceJobs(pub(super) Arc<Context>);
 
@@ -54,13 +54,13 @@ impl ServiceJobs {
         record::read(&self.0.db, id).await
     }
 
-    /// The service's jobs that have not ended. It does not read the archive.
+    /// A service's jobs that have not ended. It does not read the archive.
     ///
     /// # Errors
     /// As `read`.
-    pub async fn open(&self) -> SqlResult<Vec<Job>> {
+    pub async fn open(&self, kind: ServiceKind) -> SqlResult<Vec<Job>> {
         let mut jobs = record::recent(&self.0.db).await?;
-        jobs.retain(|job| job.service().is_some() && !job.state().has_ended());
+        jobs.retain(|job| job.service_kind() == Some(kind) && !job.state().has_ended());
         Ok(jobs)
     }
 

@@ -30,7 +30,7 @@ const LOOK_MAX: Duration = Duration::from_millis(500);
 /// The routers of a region have so long to notice an errand before the report says that it waits for them.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Does the jobs with `JobDetails::Service`. Each future may be dropped at any point, and its work begun again, here or elsewhere. A
+/// Does the jobs of one `ServiceKind`. Each future may be dropped at any point, and its work begun again, here or elsewhere. A
 /// router that has lost its claim may be at work for some seconds more.
 pub trait JobService: Send + Sync {
     /// Goes on from the job's state. `Ok` is the job's success. After an error of class 08, 40, 53 or 57 it is called again, and any
@@ -222,10 +222,16 @@ impl ServiceWorker {
             return self.service.work(order, report).await;
         }
 
-        let job_id = self.job().id;
+        let (job_id, service) = (self.job().id, self.job().service().map_or(0, |own| own.kind));
         let trace = runtime::trace::Parent::current().to_message();
-        let wanted =
-            Errand { job_id, domicile_id: slot, order: Some(order.clone()), trace, ..Default::default() };
+        let wanted = Errand {
+            job_id,
+            domicile_id: slot,
+            order: Some(order.clone()),
+            trace,
+            service,
+            ..Default::default()
+        };
         let (key, wanted) = errand_row::addressed_to(regions, wanted, self.db.clock().now().to_timestamp());
 
         // An earlier worker in another region may have filed an errand.

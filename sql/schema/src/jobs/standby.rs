@@ -5,6 +5,7 @@
 
 use super::step::Descriptors;
 use super::worker::Worker;
+use catalog::job::ServiceKind;
 use catalog::{DescriptorKind, TableDescriptor};
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -45,7 +46,9 @@ async fn copy_ahead(
     mark: impl Fn(&mut TableDescriptor) -> Option<u64>,
 ) -> SqlResult<()> {
     let (cx, job) = (&worker.cx, &worker.job);
-    let (Some(service), Some(&first_id)) = (cx.service(), table_ids.first()) else { return Ok(()) };
+    let (Some(service), Some(&first_id)) = (cx.service(ServiceKind::Backup), table_ids.first()) else {
+        return Ok(());
+    };
     let logged = async {
         let Some(table) = cx.table(first_id).await? else { return Ok(None) };
         let Some(DescriptorKind::Database(database)) = cx.object(table.database_id).await? else {

@@ -2,7 +2,7 @@
 
 use crate::changes_read::{Rows, now, row, scan_at, table, write};
 use crate::world::{ROUTERS, THREE_REGIONS, World, in_peace, simulate, think};
-use catalog::job::{Job, JobState, ServiceJob};
+use catalog::job::{Job, JobState, ServiceJob, ServiceKind};
 use catalog::reserved;
 use futures::{future::BoxFuture, join};
 use kv::{Bytes, Key, Timestamp};
@@ -125,14 +125,16 @@ impl JobService for Service {
 
 fn serve(world: &World, router: u64, outside: &Arc<Outside>) {
     let ((store, db), region) = (world.store(router), THREE_REGIONS[router as usize]);
-    store.serve(Arc::new(Service { region, db, outside: outside.clone() }));
+    store.serve(ServiceKind::Backup, Arc::new(Service { region, db, outside: outside.clone() }));
 }
 
 /// Files a job, and returns its id when router 0 works on it. No other router has the service yet.
 async fn begin(world: &World, outside: &Arc<Outside>, is_standing: bool, state: &[u8]) -> u64 {
     serve(world, 0, outside);
-    let (jobs, details) =
-        (world.store(0).0.service_jobs(), ServiceJob { is_standing, state: state.to_vec().into() });
+    let (jobs, details) = (
+        world.store(0).0.service_jobs(),
+        ServiceJob { is_standing, state: state.to_vec().into(), ..Default::default() },
+    );
     let job = jobs.new_job(details, "a test's", reserved::ROOT_ROLE_ID).await.unwrap();
 
     let txn = world.db.begin(TxnOptions::default());

@@ -40,8 +40,9 @@ impl JobKind for ServiceJob {
 
 fn for_service(worker: &Worker) -> SqlResult<ServiceWorker> {
     let Worker { cx, job, claim, progress, .. } = worker;
+    let service = job.service_kind().and_then(|kind| cx.service(kind));
     let service =
-        cx.service().ok_or_else(|| failure::try_again(format!("this router cannot do job {}", job.id)))?;
+        service.ok_or_else(|| failure::try_again(format!("this router cannot do job {}", job.id)))?;
     Ok(ServiceWorker {
         db: cx.db.clone(),
         service,
