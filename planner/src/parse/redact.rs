@@ -1,5 +1,7 @@
 //! The text of a statement without its values, for logs.
 
+use super::ast::StatementKind;
+use super::ddl::Session;
 use super::lexer::{Tok, tokenize};
 
 /// Puts `?` in the place of each string and number, and leaves comments out. Of malformed text nothing is left.
@@ -20,4 +22,23 @@ pub fn without_literals(text: &str) -> String {
         last_end = token.end;
     }
     out
+}
+
+/// Logs and views of activity show a statement's text, so it must not keep the password of a subscription.
+pub(super) fn shown_text(text: String, kind: &StatementKind) -> String {
+    let may_have_password = match kind {
+        StatementKind::Session(command) => {
+            matches!(**command, Session::Subscription(_) | Session::Do { .. } | Session::Prepare { .. })
+        }
+        kind => matches!(kind, StatementKind::Explain { .. }),
+    };
+    if may_have_password && mentions_connection_string(&text) { without_literals(&text) } else { text }
+}
+
+/// Whether a text has the words of CREATE or ALTER SUBSCRIPTION with a connection string, even within a string or a block.
+pub fn mentions_connection_string(text: &str) -> bool {
+    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let mut follows =
+        |wanted: &[&str]| words.any(|word| wanted.iter().any(|own| own.eq_ignore_ascii_case(word)));
+    follows(&["create", "alter"]) && follows(&["subscription"]) && follows(&["connection"])
 }

@@ -11,6 +11,7 @@ use planner::parse::Statement;
 use planner::parse::ast::TypeName;
 use planner::parse::cursor::Scroll;
 use planner::parse::ddl::ObjectName;
+use planner::parse::redact::{mentions_connection_string, without_literals};
 use planner::routine::{Definition, Failure, Language, Level, Report};
 use planner::variables::Conflict;
 use std::sync::Arc;
@@ -142,7 +143,9 @@ impl Shown {
     }
 
     pub fn line(&self) -> Option<String> {
-        self.label.map(|label| format!("{label} \"{}\"", self.text))
+        let label = self.label?;
+        let redacted = mentions_connection_string(&self.text).then(|| without_literals(&self.text));
+        Some(format!("{label} \"{}\"", redacted.as_deref().unwrap_or(&self.text)))
     }
 
     /// Says in an error that it comes from here: by its position if it has one in this text, or else by a line of context.
