@@ -84,6 +84,7 @@ pub(super) async fn compare(stream: &mut Stream<'_>, inventory: &Inventory) -> R
         let [original, copy] = whole.into_values().next().unwrap_or_default();
         rows += original.rows;
         if original != copy {
+            comparison.refuse_replaced().await?;
             let (here, there) = (comparison.original.name(), comparison.copy.name());
             output.line(&format!(
                 "{name}: differs, with {} rows at the {here} and {} at the {there}",
@@ -149,6 +150,21 @@ impl<'a> Comparison<'a> {
             }
         }
         Ok(groups)
+    }
+
+    /// In PostgreSQL, a table that was truncated or rewritten after a snapshot looks empty there.
+    async fn refuse_replaced(&mut self) -> Result<()> {
+        let name = self.name;
+        let is_replaced = format!(
+            "SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class WHERE oid = {}::regclass",
+            literal(&name.sql())
+        );
+        if self.original.side == Side::Source && self.original.is_true(&is_replaced).await? {
+            return Err(Error::Refused(format!(
+                "the source truncated or rewrote {name} during the comparison; run the command again, or use `cutover --verify`"
+            )));
+        }
+        Ok(())
     }
 
     async fn differences(&mut self, group: &str, filter: &str) -> Result<Groups> {

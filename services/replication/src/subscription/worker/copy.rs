@@ -165,6 +165,7 @@ impl TableCopy {
         let Some(published) = self.publisher.published(&self.cx, &self.table).await? else {
             return Err(mismatch("the source does not publish it", format!("Run {REFRESH}.")));
         };
+        self.publisher.pin_storage(&published).await?;
         let columns = self.table.columns_for(&published.definition)?;
         let sql = format!("COPY (SELECT {} {}) TO STDOUT", column_list(&columns), published.selection);
         self.publisher.connection.start_copy(&sql).await.map_err(from_source)?;

@@ -1,7 +1,7 @@
 //! A replication connection to the source, and the worker's queries of its catalog.
 
 use super::context::Context;
-use super::table::{Table, field, mismatch};
+use super::table::{FIRST_LOCAL_OID, Table, field, mismatch};
 use crate::client::{self, Connection, Row, literal};
 use crate::pgoutput::Lsn;
 use crate::subscription::state::{SourceColumn, SourceTable};
@@ -86,6 +86,28 @@ impl Publisher {
             &self.row(&format!("CREATE_REPLICATION_SLOT {slot} TEMPORARY LOGICAL pgoutput {option}")).await?,
             1,
         )
+    }
+
+    /// Locks the table, and checks that the snapshot still sees its rows. In PostgreSQL, a table that was truncated or rewritten after
+    /// a snapshot looks empty there.
+    ///
+    /// # Errors
+    /// 40001: the copy needs a new snapshot.
+    pub async fn pin_storage(&mut self, published: &Published) -> SqlResult<()> {
+        if self.row("SELECT to_regnamespace('meridian_catalog') IS NOT NULL").await?.is_true(0) {
+            return Ok(());
+        }
+        self.rows(&format!("SELECT {} LIMIT 0", published.selection)).await?;
+
+        // The column is read in the snapshot, and the function in the present.
+        let replaced = format!(
+            "SELECT 1 FROM pg_class WHERE relfilenode <> pg_relation_filenode(oid) AND relkind = 'r' AND oid >= {FIRST_LOCAL_OID}
+            AND oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid())"
+        );
+        if self.rows(&replaced).await?.is_empty() {
+            return Ok(());
+        }
+        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, "the source has just truncated or rewritten it"))
     }
 
     /// Frees the slot at once, because the next table may need its place.

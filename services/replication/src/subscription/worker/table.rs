@@ -7,8 +7,8 @@ use crate::subscription::state::{SourceColumn, SourceTable};
 use std::str::FromStr;
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// Lower OIDs name the same type on every server.
-const FIRST_LOCAL_OID: u32 = 10_000;
+/// Lower OIDs name the same object on every server.
+pub const FIRST_LOCAL_OID: u32 = 10_000;
 
 pub const REFRESH: &str = "ALTER SUBSCRIPTION ... REFRESH PUBLICATION";
 pub const ENABLE: &str = "ALTER SUBSCRIPTION ... ENABLE";
