@@ -93,7 +93,7 @@ pub struct Options {
     /// Carries a router that listens here
     #[arg(long, env = "MERIDIAN_CELL_LISTEN_SQL")]
     listen_sql: Option<SocketAddr>,
-    /// That router leaves backups and restores to other routers, so it needs no access to backup sites
+    /// That router leaves backups, restores and subscriptions to other routers, so it needs no access to backup sites
     #[arg(long, env = "MERIDIAN_NO_BACKUPS")]
     no_backups: bool,
     /// Address for browsers: that router serves the console there, over TLS with the certificate that SQL clients see

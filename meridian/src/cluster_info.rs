@@ -6,7 +6,8 @@ use async_trait::async_trait;
 use backup::records;
 use catalog::backup::Work;
 use catalog::copies::CopySurvey;
-use catalog::job::{Job, JobState};
+use catalog::job::{Job, JobState, ServiceKind};
+use catalog::subscription::{Subscription, SubscriptionStatus};
 use catalog::{WatchedWrites, reserved};
 use control::layout::{ClusterLayout, Detail, Layout};
 use control::registry::KnownDomiciles;
@@ -20,6 +21,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
+use virtual_catalog::cluster::SlotRows;
 use virtual_catalog::cluster::{CellAnswer, micros};
 use virtual_catalog::{
     BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeDetail, RangeRow, TrafficRow,
@@ -240,6 +242,17 @@ impl ClusterInfo for ClusterTables {
         let (sites, schedules, statuses) = read.map_err(QueryError::Sql)?;
         Ok(BackupRows { sites, schedules, statuses })
     }
+    async fn slots(&self) -> Result<SlotRows, QueryError> {
+        let now = self.db.clock().now().to_timestamp();
+        Ok(SlotRows { slots: schema::slots::all(&self.db).await.map_err(QueryError::Sql)?, now })
+    }
+    async fn subscription(
+        &self,
+        database: &catalog::DatabaseDescriptor,
+        subscription: &Subscription,
+    ) -> Result<SubscriptionStatus, QueryError> {
+        replication::subscription::status(&self.db, database, subscription).await.map_err(QueryError::Sql)
+    }
     async fn reshard_jobs(&self) -> Result<Vec<Job>, QueryError> {
         let mut jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;
         jobs.retain(|job| job.reshard().is_some());
@@ -247,7 +260,7 @@ impl ClusterInfo for ClusterTables {
     }
     async fn backup_jobs(&self) -> Result<Vec<(Job, Work)>, QueryError> {
         let mut jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;
-        jobs.retain(|job| job.service().is_some());
+        jobs.retain(|job| job.service_kind() == Some(ServiceKind::Backup));
         jobs.into_iter()
             .map(|job| records::work_of(&job).map(|work| (job, work)).map_err(QueryError::Sql))
             .collect()

@@ -29,6 +29,8 @@ mod fragment_reader;
 mod local_relays;
 mod own_relay;
 mod backup_metrics;
+mod subscription_metrics;
+mod slot_metrics;
 mod sql;
 mod residency;
 mod metrics;
@@ -51,6 +53,7 @@ mod router_role;
 mod certs_role;
 #[cfg(feature = "kubernetes")]
 mod operator_role;
+mod migrate_role;
 mod policy_role;
 mod residency_role;
 mod drawing;
@@ -99,6 +102,8 @@ enum Role {
     /// Prints the custom resource definitions for Kubernetes
     #[cfg(feature = "kubernetes")]
     Crds,
+    /// Moves a database in from a running PostgreSQL, and back
+    Migrate(migrate_role::Options),
     /// Sends policy modules in WebAssembly to a database
     Policy(policy_role::Options),
     /// Makes and checks signed reports of where a database's rows are
@@ -129,6 +134,7 @@ impl Role {
             Role::Operator(_) => "operator",
             #[cfg(feature = "kubernetes")]
             Role::Crds => "crds",
+            Role::Migrate(_) => "migrate",
             Role::Policy(_) => "policy",
             Role::Residency(_) => "residency",
             Role::Explain(_) => "explain",
@@ -154,6 +160,7 @@ impl Role {
                 anstream::print!("{}", crds::definitions());
                 Ok(())
             }
+            Role::Migrate(options) => migrate_role::run(options, stop).await,
             Role::Policy(options) => policy_role::run(options).await,
             Role::Residency(options) => residency_role::run(options).await,
             Role::Explain(options) => explain_role::run(options).await,

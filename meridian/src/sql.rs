@@ -6,9 +6,16 @@ use crate::domiciles::CatalogDomiciles;
 use crate::fragment_reader::FragmentReader;
 use crate::load_history::{self, OwnLinks};
 use crate::queries::Queries;
+use crate::slot_metrics;
+use crate::subscription_metrics;
 use crate::traffic::Counted;
+use catalog::job::ServiceKind;
 use control::view::LocalCells;
 use proto::{TlsFiles, certs};
+use replication::changes::Source;
+use replication::sender::Sender;
+use replication::slots::Slots;
+use replication::subscription;
 use router::backends::{self, Relays};
 use router::{Metrics, Router, RouterOptions};
 use schema::{CatalogOptions, KvCatalogStore};
@@ -56,11 +63,31 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
         buckets,
         parts.backup_sites,
     );
-    catalog.serve(backups.clone());
-    let options = RouterOptions { backups: Some(backups), ..options };
+    catalog.serve(ServiceKind::Backup, backups.clone());
+    let subscriptions = subscription::Statements { db: parts.db.clone(), jobs: catalog.service_jobs() };
+    let options =
+        RouterOptions { backups: Some(backups), subscriptions: Some(Arc::new(subscriptions)), ..options };
+
+    let source = Source {
+        db: parts.db.clone(),
+        catalog: catalog.clone(),
+        region: options.region.clone(),
+        spill_directory: parts.spill_directory.clone(),
+    };
+    let slots = Slots::new(source, options.router_id);
+    let sender = Sender::new(slots.clone(), &options.salt_seed);
+    let options = RouterOptions { slots: Some(slots.clone()), replication: Some(sender), ..options };
+
     let mut metrics = Metrics::new();
     metrics.further = backup_metrics::gauges();
-    let gauges = backup_metrics::follow(parts.db.clone(), metrics.further.clone());
+    let (read_slots, slot_readings) = tokio::sync::watch::channel(None);
+    let gauges = backup_metrics::follow(parts.db.clone(), metrics.further.clone(), read_slots);
+    let slot_gauges = slot_metrics::gauges();
+    metrics.further.extend(slot_gauges.clone());
+    let slots = Box::pin(slot_metrics::follow(slots, slot_readings, slot_gauges));
+    let lags = subscription_metrics::gauges();
+    metrics.further.extend(lags.clone());
+    let lags = subscription_metrics::follow(parts.db.clone(), catalog.clone(), lags);
 
     let links = parts.traffic.of_router().map(|traffic| OwnLinks { traffic, region: options.region.clone() });
     let queries = Arc::new(Queries::new(parts.spill_directory, parts.query_memory));
@@ -72,6 +99,10 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     };
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(metrics), options);
+    // A router without access to backup sites also lacks the files and the network routes that sources need.
+    if parts.backup_sites == backup::SiteAccess::Available {
+        catalog.serve(ServiceKind::Subscription, Arc::new(subscription::Workers(router.services().clone())));
+    }
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
@@ -80,7 +111,18 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let services = router.services().clone();
     let upkeep = async move {
         let distances = services.distances.keep_measuring(&services.db, &services.options.region);
-        tokio::join!(catalog.run(), sweep, listen, statistics, notifications, gauges, distances, load);
+        tokio::join!(
+            catalog.run(),
+            sweep,
+            listen,
+            statistics,
+            notifications,
+            gauges,
+            slots,
+            lags,
+            distances,
+            load
+        );
     };
     (router, runtime::watch::watched("router upkeep", upkeep))
 }

@@ -6,6 +6,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use crate::parse::collation::{AlterCollation, CollationStatement};
+use crate::parse::ddl::publication::{AlterPublication, ListChange, Objects, PublicationStatement};
 use crate::parse::ddl::search::{SearchAction, SearchStatement};
 use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
@@ -85,6 +86,8 @@ pub enum Requirement<'a> {
     OwnRelation(&'a ObjectName),
     /// To own the extension of this name.
     OwnExtension(&'a str),
+    /// To own the publication of this name.
+    OwnPublication(&'a str),
     /// To own the collation. Who drops it may own its schema instead.
     OwnCollation(&'a ObjectName, &'a CollationStatement),
     /// To own the objects of text search that it names. Who drops them may own their schemas instead.
@@ -182,6 +185,8 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         Session::Citus(_) => vec![],
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
         Session::Load { .. } => vec![Superuser("load a library")],
+        // The replication service asks, because anybody may drop a subscription "if it exists" that does not.
+        Session::Subscription(_) => vec![],
         Session::Backup { .. } => vec![Superuser("work with backups")],
         // The inner statement has a plan and a proof of its own.
         Session::Prepare { .. }
@@ -277,6 +282,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             names.iter().map(|name| Truncate(name, children)).chain(restarted).collect()
         }
 
+        Ddl::Publication(statement) => of_publication(statement),
         Ddl::View(statement) => of_view(statement),
         Ddl::RowPolicy(statement) if matches!(statement.action, RowPolicyAction::Drop { .. }) => {
             vec![OwnRelation(&statement.table)]
@@ -379,6 +385,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             Reindexed::Schema(name) => Schema(name),
             Reindexed::Database(name) | Reindexed::System(name) => Database(name),
         })],
+        Ddl::Subscription(_) => vec![Superuser("change subscriptions")],
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
         // It skips the tables of others with a warning.
         Ddl::Analyze(_) => vec![],
@@ -399,6 +406,27 @@ fn of_view(statement: &ViewStatement) -> Vec<Requirement<'_>> {
         ViewStatement::SetOptions { name, .. } | ViewStatement::Refresh { name, .. } => {
             vec![Own(Relation(name))]
         }
+    }
+}
+
+/// The editor asks for the privileges that depend on the stored publication: those for `may_export` and for a new owner.
+fn of_publication(statement: &PublicationStatement) -> Vec<Requirement<'_>> {
+    fn to_add(objects: &Objects) -> impl Iterator<Item = Requirement<'_>> {
+        let schemas = objects.schemas.first().map(|_| Superuser("publish TABLES IN SCHEMA"));
+        schemas.into_iter().chain(objects.tables.iter().map(|table| Own(Relation(&table.name))))
+    }
+
+    match statement {
+        PublicationStatement::Create { is_for_all_tables: true, .. } => {
+            vec![CreateInDatabase, Superuser("create FOR ALL TABLES publication")]
+        }
+        PublicationStatement::Create { objects, .. } => and(CreateInDatabase, to_add(objects)),
+        PublicationStatement::Alter {
+            name,
+            action: AlterPublication::Objects(ListChange::Add | ListChange::Set, objects),
+        } => and(OwnPublication(name), to_add(objects)),
+        PublicationStatement::Alter { name, .. } => vec![OwnPublication(name)],
+        PublicationStatement::Drop { names, .. } => names.iter().map(|name| OwnPublication(name)).collect(),
     }
 }
 

@@ -287,6 +287,17 @@ pub trait CatalogView {
         false
     }
 
+    /// The region to whose rows the transaction's snapshot is limited, and how these are found in a table. `None`: it sees all rows.
+    ///
+    /// # Errors
+    /// `UndefinedObject`: the database has no such region.
+    fn snapshot_region(
+        &self,
+        _table: &TableRef,
+    ) -> Result<Option<(Arc<str>, catalog::publication::RegionFilter)>, datum::DatumError> {
+        Ok(None)
+    }
+
     /// Whether reading all of a table takes a request to another region.
     fn is_remote(&self, _table: &TableRef) -> bool {
         false

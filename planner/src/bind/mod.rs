@@ -44,6 +44,7 @@ pub mod resolve;
 pub mod routines;
 mod row_query;
 mod row_security;
+mod snapshot_region;
 pub(crate) mod same;
 mod sample;
 mod scope;

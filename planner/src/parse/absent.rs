@@ -18,9 +18,7 @@ const KINDS: &[(&[&str], &str, Form)] = &[
     (&["conversion"], "conversion", Form::Named),
     (&["event", "trigger"], "event trigger", Form::Named),
     (&["foreign", "data", "wrapper"], "foreign-data wrapper", Form::Named),
-    (&["publication"], "publication", Form::Named),
     (&["server"], "server", Form::Named),
-    (&["subscription"], "subscription", Form::Named),
     (&["text", "search", "parser"], "text search parser", Form::Named),
     (&["text", "search", "template"], "text search template", Form::Named),
 ];

@@ -180,8 +180,8 @@ impl Parser<'_> {
         }
         let at = self.at();
         let options = match self.is_punct('(') {
-            true => self.paren_list(Self::backup_option)?,
-            false => self.comma_list(Self::backup_option)?,
+            true => self.paren_list(Self::named_option)?,
+            false => self.comma_list(Self::named_option)?,
         };
 
         let mut names = std::collections::BTreeSet::new();
@@ -192,7 +192,8 @@ impl Parser<'_> {
         Ok(options)
     }
 
-    fn backup_option(&mut self) -> Result<(String, String)> {
+    /// `name [ = value ]`. The value is `true` if it is left out.
+    pub(super) fn named_option(&mut self) -> Result<(String, String)> {
         let name = self.label()?;
         if !self.eat_op("=") {
             return Ok((name, "true".to_owned()));

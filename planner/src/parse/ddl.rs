@@ -2,7 +2,9 @@
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
 pub mod backup;
+pub mod publication;
 pub mod search;
+pub mod subscription;
 mod session;
 mod table;
 pub(super) mod routine;
@@ -393,6 +395,9 @@ pub enum Ddl {
     Cluster(Option<super::storage::Cluster>),
     /// DISCARD TEMP, and the end of a session: its temporary tables go.
     DropTemporary,
+    Publication(publication::PublicationStatement),
+    /// The part of a statement on a subscription that changes the catalog. It has no syntax of its own.
+    Subscription(Box<subscription::SubscriptionChange>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -60,6 +60,7 @@ mod special_forms;
 pub mod statistics_object;
 pub mod storage;
 pub mod stored;
+mod subscription;
 mod table;
 pub mod triggers;
 pub mod type_statements;
@@ -105,7 +106,7 @@ fn parse_statements(text: &str) -> Result<Vec<Statement>> {
         }
         let as_of = p.time_of_statement(&kind)?;
         out.push(Statement {
-            text: p.text_since(start).into(),
+            text: redact::shown_text(p.text_since(start), &kind).into(),
             offset,
             fingerprint: p.fingerprint_since(first),
             kind,
@@ -211,11 +212,17 @@ impl Parser<'_> {
         if let Some(backup) = self.backup_statement()? {
             return Ok(StatementKind::Session(Box::new(backup)));
         }
+        if let Some(subscription) = self.subscription_statement()? {
+            return Ok(StatementKind::Session(Box::new(subscription)));
+        }
         if let Some(split) = self.split_statement()? {
             return Ok(StatementKind::Session(Box::new(split)));
         }
         if let Some(statement) = self.search_statement()? {
             return Ok(StatementKind::Ddl(Box::new(ddl::Ddl::Search(statement))));
+        }
+        if let Some(statement) = self.publication_statement()? {
+            return Ok(StatementKind::Ddl(Box::new(Ddl::Publication(statement))));
         }
         if let Some(statement) = self.drop_absent()? {
             return Ok(StatementKind::Session(Box::new(ddl::Session::DropAbsent(Box::new(statement)))));

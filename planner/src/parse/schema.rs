@@ -226,8 +226,6 @@ impl Parser<'_> {
             "rule",
             "server",
             "foreign",
-            "publication",
-            "subscription",
             "event",
             "conversion",
             "language",

@@ -422,7 +422,7 @@ impl Parser<'_> {
         let kind = self.nested(|p| p.statement_kind())?;
         let as_of = self.time_of_statement(&kind)?;
         Ok(Statement {
-            text: self.text_since(start).into(),
+            text: super::redact::shown_text(self.text_since(start), &kind).into(),
             offset,
             fingerprint: self.fingerprint_since(first),
             kind,

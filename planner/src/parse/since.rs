@@ -84,7 +84,10 @@ fn of_call(call: &Call) -> Release {
     let aggregates = datum::aggregates::by_name(name).iter().map(|f| Overload::new(f.args, f.since));
     let windows = datum::window::by_name(name).map(|f| Overload::new(f.args, f.since));
     let sets = datum::table_functions::by_name(name).iter();
-    let sets = sets.map(|f| Overload::new(f.args, f.since).with_optional(f.optional));
+    let sets = sets.map(|function| {
+        let overload = Overload::new(function.args, function.since).with_optional(function.optional);
+        if function.is_variadic() { overload.with_repeated_last() } else { overload }
+    });
 
     let count = call.args.len() + call.within_group.len();
     let of_function = of_overloads(scalars.chain(aggregates).chain(windows).chain(sets), count);

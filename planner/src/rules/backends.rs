@@ -4,8 +4,15 @@ use super::node_scalars_mut;
 use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
 
-const VIEWS: [&str; 6] =
-    ["pg_stat_activity", "pg_locks", "clocks", "round_trips", "load_history", "table_traffic"];
+const VIEWS: [&str; 7] = [
+    "pg_stat_activity",
+    "pg_locks",
+    "pg_stat_replication",
+    "clocks",
+    "round_trips",
+    "load_history",
+    "table_traffic",
+];
 /// These need the past statements of all routers too.
 pub const STATEMENT_VIEWS: [&str; 3] = ["pg_stat_statements", "pg_stat_statements_info", "statement_plans"];
 /// And these need their tenants.

@@ -183,6 +183,10 @@ pub struct DatabaseDescriptor {
     /// Its advisory locks are stored in its primary domicile instead of the system domicile.
     #[prost(bool, tag = "770")]
     pub stores_advisory_locks: bool,
+    #[prost(message, repeated, tag = "1100")]
+    pub publications: Vec<crate::stored_publication::Publication>,
+    #[prost(message, repeated, tag = "1781")]
+    pub subscriptions: Vec<crate::subscription::Subscription>,
 }
 
 /// A region of a database: the domicile of rows that live there.

@@ -32,6 +32,8 @@ impl DatabaseDescriptor {
             extensions: Vec::new(),
             collations: Vec::new(),
             search_objects: Vec::new(),
+            publications: Vec::new(),
+            subscriptions: Vec::new(),
             default_privileges: Vec::new(),
             language_grants: None,
             other_language_grants: Default::default(),
@@ -50,6 +52,8 @@ impl DatabaseDescriptor {
         of_extensions
             .chain(of_collations)
             .chain(self.search_objects.iter().flat_map(|own| [own.owner, own.schema_id]))
+            .chain(self.subscriptions.iter().map(|own| own.owner))
+            .chain(self.publications.iter().flat_map(|own| own.schemas.keys().copied().chain([own.owner])))
             .chain(of_privileges)
             .chain(of_languages.flat_map(crate::descriptor::UsageGrants::grantees))
             .filter(|id| *id != crate::reserved::PG_CATALOG_OID)

@@ -25,8 +25,10 @@
 //! /domicile/73/2/ table id, index id     -> PartValues, in the domicile of their rows
 //! /system/73/3/                          -> until when the turn to analyse automatically is taken
 //! /system/74/                            -> backups (see `backup`)
+//! /system/75/                            -> replication slots (see `slot`)
 //! /domicile/78/1/ number                 -> an isolated tenant, in the domicile of its rows
 //! /domicile/78/2/                        -> no row: the lock of whoever changes them
+//! /domicile/81/ index / subscription     -> its password, last error and progress, in the database's primary domicile
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 
@@ -46,6 +48,7 @@ pub const TABLE_WATCHED: u32 = 22;
 pub const TABLE_UNUSED_DOMICILES: u32 = 72;
 pub const TABLE_STATISTICS: u32 = 73;
 pub const TABLE_TENANTS: u32 = 78;
+pub const TABLE_SUBSCRIPTIONS: u32 = 81;
 pub const TABLE_ROSTER: u32 = 63;
 pub const TABLE_ROUTER_MAIL: u32 = 64;
 
@@ -62,6 +65,10 @@ pub const ROOT_ROLE_ID: u32 = 10;
 
 pub fn descriptor_key(id: u32) -> Key {
     key::system_row(TABLE_DESCRIPTOR, u64::from(id))
+}
+/// The inverse of `descriptor_key`.
+pub fn descriptor_id(key: &[u8]) -> u32 {
+    key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes))
 }
 pub fn descriptor_span() -> Span {
     key::index_span(DomicileId::SYSTEM, TABLE_DESCRIPTOR, 1)

@@ -171,6 +171,8 @@ pub enum Need<'a> {
     CreateRole,
     CreateDatabase,
     BypassRowSecurity,
+    /// To open replication connections and to use replication slots.
+    Replication,
     Superuser,
 }
 
@@ -224,7 +226,9 @@ pub fn may(roles: &impl Roles, who: u32, need: Need<'_>) -> Result<(), Denied> {
         Need::AdminOption(role) | Need::GrantRole(role) => Denied::NoAdminOption(name(role)),
         Need::CreateRole => Denied::CannotCreate("role"),
         Need::CreateDatabase => Denied::CannotCreate("database"),
-        Need::Manage(_) | Need::BypassRowSecurity | Need::Superuser => Denied::NoAttribute,
+        Need::Manage(_) | Need::BypassRowSecurity | Need::Replication | Need::Superuser => {
+            Denied::NoAttribute
+        }
     })
 }
 
@@ -257,6 +261,7 @@ fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
         Need::CreateRole => roles.find_role(who).is_some_and(|role| role.create_role),
         Need::CreateDatabase => roles.find_role(who).is_some_and(|role| role.create_database),
         Need::BypassRowSecurity => roles.find_role(who).is_some_and(|role| role.bypass_rls),
+        Need::Replication => roles.find_role(who).is_some_and(|role| role.replication),
         Need::Superuser => false,
     }
 }

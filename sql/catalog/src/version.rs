@@ -7,7 +7,7 @@
 //! The catalog holds the version in a descriptor of its own, in a format that the previous release refuses to load.
 
 use crate::descriptor::{ClusterDescriptor, Descriptor, DescriptorKind, IndexDescriptor, TableDescriptor};
-use crate::job::JobDetails;
+use crate::job::{JobDetails, ServiceKind};
 use crate::{CatalogError, reserved, rights};
 use datum::{Release, TypeId};
 use std::fmt;
@@ -132,6 +132,7 @@ pub enum Feature {
 impl Feature {
     /// An older release would drop the field from the descriptor, and spread the rows.
     pub const SUPER_REGIONS: Feature = Feature::Of0_10("super regions");
+    pub const SUBSCRIPTIONS: Feature = Feature::Of0_10("subscriptions");
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
@@ -242,6 +243,8 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
             used.push(Feature::Of0_9("SURVIVE ZONE AND NODE FAILURE"));
         }
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
+        used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
+        used.extend((!database.subscriptions.is_empty()).then_some(Feature::SUBSCRIPTIONS));
         if !database.other_language_grants.is_empty() {
             used.push(Feature::Of0_9("privileges on this language"));
         }
@@ -454,7 +457,10 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::ReshardTables(_) => Some(Feature::RESHARDING),
         JobDetails::BuildCopies(_) => Some(Feature::COLUMNAR_COPIES),
         JobDetails::MoveReplicas(_) => Some(Feature::SUPER_REGIONS),
-        JobDetails::Service(_) => Some(Feature::Of0_9("this kind of job")),
+        JobDetails::Service(job) => Some(match job.kind() {
+            ServiceKind::Backup => Feature::Of0_9("this kind of job"),
+            ServiceKind::Subscription => Feature::SUBSCRIPTIONS,
+        }),
     }
 }
 

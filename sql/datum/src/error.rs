@@ -5,7 +5,7 @@ use crate::TypeId;
 use crate::functions::advisory::{AdvisoryLock, Patience};
 
 /// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted`, `SnapshotWanted`,
-/// `ReportWanted`, `Call` and `UnknownEnumPlace`.
+/// `ReportWanted`, `SlotCallWanted`, `Call` and `UnknownEnumPlace`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatumError {
     /// 22P02
@@ -228,6 +228,9 @@ pub enum DatumError {
     /// Suspends the expression until the session has made the residency report of this database.
     #[error("a residency report cannot be made here")]
     ReportWanted(u32),
+    /// Suspends the expression until the session has run a function on replication slots.
+    #[error("a replication function cannot be called here")]
+    SlotCallWanted,
     /// Not the client's where a session serves the expression: run this routine and evaluate again.
     #[error("function {0} needs a session, and cannot be called here")]
     Call(std::sync::Arc<str>),

@@ -5,6 +5,7 @@
 mod json;
 pub mod layout;
 mod search;
+pub mod slots;
 mod system;
 
 use crate::Release;
@@ -274,6 +275,7 @@ pub fn all() -> impl Iterator<Item = &'static TableFunction> {
         .chain(search::FUNCTIONS)
         .chain(system::FUNCTIONS)
         .chain(layout::FUNCTIONS)
+        .chain(slots::FUNCTIONS)
         .chain(crate::extensions::pgcrypto::TABLE_FUNCTIONS)
 }
 
@@ -302,6 +304,13 @@ static FUNCTIONS: &[TableFunction] = &[
         ..stable(t(3423, "pg_partition_tree", &[T::REGCLASS], T::RECORD, |ctx, a| {
             system::ask(ctx, "pg_partition_tree", a)
         }))
+    },
+    TableFunction {
+        columns: &[("relid", T::OID), ("attrs", T::INT2VECTOR), ("qual", T::PG_NODE_TREE)],
+        ..stable(t(6119, "pg_get_publication_tables", &[T::TEXT], T::RECORD, |ctx, a| {
+            system::ask(ctx, "pg_get_publication_tables", a)
+        }))
+        .since(Release::V0_10)
     },
     t(5064, "pg_snapshot_xip", &[T::PG_SNAPSHOT], T::XID8, |_, a| {
         running_transactions(a, |id| Xid8(id).into_datum())

@@ -5,7 +5,7 @@ use crate::server::{Endpoints, Proxied, Registration, Services};
 use crate::session::LogIn;
 use crate::session::config::identity;
 use crate::session::config::ineffective;
-use crate::session::config::settings::Settings;
+use crate::session::config::settings::{BackendType, Settings};
 use crate::session::config::stored_settings::StoredSettings;
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Frontend, Socket, Wire, WireError, backend, scram};
@@ -144,6 +144,7 @@ async fn log_in(
         .into());
     }
 
+    let backend_type = backend_type(services, startup)?;
     let database = parameter("database").unwrap_or(user);
     let mut snapshot = match services.catalog.current() {
         Some(s) => s,
@@ -185,6 +186,11 @@ async fn log_in(
     })?;
 
     let (mut settings, warnings) = settings(startup, user)?;
+    if backend_type == BackendType::Sender && snapshot.may(user_id, Need::Replication).is_err() {
+        let text = "must be superuser or replication role to start walsender";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).into());
+    }
+    settings.backend_type = backend_type;
     if let Some(locale) = &descriptor.locale {
         settings.set_initial("lc_collate", locale.lc_collate.clone().unwrap_or_default());
         settings.set_initial("lc_ctype", locale.lc_ctype.clone().unwrap_or_default());
@@ -208,6 +214,18 @@ async fn log_in(
     }
     let (user, database) = (Arc::from(user.as_str()), Arc::from(database.as_str()));
     Ok((LogIn { user_id, user, database_id, database, settings, snapshot }, slot))
+}
+
+/// Reads the start-up parameter `replication`.
+fn backend_type(services: &Services, startup: &Startup) -> SqlResult<BackendType> {
+    match startup.parameters.get("replication").map(String::as_str) {
+        Some("database") if services.options.replication.is_some() => Ok(BackendType::Sender),
+        Some(value) if crate::session::config::parameter::parse_bool(value) != Some(false) => {
+            Err(SqlError::unsupported(format!("connections with replication={value} are not supported"))
+                .with_hint("Use replication=database for logical replication, and BACKUP for backups."))
+        }
+        _ => Ok(BackendType::Client),
+    }
 }
 
 /// Whether the role is a superuser, or can SET ROLE to one.
@@ -268,12 +286,7 @@ fn settings(startup: &Startup, user: &str) -> SqlResult<(Settings, Vec<SqlError>
 
     for (name, value) in &startup.parameters {
         match name.as_str() {
-            "user" | "database" => {}
-            "replication" => {
-                if crate::session::config::parameter::parse_bool(value) != Some(false) {
-                    return Err(SqlError::unsupported("replication connections are not supported"));
-                }
-            }
+            "user" | "database" | "replication" => {}
             "options" => {
                 for (name, value) in options(value)? {
                     set(&name, &value)?;

@@ -5,6 +5,7 @@
 //! signals   what others ask of a session
 //! admission limits of connections
 //! auth      from a connection to a session
+//! internal  sessions of jobs, which need no log-in
 //! session   statements, transactions, settings
 //! backends  the sessions of all routers: what they wait for, signals to them
 //! notifications  LISTEN and NOTIFY over all routers
@@ -25,15 +26,19 @@ pub mod auth;
 pub mod backends;
 pub mod copy;
 pub mod distances;
+pub mod driver;
 pub mod faults;
 mod history;
 pub mod metrics;
 mod notifications;
 pub mod delivery;
 pub mod residency;
+pub mod subscriptions;
 pub mod server;
 pub mod session;
+pub mod internal;
 mod signals;
+pub mod slot_calls;
 pub mod statistics;
 mod tenant_loads;
 mod trips;

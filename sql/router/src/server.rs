@@ -4,6 +4,7 @@ use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
 use crate::distances::Distances;
+use crate::driver::Driver;
 use crate::faults::FaultInjector;
 use crate::history::History;
 use crate::metrics::Metrics;
@@ -62,6 +63,12 @@ pub struct RouterOptions {
     pub drain_timeout: Duration,
     /// Absent: statements on backups are refused.
     pub backups: Option<Arc<dyn schema::Backups>>,
+    /// Absent: statements on subscriptions are refused.
+    pub subscriptions: Option<Arc<dyn crate::subscriptions::Subscriptions>>,
+    /// `None`: replication connections are refused.
+    pub replication: Option<Arc<dyn crate::session::ReplicationCommands>>,
+    /// `None`: the functions on replication slots are refused.
+    pub slots: Option<Arc<dyn crate::session::SlotFunctions>>,
     /// `None`: `meridian_inject_fault` is refused.
     pub faults: Option<Arc<dyn FaultInjector>>,
     /// `None`: `meridian_residency_report` is refused.
@@ -84,6 +91,9 @@ impl Default for RouterOptions {
             authentication_timeout: Duration::from_secs(60),
             drain_timeout: Duration::from_secs(10),
             backups: None,
+            subscriptions: None,
+            replication: None,
+            slots: None,
             faults: None,
             residency: None,
         }
@@ -152,6 +162,8 @@ pub struct SessionHandle {
     pub(crate) signals: Arc<Signals>,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,
+    /// Set if a job drives the session, instead of a client.
+    pub(crate) driver: OnceLock<Arc<dyn Driver>>,
 }
 
 impl SessionHandle {
@@ -249,6 +261,7 @@ impl Services {
             endpoints,
             signals: Arc::default(),
             shared: OnceLock::new(),
+            driver: OnceLock::new(),
         });
         if self.stop.is_cancelled() {
             handle.signals.raise(Demand::Drain);
@@ -327,6 +340,10 @@ impl Services {
 
     fn tell_all(&self, demand: Demand) {
         self.sessions.lock().values().for_each(|handle| handle.signals.raise(demand));
+    }
+
+    fn has_client_sessions(&self) -> bool {
+        self.sessions.lock().values().any(|handle| handle.driver.get().is_none())
     }
 
     fn sessions_len(&self) -> usize {
@@ -457,7 +474,7 @@ impl Router {
         Box::pin(async move {
             let (services, begun) = (&self.services, tokio::time::Instant::now());
             // In this order, because a log-in ends only after its session is registered.
-            let has_clients = || services.admission.has_log_ins() || services.sessions_len() > 0;
+            let has_clients = || services.admission.has_log_ins() || services.has_client_sessions();
             while has_clients() && begun.elapsed() < timeout {
                 tokio::time::sleep(LINGER_POLL).await;
             }

@@ -57,6 +57,7 @@ states! {
     WARNING "01000";
     PRIVILEGE_NOT_REVOKED "01006";
     PRIVILEGE_NOT_GRANTED "01007";
+    CONNECTION_FAILURE "08006";
     PROTOCOL_VIOLATION "08P01";
     FEATURE_NOT_SUPPORTED "0A000";
     CARDINALITY_VIOLATION "21000";
@@ -180,6 +181,7 @@ states! {
     DISK_FULL "53100";
     OUT_OF_MEMORY "53200";
     TOO_MANY_CONNECTIONS "53300";
+    CONFIGURATION_LIMIT_EXCEEDED "53400";
     PROGRAM_LIMIT_EXCEEDED "54000";
     STATEMENT_TOO_COMPLEX "54001";
     TOO_MANY_COLUMNS "54011";
@@ -193,6 +195,7 @@ states! {
     IDLE_SESSION_TIMEOUT "57P05";
     IO_ERROR "58030";
     UNDEFINED_FILE "58P01";
+    SNAPSHOT_TOO_OLD "72000";
     RAISE_EXCEPTION "P0001";
     INTERNAL_ERROR "XX000";
     DATA_CORRUPTED "XX001";
@@ -569,6 +572,7 @@ impl From<DatumError> for SqlError {
             | DatumError::Sleep(_)
             | DatumError::LockWanted(..)
             | DatumError::SnapshotWanted
+            | DatumError::SlotCallWanted
             | DatumError::ReportWanted(_) => {
                 return SqlError::unsupported(e.to_string())
                     .with_hint("Call the function in a separate statement.");

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use catalog::RoleDescriptor;
 use catalog::descriptor::{LocalityKind, privilege};
 use catalog::layout::{Detail, Layout};
+use catalog::publication::{Publication, RegionFilter};
 use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
@@ -79,6 +80,8 @@ pub struct SessionCatalog {
     pub row_security: bool,
     /// The setting `restrict_nonsystem_relation_kind` names views.
     pub restricts_views: bool,
+    /// The transaction sees only the rows of this region (`meridian.snapshot_region`).
+    pub snapshot_region: Option<Arc<str>>,
     /// The region of the session's router; empty if it has none.
     pub gateway_region: Arc<str>,
     /// For views and schema changes that concern the state of the session.
@@ -264,6 +267,21 @@ impl CatalogView for SessionCatalog {
     }
     fn restricts_views(&self) -> bool {
         self.restricts_views
+    }
+    fn snapshot_region(
+        &self,
+        table: &planner::TableRef,
+    ) -> Result<Option<(Arc<str>, RegionFilter)>, DatumError> {
+        let region = self.snapshot_region.clone().filter(|_| !table.descriptor.is_plain_view());
+        let Some(region) = region else { return Ok(None) };
+        let database = self.snapshot.database_by_id(self.database_id);
+        let Some(database) = database.filter(|database| database.region(&region).is_some()) else {
+            let text = format!("region \"{region}\" of meridian.snapshot_region does not exist");
+            return Err(DatumError::UndefinedObject(text));
+        };
+
+        let regional = Publication { region: region.to_string(), ..Default::default() };
+        Ok(Some((region, regional.region_filter(database, &table.descriptor))))
     }
     fn row_rights(&self, table: &planner::TableRef, role: Option<u32>) -> RowRights {
         let (roles, who) = (&*self.snapshot, role.unwrap_or(self.user_id));

@@ -49,7 +49,7 @@ pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             query_start: time(Some(b.query_start)), state_change: time(Some(b.state_change)),
             wait_event_type: wait_event_type, wait_event: wait_event, state: seen.then_some(&b.state),
             backend_xid: xid_of(b), query: if seen { &*b.query } else { "<insufficient privilege>" },
-            backend_type: "client backend",
+            backend_type: b.backend_type.as_deref().unwrap_or("client backend"),
         });
     }
 }

@@ -7,12 +7,21 @@ use catalog::backup::{Schedule, Site, Status, Work};
 use catalog::copies::CopySurvey;
 use catalog::job::Job;
 use catalog::layout::{Detail, Layout};
+use catalog::slot::Slot;
+use catalog::subscription::{Subscription, SubscriptionStatus};
 use datum::Datum;
 use kv::key::Redacted;
 use kv::{Span, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::query::QueryError;
+
+/// The replication slots, and the time at which they were read.
+#[derive(Default)]
+pub struct SlotRows {
+    pub slots: Vec<Slot>,
+    pub now: Timestamp,
+}
 
 /// Tells of cells, ranges and jobs. Implemented by `meridian`.
 #[async_trait]
@@ -79,6 +88,11 @@ pub trait ClusterInfo: Send + Sync {
     }
     /// # Errors
     /// The system domicile cannot be read.
+    async fn slots(&self) -> Result<SlotRows, QueryError> {
+        Ok(SlotRows::default())
+    }
+    /// # Errors
+    /// The system domicile cannot be read.
     async fn backup_jobs(&self) -> Result<Vec<(Job, Work)>, QueryError> {
         Ok(Vec::new())
     }
@@ -86,6 +100,15 @@ pub trait ClusterInfo: Send + Sync {
     /// The system domicile cannot be read.
     async fn reshard_jobs(&self) -> Result<Vec<Job>, QueryError> {
         Ok(Vec::new())
+    }
+    /// # Errors
+    /// The database's primary domicile or the system domicile cannot be read.
+    async fn subscription(
+        &self,
+        _: &catalog::DatabaseDescriptor,
+        _: &Subscription,
+    ) -> Result<SubscriptionStatus, QueryError> {
+        Ok(SubscriptionStatus::default())
     }
 }
 

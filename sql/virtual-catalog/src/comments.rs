@@ -5,6 +5,7 @@ use super::definition::{Rows, attnum, row};
 use super::relations::{PG_CLASS, PG_CONSTRAINT};
 use super::row_security::{self, PG_POLICY};
 use super::selection::Selection;
+use super::subscriptions::{self, PG_SUBSCRIPTION};
 use tables::SessionCatalog;
 use tables::snapshot::{Entry, Object};
 
@@ -62,6 +63,9 @@ pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     {
         row!(rows, { objoid: policy.oid, classoid: PG_POLICY, description: policy.comment.as_ref() });
     }
+    for own in subscriptions::own(catalog).iter().filter(|own| own.comment.is_some()) {
+        row!(rows, { objoid: own.oid, classoid: PG_SUBSCRIPTION, description: own.comment.as_ref() });
+    }
 }
 
 pub fn pg_shdescription(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -71,6 +75,9 @@ pub fn pg_shdescription(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// `obj_description`. `listed_in`: the name of the object's catalog.
 pub fn of_object(catalog: &SessionCatalog, oid: u32, listed_in: &str) -> Option<String> {
+    if listed_in == "pg_subscription" {
+        return subscriptions::own(catalog).iter().find(|own| own.oid == oid)?.comment.clone();
+    }
     if listed_in == "pg_policy" {
         return row_security::all(&Selection::of_part(catalog, oid), catalog)
             .find(|(.., policy)| policy.oid == oid)?

@@ -9,6 +9,7 @@
 //! audience            who sees which rows
 //! backends            the sessions of all routers, and their locks
 //! backups             meridian_catalog: locations, schedules and jobs of backups
+//! slots               replication slots and their consumers
 //! reshards            meridian_catalog: the stage of each table that gets another shard key
 //! built_in            what pg_dump must take for part of the system
 //! extensions          pg_extension and its kin
@@ -41,6 +42,7 @@
 //! sizes               of tables, indexes and databases
 //! statements          what has run, how long it took, and by which plan
 //! storage             storage parameters and their kin
+//! subscriptions       pg_subscription and its kin, and their progress
 //! tenants             which cause the load
 //! time                meridian_catalog: clocks, round trips, the lag of replicas
 //! time_zones          their names and abbreviations
@@ -53,6 +55,7 @@
 //! comments            on objects other than tables and their parts
 //! row_security        row-security policies
 //! triggers            triggers
+//! publications        publications and their tables
 //! privileges          has_*_privilege
 //! index_upkeep        gin_clean_pending_list and its kin
 //! usage_grants        privileges on types and languages
@@ -60,7 +63,7 @@
 //! ```
 //!
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
-//! (event triggers, publications, ...).
+//! (event triggers, foreign tables, ...).
 
 mod access_lists;
 mod audience;
@@ -99,6 +102,7 @@ pub mod plain_dump;
 mod print;
 mod policies;
 mod privileges;
+mod publications;
 mod range_index;
 mod range_types;
 mod rebalancing;
@@ -115,11 +119,13 @@ mod sequences;
 mod sessions;
 mod signatures;
 mod sizes;
+mod slots;
 mod sources;
 mod statistics;
 mod statistics_objects;
 mod statements;
 mod storage;
+mod subscriptions;
 mod tenants;
 mod time;
 mod time_zones;
@@ -191,8 +197,14 @@ impl VirtualCatalog for Virtuals {
         let statistics = statistics::read(catalog, definition, &rows.selected, &pinned.columns).await;
         rows.statistics = Arc::new(statistics.map_err(QueryError::Sql)?);
         match schema {
+            _ if subscriptions::fills(name) => {
+                subscriptions::fill(&mut rows, (definition, &pinned.columns), &*self.cluster, catalog).await?
+            }
             "pg_catalog" if name == "pg_sequences" => {
                 sequences::pg_sequences(&mut rows, &*self.cluster, catalog).await?
+            }
+            _ if matches!(name, "pg_replication_slots" | "pg_stat_replication" | "replication_slots") => {
+                slots::view(&mut rows, name, catalog, &self.cluster.slots().await?)
             }
             "pg_catalog" => {
                 let shown = plain_dump::shown(catalog, &rows.selected);
@@ -265,6 +277,7 @@ impl VirtualCatalog for Virtuals {
                 "watched_policies" => {
                     policies::watched_policies(&mut rows, catalog, &self.cluster.watched_writes().await?);
                 }
+                "publications" => publications::residency(&mut rows, catalog),
                 "scripts" => roles::scripts(&mut rows, catalog),
                 "statement_plans" => statements::statement_plans(&mut rows, catalog),
                 "jobs" => cluster::jobs(&mut rows, self.cluster.jobs().await?),
@@ -324,12 +337,14 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             usage::pg_depend(rows, catalog);
             row_security::pg_depend(rows, catalog);
             triggers::pg_depend(rows, catalog);
+            publications::pg_depend(rows, catalog);
         }
         "pg_shdepend" => usage::pg_shdepend(rows, catalog),
         "pg_statio_all_sequences" | "pg_statio_user_sequences" => usage::pg_statio_sequences(rows, catalog),
         "pg_description" => {
             relations::pg_description(rows, catalog);
             triggers::pg_description(rows, catalog);
+            publications::pg_description(rows, catalog);
         }
         "pg_shdescription" => comments::pg_shdescription(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
@@ -337,6 +352,10 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_matviews" => views::pg_matviews(rows, catalog),
         "pg_rewrite" => views::pg_rewrite(rows, catalog),
         "pg_trigger" => triggers::pg_trigger(rows, catalog),
+        "pg_publication" => publications::pg_publication(rows, catalog),
+        "pg_publication_namespace" => publications::pg_publication_namespace(rows, catalog),
+        "pg_publication_rel" => publications::pg_publication_rel(rows, catalog),
+        "pg_publication_tables" => publications::pg_publication_tables(rows, catalog),
         "pg_policy" => row_security::pg_policy(rows, catalog),
         "pg_policies" => row_security::pg_policies(rows, catalog),
         "pg_indexes" => relations::pg_indexes(rows, catalog),

@@ -111,6 +111,7 @@ pub fn all() -> &'static [Routine] {
             strict: t.strict,
             volatility: t.volatility,
             optional: t.optional,
+            variadic: t.is_variadic(),
             ..Routine::scalar()
         });
         let mut all: Vec<Routine> = scalar.chain(aggregate).chain(window).chain(set).collect();

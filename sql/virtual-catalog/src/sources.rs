@@ -25,8 +25,9 @@ pub fn source_of(schema: &str, name: &str) -> Source {
             "tables" | "reshards" | "table_ranges" | "misplaced_views" | "policy_modules" | "policy_warnings"
             | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
-        ("meridian_catalog", "table_traffic") => Source::Database,
-        ("meridian_catalog", "domiciles" | "super_regions") => Source::Outline,
+        (_, "pg_replication_slots" | "pg_stat_replication" | "replication_slots") => Source::Outline,
+        ("meridian_catalog", "table_traffic" | "subscriptions") => Source::Database,
+        ("meridian_catalog", "domiciles" | "publications" | "super_regions") => Source::Outline,
         ("meridian_catalog", "hot_ranges" | "hot_tenants" | "placement" | "whatif" | layout::WHATIF) => {
             Source::AllDatabases
         }

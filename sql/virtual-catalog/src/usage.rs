@@ -38,6 +38,10 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     selected.tables_and_views(catalog).for_each(|(id, table)| add(own, PG_CLASS, id, Object::table(table)));
     selected.sequences(catalog).for_each(|(id, sequence)| add(own, PG_CLASS, id, Object::sequence(sequence)));
     snapshot.enum_descriptors(own).for_each(|(id, ty)| add(own, PG_TYPE, id, Object::user_type(ty)));
+    for publication in snapshot.publications(own) {
+        let object = Object::owned("publication", &publication.name, publication.owner);
+        add(own, super::publications::PG_PUBLICATION, publication.oid, object);
+    }
     for routine in snapshot.routines(own).filter(|routine| routine.descriptor.cast.is_none()) {
         add(
             own,
@@ -54,6 +58,12 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 deptype: if role == set.role { b'o' } else { b'a' },
             });
         }
+    }
+    for subscription in super::subscriptions::own(catalog).iter().filter(|own| own.owner >= FIRST_USER_ID) {
+        row!(rows, {
+            classid: super::subscriptions::PG_SUBSCRIPTION, objid: subscription.oid, refclassid: PG_AUTHID,
+            refobjid: subscription.owner, deptype: b'o',
+        });
     }
     roles_of_columns_and_policies(rows, catalog);
 }

@@ -48,6 +48,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("backup", &["kv", "datum", "catalog", "planner", "runtime", "txn", "tables", "schema", "layers"]),
     ("evidence", &["proto"]),
     ("console", &[]),
+    ("replication", &["kv", "datum", "catalog", "planner", "runtime", "txn", "tables", "schema", "router"]),
     ("crds", &[]),
     ("operator", &["crds", "runtime", "proto", "evidence"]),
     (
@@ -75,6 +76,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "backup",
             "evidence",
             "console",
+            "replication",
             "crds",
             "operator",
             "workload",

@@ -1,6 +1,7 @@
 //! Statements on the session: transactions, settings, prepared statements, cursors and jobs.
 
 use super::backup::BackupStatement;
+use super::subscription::SubscriptionStatement;
 use super::{ConstraintMode, ObjectName};
 use crate::parse::ast::{Call, Expr, Statement, TypeName};
 use crate::parse::distribute::{CitusCall, Split};
@@ -197,6 +198,7 @@ pub enum Session {
     CancelJob {
         id: i64,
     },
+    Subscription(Box<SubscriptionStatement>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

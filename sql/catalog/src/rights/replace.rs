@@ -16,6 +16,8 @@ pub fn replace_roles(object: &mut DescriptorKind, new: &mut dyn FnMut(u32) -> u3
             roles.extend(d.extensions.iter_mut().map(|extension| &mut extension.owner));
             roles.extend(d.collations.iter_mut().chain(d.locale.as_deref_mut()).map(|own| &mut own.owner));
             roles.extend(d.search_objects.iter_mut().map(|own| &mut own.owner));
+            roles.extend(d.publications.iter_mut().map(|own| &mut own.owner));
+            roles.extend(d.subscriptions.iter_mut().map(|own| &mut own.owner));
 
             let languages = d.language_grants.iter_mut().chain(d.other_language_grants.values_mut());
             lists.extend(languages.map(|usage| &mut usage.grants));

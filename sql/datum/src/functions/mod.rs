@@ -232,6 +232,16 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
             ("timezone", None),
         ],
         "pg_stat_statements_reset" => &[("userid", ZERO), ("dbid", ZERO), ("queryid", ZERO)],
+        "pg_create_logical_replication_slot" => &[
+            ("slot_name", None),
+            ("plugin", None),
+            ("temporary", Some("false")),
+            ("twophase", Some("false")),
+        ],
+        "pg_replication_slot_advance" => &[("slot_name", None), ("upto_lsn", None)],
+        _ if name.starts_with("pg_logical_slot_") => {
+            &[("slot_name", None), ("upto_lsn", None), ("upto_nchanges", None), ("options", Some("{}"))]
+        }
         "meridian_whatif" => &[("lose", None)],
         "meridian_decommission_plan" => &[("cells", None)],
         "get_rebalance_table_shards_plan" => &[

@@ -6,8 +6,12 @@ use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
 
 /// Asks the session, which answers with an array of records, or with NULL about what is not of this database.
 pub(super) fn ask(ctx: &EvalContext, name: &str, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
-    let answer = [session(ctx)?.catalog_function(name, args)?];
-    if answer[0].is_null() {
+    rows_of(name, &[session(ctx)?.catalog_function(name, args)?])
+}
+
+/// Unpacks the session's answer, which is the only element of `answer`.
+pub(super) fn rows_of(name: &str, answer: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
+    if answer.iter().all(Datum::is_null) {
         return Ok(Box::new(Vec::<Vec<Datum>>::new().into_iter()));
     }
 
@@ -15,7 +19,7 @@ pub(super) fn ask(ctx: &EvalContext, name: &str, args: &[Datum]) -> Result<Box<d
         Datum::Record(fields) => Ok(fields.to_vec()),
         _ => Err(DatumError::Internal(format!("a row of {name} is not a record"))),
     };
-    let rows = get::<&Array>(&answer, 0)?.values.iter().map(fields).collect::<Result<Vec<_>, _>>()?;
+    let rows = get::<&Array>(answer, 0)?.values.iter().map(fields).collect::<Result<Vec<_>, _>>()?;
     Ok(Box::new(rows.into_iter()))
 }
 

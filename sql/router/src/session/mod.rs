@@ -37,6 +37,9 @@ mod admin;
 mod listen;
 pub mod shared;
 
+pub use admin::slots::{SlotCallContext, SlotFunctions};
+pub use protocol::replication::{ReplicationCommands, ReplicationSession};
+
 use crate::server::{Services, SessionHandle};
 use catalog_access::loading;
 use config::{identity, settings};
@@ -82,6 +85,8 @@ pub struct Session {
     prepared: BTreeMap<String, Named>,
     portals: BTreeMap<String, Portal>,
     postponed: protocol::postponed::Postponed,
+    /// Present on a replication connection.
+    replication: Option<Arc<dyn ReplicationCommands>>,
     plans: PlanCache,
     /// The plan under which the running statement is counted.
     ran: Option<Arc<Planned>>,
@@ -141,6 +146,8 @@ impl Session {
     pub fn new(services: Arc<Services>, handle: Arc<SessionHandle>, log_in: LogIn) -> Session {
         let LogIn { user_id, user, database_id, database, settings, snapshot } = log_in;
         let counters = services.statistics.open(database_id, &snapshot);
+        let is_sender = settings.backend_type == settings::BackendType::Sender;
+        let replication = services.options.replication.clone().filter(|_| is_sender);
         let loading = loading::Loading::default();
         let catalog = Arc::new(SessionCatalog {
             snapshot: Arc::new(snapshot.within(database_id).noting(&loading.wanted.lacks)),
@@ -154,6 +161,7 @@ impl Session {
             methods: Default::default(),
             row_security: true,
             restricts_views: false,
+            snapshot_region: None,
             gateway_region: services.options.region.as_str().into(),
             session: Default::default(),
             virtuals: services.virtuals.clone(),
@@ -218,6 +226,7 @@ impl Session {
             prepared: BTreeMap::new(),
             portals: BTreeMap::new(),
             postponed: Default::default(),
+            replication,
             plans: PlanCache::default(),
             ran: None,
             tenant: String::new(),
@@ -318,6 +327,7 @@ impl Session {
         let methods = self.shared.settings.lock().methods();
         let row_security = self.shared.settings.lock().row_security();
         let restricts_views = self.shared.settings.lock().restricts_views();
+        let snapshot_region = self.shared.settings.lock().snapshot_region();
         let shared = Arc::downgrade(&self.shared);
         let surveyor = shared.clone();
         let catalog = Arc::new(SessionCatalog {
@@ -332,6 +342,7 @@ impl Session {
             methods,
             row_security,
             restricts_views,
+            snapshot_region,
             gateway_region: self.services.options.region.as_str().into(),
             session: Some(shared.clone()),
             virtuals: self.services.virtuals.clone(),

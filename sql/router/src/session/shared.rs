@@ -10,6 +10,8 @@ use crate::session::monitoring::activity::Activity;
 use crate::session::monitoring::backends::Others;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
 use datum::context::SessionInfo;
+use datum::functions::lsn;
+use datum::table_functions::slots;
 use datum::{Datum, DatumError};
 use parking_lot::Mutex;
 use rand::{Rng, SeedableRng};
@@ -118,7 +120,7 @@ impl SessionShared {
     }
 
     /// A handle that keeps this catalog, and does not see the SET clauses of routines that are called later.
-    pub(crate) fn pinned(&self, catalog: Arc<SessionCatalog>) -> Arc<SessionShared> {
+    pub fn pinned(&self, catalog: Arc<SessionCatalog>) -> Arc<SessionShared> {
         let pinned = Pinned { catalog, settings_depth: self.settings.lock().depth(), within: self.within() };
         Arc::new(SessionShared { data: self.data.clone(), pinned: Some(pinned) })
     }
@@ -326,6 +328,9 @@ impl SessionInfo for SessionShared {
                 Ok(self.settings.lock().transaction_id.map_or(Datum::Null, Datum::Int8))
             }
             "meridian_residency_report" => self.residency_report(args),
+            lsn::CURRENT | lsn::DROP_SLOT | slots::CALL_NAME => {
+                self.others.lock().slot_calls.call(name, args)
+            }
             "pg_export_snapshot" => self.export_snapshot(),
             "meridian_commit_timestamp" => Ok(self.commit_timestamp()),
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),

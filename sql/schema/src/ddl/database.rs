@@ -101,6 +101,7 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
     if id == edit.session.database_id {
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
     }
+    super::subscription::refuse_implicit_drop(&database, |own| own.slot_name.is_some())?;
     let inside: Vec<u32> = edit.snapshot().in_database(id).map(|e| e.id).collect();
     for object in inside {
         super::table::forget(edit, object).await?;

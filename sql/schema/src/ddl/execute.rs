@@ -48,6 +48,7 @@ pub async fn execute(
     Box::pin(types::literals::settle_names(edit, &missing)).await?;
     Box::pin(types::follow(edit, &before)).await?;
     Box::pin(routines::follow(edit, &before)).await?;
+    Box::pin(super::publication::forget_dropped(edit)).await?;
 
     check(edit, ddl)?;
     attached::run_declared(edit, Effects::of(ddl)).await?;
@@ -134,6 +135,7 @@ fn edits<'a>(
         Ddl::View(statement) => Box::pin(views::execute(edit, statement)),
         Ddl::RowPolicy(statement) => Box::pin(row_security::execute(edit, statement)),
         Ddl::Trigger(statement) => Box::pin(triggers::statement::execute(edit, statement)),
+        Ddl::Publication(statement) => Box::pin(super::publication::execute(edit, statement)),
         Ddl::Statistics(statement) => Box::pin(statistics_object::execute(edit, statement)),
 
         Ddl::CreateIndex(create) => tagged("CREATE INDEX", partitions::create_index(edit, create)),
@@ -161,6 +163,7 @@ fn edits<'a>(
         Ddl::CreateEnum { name, labels } => tagged("CREATE TYPE", enums::create_named(edit, name, labels)),
         Ddl::AlterType { name, action } => tagged("ALTER TYPE", enums::alter(edit, name, action)),
         Ddl::DropType { names, if_exists, cascade } => tagged("DROP TYPE", enums::drop_all(edit, names, *if_exists, *cascade)),
+        Ddl::Subscription(change) => tagged("ALTER SUBSCRIPTION", super::subscription::store(edit, change)),
         Ddl::Search(statement) => Box::pin(super::search::run(edit, statement)),
         Ddl::Collation(statement) => Box::pin(collation::run(edit, statement)),
 

@@ -1,10 +1,12 @@
 //! Schema changes, one file for each kind of object. Each edits descriptors in the client's transaction; what takes long
 //! becomes a job.
 
+mod subscription;
 mod database;
 pub use alter::position as column_position;
 pub use database::{public_database, public_schema};
 pub use foreign_key_regions::check_key_confinement;
+mod publication;
 mod defaults;
 mod moving;
 mod referenced;

@@ -18,6 +18,8 @@ pub async fn reassign(edit: &mut Editor<'_>, names: &[String], to: &str) -> SqlR
     let parts = owned.iter().flat_map(|id| owner::parts_of_database(edit.snapshot(), *id)).collect();
 
     let (heir, _) = edit.role(to)?;
+    super::publication::reassign(edit, &roles, heir).await?;
+    super::subscription::check_heir(edit, &roles, heir)?;
     extension::edit_database(edit, |database| {
         database.collations.iter_mut().filter(|c| roles.contains(&c.owner)).for_each(|c| c.owner = heir);
         database
@@ -25,6 +27,7 @@ pub async fn reassign(edit: &mut Editor<'_>, names: &[String], to: &str) -> SqlR
             .iter_mut()
             .filter(|own| roles.contains(&own.owner))
             .for_each(|own| own.owner = heir);
+        database.subscriptions.iter_mut().filter(|s| roles.contains(&s.owner)).for_each(|s| s.owner = heir);
         database.extensions.iter_mut().filter(|e| roles.contains(&e.owner)).for_each(|e| e.owner = heir);
     })
     .await?;
@@ -34,6 +37,8 @@ pub async fn reassign(edit: &mut Editor<'_>, names: &[String], to: &str) -> SqlR
 /// Drops what the roles own, except databases and their parts, and revokes what was granted to them.
 pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Dependents) -> SqlResult<()> {
     let roles = roles(edit, names, "drop")?;
+    super::publication::drop_owned(edit, &roles).await?;
+    super::subscription::refuse_implicit_drop(&*edit.database()?, |own| roles.contains(&own.owner))?;
     let kept = owner::parts_of_database(edit.snapshot(), edit.session.database_id);
     let mut owned = owned_by(edit, &roles);
     owned.retain(|id| !kept.contains(id));

@@ -218,6 +218,10 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
         let collations = database.collations.iter().filter(|collation| collation.owner == role);
         let listed =
             listed.chain(collations.map(|collation| format!("owner of collation {}", collation.name)));
+        let subscriptions = database.subscriptions.iter().filter(|own| own.owner == role);
+        let listed = listed.chain(subscriptions.map(|own| format!("owner of subscription {}", own.name)));
+        let publications = database.publications.iter().filter(|own| own.owner == role);
+        let listed = listed.chain(publications.map(|own| format!("owner of publication {}", own.name)));
         let of_search = database.search_objects.iter().filter(|own| own.owner == role);
         let listed =
             listed

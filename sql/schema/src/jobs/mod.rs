@@ -10,7 +10,7 @@
 //! crate above does its work (`service_worker`).
 
 mod failure;
-mod claim;
+pub mod claim;
 mod record;
 mod progress;
 mod stride;

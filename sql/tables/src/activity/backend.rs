@@ -61,4 +61,7 @@ pub struct Backend {
     /// The class in which its statement waits for admission.
     #[prost(string, optional, tag = 870)]
     pub queued_as: Option<String>,
+    /// Absent for an ordinary client.
+    #[prost(string, optional, tag = 1786)]
+    pub backend_type: Option<String>,
 }

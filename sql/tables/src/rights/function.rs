@@ -10,7 +10,7 @@ use planner::callee::Callee;
 use std::sync::Arc;
 
 /// PostgreSQL reserves more parameters, which have no effect here.
-pub const SUPERUSER_PARAMETERS: [&str; 17] = [
+pub const SUPERUSER_PARAMETERS: [&str; 18] = [
     "auto_explain.log_analyze",
     "auto_explain.log_buffers",
     "auto_explain.log_format",
@@ -25,6 +25,7 @@ pub const SUPERUSER_PARAMETERS: [&str; 17] = [
     "auto_explain.sample_rate",
     "log_min_duration_statement",
     "log_statement",
+    "meridian.snapshot_region",
     "plpgsql.variable_conflict",
     "session_preload_libraries",
     "session_replication_role",

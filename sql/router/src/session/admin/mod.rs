@@ -12,3 +12,4 @@ pub(super) mod split;
 pub(super) mod tenants;
 pub(super) mod rebalance;
 pub(super) mod residency;
+pub(super) mod slots;

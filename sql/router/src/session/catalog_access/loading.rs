@@ -178,7 +178,7 @@ pub(crate) fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
         || plan.lookups.by_rows && plan.read_only && plan.versions.is_empty()
         || plan.lookups.names.iter().any(|name| relation_named(catalog, name).is_none())
         || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::ShowCreateTable { .. } | Command::CheckTable { .. }))
-        || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::Split(_) | Command::Citus(_)))
+        || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::Split(_) | Command::Citus(_) | Command::Subscription(_)))
 }
 
 /// Looks up what `look_ahead` has left out, because it depends on the parameters.

@@ -75,6 +75,9 @@ macro_rules! parameters {
 }
 
 pub const CONSISTENCY: &str = "meridian.consistency";
+pub const SNAPSHOT_REGION: &str = "meridian.snapshot_region";
+/// The value of `SNAPSHOT_REGION` that keeps even the snapshot of a slot from being limited.
+pub const ALL_REGIONS: &str = "*";
 
 const MS: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Ms };
 const SECONDS: Kind = Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::Seconds };
@@ -123,6 +126,7 @@ parameters! {
     "constraint_exclusion" = "partition", Kind::Enum(&["partition", "on", "off"]), false, "Accepted; of no effect.";
     "cpu_tuple_cost" = "0.01", COST, false, "Accepted; of no effect.";
     "data_checksums" = "on", Kind::Fixed, false, "Shows whether data checksums are turned on for this cluster.";
+    "data_directory_mode" = "0700", Kind::Fixed, false, "Shows the mode that pg_recvlogical gives its files.";
     "deadlock_timeout" = "1s", Kind::Fixed, false, "Sets the time to wait on a lock before checking for deadlock.";
     "default_statistics_target" = "100", Kind::Int { min: 1, max: 10_000, unit: Unit::None }, false, "Accepted; of no effect.";
     "default_table_access_method" = "heap", Kind::Text, false, "Accepted; of no effect.";
@@ -197,7 +201,9 @@ parameters! {
     "max_parallel_workers" = "8", COUNT, false, "Accepted; of no effect.";
     "max_parallel_workers_per_gather" = "2", COUNT, false, "Accepted; of no effect.";
     "max_prepared_transactions" = "1000", Kind::Fixed, false, "Sets the maximum number of simultaneously prepared transactions.";
+    "max_replication_slots" = "100", Kind::Fixed, false, "Shows the maximum number of replication slots in the cluster.";
     "max_stack_depth" = "2MB", KIB, false, "Accepted; of no effect.";
+    "max_wal_senders" = "100", Kind::Fixed, false, "Shows the maximum number of change streams, which is one for each slot.";
     "meridian.advisory_locks" = "cluster", ADVISORY_LOCKS, false, "Says where a database stores its advisory locks. A change applies to all its sessions at once.";
     "meridian.consistency" = "standard", Kind::Enum(&["standard", "external"]), false, "With external, the order of commits agrees with real time, and each waits out the clock's error.";
     "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
@@ -208,6 +214,8 @@ parameters! {
     "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";
     "meridian.read_from" = "cost", Kind::Enum(&["cost", "rows", "columns"]), false, "Says whether scans read the rows of a table or its columnar copy.";
     "meridian.region_round_trip" = "0", Kind::Int { min: 0, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region; 0 takes the measured ones.";
+    "meridian.slot_retention" = "1d", Kind::Int { min: 1, max: 30 * 86_400, unit: Unit::Seconds }, false, "Sets how far a new replication slot may fall behind before it is lost.";
+    "meridian.snapshot_region" = "", Kind::Text, false, "Limits READ ONLY transactions to the rows of one region, for the initial copy of a change stream.";
     "min_parallel_table_scan_size" = "8MB", BLOCKS, false, "Accepted; of no effect.";
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";
     "parallel_tuple_cost" = "0.1", COST, false, "Accepted; of no effect.";
@@ -254,7 +262,8 @@ parameters! {
     "transaction_timeout" = "0", MS, false, "Sets the maximum allowed duration of any transaction; then the session ends.";
     "transform_null_equals" = "off", Kind::Only, false, "Treats \"expr=NULL\" as \"expr IS NULL\".";
     "vacuum_cost_delay" = "0", MS, false, "Accepted; of no effect.";
-    "wal_level" = "replica", Kind::Fixed, false, "Sets the level of information written to the WAL.";
+    "wal_level" = "logical", Kind::Fixed, false, "Sets the level of information written to the WAL.";
+    "wal_sender_timeout" = "1min", MS, false, "Ends a change stream whose consumer has been silent for this long; 0 never does.";
     "work_mem" = "4MB", KIB, false, "Accepted; of no effect.";
     "xmlbinary" = "base64", Kind::Text, false, "Accepted; of no effect.";
     "xmloption" = "content", Kind::Enum(&["content", "document"]), false, "Sets whether xml values must be documents, or may be content fragments.";

@@ -60,8 +60,30 @@ pub struct Derived {
     pub plan_cache_mode: PlanCacheMode,
 }
 
+/// The purpose of a session, which is fixed when it begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackendType {
+    Client,
+    /// A connection with `replication=database`.
+    Sender,
+    /// Applies the changes of a subscription.
+    Worker,
+}
+
+impl BackendType {
+    /// The name in `pg_stat_activity`; `None` for an ordinary client.
+    pub(crate) fn name(self) -> Option<&'static str> {
+        match self {
+            BackendType::Client => None,
+            BackendType::Sender => Some("walsender"),
+            BackendType::Worker => Some("logical replication worker"),
+        }
+    }
+}
+
 /// See the module.
 pub struct Settings {
+    pub backend_type: BackendType,
     session: Layer,
     local: Layer,
     /// What RESET goes back to: given at start-up.
@@ -103,6 +125,7 @@ impl Settings {
     pub fn new() -> Settings {
         let empty = Layer::default();
         let mut out = Settings {
+            backend_type: BackendType::Client,
             session: empty.clone(),
             local: empty.clone(),
             reset: empty,
@@ -216,6 +239,12 @@ impl Settings {
     pub fn restricts_views(&self) -> bool {
         let kinds = self.get("restrict_nonsystem_relation_kind").unwrap_or_default();
         parameter::split_idents(&kinds).iter().any(|kind| kind == "view")
+    }
+    /// The region to whose rows the transaction is limited. A transaction that may write must see all rows, to check constraints.
+    pub fn snapshot_region(&self) -> Option<Arc<str>> {
+        let region = self.lookup(parameter::SNAPSHOT_REGION)?.as_str();
+        let is_read_only = self.local.get("transaction_read_only")? == "on";
+        (is_read_only && !["", parameter::ALL_REGIONS].contains(&region)).then(|| region.into())
     }
     pub fn search_path(&self) -> Vec<String> {
         parameter::split_idents(&self.get("search_path").unwrap_or_default())

@@ -15,3 +15,4 @@ pub(super) mod create_schema;
 pub(super) mod materialize;
 pub(super) mod temporary;
 pub(super) mod absent;
+mod subscription;

@@ -107,7 +107,7 @@ impl Session {
 fn changes_schema(statement: &StatementKind) -> bool {
     match statement {
         StatementKind::Ddl(_) => true,
-        StatementKind::Session(command) => matches!(**command, Command::Citus(_)),
+        StatementKind::Session(command) => matches!(**command, Command::Citus(_) | Command::Subscription(_)),
         _ => false,
     }
 }

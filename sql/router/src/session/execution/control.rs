@@ -68,6 +68,7 @@ pub(crate) fn command_fields(command: &Command) -> Vec<Field> {
         Command::Backup { statement, .. } => {
             statement.columns().iter().map(|(name, ty)| field(name, *ty)).collect()
         }
+        Command::Subscription(statement) if statement.returns_time() => vec![field("as_of", TypeId::TEXT)],
         Command::ShowJobs => vec![
             field("job_id", TypeId::INT8),
             field("description", TypeId::TEXT),
@@ -333,6 +334,12 @@ impl Session {
             }
             Command::Call(..) => Err(SqlError::internal("CALL has a plan of its own")),
             Command::Checkpoint => tag("CHECKPOINT"),
+            Command::Subscription(statement) => {
+                let value = Box::pin(self.subscription_statement(statement, mode.autocommit)).await?;
+                let Some(value) = value else { return tag(statement.tag()) };
+                let rows = [vec![Datum::text(value)]];
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, statement.tag())?))
+            }
             Command::ShowJobs
             | Command::PauseJob { .. }
             | Command::ResumeJob { .. }

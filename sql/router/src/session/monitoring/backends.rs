@@ -4,6 +4,7 @@ use crate::backends::{Backend, Signal, Survey, ask};
 use crate::faults;
 use crate::session::Session;
 use crate::session::shared::SessionShared;
+use crate::slot_calls::CallLog;
 use crate::wire::Wire;
 use catalog::layout::{Detail, Layout};
 use catalog::rights::Need;
@@ -37,6 +38,7 @@ pub struct Others {
     faults: BTreeMap<(u64, i32), InjectFaultRequest>,
     /// The residency reports that the statement has asked for, by the ids of their databases.
     pub(crate) reports: BTreeMap<u32, Arc<str>>,
+    pub(crate) slot_calls: CallLog,
     /// The first `Waiter` of an attempt makes them, and the next attempt or the statement's end drops them.
     pub(crate) waits: Option<Arc<schema::StatementWaits>>,
 }
@@ -47,6 +49,7 @@ impl Others {
         self.survey = None;
         self.reports.clear();
         self.layouts.clear();
+        self.slot_calls = CallLog::default();
     }
 }
 
@@ -123,6 +126,7 @@ impl SessionShared {
         let (catalog, activity) = (self.catalog(), self.activity.lock().clone());
         let (snapshot, database_id) = (&catalog.snapshot, catalog.database_id);
         let is_confined = tables::residency::may_confine(snapshot, database_id);
+        let backend_type = self.settings.lock().backend_type.name().map(str::to_owned);
 
         let mut backend = Backend {
             pid: self.pid,
@@ -138,6 +142,7 @@ impl SessionShared {
             state: activity.state.to_owned(),
             query: activity.query.to_string(),
             is_confined,
+            backend_type,
             queued_as: activity.queued_as.map(|class| class.name().to_owned()),
             ..Default::default()
         };

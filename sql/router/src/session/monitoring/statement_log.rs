@@ -1,6 +1,6 @@
 //! Statements in the router's log.
 //!
-//! The target `audit` gets every statement that changes roles, grants or owners or that drops something, without its literals. The
+//! The target `audit` gets every statement that changes roles, grants, owners or subscriptions or that drops something, without its literals. The
 //! target `statement` gets what `log_statement` asks for, and `slow` the normal form of what `log_min_duration_statement` asks for.
 //! None gets passwords, or the values of parameters.
 
@@ -55,6 +55,7 @@ impl LogLevel {
             | StatementKind::Update(_)
             | StatementKind::Delete(_)
             | StatementKind::Merge(_) => LogLevel::Mod,
+            _ if is_on_subscription(statement) => LogLevel::Ddl,
             StatementKind::Copy(copy) if copy.from => LogLevel::Mod,
             StatementKind::Explain { analyze: true, statement, .. } => LogLevel::of(statement),
             _ => LogLevel::All,
@@ -147,7 +148,9 @@ impl Session {
     pub(crate) fn audit(&self, statement: &Statement, error: Option<&SqlError>) {
         let executed = self.executed_by(statement);
         let statement = executed.as_deref().unwrap_or(statement);
-        if !matches!(&statement.kind, StatementKind::Ddl(ddl) if is_audited(ddl)) {
+        if !matches!(&statement.kind, StatementKind::Ddl(ddl) if is_audited(ddl))
+            && !is_on_subscription(statement)
+        {
             return;
         }
 
@@ -182,6 +185,10 @@ fn cut(text: &str) -> &str {
     &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
 }
 
+fn is_on_subscription(statement: &Statement) -> bool {
+    matches!(&statement.kind, StatementKind::Session(command) if matches!(**command, Command::Subscription(_)))
+}
+
 fn is_audited(ddl: &Ddl) -> bool {
     match ddl {
         Ddl::AlterTable { actions, .. } => actions.iter().any(|action| {
@@ -206,6 +213,7 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::Grant { .. }
         | Ddl::Revoke { .. }
         | Ddl::RowPolicy(_)
+        | Ddl::Publication(_)
         | Ddl::Routine(_)
         | Ddl::Trigger(_)
         | Ddl::Owner { .. }

@@ -72,7 +72,9 @@ impl Session {
             Command::Fetch { name, .. } => self.frames.note_lasting(Some(name)),
             Command::CloseCursor { name } => self.frames.note_lasting(name.as_deref()),
             Command::Prepare { .. } | Command::Deallocate { .. } => self.frames.note_lasting(None),
-            Command::Citus(_) | Command::Discard(_) => self.frames.history().has_changed_schema = true,
+            Command::Citus(_) | Command::Discard(_) | Command::Subscription(_) => {
+                self.frames.history().has_changed_schema = true;
+            }
             _ => {}
         }
         Ok(())

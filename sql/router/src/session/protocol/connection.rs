@@ -10,6 +10,7 @@
 //! statement, which may need one phase only and may be tried again.
 
 use super::postponed::{Checker, Postponed};
+use super::replication::ReplicationSession;
 use crate::session::Session;
 use crate::session::config::identity;
 use crate::session::execution::attempt::Attempt;
@@ -121,7 +122,7 @@ impl Session {
         self.settle_locks().await;
         self.counters.session_micros.add(self.now_micros().abs_diff(self.shared.started_micros));
         self.end_listening(&mut wire).await;
-        wire.shutdown().await;
+        let _ = tokio::time::timeout(LAST_WORDS, wire.shutdown()).await;
         self.end_temporary().await;
     }
 
@@ -251,6 +252,9 @@ impl Session {
         self.services.metrics.count_error(error);
         self.counters.count_error(error);
         self.traces.note_error(error);
+        if let Some(driver) = self.handle.driver.get() {
+            driver.note_error(error);
+        }
         self.take_notices(wire);
         wire.error(&shown(&self.shared.catalog(), error));
     }
@@ -363,6 +367,10 @@ impl Session {
     }
 
     async fn simple_query(&mut self, wire: &mut Wire, text: &str) -> SqlResult<()> {
+        if let Some(commands) = self.replication.clone().filter(|commands| commands.is_command(text)) {
+            return Box::pin(ReplicationSession::run(self, commands, wire, text)).await;
+        }
+
         // The unnamed statement and portal go away with each simple query.
         self.prepared.remove("");
         self.portals.remove("");
