@@ -66,3 +66,19 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="MeridianRangesUnwatched"}', value: 1 }]
+
+  - name: one consumer of changes stalls until its slot is lost
+    interval: 1m
+    input_series:
+      - { series: 'meridian_replication_slot_lag_seconds{job="shop", slot="live"}', values: 3x70 }
+      - { series: 'meridian_replication_slot_retention_seconds{job="shop", slot="live"}', values: 3600x70 }
+      - { series: 'meridian_replication_slot_lag_seconds{job="shop", slot="stalled"}', values: 0+60x70 }
+      - { series: 'meridian_replication_slot_retention_seconds{job="shop", slot="stalled"}', values: 3600x70 }
+      - { series: 'meridian_replication_slot_lost{job="shop", slot="stalled"}', values: 0x60 1x9 }
+    promql_expr_test:
+      - expr: count by (alertname, slot) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{ labels: '{alertname="MeridianSlotStalled", slot="stalled"}', value: 1 }]
+      - expr: count by (slot) (ALERTS{alertstate="firing", alertname="MeridianSlotLost"})
+        eval_time: 65m
+        exp_samples: [{ labels: '{slot="stalled"}', value: 1 }]

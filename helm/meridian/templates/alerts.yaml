@@ -121,9 +121,39 @@ spec:
           annotations:
             summary: A Database is not ready.
             description: Read the status of the Database.
+    - name: meridian-slots
+      # Every router of a Database reports every replication slot.
+      rules:
+        - alert: MeridianSlotStalled
+          expr: max by (namespace, job, slot) (meridian_replication_slot_lag_seconds / meridian_replication_slot_retention_seconds) > 0.01
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: A replication slot lags by more than a hundredth of its retention.
+            description: Restart its consumer, or drop the slot. Read meridian_catalog.replication_slots.
+        - alert: MeridianSlotLost
+          expr: max by (namespace, job, slot) (meridian_replication_slot_lost) == 1
+          labels: { severity: critical }
+          annotations:
+            summary: A replication slot can no longer deliver every change.
+            description: Drop the slot, and start its consumer again from a new copy of the tables.
     - name: meridian-backups
       # Every router of a Database reports every schedule, and `job` names the Database.
       rules:
+        - alert: MeridianSubscriptionFails
+          expr: max by (namespace, job, database, subscription) (meridian_subscription_failing) == 1
+          for: 5m
+          labels: { severity: critical }
+          annotations:
+            summary: A subscription has stopped, and its source keeps the log for it.
+            description: Read error in meridian_catalog.subscriptions.
+        - alert: MeridianSubscriptionLags
+          expr: max by (namespace, job, database, subscription) (meridian_subscription_lag_seconds) > 300
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: A subscription is more than five minutes behind its source.
+            description: Read meridian_catalog.subscriptions, and watch the source's disk.
         - alert: MeridianBackupLags
           expr: max by (namespace, job, schedule) (meridian_backup_lag_seconds and meridian_backup_continuous == 1) > {{ int .Values.alerts.backupLagSeconds }}
           for: 5m
