@@ -234,6 +234,26 @@ def a_schema_change_stops_with_its_remedy(scene: Scene) -> None:
     pair.stops('publication "p"')
 
 
+@case()
+def a_refresh_accepts_only_a_reported_difference(scene: Scene) -> None:
+    """The refresh for a new table does not hide that the source has replaced another."""
+    pair = Pair(source := scene.postgres(), target := scene.meridian(), "create table t (id int primary key)")
+    source.run("insert into t values (1)")
+    pair.subscribe()
+    pair.agree("t")
+
+    new_table = "create table u (id int primary key)"
+    source.run(f"{new_table}; insert into u values (1)")
+    source.run("drop table t; create table t (id int primary key); insert into t values (2)")
+    pair.stops('"u": the table does not exist here')
+    target.run(new_table)
+    pair.alter("refresh publication")
+    pair.stops('"t": the source has replaced the table')
+    target.run("truncate t")
+    pair.alter("refresh publication")
+    pair.agree("t", "u")
+
+
 @case(versions=(15, 18))
 def filters_triggers_and_local_rows_are_respected(scene: Scene) -> None:
     """Row filters and column lists of two publications; local columns and rows stay; only replica triggers fire."""

@@ -93,6 +93,9 @@ pub struct TableState {
     /// The source's table as of the last applied change. `None` accepts any definition.
     #[prost(message, optional, tag = "7")]
     pub source: Option<SourceTable>,
+    /// The table has stopped the subscription, because it has not followed a change of the source's definition.
+    #[prost(bool, tag = "8")]
+    pub has_mismatch: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -151,17 +154,17 @@ impl Store {
         })
     }
 
-    /// Replaces the set of tables, and fences the running worker. Known tables keep their progress, and accept the next definition
-    /// that the source sends. The others start in phase `new`.
+    /// Replaces the set of tables, and fences the running worker. New tables start in phase `new`. Known ones keep their progress,
+    /// and one whose mismatch has been reported accepts the next definition that the source sends.
     pub async fn set_tables(&self, txn: &Transaction, table_ids: &[u32], new: Phase) -> SqlResult<()> {
         self.edit(txn, |control, _| control.generation += 1).await?;
 
         let mut added: BTreeSet<u32> = table_ids.iter().copied().collect();
         for table in self.tables(txn).await? {
-            if added.remove(&table.table_id) {
-                self.put_table(txn, &TableState { source: None, ..table }).await?;
-            } else {
+            if !added.remove(&table.table_id) {
                 txn.delete(self.table_key(table.table_id)).await?;
+            } else if table.has_mismatch {
+                self.put_table(txn, &TableState { source: None, has_mismatch: false, ..table }).await?;
             }
         }
         for table_id in added {

@@ -8,7 +8,7 @@ use super::publisher::Publisher;
 use super::table::{Mapping, Order, REFRESH, Table, definition, mismatch, qualified};
 use super::target::Target;
 use crate::pgoutput::{Lsn, Relation};
-use crate::subscription::state::TableState;
+use crate::subscription::state::{Progress, TableState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult};
@@ -93,10 +93,15 @@ impl<'a> Relations<'a> {
                     Order::Folded
                 };
                 let (mapping, new) = (Mapping::new(&table, relation, order)?, definition(relation));
-                if let Some(old) = &state.source {
-                    table.check_follows(old, &new)?;
+                if let Some(old) = &state.source
+                    && let Err(error) = table.check_follows(old, &new)
+                {
+                    let tables = vec![TableState { has_mismatch: true, ..state.clone() }];
+                    self.cx.record(&Progress { position: None, tables }).await?;
+                    return Err(error);
                 }
-                self.changed.insert(table.id, TableState { source: Some(new), ..state.clone() });
+                let followed = TableState { source: Some(new), has_mismatch: false, ..state.clone() };
+                self.changed.insert(table.id, followed);
                 Route::Apply(Arc::new(mapping))
             }
         };
