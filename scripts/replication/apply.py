@@ -187,7 +187,7 @@ def a_conflict_stops_at_its_transaction(scene: Scene) -> None:
 
 @case(versions=(15, 18))
 def a_schema_change_stops_with_its_remedy(scene: Scene) -> None:
-    """Added, renamed, retyped and dropped columns, and new, renamed and recreated tables, and a dropped publication."""
+    """Added, renamed, retyped, dropped and replaced columns, and new, renamed and recreated tables, and a dropped publication."""
     schema = "create table t (id serial primary key, price numeric(6, 2) default 1.2345, spare int)"
     pair = Pair(source := scene.postgres(), target := scene.meridian(), schema)
     pair.subscribe()
@@ -202,6 +202,16 @@ def a_schema_change_stops_with_its_remedy(scene: Scene) -> None:
         source.run("insert into t default values")
         source.run(f"alter table t {change}; insert into t default values")
         pair.stops(rf'transaction at \w+/\w+ to table "public"."t".*{error}.*ENABLE')
+        target.run(f"alter table t {change}")
+        pair.alter("enable")
+        pair.agree("t")
+
+    for change in [
+        "rename price to other; alter table t add price numeric(8, 4); alter table t drop other",
+        "drop spare; alter table t add spare int",
+    ]:
+        source.run(f"alter table t {change}; insert into t default values")
+        pair.stops("given the name of one column to another.*ENABLE")
         target.run(f"alter table t {change}")
         pair.alter("enable")
         pair.agree("t")

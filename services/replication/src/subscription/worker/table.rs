@@ -23,7 +23,8 @@ const COLUMNS: &str = "
     SELECT a.attname, a.atttypid, a.atttypmod, format_type(a.atttypid, a.atttypmod),
         format_type(CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.oid END, -1), a.attgenerated <> '', a.attidentity = 'a',
         EXISTS (SELECT FROM pg_constraint k WHERE k.conrelid = $1::oid AND k.contype = 'p' AND NOT k.condeferrable AND a.attnum = ANY (k.conkey))
-    FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped";
+    FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped
+    ORDER BY a.attnum";
 
 #[derive(Clone, Debug, Default)]
 pub struct Column {
@@ -136,6 +137,8 @@ impl Table {
             return Err(mismatch("the source has replaced the table by another of the same name", hint));
         }
 
+        let hint =
+            format!("Make the same change here and run {ENABLE}, or accept the difference with {REFRESH}.");
         for before in &old.columns {
             let Some(local) = self.column(&before.name) else { continue };
             let change = match new.columns.iter().find(|after| after.name == before.name) {
@@ -143,10 +146,20 @@ impl Table {
                 Some(after) if after != before && !local.has_type_of(after) => "has changed the type of",
                 Some(_) => continue,
             };
-            let hint = format!(
-                "Make the same change here and run {ENABLE}, or accept the difference with {REFRESH}."
-            );
             return Err(mismatch(format!("the source {change} column \"{}\"", before.name), hint));
+        }
+
+        // Columns never change places. If their names do, a name now stands for another column, which has other values.
+        let is_kept = |name: &str| {
+            [old, new].iter().all(|table| table.columns.iter().any(|column| column.name == name))
+        };
+        let local = self.columns.iter().map(|column| column.name.as_str()).filter(|name| is_kept(name));
+        let [before, after] = [old, new].map(|table| {
+            let names = table.columns.iter().map(|column| column.name.as_str());
+            names.filter(|name| is_kept(name)).collect::<Vec<_>>()
+        });
+        if before != after && after != local.collect::<Vec<_>>() {
+            return Err(mismatch("the source has given the name of one column to another", hint));
         }
         Ok(())
     }
