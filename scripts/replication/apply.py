@@ -264,6 +264,18 @@ def a_refresh_accepts_only_a_reported_difference(scene: Scene) -> None:
     pair.agree("t", "u")
 
 
+@case()
+def an_incomplete_key_changes_no_wrong_row(scene: Scene) -> None:
+    """PostgreSQL 15 omits the key's generated column, so two rows have the same key in the stream."""
+    schema = "create table t (id int, tag text, folded text generated always as (lower(tag)) stored, primary key (id, folded))"
+    pair = Pair(source := scene.postgres(), scene.meridian(), schema)
+    source.run("insert into t values (1, 'Old')")
+    pair.subscribe()
+    pair.agree("t")
+    source.run("insert into t values (1, 'New'); delete from t where tag = 'Old'")
+    pair.stops("several rows here have the key")
+
+
 @case(versions=(15, 18))
 def filters_triggers_and_local_rows_are_respected(scene: Scene) -> None:
     """Row filters and column lists of two publications; local columns and rows stay; only replica triggers fire."""

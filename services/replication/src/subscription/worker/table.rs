@@ -217,9 +217,13 @@ impl Mapping {
             _ => (Lookup::WholeRow, (0..columns.len()).collect()),
         };
 
+        // PostgreSQL before 18 omits the generated columns of a key. The others need not be unique, which only a statement can notice.
+        let may_be_in_key = |column: &Column| column.is_primary || relation.identity == Identity::Index;
+        let may_lack_key = table.columns.iter().any(|column| column.is_generated && may_be_in_key(column));
         let order = match lookup {
             _ if table.has_triggers => Order::Strict,
             Lookup::WholeRow => Order::WithinTable,
+            Lookup::SourceKey if may_lack_key => Order::WithinTable,
             Lookup::SourceKey | Lookup::LocalKey => order,
         };
         let has_own_columns =
