@@ -276,6 +276,23 @@ def an_incomplete_key_changes_no_wrong_row(scene: Scene) -> None:
     pair.stops("several rows here have the key")
 
 
+@case()
+def deferrable_keys_may_pass_through_duplicates(scene: Scene) -> None:
+    """The source shifts a deferrable primary key, and swaps unique values around the update of a large value."""
+    schema = """
+        create table shifted (id int primary key deferrable, label text);
+        alter table shifted replica identity full;
+        create table swapped (id int primary key, place int unique deferrable, body text)
+    """
+    pair = Pair(source := scene.postgres(), scene.meridian(), schema)
+    source.run("insert into shifted values (1, 'a'), (2, 'b'), (3, 'c')")
+    source.run("insert into swapped values (1, 1, %s), (2, 2, 'short')", scene.random.randbytes(5_000).hex())
+    pair.subscribe()
+    pair.agree("shifted", "swapped")
+    source.run("update shifted set id = id + 1; update swapped set place = 3 - place")
+    pair.agree("shifted", "swapped")
+
+
 @case(versions=(15, 18))
 def filters_triggers_and_local_rows_are_respected(scene: Scene) -> None:
     """Row filters and column lists of two publications; local columns and rows stay; only replica triggers fire."""

@@ -132,7 +132,11 @@ impl<'a> Applier<'a> {
     async fn open(cx: &'a Context, recovery: &Recovery) -> SqlResult<Applier<'a>> {
         let mut publisher = Publisher::connect(cx).await?;
         publisher.check_slot(cx).await?;
-        let (state, target) = (cx.state().await?, Target::open(cx).await?);
+        let (state, mut target) = (cx.state().await?, Target::open(cx).await?);
+        // Under a deferrable key, even the source's order of changes can pass through duplicates.
+        if !recovery.ordered.is_empty() {
+            target.defer_constraints();
+        }
         Ok(Applier {
             cx,
             feed: Feed::open(cx, publisher, state.position).await?,

@@ -80,6 +80,7 @@ pub struct Target {
     connection: Connection,
     hooks: Arc<Hooks>,
     joins: Joins,
+    begin_sql: &'static str,
 }
 
 impl Target {
@@ -97,7 +98,7 @@ impl Target {
             config = config.with_setting(name, value);
         }
         let connection = Connection::over(near, &config).await.map_err(|error| hooks.explain(error))?;
-        Ok(Target { connection, hooks, joins: Joins::Any })
+        Ok(Target { connection, hooks, joins: Joins::Any, begin_sql: "BEGIN" })
     }
 
     pub fn pid(&self) -> i32 {
@@ -119,9 +120,14 @@ impl Target {
         self.run(&format!("SET enable_nestloop = {}", joins == Joins::Any)).await
     }
 
+    /// Lets later transactions check deferrable constraints at their commit. Their keys then stay in memory until then.
+    pub fn defer_constraints(&mut self) {
+        self.begin_sql = "BEGIN; SET CONSTRAINTS ALL DEFERRED";
+    }
+
     /// Opens a transaction block, unless one is open.
     pub async fn begin(&mut self) -> SqlResult<()> {
-        if self.is_in_transaction() { Ok(()) } else { self.run("BEGIN").await }
+        if self.is_in_transaction() { Ok(()) } else { self.run(self.begin_sql).await }
     }
 
     /// Runs a statement in the transaction block, and returns the number of rows that it has affected.
