@@ -293,6 +293,24 @@ def deferrable_keys_may_pass_through_duplicates(scene: Scene) -> None:
     pair.agree("shifted", "swapped")
 
 
+@case()
+def a_truncation_passes_pending_checks_and_foreign_keys(scene: Scene) -> None:
+    """An earlier change of its batch awaits a deferred check, and the stream names partitions but not their referencing root."""
+    schema = """
+        create table deferred (id int primary key, n int unique deferrable initially deferred);
+        create table parent (id int primary key);
+        create table child (id int primary key references parent) partition by range (id);
+        create table child_all partition of child default
+    """
+    pair = Pair(source := scene.postgres(), scene.meridian(), schema)
+    pair.subscribe()
+    pair.agree()
+    source.run("insert into deferred values (1, 1); truncate deferred; insert into deferred values (2, 1)")
+    pair.agree("deferred")
+    source.run("insert into parent values (1); insert into child values (1); truncate parent cascade")
+    pair.agree("parent", "child")
+
+
 @case(versions=(15, 18))
 def filters_triggers_and_local_rows_are_respected(scene: Scene) -> None:
     """Row filters and column lists of two publications; local columns and rows stay; only replica triggers fire."""

@@ -287,11 +287,15 @@ impl<'a> Applier<'a> {
         self.write_fold().await?;
 
         // A table that was copied later keeps its rows, and its foreign keys would forbid truncating the others.
-        let statements = match names.len() == relations.len() {
-            true => vec![format!("TRUNCATE {} {identity} IDENTITY", names.join(", "))],
-            false => names.iter().map(|name| format!("DELETE FROM {name}")).collect(),
-        };
-        for sql in statements {
+        if names.len() == relations.len() {
+            let sql = format!("TRUNCATE {} {identity} IDENTITY", names.join(", "));
+            let truncated = self.feed.during(self.target.try_truncate(&sql)).await?;
+            if truncated.inspect_err(|_| self.batch.failed_table = Some(names.join(", ")))? {
+                return Ok(());
+            }
+        }
+        for name in &names {
+            let sql = format!("DELETE FROM {name}");
             let written = self.feed.during(self.target.write(&sql, &[])).await?;
             written.inspect_err(|_| self.batch.failed_table = Some(names.join(", ")))?;
         }

@@ -138,6 +138,19 @@ impl Target {
         Ok(outcomes.first().map_or(0, |outcome| outcome.count))
     }
 
+    /// Runs TRUNCATE in the transaction block. Returns false if a foreign key or a pending check forbids it, which would not stop a DELETE.
+    pub async fn try_truncate(&mut self, sql: &str) -> SqlResult<bool> {
+        const REFUSALS: [SqlState; 2] = [SqlState::FEATURE_NOT_SUPPORTED, SqlState::OBJECT_IN_USE];
+        self.begin().await?;
+        match self.run(&format!("SAVEPOINT emptying; {sql}; RELEASE emptying")).await {
+            Ok(()) => Ok(true),
+            Err(error) if REFUSALS.contains(&error.code()) => {
+                self.run("ROLLBACK TO emptying; RELEASE emptying").await.map(|()| false)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
     /// Runs COPY FROM STDIN, which commits by itself outside a transaction block.
     pub async fn copy(&mut self, sql: &str, data: &[u8]) -> SqlResult<()> {
         let explain = |error: client::Error| self.hooks.explain(error);
