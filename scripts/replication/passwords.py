@@ -124,6 +124,8 @@ def failing_statements(conninfo: str, url: str) -> list[str]:
         f"{conninfo} password=''{PASSWORD}",
         f"{conninfo} password='{PASSWORD}'",
         f"{conninfo} sslmode= password={PASSWORD}",
+        f"{conninfo} dbname= password={PASSWORD}",
+        f"{conninfo} dbname={url}",
         url.replace(PASSWORD, f"{PASSWORD}%zz"),
         url.replace("postgresql", "postgresq"),
         f"{url}?{PASSWORD}",

@@ -324,6 +324,13 @@ fn set(pairs: &mut Pairs, keyword: &str, value: &str) {
     }
 }
 
+/// Recognizes a password that an empty value or a wrong separator has swallowed, a whole URL, and the text of a key.
+fn has_secret(value: &str) -> bool {
+    value.contains("password=")
+        || value.contains("://") && value.contains('@')
+        || value.contains("PRIVATE KEY-----")
+}
+
 fn check_options(options: &[(String, String)]) -> Result<()> {
     for (index, (keyword, value)) in options.iter().enumerate() {
         let values =
@@ -339,6 +346,10 @@ fn check_options(options: &[(String, String)]) -> Result<()> {
             None => format!("option \"{keyword}\" is not supported"),
             Some(_) if value.is_empty() => continue,
             Some(_) if value.contains('\0') => format!("{keyword} contains a zero byte"),
+            // Every other option is stored and printed.
+            Some(_) if keyword != "password" && has_secret(value) => format!(
+                "the value of {keyword} contains a password or a private key; separate options by spaces, and write '' for an empty value"
+            ),
             Some(Values::Number) if value.parse::<u32>().is_err() => {
                 format!("{keyword} must be a whole number")
             }
