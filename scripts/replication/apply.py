@@ -311,6 +311,21 @@ def a_truncation_passes_pending_checks_and_foreign_keys(scene: Scene) -> None:
     pair.agree("parent", "child")
 
 
+@case()
+def an_update_truncates_no_value(scene: Scene) -> None:
+    """The local length limit is hidden in a nested domain, or in the domain of an array's elements."""
+    pair = Pair(source := scene.postgres(), target := scene.meridian(), "create table t (id int primary key)")
+    source.run("alter table t add one text, add many text[]; insert into t values (1)")
+    target.run("create domain short as varchar(3); create domain code as short; alter table t add one code, add many code[]")
+    pair.subscribe()
+    pair.agree("t")
+    for assignment in ("one = 'abcdef'", "one = 'abc', many = '{abcdef}'"):
+        source.run(f"update t set {assignment}")
+        pair.skip("22001")
+    source.run("update t set many = '{abc}'")
+    pair.agree("t")
+
+
 @case(versions=(15, 18))
 def filters_triggers_and_local_rows_are_respected(scene: Scene) -> None:
     """Row filters and column lists of two publications; local columns and rows stay; only replica triggers fire."""

@@ -21,10 +21,17 @@ const TABLE: &str = "
 
 const COLUMNS: &str = "
     SELECT a.attname, a.atttypid, a.atttypmod, format_type(a.atttypid, a.atttypmod),
-        format_type(CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.oid END, -1), a.attgenerated <> '', a.attidentity = 'a',
+        format_type(a.atttypid, -1), a.attgenerated <> '', a.attidentity = 'a',
         EXISTS (SELECT FROM pg_constraint k WHERE k.conrelid = $1::oid AND k.contype = 'p' AND NOT k.condeferrable AND a.attnum = ANY (k.conkey))
-    FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped
+    FROM pg_attribute a WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped
     ORDER BY a.attnum";
+
+/// The type below a domain, or the array of the type below an array's domain. Other types give no row.
+const BASE_TYPE: &str = "
+    SELECT typbasetype, format_type(typbasetype, -1) FROM pg_type WHERE oid = $1::oid AND typtype = 'd'
+    UNION ALL SELECT b.typarray, format_type(b.typarray, -1)
+    FROM pg_type t JOIN pg_type e ON e.oid = t.typelem JOIN pg_type b ON b.oid = e.typbasetype
+    WHERE t.oid = $1::oid AND t.typtype <> 'd' AND b.typarray <> 0";
 
 #[derive(Clone, Debug, Default)]
 pub struct Column {
@@ -32,7 +39,7 @@ pub struct Column {
     pub type_oid: u32,
     pub typmod: i32,
     pub declared_type: String,
-    /// The type without its length. A cast to `varchar(5)` would truncate a value, whereas the assignment rejects it.
+    /// The type without its length and its domains. A cast to `varchar(5)` would truncate a value, whereas the assignment rejects it.
     pub base_type: String,
     pub is_generated: bool,
     /// GENERATED ALWAYS AS IDENTITY, which no UPDATE may set.
@@ -71,12 +78,18 @@ impl Table {
 
         let mut columns = Vec::new();
         for row in &target.query(COLUMNS, &[&oid]).await? {
+            let mut base: (u32, String) = (field(row, 1)?, field(row, 4)?);
+            while base.0 >= FIRST_LOCAL_OID {
+                let type_oid = base.0.to_string();
+                let Some(below) = target.query(BASE_TYPE, &[&type_oid]).await?.pop() else { break };
+                base = (field(&below, 0)?, field(&below, 1)?);
+            }
             columns.push(Column {
                 name: field(row, 0)?,
                 type_oid: field(row, 1)?,
                 typmod: field(row, 2)?,
                 declared_type: field(row, 3)?,
-                base_type: field(row, 4)?,
+                base_type: base.1,
                 is_generated: row.is_true(5),
                 is_fixed: row.is_true(6),
                 is_primary: row.is_true(7),
