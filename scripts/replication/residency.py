@@ -133,6 +133,27 @@ def an_export_takes_only_what_is_published_and_may_travel(scene: Scene) -> None:
 
 
 @case()
+def a_later_export_covers_only_what_is_still_published(scene: Scene) -> None:
+    """A superuser narrows a refused publication, and then lets it export. The slot's earlier changes stay at home."""
+    world = start(scene, "placement restricted")
+    paris, ohio = world.paris, world.ohio
+    paris.run("create table people (name text primary key, iban text)")
+    narrowed = {"columns": "people (name)", "filtered": "people where (name = 'public')"}
+    replicas = [subscribe(ohio, name, "for table people") for name in narrowed]
+    paris.run("insert into people values ('private', 'QZXMarker')")
+
+    for replica, table in zip(replicas, narrowed.values(), strict=True):
+        paris.run(f"alter publication {replica.publication} set table {table}")
+        paris.run(f"alter publication {replica.publication} set (may_export)")
+        with refusal("RESTRICTED"):
+            replica.catch_up(ohio)
+    world.check_absent_from_ohio("QZXMarker")
+
+    paris.run("alter publication columns set table people")
+    equal("the rows after a full approval", names(replicas[0], ohio), ["private"])
+
+
+@case()
 def a_new_super_region_stops_streams_outside_it(scene: Scene) -> None:
     """A member streams the rows of another member. An outsider's stream ends when the border appears, even for older changes."""
     world = start(scene)

@@ -7,7 +7,7 @@
 use super::plan::{Plan, Read, ReadKind};
 use super::published::Published;
 use super::shape::Shape;
-use catalog::publication::Rule;
+use catalog::publication::{PublishedTable, Rule};
 use catalog::{DatabaseDescriptor, TableDescriptor};
 use kv::{DomicileId, Timestamp};
 use schema::CatalogStore;
@@ -25,8 +25,8 @@ pub struct Borders {
     pub catalog: Arc<CatalogSnapshot>,
     database_id: u32,
     database: Arc<DatabaseDescriptor>,
-    /// The rules of the selected publications, by table id.
-    rules: BTreeMap<u32, Vec<Rule>>,
+    /// The tables of the selected publications, by id.
+    tables: BTreeMap<u32, PublishedTable>,
 }
 
 impl Borders {
@@ -39,9 +39,16 @@ impl Borders {
         let catalog =
             Arc::new(store.at(Timestamp::MAX, &[Lack::Database(database_id)]).await?.within(database_id));
         let database = published.database_in(&catalog)?.clone();
-        let rules =
-            published.tables_in(&catalog)?.into_iter().map(|table| (table.table_id, table.rules)).collect();
-        Ok(Borders { store: store.clone(), region: region.to_owned(), catalog, database_id, database, rules })
+        let tables =
+            published.tables_in(&catalog)?.into_iter().map(|table| (table.table_id, table)).collect();
+        Ok(Borders {
+            store: store.clone(),
+            region: region.to_owned(),
+            catalog,
+            database_id,
+            database,
+            tables,
+        })
     }
 
     /// Whether these are still the present rules. A change is acknowledged only once it has reached all routers with a lease.
@@ -90,7 +97,7 @@ impl Borders {
             let text = format!("the change stream would store {}", Leak::of_table(table, &self.region, rule));
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
                 .with_detail(format!("The stream includes the table's rows of region \"{home}\"."))
-                .with_hint("Give each region a publication WITH (region = '...'), and then create a slot there. A superuser can instead set may_export on the publication."));
+                .with_hint("Give each region a publication WITH (region = '...'), and then create a slot there. A superuser can instead set may_export on the publication. That applies to earlier changes only if it still publishes all their rows and columns."));
         }
 
         if Border::of(table).separates(Some(database), home, &self.region) {
@@ -99,7 +106,8 @@ impl Borders {
         Ok(())
     }
 
-    /// Every publication that covers the rows must allow their export.
+    /// Every publication that covers the rows must allow their export. A permission that was given later applies only to the rows and
+    /// columns that are published now, because the superuser has approved no others.
     fn may_export(&self, shape: &Shape, database: &DatabaseDescriptor, domicile: DomicileId) -> bool {
         let verdict = |rules: &[Rule]| {
             rules
@@ -108,8 +116,11 @@ impl Borders {
                 .map(|rule| rule.may_export)
                 .min()
         };
-        let present = self.rules.get(&shape.table_id()).and_then(|rules| verdict(rules));
-        present.or_else(|| verdict(shape.rules())).unwrap_or(false)
+        let then = &shape.definition.published;
+        let present = self.tables.get(&then.table_id).and_then(|now| {
+            verdict(&now.rules).filter(|is_allowed| !is_allowed || includes(now, then, database, domicile))
+        });
+        present.or_else(|| verdict(&then.rules)).unwrap_or(false)
     }
 
     /// Even an exporting publication gets only the columns that a query from this region would get.
@@ -145,4 +156,22 @@ impl Borders {
                 .with_hint("Publish the table with a column list that the policy allows, and then create a new slot.")
         })
     }
+}
+
+/// Whether `now` publishes all columns and changes of a domicile that `then` has published.
+fn includes(
+    now: &PublishedTable,
+    then: &PublishedTable,
+    database: &DatabaseDescriptor,
+    domicile: DomicileId,
+) -> bool {
+    let is_included = |old: &Rule| {
+        now.rules.iter().any(|rule| {
+            rule.takes_domicile(database, domicile)
+                && (old.operations & !rule.operations) == 0
+                && (rule.filter.is_none() || now.root_id == then.root_id && rule.filter == old.filter)
+        })
+    };
+    then.columns.iter().all(|old| now.columns.iter().any(|column| column.id == old.id))
+        && then.rules.iter().all(|old| !old.takes_domicile(database, domicile) || is_included(old))
 }
