@@ -144,6 +144,19 @@ def a_cold_router_publishes_the_truncation_of_a_partition(scene: Scene) -> None:
 
 
 @case()
+def a_renamed_publication_keeps_its_changes(scene: Scene) -> None:
+    """A slot that lags sends the changes from the time when its publication had another name."""
+    database, replica = scene.meridian(), Replica("p")
+    database.run(f"{TABLE}; create publication earlier for table t")
+    database.run("select pg_create_logical_replication_slot('p', 'pgoutput')")
+    for number, (old, new) in enumerate([("earlier", "p"), ("p", "other"), ("other", "p")]):
+        database.run(f"insert into t values ({number})")
+        database.run(f"alter publication {old} rename to {new}")
+    replica.catch_up(database)
+    equal("the changes", changes(replica), {"I": 3})
+
+
+@case()
 def open_transactions_do_not_hold_the_stream(scene: Scene) -> None:
     """The stream passes the intents of an open and of a prepared transaction, and sends them when they commit."""
     database, replica = scene.meridian(), Replica("p")

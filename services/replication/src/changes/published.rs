@@ -11,8 +11,9 @@ use tables::{SqlError, SqlResult, SqlState};
 
 #[derive(Clone, Debug)]
 pub enum Selection {
-    /// A publication covers the commits from its creation on.
-    Publications(Vec<String>),
+    /// A publication covers the commits from its creation on. Each name has the OID of the publication that bore it when the stream
+    /// began, which finds that publication in versions where it has another name.
+    Publications(Vec<(String, Option<u32>)>),
     /// All permanent tables, including their generated columns.
     AllTables,
 }
@@ -87,8 +88,11 @@ impl Published {
     pub fn tables_in(&self, catalog: &CatalogSnapshot) -> SqlResult<Vec<PublishedTable>> {
         let (database, tables) = (self.database_in(catalog)?, catalog.permanent_tables(self.database_id));
         if let Selection::Publications(names) = &self.selection {
-            let publications: Vec<&Publication> =
-                names.iter().filter_map(|name| database.publication(name)).collect();
+            let renamed = |oid: Option<u32>| database.publications.iter().find(|own| Some(own.oid) == oid);
+            let publications: Vec<&Publication> = names
+                .iter()
+                .filter_map(|(name, oid)| database.publication(name).or_else(|| renamed(*oid)))
+                .collect();
             return Ok(published_tables(&publications, &tables)?);
         }
 
@@ -105,8 +109,11 @@ impl Published {
     pub fn require_publications(&self, present: &CatalogSnapshot) -> SqlResult<()> {
         let Selection::Publications(names) = &self.selection else { return Ok(()) };
         let versions = [self.database_in(&self.catalog)?, self.database_in(present)?];
-        match names.iter().find(|name| versions.iter().all(|database| database.publication(name).is_none())) {
-            Some(name) => Err(SqlError::new(
+        match names
+            .iter()
+            .find(|(name, _)| versions.iter().all(|database| database.publication(name).is_none()))
+        {
+            Some((name, _)) => Err(SqlError::new(
                 SqlState::UNDEFINED_OBJECT,
                 format!("publication \"{name}\" does not exist"),
             )),

@@ -108,7 +108,8 @@ impl Store {
         ];
         first.extend(self.tables.range(..=after).map(|(_, table)| of_table(table)));
 
-        let first = Published::new(DATABASE, Selection::Publications(vec!["p".into()]), first).unwrap();
+        let first =
+            Published::new(DATABASE, Selection::Publications(vec![("p".into(), None)]), first).unwrap();
         let commits = self
             .tables
             .range(after + 1..=last)

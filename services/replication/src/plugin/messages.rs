@@ -34,6 +34,7 @@ pub struct Output {
 pub struct Decoder {
     database_id: u32,
     options: Options,
+    selection: Selection,
     tables: Tables,
 }
 
@@ -48,8 +49,19 @@ impl Decoder {
         plugin: &str,
         options: &[(String, Option<String>)],
     ) -> SqlResult<Decoder> {
-        let (database_id, options) = (session.catalog().database_id, Options::parse(plugin, options)?);
-        Ok(Decoder { database_id, options, tables: Tables::new(session, eval) })
+        let (catalog, options) = (session.catalog(), Options::parse(plugin, options)?);
+        let database_id = catalog.database_id;
+
+        let existing = catalog.snapshot.publications(database_id);
+        let with_oid =
+            |name: &String| (name.clone(), existing.iter().find(|own| own.name == *name).map(|own| own.oid));
+        let selection = match &options {
+            Options::Pgoutput { publications, .. } => {
+                Selection::Publications(publications.iter().map(with_oid).collect())
+            }
+            Options::TestDecoding(_) => Selection::AllTables,
+        };
+        Ok(Decoder { database_id, options, selection, tables: Tables::new(session, eval) })
     }
 
     /// Empty for `test_decoding`, which reads all tables.
@@ -66,10 +78,7 @@ impl Decoder {
 
     /// Begins with the first transaction that commits at or above `from`. Without `until` the stream has no end.
     pub fn start(self, source: Source, from: Lsn, until: Option<Tick>) -> Messages {
-        let selection = match &self.options {
-            Options::Pgoutput { publications, .. } => Selection::Publications(publications.clone()),
-            Options::TestDecoding(_) => Selection::AllTables,
-        };
+        let selection = self.selection.clone();
         let request = Request { database_id: self.database_id, selection, after: Tick::before(from), until };
         let changes = ChangeStream::open(source, request);
         Messages { decoder: self, changes, xid: 0, pending: VecDeque::new(), buffer: BytesMut::new() }
