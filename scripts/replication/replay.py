@@ -17,6 +17,9 @@ from .replica import Replica, present_position, stream
 
 TABLE = "create table t (id int primary key, code int unique, n int, body text)"
 ROWS = "insert into t select g, g, 0, 'row' from generate_series(1, 20) g"
+PARTITIONED = """create table t (id int primary key, n int) partition by range (id);
+    create table low partition of t for values from (0) to (100)"""
+VIA_ROOT = "for table t with (publish_via_partition_root)"
 ACCOUNTS = 200
 
 
@@ -113,6 +116,24 @@ def partitions_filters_and_column_lists(scene: Scene) -> None:
         query="select id, n from {} where id % 2 = 0",
     )
     equal("the changes", changes(replica), {"I": 10, "U": 14, "D": 1, "T": 1})
+
+
+@case()
+def attaching_a_partition_neither_hides_nor_causes_a_truncation(scene: Scene) -> None:
+    """Only the partitions that the root had before a commit decide whether that commit has truncated it."""
+    replica = replay(
+        scene,
+        f"{PARTITIONED}; create table high (like t including all); create table next (like t including all)",
+        "insert into t values (1), (2)",
+        "begin; truncate t; alter table t attach partition high for values from (100) to (200); commit",
+        "insert into t values (3)",
+        "delete from t",
+        "create publication other for table next",
+        """begin; drop table low, high; truncate next; insert into next values (4);
+           alter table t attach partition next default; commit""",
+        publication=VIA_ROOT,
+    )
+    equal("the changes", changes(replica), {"I": 4, "D": 1, "T": 1})
 
 
 @case()

@@ -170,11 +170,19 @@ fn changes_published_region(old: &Shape, new: &Shape) -> bool {
         && (old.domiciles != new.domiciles || region_column(old) != region_column(new))
 }
 
-/// As in PostgreSQL, a truncation of only some partitions is not published under the name of their root.
+/// Whether the table was no part of the relation under whose name it is published now.
+fn is_newly_attached(before: &Published, shape: &Shape) -> bool {
+    before.catalog.lineage(shape.table_id()).iter().all(|(id, _)| *id != shape.relation.id)
+}
+
+/// As in PostgreSQL, a truncation of only some partitions is not published under the name of their root. A partition that the same
+/// commit attaches does not count, since consumers have none of its rows.
 fn truncated_relations(before: &Published, after: &Published) -> Vec<Arc<Relation>> {
     let (mut truncated, mut kept_ids) = (BTreeMap::new(), BTreeSet::new());
     for (id, shape) in &after.shapes {
-        let Some(old) = before.catalog.table(*id) else { continue };
+        let Some(old) = before.catalog.table(*id).filter(|_| !is_newly_attached(before, shape)) else {
+            continue;
+        };
         let has_rows_here =
             before.shapes.get(id).into_iter().chain([shape]).any(|own| !own.domiciles.is_empty());
         if old.descriptor.truncations == shape.descriptor().truncations {
