@@ -119,6 +119,21 @@ def partitions_filters_and_column_lists(scene: Scene) -> None:
 
 
 @case()
+def rows_that_leave_a_table_before_it_is_attached_are_not_published(scene: Scene) -> None:
+    """Their deletion under the name of the root would hit the rows of another partition that have the same keys."""
+    replica = replay(
+        scene,
+        f"{PARTITIONED}; create table high (n int, id int primary key); insert into high (id) values (1), (2)",
+        "insert into t values (1), (2)",
+        """begin; delete from high where id = 1; update high set id = 102;
+           alter table t attach partition high for values from (100) to (200); insert into t values (103); commit""",
+        "delete from t where id = 103",
+        publication=VIA_ROOT,
+    )
+    equal("the changes", changes(replica), {"I": 4, "D": 1})
+
+
+@case()
 def attaching_a_partition_neither_hides_nor_causes_a_truncation(scene: Scene) -> None:
     """Only the partitions that the root had before a commit decide whether that commit has truncated it."""
     replica = replay(

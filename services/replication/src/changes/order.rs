@@ -87,7 +87,12 @@ impl Orderer {
     pub fn add(&mut self, index: usize, Version { key, at, value, previous }: Version) -> SqlResult<()> {
         let read = &self.plan.reads[index];
         let (old, new) = if read.kind == ReadKind::RowsBefore { (value, None) } else { (previous, value) };
-        let [old, new] = [old, new].map(|value| value.map(|value| Row { key: key.clone(), value }));
+        let [mut old, new] = [old, new].map(|value| value.map(|value| Row { key: key.clone(), value }));
+        if let (Some(row), Some(bound)) = (&old, &read.bound)
+            && !read.shape.is_within(row, bound)?
+        {
+            old = None;
+        }
         let record = Record { at, phase: 0, read: index as u32, old, new };
 
         let row = match (&record.old, &record.new) {

@@ -11,6 +11,7 @@
 //! | has rewritten it by attached jobs       | the versions in each index that the transaction has used, in order        |
 //! | has converted the rows itself           | the difference between the rows before and after                          |
 //! | moves it relative to a published region | the same                                                                  |
+//! | attaches it to a published root         | its versions, without the old rows that are outside its bound             |
 
 use super::event::Relation;
 use super::published::{CatalogCommit, Published};
@@ -18,6 +19,7 @@ use super::shape::Shape;
 use catalog::trigger::Operation;
 use catalog::{Descriptor, DescriptorKind, TableDescriptor};
 use kv::Timestamp;
+use planner::Scalar;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::SqlResult;
@@ -43,6 +45,9 @@ pub struct Read {
     pub kind: ReadKind,
     pub from: Timestamp,
     pub to: Timestamp,
+    /// The bound of a partition that the commit at `to` has attached. An old row outside it was never a row of the root, and consumers
+    /// would take it for the row of another partition that has the same key.
+    pub bound: Option<Scalar>,
 }
 
 pub struct Plan {
@@ -69,7 +74,13 @@ impl Plan {
                 plan.follow(shape, planned_up_to.remove(&shape.table_id()).unwrap_or(from), at.prev());
             }
             for shape in shapes_not_in(&after, &before) {
-                planned_up_to.insert(shape.table_id(), plan.begin_shape(&before, shape, at)?);
+                let mut begun = plan.begin_shape(&before, shape, at)?;
+                if begun < at && is_newly_attached(&before, shape) {
+                    let (kind, bound) = (ReadKind::Versions { step: LAST_STEP }, shape.partition_bound()?);
+                    plan.reads.push(Read { shape: shape.clone(), kind, from: begun, to: at, bound });
+                    begun = at;
+                }
+                planned_up_to.insert(shape.table_id(), begun);
             }
 
             let truncated = truncated_relations(&before, &after);
@@ -93,6 +104,7 @@ impl Plan {
                 kind: ReadKind::Versions { step: LAST_STEP },
                 from,
                 to,
+                bound: None,
             });
         }
     }
@@ -100,7 +112,7 @@ impl Plan {
     /// Plans the commit that gives a table the shape `new`. Returns the time above which the versions of that shape are its changes.
     fn begin_shape(&mut self, before: &Published, new: &Arc<Shape>, at: Timestamp) -> SqlResult<Timestamp> {
         let mut read = |shape: &Arc<Shape>, kind| {
-            self.reads.push(Read { shape: shape.clone(), kind, from: at.prev(), to: at })
+            self.reads.push(Read { shape: shape.clone(), kind, from: at.prev(), to: at, bound: None })
         };
         let (id, table) = (new.table_id(), new.descriptor());
         let Some(stored) =

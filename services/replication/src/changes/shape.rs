@@ -1,6 +1,7 @@
 //! One version of a published table. It turns stored rows into the changes that consumers get.
 
 use super::event::{Change, Column, Relation};
+use catalog::partitioning::is_bound_check;
 use catalog::publication::{PublishedTable, Rule};
 use catalog::row::IndexCodec;
 use catalog::storage::ReplicaIdentity;
@@ -10,10 +11,11 @@ use datum::{Datum, EvalContext, text_format};
 use kv::reply::Row;
 use kv::request::ColumnIds;
 use kv::{DomicileId, Span, key};
-use planner::TableRef;
+use planner::{Scalar, TableRef};
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 use tables::compiled::rewrite::draft::is_same;
+use tables::compiled::stored::bound_insert;
 use tables::compiled::table::IndexEntry;
 use tables::publications::RowFilter;
 use tables::snapshot::CatalogSnapshot;
@@ -199,6 +201,27 @@ impl Shape {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the condition that all rows of this partition meet; `None` if it takes any row.
+    pub fn partition_bound(&self) -> SqlResult<Option<Scalar>> {
+        let (insert, positions) = bound_insert(&self.definition.table)?;
+        let Some(mut check) = insert.checks.into_iter().find(|check| is_bound_check(&check.name)) else {
+            return Ok(None);
+        };
+        check.condition.transform(&mut |part| {
+            if let Scalar::Column { index, .. } = part {
+                *index = positions[*index];
+            }
+        });
+        Ok(Some(check.condition))
+    }
+
+    /// Whether a row meets `partition_bound`. A row for which the partition key fails does not.
+    pub fn is_within(&self, stored: &Row, bound: &Scalar) -> SqlResult<bool> {
+        let context = EvalContext { enums: self.relation.types.clone(), ..EvalContext::default() };
+        let verdict = planner::eval(bound, &self.decode(stored)?, &[], &[], &context);
+        Ok(verdict.is_ok_and(|value| value.as_bool() == Some(true)))
     }
 
     /// Describes the step between two published rows; `None` if consumers would see no difference.
