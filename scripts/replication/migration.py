@@ -312,3 +312,27 @@ def a_failed_cutover_leaves_the_source_open(scene: Scene) -> None:
     Move(scene, source, scene.meridian()).fails("start", says="Check --from and --to")
     move.run("cleanup", says="target stays closed")
     check_nothing_is_left(move, original)
+
+
+@case(versions=(15, 18))
+def generated_columns_identify_no_rows(scene: Scene) -> None:
+    """The stream omits them, so PostgreSQL 15 would send a partial key, and 18 would refuse the application's updates."""
+    columns = "tenant int, n int not null, twice int generated always as (2 * n) stored"
+    keyed = f"create table {{}} ({columns}, primary key (tenant, twice))"
+    move = move_of(scene, f"{keyed.format('keyed')}; create table keyless ({columns})")
+    source, target = move.source, move.target
+    source.run("insert into keyed values (1, 1), (1, 2); insert into keyless values (1, 1), (1, 2)")
+    unfit = "public.keyed, public.keyless" if scene.version >= 18 else "public.keyed"
+    for command in ("assess", "start"):
+        move.fails(command, "--replica-identity-full", says=f"generated column.*found:  {unfit}\n")
+
+    source.run("create unique index plain on keyed (n); alter table keyed replica identity using index plain")
+    if scene.version >= 18:
+        source.run("alter table keyless add primary key (n)")
+    move.run("start", "--replica-identity-full")
+    source.run("delete from keyed where n = 1; delete from keyless where n = 1")
+    move.run("verify", says="All 2 tables are equal, with 2 rows")
+
+    for database in (source, target):
+        database.run(f"begin read write; {keyed.format('late')}; commit")
+    move.fails("cutover", says="generated column.*public.late")

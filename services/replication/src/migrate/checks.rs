@@ -1,7 +1,7 @@
 //! Finds obstacles in the source's settings and catalog. It only reads.
 
 use super::error::{Error, Result, list};
-use super::inventory::{self, Inventory, RELATIONS};
+use super::inventory::{self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, RELATIONS};
 use super::server::{Migration, Output, Server};
 use crate::client::Connection;
 
@@ -213,6 +213,18 @@ async fn check_tables(source: &mut Server, options: &TableOptions, findings: &mu
     let remedy = "Run ALTER TABLE ... SET LOGGED, or leave the rows behind with --skip-table.";
     let unlogged = inventory.select(|table| table.is_unlogged);
     findings.add(Severity::Blocker, "unlogged tables cannot be replicated", unlogged, remedy);
+
+    let generated = inventory::names(source, GENERATED_IDENTITY).await?;
+    findings.add(
+        Severity::Blocker,
+        GENERATED_IDENTITY_PROBLEM,
+        generated
+            .iter()
+            .filter(|name| inventory.tables.contains_key(*name))
+            .map(ToString::to_string)
+            .collect(),
+        "Choose a key of ordinary columns, as the primary key or with REPLICA IDENTITY USING INDEX.",
+    );
 
     if !options.replica_identity_full {
         findings.add(

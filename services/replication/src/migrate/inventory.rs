@@ -11,6 +11,16 @@ pub(super) const RELATIONS: &str = "pg_class c JOIN pg_namespace n ON n.oid = c.
     WHERE n.nspname !~ '^(pg_.*|information_schema|meridian_catalog|meridian_migrate)$'
     AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')";
 
+/// A condition on `pg_class c`: the replica identity has a generated column, which the stream omits. PostgreSQL 18 then refuses updates
+/// of the published table, also under REPLICA IDENTITY FULL. Older releases send a partial key, which matches other rows too.
+pub(super) const GENERATED_IDENTITY: &str = "c.relkind = 'r' AND c.oid IN (
+    SELECT attrelid FROM pg_attribute JOIN pg_class t ON t.oid = attrelid LEFT JOIN pg_index ON indrelid = attrelid
+        AND (indisreplident OR t.relreplident = 'd' AND indisprimary AND indimmediate)
+    WHERE attgenerated <> '' AND NOT attisdropped
+        AND coalesce(attnum = ANY (indkey), current_setting('server_version_num')::int >= 180000))";
+pub(super) const GENERATED_IDENTITY_PROBLEM: &str =
+    "the replica identity of these tables would include a generated column, which is not replicated";
+
 /// The name of a relation. It displays without quotes, as `--skip-table` takes it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Name {

@@ -2,7 +2,7 @@
 
 use super::error::{Error, Result, refuse_any};
 use super::fence;
-use super::inventory::{self, Inventory, Name};
+use super::inventory::{self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, Name};
 use super::server::{Poll, RELEASE_WAIT_MAX, Server, Side};
 use crate::client::{Config, literal};
 use std::collections::BTreeSet;
@@ -84,6 +84,12 @@ impl<'a> Stream<'a> {
             tables.iter().filter(|name| lacks_identity(name)).map(|name| name.to_string()).collect();
         let problem = format!("the {} would refuse UPDATE and DELETE of these tables", self.publisher.name());
         refuse_any(&unfit, &problem, "Give each a primary key or REPLICA IDENTITY FULL on both servers")?;
+        let generated = tables_with(tables, self.publisher, GENERATED_IDENTITY).await?;
+        refuse_any(
+            &generated,
+            GENERATED_IDENTITY_PROBLEM,
+            "Give each a key of ordinary columns on both servers",
+        )?;
 
         let list: Vec<String> = tables.iter().map(|name| format!("ONLY {}", name.sql())).collect();
         self.publisher.say(&format!("publishing {} tables", tables.len()));
@@ -206,6 +212,12 @@ impl<'a> Stream<'a> {
         }
         Ok(poll.elapsed())
     }
+}
+
+/// Names those of the tables that meet a condition at this server.
+async fn tables_with(tables: &[&Name], server: &mut Server, condition: &str) -> Result<Vec<String>> {
+    let meeting = inventory::names(server, condition).await?;
+    Ok(meeting.iter().filter(|name| tables.contains(name)).map(ToString::to_string).collect())
 }
 
 /// The tables of the inventory that do not meet a condition at this server.
