@@ -336,3 +336,12 @@ def generated_columns_identify_no_rows(scene: Scene) -> None:
     for database in (source, target):
         database.run(f"begin read write; {keyed.format('late')}; commit")
     move.fails("cutover", says="generated column.*public.late")
+
+
+@case()
+def a_generated_column_must_stay_generated(scene: Scene) -> None:
+    """The stream has no values for it, so an ordinary column in an edited dump would stay NULL."""
+    move = move_of(scene, "create table t (id int primary key, twice int generated always as (2 * id) stored)")
+    file = scene.work / "schema.sql"
+    file.write_text(re.sub(" GENERATED ALWAYS .* STORED", "", scene.run("pg_dump", "--schema-only", move.source.url)))
+    move.fails("start", "--schema", str(file), says="lacks: column public.t.twice integer generated")

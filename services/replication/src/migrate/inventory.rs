@@ -58,7 +58,7 @@ pub(super) struct Table {
     oid: u32,
     pub is_unlogged: bool,
     pub has_replica_identity: bool,
-    /// The type of each column, by its name.
+    /// The type of each column, by its name. It says if the column is generated, since the stream has no values for such a one.
     pub columns: BTreeMap<String, String>,
     pub primary_key: Vec<String>,
 }
@@ -73,7 +73,8 @@ pub(super) struct Inventory {
 impl Inventory {
     pub async fn read(server: &mut Server, skipped: &[String]) -> Result<Inventory> {
         let sql = format!(
-            "SELECT t.*, a.attname, format_type(a.atttypid, a.atttypmod), a.attnum = ANY (k.conkey)
+            "SELECT t.*, a.attname, format_type(a.atttypid, a.atttypmod) || CASE a.attgenerated WHEN '' THEN '' ELSE ' generated' END,
+                a.attnum = ANY (k.conkey)
             FROM (SELECT n.nspname, c.relname, c.oid, c.relpersistence = 'u' AS is_unlogged, CASE c.relreplident
                     WHEN 'd' THEN c.oid IN (SELECT indrelid FROM pg_index WHERE indisprimary AND indimmediate)
                     WHEN 'i' THEN c.oid IN (SELECT indrelid FROM pg_index WHERE indisreplident)
