@@ -345,3 +345,24 @@ def a_generated_column_must_stay_generated(scene: Scene) -> None:
     file = scene.work / "schema.sql"
     file.write_text(re.sub(" GENERATED ALWAYS .* STORED", "", scene.run("pg_dump", "--schema-only", move.source.url)))
     move.fails("start", "--schema", str(file), says="lacks: column public.t.twice integer generated")
+
+
+@case()
+def dropped_partitions_do_not_return(scene: Scene) -> None:
+    """Dropping or detaching one removes rows without a change in the stream, in both directions."""
+    partitions = "; ".join(f"create table p{n} partition of events for values in ({n})" for n in range(5))
+    move = move_of(scene, f"create table events (id int primary key) partition by list (id); {partitions}")
+    move.source.run("insert into events select generate_series(0, 4)")
+    move.run("start")
+    for old, new, n, flag in ((move.source, move.target, 0, "--way-back"), (move.target, move.source, 2, "--back")):
+        for change, says in (
+            (f"drop table p{n}", f"they have rows: public.p{n}"),
+            (f"alter table events detach partition p{n + 1}", f"attached differently.*public.p{n + 1}"),
+        ):
+            old.run(change)
+            if old is move.source:
+                move.fails("verify", says=says)
+            move.fails("cutover", flag, says=says)
+            new.run(f"begin read write; {change}; commit")
+        move.run("cutover", flag)
+        same_rows(old, new, "events", seconds=0)

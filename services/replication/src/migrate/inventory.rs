@@ -58,6 +58,8 @@ pub(super) struct Table {
     oid: u32,
     pub is_unlogged: bool,
     pub has_replica_identity: bool,
+    /// The topmost partitioned table that contains this one.
+    root: Option<String>,
     /// The type of each column, by its name. It says if the column is generated, since the stream has no values for such a one.
     pub columns: BTreeMap<String, String>,
     pub primary_key: Vec<String>,
@@ -68,6 +70,7 @@ pub(super) struct Table {
 pub(super) struct Inventory {
     pub tables: BTreeMap<Name, Table>,
     pub sequences: Vec<Name>,
+    skipped: Vec<String>,
 }
 
 impl Inventory {
@@ -78,7 +81,8 @@ impl Inventory {
             FROM (SELECT n.nspname, c.relname, c.oid, c.relpersistence = 'u' AS is_unlogged, CASE c.relreplident
                     WHEN 'd' THEN c.oid IN (SELECT indrelid FROM pg_index WHERE indisprimary AND indimmediate)
                     WHEN 'i' THEN c.oid IN (SELECT indrelid FROM pg_index WHERE indisreplident)
-                    ELSE c.relreplident = 'f' END AS has_identity
+                    ELSE c.relreplident = 'f' END AS has_identity,
+                    CASE WHEN c.relispartition THEN pg_partition_root(c.oid)::text END AS root
                 FROM {RELATIONS} AND c.relkind = 'r') t
             LEFT JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped
             LEFT JOIN pg_constraint k ON k.conrelid = t.oid AND k.contype = 'p' ORDER BY a.attnum"
@@ -89,16 +93,18 @@ impl Inventory {
             table.oid = row.parse(2)?;
             table.is_unlogged = row.is_true(3);
             table.has_replica_identity = row.is_true(4);
-            if let Some(column) = row.get(5) {
-                table.columns.insert(column.to_owned(), row.text(6)?.to_owned());
-                table.primary_key.extend(row.is_true(7).then(|| column.to_owned()));
+            // Which names need quotes depends on the server's version.
+            table.root = row.get(5).map(|name| name.replace('"', ""));
+            if let Some(column) = row.get(6) {
+                table.columns.insert(column.to_owned(), row.text(7)?.to_owned());
+                table.primary_key.extend(row.is_true(8).then(|| column.to_owned()));
             }
         }
 
         let mut sequences = names(server, "c.relkind = 'S'").await?;
         tables.retain(|name, _| !skipped.contains(&name.to_string()));
         sequences.retain(|name| !skipped.contains(&name.to_string()));
-        Ok(Inventory { tables, sequences })
+        Ok(Inventory { tables, sequences, skipped: skipped.to_vec() })
     }
 
     /// Names the tables that meet a condition.
@@ -107,9 +113,11 @@ impl Inventory {
     }
 
     /// Fails unless the other server has all these relations and columns. Types count, because a narrower one would round values silently.
+    ///
+    /// Dropping a table or detaching a partition removes rows without any change in the stream, so the other server must have done it too.
     pub async fn require_at(&self, server: &mut Server) -> Result<()> {
-        let other = Inventory::read(server, &[]).await?;
-        let mut missing = Vec::new();
+        let other = Inventory::read(server, &self.skipped).await?;
+        let (mut missing, mut moved) = (Vec::new(), Vec::new());
         for (name, table) in &self.tables {
             let Some(copy) = other.tables.get(name) else {
                 missing.push(format!("table {name}"));
@@ -118,14 +126,33 @@ impl Inventory {
             let columns =
                 table.columns.iter().filter(|(column, kind)| copy.columns.get(*column) != Some(*kind));
             missing.extend(columns.map(|(column, kind)| format!("column {name}.{column} {kind}")));
+            moved.extend((table.root != copy.root).then(|| name.to_string()));
         }
         let sequences = self.sequences.iter().filter(|name| !other.sequences.contains(name));
         missing.extend(sequences.map(|name| format!("sequence {name}")));
 
         let remedy =
             "Schema changes are not replicated. Make the same change there, with the same values in old rows";
-        refuse_any(&missing, &format!("the {} lacks", server.name()), remedy)
+        refuse_any(&missing, &format!("the {} lacks", server.name()), remedy)?;
+
+        let remedy = "Schema changes are not replicated. Make the same change on both servers";
+        refuse_any(&moved, "these partitions are attached differently on the two servers", remedy)?;
+        let surplus: Vec<&Name> =
+            other.tables.keys().filter(|name| !self.tables.contains_key(*name)).collect();
+        let problem = format!("only the {} has these tables, and they have rows", server.name());
+        refuse_any(&with_rows(server, &surplus).await?, &problem, remedy)
     }
+}
+
+/// Names those of the tables that are not empty.
+pub(super) async fn with_rows(server: &mut Server, tables: &[&Name]) -> Result<Vec<String>> {
+    let mut filled = Vec::new();
+    for name in tables {
+        if server.is_true(&format!("SELECT true FROM ONLY {} LIMIT 1", name.sql())).await? {
+            filled.push(name.to_string());
+        }
+    }
+    Ok(filled)
 }
 
 /// Warns of objects that only the original has, such as an index that was created after `start`. It compares names, not definitions.

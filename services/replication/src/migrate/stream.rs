@@ -100,12 +100,7 @@ impl<'a> Stream<'a> {
     }
 
     async fn require_empty(&mut self, tables: &[&Name]) -> Result<()> {
-        let mut filled = Vec::new();
-        for name in tables {
-            if self.subscriber.is_true(&format!("SELECT true FROM ONLY {} LIMIT 1", name.sql())).await? {
-                filled.push(name.to_string());
-            }
-        }
+        let filled = inventory::with_rows(self.subscriber, tables).await?;
         let problem = format!("these tables must be copied, but have rows at the {}", self.subscriber.name());
         refuse_any(
             &filled,
