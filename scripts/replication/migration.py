@@ -366,3 +366,22 @@ def dropped_partitions_do_not_return(scene: Scene) -> None:
             new.run(f"begin read write; {change}; commit")
         move.run("cutover", flag)
         same_rows(old, new, "events", seconds=0)
+
+
+@case()
+def no_trigger_fires_twice_on_the_way_back(scene: Scene) -> None:
+    """The source keeps an ALWAYS trigger that the edited dump has made an ordinary one."""
+    schema = """create table t (id int primary key); create table log (id int);
+        create function note() returns trigger language plpgsql as $$ begin insert into public.log values (1); return new; end $$;
+        create trigger note after insert on t for each row execute function note()"""
+    move, file = move_of(scene, schema), scene.work / "schema.sql"
+    file.write_text(scene.run("pg_dump", "--schema-only", move.source.url))
+    move.source.run("alter table t enable always trigger note")
+    move.run("start", "--schema", str(file), "--replica-identity-full")
+    move.fails("cutover", "--way-back", says="triggers at the source would fire.*public.t")
+
+    move.source.run("alter table t enable trigger note")
+    move.run("cutover", "--way-back")
+    move.target.run("insert into t values (1)")
+    move.run("cutover", "--back")
+    equal("the log", move.source.run("table log"), [(1,)])

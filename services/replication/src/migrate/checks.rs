@@ -1,7 +1,9 @@
 //! Finds obstacles in the source's settings and catalog. It only reads.
 
 use super::error::{Error, Result, list};
-use super::inventory::{self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, RELATIONS};
+use super::inventory::{
+    self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, RELATIONS, REPLICA_TRIGGERS,
+};
 use super::server::{Migration, Output, Server};
 use crate::client::Connection;
 
@@ -131,8 +133,8 @@ const WARNINGS: &[Check] = &[
     },
     Check {
         problem: "ALWAYS and REPLICA triggers also fire for the rows that arrive at the target",
-        subjects: Subjects::Relations("c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))"),
-        remedy: "Remove their ENABLE statements from a dump for --schema, and run those after the cut-over.",
+        subjects: Subjects::Relations(REPLICA_TRIGGERS),
+        remedy: "Remove their ENABLE statements from a dump for --schema, and run those after the cut-over. --way-back needs the source without them too.",
     },
     Check {
         problem: "on the way back, PostgreSQL cannot update or delete rows without a key whose types have no equality",

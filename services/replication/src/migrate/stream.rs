@@ -2,7 +2,9 @@
 
 use super::error::{Error, Result, refuse_any};
 use super::fence;
-use super::inventory::{self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, Name};
+use super::inventory::{
+    self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, Name, REPLICA_TRIGGERS,
+};
 use super::server::{Poll, RELEASE_WAIT_MAX, Server, Side};
 use crate::client::{Config, literal};
 use std::collections::BTreeSet;
@@ -46,6 +48,17 @@ impl<'a> Stream<'a> {
 
     /// Creates a stream between tables that will be equal. It begins with `create_slot` and `enable`.
     pub async fn prepare(&mut self, tables: &[&Name], address: &Config) -> Result<()> {
+        // The stream already has what the publisher's triggers wrote, and nothing compares the tables while the way back runs.
+        let firing = tables_with(tables, self.subscriber, REPLICA_TRIGGERS).await?;
+        let name = self.subscriber.name();
+        let problem =
+            format!("ALWAYS or REPLICA triggers at the {name} would fire for the replicated rows of");
+        refuse_any(
+            &firing,
+            &problem,
+            "Disable them there, or make them ordinary with ALTER TABLE ... ENABLE TRIGGER",
+        )?;
+
         self.replace(tables, address, ", copy_data = false, create_slot = false, enabled = false").await
     }
 
