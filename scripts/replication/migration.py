@@ -385,3 +385,13 @@ def no_trigger_fires_twice_on_the_way_back(scene: Scene) -> None:
     move.target.run("insert into t values (1)")
     move.run("cutover", "--back")
     equal("the log", move.source.run("table log"), [(1,)])
+
+
+@case()
+def assess_names_the_rows_of_extensions(scene: Scene) -> None:
+    """A trigger stands in for Citus, which puts one with this function on each distributed table."""
+    schema = """create table member (id int primary key); alter extension plpgsql add table member;
+        create table sharded (id int primary key);
+        create function citus_truncate_trigger() returns trigger language plpgsql as $$ begin return null; end $$;
+        create trigger truncate_trigger after truncate on sharded execute function citus_truncate_trigger()"""
+    move_of(scene, schema).fails("assess", says="extension are not moved\n  found:  public.member\n.*Citus.*public.sharded")

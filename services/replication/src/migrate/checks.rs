@@ -105,6 +105,13 @@ const BLOCKERS: &[Check] = &[
         subjects: Subjects::Relations("c.relkind IN ('r', 'p') AND (NOT pg_has_role(c.relowner, 'USAGE') OR row_security_active(c.oid))"),
         remedy: "Connect as a superuser, or give this role the owners' roles and BYPASSRLS.",
     },
+    Check {
+        problem: "Citus stores the rows of these tables in shards, whose changes would not be replicated",
+        subjects: Subjects::Relations(
+            "c.oid IN (SELECT tgrelid FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid WHERE proname = 'citus_truncate_trigger')",
+        ),
+        remedy: "Run undistribute_table for each, or stop the application and move a dump.",
+    },
 ];
 
 const WARNINGS: &[Check] = &[
@@ -117,6 +124,14 @@ const WARNINGS: &[Check] = &[
         problem: "large objects are not moved",
         subjects: Subjects::Query("SELECT count(*) FROM pg_largeobject_metadata HAVING count(*) > 0"),
         remedy: "Store their contents in bytea columns.",
+    },
+    Check {
+        problem: "tables that belong to an extension are not moved",
+        subjects: Subjects::Query(
+            "SELECT c.oid::regclass::text FROM pg_class c JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = c.oid
+            WHERE deptype = 'e' AND relkind IN ('r', 'p') ORDER BY 1",
+        ),
+        remedy: "If the application needs their rows, run ALTER EXTENSION ... DROP TABLE, which makes them ordinary tables.",
     },
     Check {
         problem: "materialized views are refreshed instead of copied",
