@@ -65,7 +65,7 @@ def catch_up(source: Database, target: Database) -> None:
 def uncommitted(database: Database, sql: str) -> Iterator[Callable[[], None]]:
     """Keeps a transaction open, and yields the function that rolls it back early."""
     with closing(database.connect()) as client:
-        client.execute(f"begin; set local session_replication_role = replica; {sql}")
+        client.execute(f"begin read write; set local session_replication_role = replica; {sql}")
         yield client.close
 
 
@@ -149,7 +149,8 @@ def both_sides_are_killed_under_load(scene: Scene) -> None:
 
     catch_up(source, target)
     same_rows(source, target, *load.TABLES, "pgbench_history", seconds=0)
-    target.run("set session_replication_role = replica; update pgbench_tellers set tbalance = tbalance + 1 where tid = 17")
+    planted = "update pgbench_tellers set tbalance = tbalance + 1 where tid = 17"
+    target.run(f"begin read write; set local session_replication_role = replica; {planted}; commit")
     move.fails("verify", says=r"pgbench_tellers\S*: differs.*17")
 
 

@@ -15,6 +15,7 @@ from .harness import Database, Process, Scene, case, equal, same_rows
 from .migration_tools import LEDGER, Ledger, Move, running
 
 WRITE = "begin read write; update totals set entries = entries; commit"
+REPAIR = "begin read write; set local session_replication_role = replica; {}; commit"
 # The first query of a cut-over after the old database is closed and drained.
 DRAINED = b"SELECT last_value"
 SHOP = """
@@ -238,8 +239,9 @@ def verify_finds_planted_rows(scene: Scene) -> None:
         create table bag (n int); insert into bag values (1), (1), (2)"""
     move = move_of(scene, LEDGER + tables)
     move.run("start", "--replica-identity-full")
-    move.target.run("""set session_replication_role = replica; update t set v = null where id = 77; delete from t where id = 78;
-        insert into t values (0, ''); insert into bag values (2), (2)""")
+    planted = """update t set v = null where id = 77; delete from t where id = 78;
+        insert into t values (0, ''); insert into bag values (2), (2)"""
+    move.target.run(REPAIR.format(planted))
     with running(*Ledger().writers(move.source)):
         report = move.fails("verify", says=r"differ: public.bag, public.t\n")
     found = re.findall(r"= \((\d+)\) (.*) at the target", report)
@@ -265,7 +267,7 @@ def schema_changes_lose_no_rows(scene: Scene) -> None:
             move.run("verify", says="target lacks index public.late\n.*All 3 tables")
             old.run("drop table a; create table a (id serial primary key, n numeric(6, 3)); insert into a values (5, 5)")
             move.fails("cutover", flag, says="have rows at the target: public.a")
-            new.run("set session_replication_role = replica; truncate a")
+            new.run(REPAIR.format("truncate a"))
         move.run("cutover", flag, "--verify")
         same_rows(old, new, table, seconds=0)
 
@@ -303,10 +305,10 @@ def a_failed_cutover_leaves_the_source_open(scene: Scene) -> None:
     fails_when(b"setval", lambda process: process.wait(), "pause exceeded", "--max-pause", "3")
     fails_when(DRAINED, lambda _: target.kill(), "the target failed")
 
-    target.run("set session_replication_role = replica; insert into totals values (9, 1)")
+    target.run(REPAIR.format("insert into totals values (9, 1)"))
     source.run("insert into totals values (9, 0)")
     move.fails("cutover", says="has stopped.*totals")
-    target.run("set session_replication_role = replica; delete from totals where id = 9")
+    target.run(REPAIR.format("delete from totals where id = 9"))
     move.run("verify")
 
     Move(scene, source, scene.meridian()).fails("start", says="Check --from and --to")
@@ -395,3 +397,14 @@ def assess_names_the_rows_of_extensions(scene: Scene) -> None:
         create function citus_truncate_trigger() returns trigger language plpgsql as $$ begin return null; end $$;
         create trigger truncate_trigger after truncate on sharded execute function citus_truncate_trigger()"""
     move_of(scene, schema).fails("assess", says="extension are not moved\n  found:  public.member\n.*Citus.*public.sharded")
+
+
+@case()
+def the_target_takes_no_clients_before_the_cutover(scene: Scene) -> None:
+    """A client that lists both servers tries it whenever the source is paused or down, and would get keys that are in use."""
+    move = move_of(scene, LEDGER)
+    move.run("start")
+    with suppress(psycopg.OperationalError), move.target.connect(target_session_attrs="read-write"):
+        raise Failure("the target accepts a client that wants to write")
+    for statement in ("select nextval('entries_id_seq')", "drop table entries"):
+        move.target.refuses(statement, "25006")

@@ -126,11 +126,14 @@ pub(super) async fn check_writers(server: &mut Server) -> Result<()> {
     )
 }
 
+/// The statement that also stops most DDL and `nextval`, and sends clients with `target_session_attrs=read-write` on to their next host.
+pub(super) fn read_only_default(server: &Server) -> String {
+    format!("ALTER DATABASE {} SET default_transaction_read_only = on", identifier(&server.database))
+}
+
 /// Pauses writes. On return, no client's write can commit any more.
 pub(super) async fn close(server: &mut Server) -> Result<()> {
-    // The default also stops most DDL, and sends clients with `target_session_attrs=read-write` on to their next host.
-    let database = identifier(&server.database);
-    let read_only = format!("ALTER DATABASE {database} SET default_transaction_read_only = on");
+    let read_only = read_only_default(server);
     server.say("closing the database for writes, and ending its sessions");
     alter(
         server,

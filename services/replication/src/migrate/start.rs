@@ -46,6 +46,8 @@ pub async fn start(
     }
     if states.roles.0.is_none() {
         roles::copy_settings(&mut source, &mut target).await?;
+        let read_only = fence::read_only_default(&target);
+        target.change(&read_only).await?;
         let state = State { id: id.clone(), role: Role::Primary };
         source.say("CREATE SCHEMA meridian_migrate");
         source.run(&format!("{}; {}", state.definition(), fence::function(state.role))).await?;
