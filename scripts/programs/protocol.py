@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Single messages of the protocol, and sessions on two routers. `protocol.py URL OTHER_URL` exits with 0 if all of it holds."""
 
+import select
 import sys
 import time
 
@@ -171,6 +172,21 @@ def abandoned_temporary_tables_go(a, b):
     check("the table of a live session", value(b, "TABLE protocol_kept"), 7)
 
 
+def an_asynchronous_client_gets_the_end_of_each_result(a, _):
+    """libpq waited for ever if a result ended in a TLS record that its buffer could not take at once."""
+    check("TLS is in use", a.pgconn.ssl_in_use, True)
+    for rows in (kib * 1024 // 111 + more for kib in (32, 48, 64, 80) for more in (-2, -1, 0)):
+        # A new connection has the smallest buffer.
+        raw = psycopg.pq.PGconn.connect(f"{a.info.dsn} password={a.info.password}".encode())
+        raw.send_query(f"SELECT repeat('x', 100) FROM generate_series(1, {rows})".encode())
+        for expected in (rows, None):
+            while raw.is_busy():
+                check(f"the end of {rows} rows arrives", select.select([raw.socket], [], [], WAIT_SECONDS_MAX)[0], [raw.socket])
+                raw.consume_input()
+            check("the rows", getattr(raw.get_result(), "ntuples", None), expected)
+        raw.finish()
+
+
 def main(url, other_url):
     for test, second in (
         (views_show_the_connection_and_its_work, url),
@@ -178,6 +194,7 @@ def main(url, other_url):
         (fetch_is_prepared_before_its_cursor, url),
         (statement_timeout_runs_between_messages, url),
         (rows_precede_their_error, url),
+        (an_asynchronous_client_gets_the_end_of_each_result, url),
         (a_procedure_commits_within_a_batch, url),
         (a_busy_session_is_terminated, url),
         (a_session_that_terminates_itself_commits_nothing, url),

@@ -11,6 +11,9 @@ const CODE_GSS: u32 = 80_877_104;
 const CODE_CANCEL: u32 = 80_877_102;
 /// First byte of a TLS record: the client begins TLS without asking (PostgreSQL 17's `sslnegotiation=direct`).
 const TLS_HANDSHAKE: u8 = 0x16;
+/// PostgreSQL's 8 KiB, and a record's header. libpq may read only that much of a longer record, and its asynchronous clients then wait
+/// at the socket for bytes that OpenSSL already holds.
+const TLS_RECORD_BYTES_MAX: usize = (8 << 10) + 5;
 const MINOR_MAX: u16 = 2;
 
 /// What a client wants of a new connection.
@@ -97,7 +100,9 @@ pub async fn open(
 }
 
 async fn handshake(stream: TcpStream, config: Arc<rustls::ServerConfig>) -> Result<Socket, WireError> {
-    let stream = tokio_rustls::TlsAcceptor::from(config).accept(stream).await?;
+    let mut config = Arc::unwrap_or_clone(config);
+    config.max_fragment_size = Some(TLS_RECORD_BYTES_MAX);
+    let stream = tokio_rustls::TlsAcceptor::from(Arc::new(config)).accept(stream).await?;
     Ok(Socket::Tls(Box::new(stream)))
 }
 
