@@ -327,6 +327,19 @@ def an_update_truncates_no_value(scene: Scene) -> None:
     pair.agree("t")
 
 
+@case()
+def a_row_without_a_key_is_found_by_its_exact_text(scene: Scene) -> None:
+    """The rows differ only in trailing spaces, in their scale, or in being NULL instead of empty."""
+    schema = "create table t (word bpchar, n numeric); alter table t replica identity full"
+    pair = Pair(source := scene.postgres(), scene.meridian(), schema)
+    source.run("insert into t values ('a', 1.0), ('', 1.0), ('a ', 1.0), ('a', 1.00), (null, 1.0)")
+    pair.subscribe()
+    pair.agree("t")
+    for condition in ("octet_length(word) = 2", "scale(n) = 2", "word is null"):
+        source.run(f"delete from t where {condition}")
+        pair.agree("t")
+
+
 @case(versions=(15, 18))
 def filters_triggers_and_local_rows_are_respected(scene: Scene) -> None:
     """Row filters and column lists of two publications; local columns and rows stay; only replica triggers fire."""

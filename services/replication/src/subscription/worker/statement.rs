@@ -107,10 +107,11 @@ fn row_conditions(step: &Step, joins: Joins, parameters: &mut Parameters<'_>) ->
         }
         conditions.push(match table.lookup {
             Lookup::SourceKey | Lookup::LocalKey => format!("t.{name} = {value}::{base_type}"),
-            // Some types have no equality, and that of others ignores differences such as between 1.0 and 1.00.
-            Lookup::WholeRow => format!(
-                " AND o.{name}::text COLLATE \"C\" IS NOT DISTINCT FROM {value}::{declared_type}::text"
-            ),
+            // Some types have no equality, and that of others ignores differences such as between 1.0 and 1.00. The text of a row
+            // shows NULL too, and the trailing spaces that a cast of `bpchar` would drop.
+            Lookup::WholeRow => {
+                format!(" AND ROW(o.{name})::text COLLATE \"C\" = ROW({value}::{declared_type})::text")
+            }
         });
     }
 
