@@ -336,6 +336,8 @@ def an_initial_copy_has_the_rows_of_one_region(scene: Scene) -> None:
     wide = "proto_version '1', publication_names 'wide'"
     with fails('55000 .* only publications of region "b"'):
         consumer.start("s", options=wide)
+    peek = "pg_logical_slot_peek_binary_changes('s', null, null, 'proto_version', '1', 'publication_names', 'wide')"
+    database.refuses(f"select from {peek}", "55000")
     consumer.ask("CREATE_REPLICATION_SLOT unlimited LOGICAL pgoutput")
     consumer.start("unlimited", options=wide)
 

@@ -151,8 +151,7 @@ impl Sender {
     ) -> SqlResult<()> {
         let shared = session.shared();
         let decoder = Decoder::new(shared.clone(), session.eval_context(), &slot.plugin(), &start.options)?;
-        let database = database_of(&shared)?;
-        snapshot::check_stream(&database, &start.slot, &slot.snapshot_region(), decoder.publications())?;
+        slot.check_publications(&shared, decoder.publications())?;
 
         let from = slot.start(start.from, decoder.publications());
         let messages = decoder.start(self.slots.source(), from, None);

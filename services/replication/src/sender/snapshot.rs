@@ -57,27 +57,3 @@ pub(super) fn region<'d>(
         }),
     }
 }
-
-/// Checks that a stream continues an initial copy that was limited to `region`. No `publications` means all tables.
-///
-/// # Errors
-/// 55000: the copy lacks rows of the stream.
-pub(super) fn check_stream(
-    database: &DatabaseDescriptor,
-    slot: &str,
-    region: &str,
-    publications: &[String],
-) -> SqlResult<()> {
-    let is_wider = |name: &String| database.publication(name).is_some_and(|own| own.region != region);
-    if region.is_empty() || !(publications.is_empty() || publications.iter().any(is_wider)) {
-        return Ok(());
-    }
-
-    let text = format!("replication slot \"{slot}\" can stream only publications of region \"{region}\"");
-    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
-        .with_detail("Its snapshot showed only the rows of that region.")
-        .with_hint(format!(
-            "Set {SNAPSHOT_REGION} for the consumer's role, to the publication's region or to '{ALL_REGIONS}'. \
-             Then create the slot again, and repeat the initial copy."
-        )))
-}

@@ -10,6 +10,7 @@ use crate::pgoutput::Lsn;
 use catalog::slot::Slot;
 use kv::Timestamp;
 use parking_lot::Mutex;
+use router::session::shared::SessionShared;
 use schema::claim::{Claim, Claimable};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult};
@@ -85,9 +86,19 @@ impl ActiveSlot {
         self.shared.claim.seen().plugin
     }
 
-    /// See `Slot::snapshot_region`.
-    pub fn snapshot_region(&self) -> String {
-        self.shared.claim.seen().snapshot_region
+    /// Checks that a stream continues the initial copy, which `Slot::snapshot_region` may have limited. No `publications` means all tables.
+    ///
+    /// # Errors
+    /// 55000: the copy lacks rows of the stream.
+    pub fn check_publications(&self, session: &SessionShared, publications: &[String]) -> SqlResult<()> {
+        let (slot, catalog) = (self.shared.claim.seen(), session.catalog());
+        let mut existing = catalog.snapshot.publications(catalog.database_id).iter();
+        let is_wider = publications.is_empty()
+            || existing.any(|own| publications.contains(&own.name) && own.region != slot.snapshot_region);
+        if is_wider && !slot.snapshot_region.is_empty() {
+            return Err(refusal::wider_than_snapshot(&slot.name, &slot.snapshot_region));
+        }
+        Ok(())
     }
 
     pub fn confirmed(&self) -> Lsn {

@@ -105,7 +105,8 @@ async fn changes(
     let until = call.until.map_or(latest, |until| Tick::before(Lsn(until)).min(latest));
 
     let slot = slots.acquire(caller, &call.name).await?;
-    let decoder = Decoder::new(context.session, context.eval, &slot.plugin(), &call.options)?;
+    let decoder = Decoder::new(context.session.clone(), context.eval, &slot.plugin(), &call.options)?;
+    slot.check_publications(&context.session, decoder.publications())?;
     if decoder.is_binary() && !call.is_binary {
         let text = format!("logical decoding output plugin \"{}\" produces binary output", slot.plugin());
         return Err(SqlError::unsupported(text)

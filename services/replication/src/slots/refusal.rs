@@ -1,5 +1,6 @@
 //! The errors of slots. Clients match on some of these texts, which are therefore PostgreSQL's.
 
+use router::session::config::parameter::{ALL_REGIONS, SNAPSHOT_REGION};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 const NAME_BYTES_MAX: usize = 63;
@@ -48,6 +49,16 @@ pub fn other_database(name: &str) -> SqlError {
 pub fn other_region(name: &str, region: &str) -> SqlError {
     about(name, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, &format!("belongs to region \"{region}\""))
         .with_hint("Connect to a router of that region.")
+}
+
+pub fn wider_than_snapshot(name: &str, region: &str) -> SqlError {
+    let fact = format!("can stream only publications of region \"{region}\"");
+    about(name, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, &fact)
+        .with_detail("Its snapshot showed only the rows of that region.")
+        .with_hint(format!(
+            "Set {SNAPSHOT_REGION} for the consumer's role, to the publication's region or to '{ALL_REGIONS}'. \
+             Then create the slot again, and repeat the initial copy."
+        ))
 }
 
 pub fn lost(name: &str, reason: &str) -> SqlError {
