@@ -34,12 +34,8 @@ class Collector(socketserver.StreamRequestHandler):
     DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
     ACK, END_STREAM, END_HEADERS = 1, 1, 4
 
-    def send(
-        self, kind: int, flags: int = 0, stream: bytes = bytes(4), payload: bytes = b""
-    ) -> None:
-        self.wfile.write(
-            len(payload).to_bytes(3) + bytes([kind, flags]) + stream + payload
-        )
+    def send(self, kind: int, flags: int = 0, stream: bytes = bytes(4), payload: bytes = b"") -> None:
+        self.wfile.write(len(payload).to_bytes(3) + bytes([kind, flags]) + stream + payload)
 
     def handle(self) -> None:
         window = (1 << 30).to_bytes(4)
@@ -47,9 +43,7 @@ class Collector(socketserver.StreamRequestHandler):
             self.rfile.read(self.PREFACE_BYTES)
             self.send(self.SETTINGS, payload=b"\x00\x04" + window)
             self.send(self.WINDOW_UPDATE, payload=window)
-            while (
-                len(header := self.rfile.read(self.HEADER_BYTES)) == self.HEADER_BYTES
-            ):
+            while len(header := self.rfile.read(self.HEADER_BYTES)) == self.HEADER_BYTES:
                 payload, kind, flags, stream = (
                     self.rfile.read(int.from_bytes(header[:3])),
                     header[3],
@@ -73,9 +67,7 @@ class Collector(socketserver.StreamRequestHandler):
 
 
 def start_collector(scene: Scene) -> str:
-    server = scene.stack.enter_context(
-        socketserver.ThreadingTCPServer((LOOPBACK, 0), Collector)
-    )
+    server = scene.stack.enter_context(socketserver.ThreadingTCPServer((LOOPBACK, 0), Collector))
     Thread(target=server.serve_forever).start()
     scene.stack.callback(server.shutdown)
     return f"http://{LOOPBACK}:{server.server_address[1]}"
@@ -87,17 +79,11 @@ def unpacked(folder: Path) -> bytes:
         ctypes.CDLL("libzstd.so.1"),
         ctypes.create_string_buffer(BLOCK_BYTES_MAX),
     )
-    parts = [
-        b"".join(file.read_bytes() for file in folder.rglob("*") if file.is_file())
-    ]
+    parts = [b"".join(file.read_bytes() for file in folder.rglob("*") if file.is_file())]
     for start in re.finditer(re.escape(ZSTD_MAGIC), parts[0]):
         rest = parts[0][start.start() :]
-        if (
-            size := zstd.ZSTD_findFrameCompressedSize(rest, ctypes.c_size_t(len(rest)))
-        ) > 0:
-            length = zstd.ZSTD_decompress(
-                block, ctypes.c_size_t(BLOCK_BYTES_MAX), rest, ctypes.c_size_t(size)
-            )
+        if (size := zstd.ZSTD_findFrameCompressedSize(rest, ctypes.c_size_t(len(rest)))) > 0:
+            length = zstd.ZSTD_decompress(block, ctypes.c_size_t(BLOCK_BYTES_MAX), rest, ctypes.c_size_t(size))
             parts.append(ctypes.string_at(block, max(length, 0)))
     return b"".join(parts)
 
@@ -154,13 +140,9 @@ def failing_statements(conninfo: str, url: str) -> list[str]:
 def no_output_has_the_password(scene: Scene) -> None:
     """Errors, logs, views, metrics, traces, dumps and backups lack the password, also after failing statements."""
     source = scene.postgres()
-    target = scene.meridian(
-        cell_arguments=f"--otlp-endpoint {start_collector(scene)} --otlp-sample 1"
-    )
+    target = scene.meridian(cell_arguments=f"--otlp-endpoint {start_collector(scene)} --otlp-sample 1")
     role, table = scene.name(MARKER), "create table t (id int primary key)"
-    source.run(
-        f"create user {role} superuser password '{PASSWORD}'; {table}; create publication p for table t"
-    )
+    source.run(f"create user {role} superuser password '{PASSWORD}'; {table}; create publication p for table t")
     conninfo = f"host={LOOPBACK} port={source.port} dbname={source.name} user={role} password={PASSWORD}"
     url = f"postgresql://{role}:{PASSWORD}@{LOOPBACK}:{source.port}/{source.name}"
     messages: list[object] = []
@@ -199,18 +181,13 @@ def no_output_has_the_password(scene: Scene) -> None:
         ]:
             equal(sql, succeeds(client, sql) or messages[-1], True)
             target.wait_for("select state from meridian_catalog.subscriptions", state)
-            activity.append(
-                observer.execute("table meridian_catalog.subscriptions").fetchall()
-            )
+            activity.append(observer.execute("table meridian_catalog.subscriptions").fetchall())
         equal(
             "statements that succeed",
             [sql for sql in failing_statements(conninfo, url) if succeeds(client, sql)],
             [],
         )
-        views = [
-            client.execute(f"select v::text from {view} v").fetchall()
-            for (view,) in client.execute(VIEWS).fetchall()
-        ]
+        views = [client.execute(f"select v::text from {view} v").fetchall() for (view,) in client.execute(VIEWS).fetchall()]
 
     source.run("insert into t values (1)")
     same_rows(source, target, "t")
@@ -237,17 +214,10 @@ def no_output_has_the_password(scene: Scene) -> None:
         equal(f"the marker is in: {place}", MARKER in text, True)
         equal(
             f"the password in: {place}",
-            [
-                text[max(at.start() - 200, 0) : at.end()]
-                for at in re.finditer(PASSWORD, text)
-            ],
+            [text[max(at.start() - 200, 0) : at.end()] for at in re.finditer(PASSWORD, text)],
             [],
         )
 
     # A connection string without a password must not inherit the stored one.
-    target.run(
-        f"alter subscription {MARKER} connection '{url.replace(f':{PASSWORD}', '')}'"
-    )
-    target.wait_for(
-        "select state = 'failed' and error like '%password%' from meridian_catalog.subscriptions"
-    )
+    target.run(f"alter subscription {MARKER} connection '{url.replace(f':{PASSWORD}', '')}'")
+    target.wait_for("select state = 'failed' and error like '%password%' from meridian_catalog.subscriptions")

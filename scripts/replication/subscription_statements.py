@@ -11,7 +11,9 @@ from .harness import Database, Scene, case, equal, same_rows
 TABLE = "create table t (id int primary key, v int)"
 STATE = "select state from meridian_catalog.subscriptions"
 JOB = "select job_id from meridian_catalog.subscriptions"
-OPEN_JOBS = "select count(*) from meridian_catalog.jobs where description like '%\"' || current_database() || '\"' and finished is null"
+OPEN_JOBS = (
+    "select count(*) from meridian_catalog.jobs where description like '%\"' || current_database() || '\"' and finished is null"
+)
 SLOTS = "select count(*) from pg_replication_slots where database = current_database()"
 CATALOG = """select subname, subowner::regrole::text, subenabled, subslotname, subpublications, subskiplsn::text,
     obj_description(s.oid, 'pg_subscription') from pg_subscription s join pg_database d on d.oid = subdbid
@@ -89,18 +91,12 @@ def outcome(client: Client, sql: str) -> tuple[str | None, object]:
 def worker_region(target: Database) -> str:
     """The upper bits of a session's process id name its router."""
     is_here = "select pid >> 20 = pg_backend_pid() >> 20 from pg_stat_subscription"
-    return next(
-        region
-        for cell, region in target.cluster.cells.items()
-        if target.at(cell).value(is_here)
-    )
+    return next(region for cell, region in target.cluster.cells.items() if target.at(cell).value(is_here))
 
 
 def publish(source: Database, target: Database) -> str:
     """Returns the statement that subscribes."""
-    source.run(
-        f"{TABLE}; insert into t values (1, 0); create publication p for all tables"
-    )
+    source.run(f"{TABLE}; insert into t values (1, 0); create publication p for all tables")
     target.run(TABLE)
     return f"create subscription s connection '{source.conninfo}' publication p"
 
@@ -110,11 +106,7 @@ def statements_agree_with_postgres(scene: Scene) -> None:
     """Each statement gives PostgreSQL's SQLSTATE, and leaves the same rows in pg_subscription."""
     postgres, meridian = scene.postgres(), scene.meridian()
     create = f"create subscription s connection '{postgres.conninfo}'"
-    script = (
-        SCRIPT.format(create=create, user=scene.name("user"), admin=scene.name("admin"))
-        .strip()
-        .splitlines()
-    )
+    script = SCRIPT.format(create=create, user=scene.name("user"), admin=scene.name("admin")).strip().splitlines()
     with postgres.connect() as oracle, meridian.connect() as client:
         outcomes = [(sql, outcome(oracle, sql), outcome(client, sql)) for sql in script]
     equal("statements that differ", [own for own in outcomes if own[1] != own[2]], [])
@@ -155,9 +147,7 @@ def the_slot_lives_as_long_as_its_subscription(scene: Scene) -> None:
         "42710",
         "replication slot",
     )
-    scene.add_database(target).refuses(
-        f"drop database {target.name}", "55006", "subscription"
-    )
+    scene.add_database(target).refuses(f"drop database {target.name}", "55006", "subscription")
     target.wait_for(STATE, "streaming")
     source.kill()
     target.refuses("drop subscription s", "08006", "slot_name = NONE")
@@ -188,16 +178,12 @@ def a_stopped_subscription_says_why(scene: Scene) -> None:
     target.wait_for(STATE, "streaming")
     job = target.value(JOB)
     target.run("alter subscription s enable; comment on subscription s is 'unchanged'")
-    target.run(
-        "begin; alter subscription s disable; select * from meridian_catalog.subscriptions; rollback"
-    )
+    target.run("begin; alter subscription s disable; select * from meridian_catalog.subscriptions; rollback")
     equal("the job of a running subscription", target.value(JOB), job)
 
     target.run("insert into t values (2, 1)")
     source.run("insert into t values (2, 0)")
-    target.wait_for(
-        "select state = 'failed' and error like '%SKIP%' from meridian_catalog.subscriptions"
-    )
+    target.wait_for("select state = 'failed' and error like '%SKIP%' from meridian_catalog.subscriptions")
     counts = "select apply_error_count, sync_error_count, pid from pg_stat_subscription_stats natural join pg_stat_subscription"
     equal("the error counts", target.run(counts), [(1, 0, None)])
     await_failing(1)
@@ -240,9 +226,7 @@ def statements_take_effect_under_load(scene: Scene) -> None:
         target.at(cell).run("alter subscription s hold")
         with source.connect(replication="database") as sender:
             sender.execute("begin read only isolation level repeatable read")
-            [(_, lsn, *_)] = sender.execute(
-                f"CREATE_REPLICATION_SLOT probe{cell} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT"
-            )
+            [(_, lsn, *_)] = sender.execute(f"CREATE_REPLICATION_SLOT probe{cell} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT")
             [(expected,)] = sender.execute(value)
             sender.execute("commit")
         as_of = target.value(f"alter subscription s advance to '{lsn}'")
@@ -274,16 +258,10 @@ def overlapping_publications_and_a_dump(scene: Scene) -> None:
     """A partition that is also published by its root is copied once, and pg_dump's subscription can be restored."""
     source, target, restored = scene.postgres(), scene.meridian(), scene.meridian()
     for database in (source, target):
-        database.run(
-            f"{TABLE} partition by list (id); create table part partition of t default"
-        )
-    source.run(
-        'create publication "it\'s" for table t with (publish_via_partition_root); create publication p for table part'
-    )
+        database.run(f"{TABLE} partition by list (id); create table part partition of t default")
+    source.run('create publication "it\'s" for table t with (publish_via_partition_root); create publication p for table part')
     source.run("insert into t values (1, 0)")
-    target.run(
-        f"create subscription s connection '{source.conninfo}' publication p, \"it's\""
-    )
+    target.run(f"create subscription s connection '{source.conninfo}' publication p, \"it's\"")
     target.wait_for(
         "select array_agg(srrelid::regclass::text || srsubstate::text) from pg_subscription_rel",
         ["tr"],
