@@ -169,7 +169,7 @@ impl Migrations<'_> {
         if stage >= MigrationStage::Streaming && !is_recorded && self.charge.converges() {
             let (name, hash) = (quoted(&target.name), hex::encode(Sha256::digest(RECORD)));
             let record = format!("alter database {name} record script '{RECORD}' hash '{hash}'");
-            client.batch_execute(&format!("begin read write; {record}; commit")).await?;
+            client.batch_execute(&record).await?;
         }
         Ok(stage)
     }

@@ -212,6 +212,11 @@ impl<'a> Server<'a> {
             .keepalives_idle(SILENCE / 2)
             .keepalives_interval(SILENCE / 4)
             .keepalives_retries(2);
+        if role == ROLE {
+            // A database is read-only by default while it is migrated in, and the operator still has to manage it.
+            config.options("-c default_transaction_read_only=off");
+        }
+
         let mut tries = 1;
         let (client, connection) = loop {
             match config.connect(self.tls.clone()).await {
