@@ -105,6 +105,31 @@ def restricted_rows_stream_only_at_home(scene: Scene) -> None:
     equal("the tap sees an export", world.destinations("QZXParisMarker"), {"ohio"})
 
 
+@case(versions=(15, 18))
+def a_subscriber_copies_nothing_for_a_refused_stream(scene: Scene) -> None:
+    """The refusal comes before the initial copy. It spares other publications, and ends with may_export."""
+    world = start(scene, "placement restricted")
+    world.paris.run(f"{PEOPLE}; insert into people (name) values ('QZXParisMarker')")
+    world.ohio.run("insert into people (name) values ('american')")
+    world.paris.run("create publication whole for table people; create publication own for table people with (region = 'ohio')")
+
+    def subscriber(publication: str) -> Database:
+        database = scene.postgres()
+        database.run("create table people (id uuid primary key, name text)")
+        database.run(f"create subscription {publication} connection '{world.ohio.conninfo}' publication {publication}")
+        return database
+
+    regional, whole = subscriber("own"), subscriber("whole")
+    everybody = "select string_agg(name, ' ' order by name collate \"C\") from people"
+    regional.wait_for(everybody, "american")
+    until("the subscriber is refused", lambda: 'would store rows of table "people" in region "ohio"' in whole.log())
+    equal("the copied rows", whole.value(everybody), None)
+    world.check_absent_from_ohio("QZXParisMarker")
+
+    world.ohio.run("alter publication whole set (may_export)")
+    whole.wait_for(everybody, "QZXParisMarker american")
+
+
 @case()
 def an_export_takes_only_what_is_published_and_may_travel(scene: Scene) -> None:
     """Protected columns, unlisted columns and neighbouring tables stay at home under may_export, also across a TRUNCATE."""

@@ -35,5 +35,6 @@ mod tests;
 pub use event::{Change, Column, Event, Relation};
 pub use fetch::is_history_lost;
 pub use published::Selection;
+pub use residency::check_initial_copy;
 pub use stream::{ChangeStream, Request, Source};
 pub use tick::Tick;

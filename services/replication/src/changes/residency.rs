@@ -7,7 +7,7 @@
 use super::plan::{Plan, Read, ReadKind};
 use super::published::Published;
 use super::shape::Shape;
-use catalog::publication::{PublishedTable, Rule};
+use catalog::publication::{PublishedTable, Rule, published_tables};
 use catalog::{DatabaseDescriptor, TableDescriptor};
 use kv::{DomicileId, Timestamp};
 use schema::CatalogStore;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tables::policy::{self, Border, Purpose};
 use tables::residency::{Leak, may_confine, rule_against};
 use tables::snapshot::{CatalogSnapshot, Lack};
-use tables::{SqlError, SqlResult, SqlState};
+use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 
 /// The rules of one version of the catalog, for a stream to one region.
 pub struct Borders {
@@ -94,10 +94,7 @@ impl Borders {
 
         let home = database.region_of(domicile).unwrap_or(&database.primary_region);
         if !self.may_export(&read.shape, database, domicile) {
-            let text = format!("the change stream would store {}", Leak::of_table(table, &self.region, rule));
-            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
-                .with_detail(format!("The stream includes the table's rows of region \"{home}\"."))
-                .with_hint("Give each region a publication WITH (region = '...'), and then create a slot there. A superuser can instead set may_export on the publication. That applies to earlier changes only if it still publishes all their rows and columns."));
+            return Err(refusal(&Leak::of_table(table, &self.region, rule), home));
         }
 
         if Border::of(table).separates(Some(database), home, &self.region) {
@@ -156,6 +153,37 @@ impl Borders {
                 .with_hint("Publish the table with a column list that the policy allows, and then create a new slot.")
         })
     }
+}
+
+/// Refuses the initial copy of a publication whose stream would be refused. The copy is a query, so it would take the rows.
+///
+/// # Errors
+/// 42501.
+pub fn check_initial_copy(catalog: &SessionCatalog, publication: &str) -> SqlResult<()> {
+    let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return Ok(()) };
+    let Some(publication) = database.publication(publication).filter(|own| !own.may_export) else {
+        return Ok(());
+    };
+
+    let (tables, region) = (catalog.snapshot.permanent_tables(catalog.database_id), &*catalog.gateway_region);
+    for published in published_tables(&[publication], &tables)? {
+        let table = tables[&published.table_id];
+        for domicile in table.primary.domiciles() {
+            if published.rules.iter().any(|rule| rule.takes_domicile(database, domicile))
+                && let Some(rule) = rule_against(database, table, domicile, region)
+            {
+                let home = database.region_of(domicile).unwrap_or(&database.primary_region);
+                return Err(refusal(&Leak::of_table(table, region, rule), home));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn refusal(leak: &Leak, home: &str) -> SqlError {
+    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("the change stream would store {leak}"))
+        .with_detail(format!("The stream includes the table's rows of region \"{home}\"."))
+        .with_hint("Give each region a publication WITH (region = '...'), and read it there with pgoutput. A superuser can instead set may_export on the publication. That applies to earlier changes only if it still publishes all their rows and columns.")
 }
 
 /// Whether `now` publishes all columns and changes of a domicile that `then` has published.

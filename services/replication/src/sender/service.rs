@@ -3,7 +3,7 @@
 use super::command::{self, Command, Create, SnapshotAction, Start};
 use super::link::Link;
 use super::snapshot;
-use crate::changes::Tick;
+use crate::changes::{self, Tick};
 use crate::pgoutput::Lsn;
 use crate::plugin::Decoder;
 use crate::slots::{ActiveSlot, Caller, IfActive, Lifetime, Slots};
@@ -18,6 +18,7 @@ use router::session::{ReplicationCommands, ReplicationSession};
 use router::wire::{Wire, backend, row};
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
+use tables::SessionCatalog;
 use tables::compiled::Field;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -50,6 +51,10 @@ impl ReplicationCommands for Sender {
         }
         backend::command_complete(&mut wire.out, command::keyword(text).unwrap_or_default());
         Ok(())
+    }
+
+    fn check_initial_copy(&self, catalog: &SessionCatalog, publication: &str) -> SqlResult<()> {
+        changes::check_initial_copy(catalog, publication)
     }
 }
 

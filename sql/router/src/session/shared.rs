@@ -342,6 +342,9 @@ impl SessionInfo for SessionShared {
                 if let Some(detail) = virtual_catalog::layout_needed_by(name) {
                     return self.call_with_layout(detail, name, args);
                 }
+                if name == "pg_get_publication_tables" {
+                    self.check_initial_copy(args)?;
+                }
                 let catalog = self.catalog();
                 catalog.may_call(name, args)?;
                 catalog.virtuals.function(&catalog, name, args)

@@ -3,6 +3,7 @@
 //! A service implements the commands. The router lends it the socket and the session, and interrupts it on request.
 
 use crate::session::Session;
+use crate::session::config::settings::BackendType;
 use crate::session::execution::run::failed_block;
 use crate::session::shared::SessionShared;
 use crate::session::transactions::exported_snapshot::SnapshotName;
@@ -10,10 +11,12 @@ use crate::session::transactions::transaction::Block;
 use crate::signals::Demand;
 use crate::wire::Wire;
 use async_trait::async_trait;
-use datum::EvalContext;
+use datum::error::Raised;
+use datum::{Datum, DatumError, EvalContext};
 use kv::{DomicileId, Timestamp};
 use planner::parse::ddl::IsolationLevel;
 use std::sync::Arc;
+use tables::SessionCatalog;
 use tables::error::{SqlResult, cancelled};
 
 #[async_trait]
@@ -26,6 +29,35 @@ pub trait ReplicationCommands: Send + Sync {
     /// # Errors
     /// For the client.
     async fn run(&self, session: ReplicationSession<'_>, wire: &mut Wire, text: &str) -> SqlResult<()>;
+
+    /// Checks that the rows of a publication may be copied to this router's region.
+    ///
+    /// # Errors
+    /// 42501: the publication's stream would be refused here.
+    fn check_initial_copy(&self, catalog: &SessionCatalog, publication: &str) -> SqlResult<()>;
+}
+
+impl SessionShared {
+    /// Runs before `pg_get_publication_tables`. A subscriber calls that on its replication connection before it copies a table, and
+    /// nothing else tells for which publication it copies.
+    pub(in crate::session) fn check_initial_copy(&self, args: &[Datum]) -> Result<(), DatumError> {
+        let is_sender = self.settings.lock().backend_type == BackendType::Sender;
+        let commands = self.services.upgrade().and_then(|services| services.options.replication.clone());
+        let (true, Some(commands), [Datum::Text(publication)]) = (is_sender, commands, args) else {
+            return Ok(());
+        };
+
+        commands.check_initial_copy(&self.catalog(), publication).map_err(|error| {
+            let (message, detail, hint) = (error.0.message, error.0.detail, error.0.hint);
+            DatumError::Raised(Box::new(Raised {
+                code: *b"42501",
+                message,
+                detail,
+                hint,
+                ..Raised::default()
+            }))
+        })
+    }
 }
 
 /// The part of a session that a replication command may use.
