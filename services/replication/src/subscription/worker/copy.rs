@@ -20,6 +20,7 @@ const PARALLEL_PIECES_MAX: usize = 3;
 /// A piece of this size commits in one phase, and the session can retry it after a conflict.
 const PIECE_BYTES_MAX: usize = 4 << 20;
 const PIECE_ROWS_MAX: u64 = 50_000;
+const PIECE_ATTEMPTS_MAX: usize = 5;
 
 type Tasks = JoinSet<SqlResult<()>>;
 
@@ -226,6 +227,17 @@ impl TableCopy {
     }
 }
 
+/// Repeats a piece that has certainly not committed, because any error starts the copy of the whole table again.
 async fn commit_piece(cx: Arc<Context>, sql: String, data: Vec<u8>) -> SqlResult<()> {
-    Target::open(&cx).await?.copy(&sql, &data).await
+    let mut attempts = 1;
+    loop {
+        match Target::open(&cx).await?.copy(&sql, &data).await {
+            Err(error)
+                if error.code() == SqlState::SERIALIZATION_FAILURE && attempts < PIECE_ATTEMPTS_MAX =>
+            {
+                attempts += 1;
+            }
+            result => return result,
+        }
+    }
 }
