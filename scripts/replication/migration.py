@@ -5,6 +5,7 @@ import re
 import signal
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 
 import psycopg
 from psycopg.pq import TransactionStatus
@@ -179,6 +180,11 @@ def assess_names_first_causes(scene: Scene) -> None:
     move.source.run("drop extension hstore cascade; drop rule quiet on fine")
     move.run("assess", *flags, says="Nothing blocks")
     Move(scene, move.target, move.source).fails("assess", says="--from must name PostgreSQL")
+    Move(scene, move.source, replace(move.target, name="absent")).fails("assess", says="run CREATE DATABASE")
+    move.target.run("create table earlier ()")
+    for command in ("assess", "start"):
+        move.fails(command, *flags, says="the target already has tables.*public.earlier")
+    move.target.run("drop table earlier")
     move.fails("assess", "--pg-dump", str(scene.work / "missing"), says="--schema")
     move.fails("assess", "--skip-table", "cache", says="names no table")
     move.fails("cutover", says="migrate start")

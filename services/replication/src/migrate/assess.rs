@@ -8,6 +8,7 @@ use super::dump::{Object, SchemaSource};
 use super::error::{Error, Result};
 use super::roles::NewRoles;
 use super::server::{Migration, Server, Side};
+use super::state::State;
 use crate::client::{ServerError, literal};
 
 /// The most frequent statements of `pg_stat_statements` that are tried.
@@ -24,6 +25,9 @@ pub async fn assess(migration: &Migration, schema: &SchemaSource, tables: &Table
     source.run("SET default_transaction_read_only = on").await?;
     let mut target = migration.lock(Side::Target).await?;
     let mut findings = checks::check_source(migration, &mut source, tables).await?;
+    if State::read(&mut target).await?.is_none() {
+        checks::check_target(&mut target, &mut findings).await?;
+    }
     let roles = NewRoles::read(&mut source, &mut target, &mut findings).await?;
     migration.output.progress("reading the schema", None);
     let objects = schema.read(&migration.source).await?;

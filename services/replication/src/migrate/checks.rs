@@ -219,6 +219,18 @@ pub(super) async fn check_source(
     Ok(findings)
 }
 
+/// Checks the target of a migration that has not started.
+pub(super) async fn check_target(target: &mut Server, findings: &mut Findings) -> Result<()> {
+    let present = inventory::names(target, "c.relkind IN ('r', 'p')").await?;
+    findings.add(
+        Severity::Blocker,
+        "the target already has tables",
+        present.iter().map(ToString::to_string).collect(),
+        "Name an empty database with --to.",
+    );
+    Ok(())
+}
+
 async fn check_tables(source: &mut Server, options: &TableOptions, findings: &mut Findings) -> Result<()> {
     let known = inventory::names(source, "c.relkind IN ('r', 'S')").await?;
     let unknown =

@@ -113,7 +113,7 @@ async fn run_pg_dump(program: &Path, source: &Config) -> Result<Vec<u8>> {
 
     let output = command.output().await.map_err(|error| failed(&error.to_string()))?;
     if !output.status.success() {
-        return Err(failed(String::from_utf8_lossy(&output.stderr).trim()));
+        return Err(failed(String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("pg_dump: ")));
     }
     Ok(output.stdout)
 }

@@ -4,6 +4,8 @@ use crate::client;
 
 /// Names that a message lists before it only counts the rest.
 const NAMES_LISTED_MAX: usize = 20;
+pub(super) const READ_ONLY_ADVICE: &str =
+    "To change the database that follows the other, first SET default_transaction_read_only = off";
 
 pub(super) type Result<T> = std::result::Result<T, Error>;
 
@@ -22,7 +24,7 @@ pub enum Error {
     /// A precondition of the command does not hold.
     #[error("{0}")]
     Refused(String),
-    #[error("the subscription at the {server} has stopped: {reason}")]
+    #[error("the subscription at the {server} has stopped: {reason}\n{READ_ONLY_ADVICE}")]
     SubscriptionStopped { server: &'static str, reason: String },
     #[error("{0}")]
     TimedOut(String),

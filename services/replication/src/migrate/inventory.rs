@@ -1,6 +1,6 @@
 //! Lists the tables, sequences and materialized views of a database. The same queries run on both servers.
 
-use super::error::{Result, list, refuse_any};
+use super::error::{READ_ONLY_ADVICE, Result, list, refuse_any};
 use super::server::Server;
 use crate::client::{Row, identifier};
 use std::collections::{BTreeMap, BTreeSet};
@@ -135,11 +135,11 @@ impl Inventory {
         let sequences = self.sequences.iter().filter(|name| !other.sequences.contains(name));
         missing.extend(sequences.map(|name| format!("sequence {name}")));
 
-        let remedy =
-            "Schema changes are not replicated. Make the same change there, with the same values in old rows";
-        refuse_any(&missing, &format!("the {} lacks", server.name()), remedy)?;
+        let advice = format!("Schema changes are not replicated. {READ_ONLY_ADVICE}");
+        let remedy = format!("{advice}. Make the same change there, with the same values in old rows");
+        refuse_any(&missing, &format!("the {} lacks", server.name()), &remedy)?;
 
-        let remedy = "Schema changes are not replicated. Make the same change on both servers";
+        let remedy = &format!("{advice}. Make the same change on both servers");
         refuse_any(&moved, "these partitions are attached differently on the two servers", remedy)?;
         let surplus: Vec<&Name> =
             other.tables.keys().filter(|name| !self.tables.contains_key(*name)).collect();

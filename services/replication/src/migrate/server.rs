@@ -93,7 +93,13 @@ impl Server {
     pub async fn connect(side: Side, config: Config, output: Arc<dyn Output>) -> Result<Server> {
         output.progress(&format!("connecting to the {}", side.name()), None);
         let config = config.with("fallback_application_name", "meridian migrate");
-        let connection = Connection::connect(&config).await.map_err(|error| side.failed(error))?;
+        let connection = Connection::connect(&config).await.map_err(|error| match error.code() {
+            "3D000" if side == Side::Target => Error::Refused(format!(
+                "the target has no database \"{}\"; check --to, or run CREATE DATABASE in Meridian",
+                config.database()
+            )),
+            _ => side.failed(error),
+        })?;
         let mut server = Server { side, database: config.database().to_owned(), output, connection };
 
         // As start-up parameters, these would hide the server's defaults, which `start` copies.
@@ -111,6 +117,7 @@ impl Server {
         } else if server.connection.parameter("is_superuser") != Some("on") {
             return Err(Error::Refused("--to must name a superuser".to_owned()));
         }
+        server.output.progress(&format!("waiting for the {}", side.name()), None);
         Ok(server)
     }
 

@@ -2,7 +2,7 @@
 
 use super::checks::{self, TableOptions};
 use super::dump::{Object, Phase, SchemaSource};
-use super::error::{Error, Result, refuse_any};
+use super::error::{Error, Result};
 use super::fence::{self, Blockers};
 use super::inventory::{self, Inventory};
 use super::roles::{self, NewRoles};
@@ -81,10 +81,8 @@ async fn create_target(
     objects: &[Object],
     tables: &TableOptions,
 ) -> Result<String> {
-    let present = inventory::names(target, "c.relkind IN ('r', 'p')").await?;
-    let present: Vec<String> = present.iter().map(ToString::to_string).collect();
-    refuse_any(&present, "the target already has tables", "Name an empty database with --to")?;
     let mut findings = checks::check_source(migration, source, tables).await?;
+    checks::check_target(target, &mut findings).await?;
     let roles = NewRoles::read(source, target, &mut findings).await?;
     findings.report(&*migration.output)?;
 

@@ -105,6 +105,8 @@ impl States {
         let has = |role| self.roles.0 == role || self.roles.1 == role;
         let remedy = if has(Some(Role::HandingOver)) || has(Some(Role::Paused)) {
             "A cut-over is unfinished: run the same `meridian migrate cutover` again"
+        } else if has(Some(Role::Retired)) && has(None) {
+            "The retired database is left from an earlier migration, and has missed changes. Name another database, or drop it and create it again"
         } else if has(Some(Role::Retired)) {
             "A retired database has missed changes, so there is no way back to it. A new migration needs `meridian migrate cleanup` and an empty target"
         } else if has(Some(Role::Loading)) || self.roles == (None, None) {
