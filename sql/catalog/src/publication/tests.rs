@@ -1,3 +1,5 @@
+//! Checks which tables, columns and rows a publication takes.
+
 use super::*;
 use crate::partitioning::PartitionOf;
 use crate::trigger::Operation;
