@@ -15,6 +15,7 @@ CATALOG = [
     and relkind in ('r', 'p') and attnum > 0 and not attisdropped and attname <> 'meridian_region'""",
     "select distinct conname, convalidated from pg_constraint where conname ~ '^[a-z]\\d+(_pkey)?$'",
     "select polname from pg_policy",
+    "select pubname, tablename from pg_publication_tables",
     "select proname from pg_proc p join pg_namespace n on n.oid = pronamespace where nspname = 'public' and proname ~ '^f\\d+$'",
     "select distinct tgname, tgenabled from pg_trigger where tgname ~ '^r\\d+$'",
     """select nspname, name from pg_namespace n left join (

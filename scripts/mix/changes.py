@@ -396,6 +396,12 @@ def columnar_copy(draw: Draw, table: Table) -> list[str]:
 
 
 @change(2)
+def publication(draw: Draw, table: Table) -> list[str]:
+    """A published table is truncated and rewritten by other means. Without updates and deletions, it needs no replica identity."""
+    return [f"create publication {draw.name('b')} for table {table.name} with (publish = 'insert, truncate')"]
+
+
+@change(2)
 def split_at(draw: Draw, table: Table) -> list[str]:
     index = draw.one(index for index in table.indexes if index.expression == "{v}" and not index.searches)
     need(not table.partitions and not table.is_distributed and index.columns[0] in table.shown)
