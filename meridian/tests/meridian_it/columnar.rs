@@ -163,12 +163,9 @@ async fn cells_of_a_class_take_only_what_asks_for_them_and_no_statement_needs_a_
     cluster.add_cell(REGIONS[0], "columns", &["--class", "columnar"]);
     cluster.add_cell(REGIONS[0], "gold", &["--class", "gold"]);
     let root = cluster.connect(REGIONS[0], "app").await;
-    until(
-        &root,
-        "select count(*) from meridian_catalog.cells where class is not null and state = 'live'",
-        "2",
-    )
-    .await;
+    // The first nine cells may register after the two added ones.
+    let live = "select count(*) = 11 and count(class) = 2 from meridian_catalog.cells where state = 'live'";
+    until(&root, live, "t").await;
     run(&root, &format!(r#"create database shop primary region "{}""#, REGIONS[0])).await;
 
     let client = &cluster.connect(REGIONS[0], "shop").await;
