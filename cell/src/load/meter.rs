@@ -198,12 +198,13 @@ pub(crate) async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
     (outcome, busy)
 }
 
-/// What any replica may serve does not move with the lease, and the cell's own chores keep no range warm.
+/// What any replica may serve does not move with the lease, and the cell's own chores keep no range warm. A change stream polls idle
+/// ranges too, so counting its reads would keep them from merging.
 fn work_of(batch: &BatchRequest) -> Option<Work> {
     let first = batch.iter().next()?;
     if batch.header.follower_read
         || first.is_admin()
-        || matches!(first, Request::Collect(_) | Request::RangeInfo(_))
+        || matches!(first, Request::Changes(_) | Request::Collect(_) | Request::RangeInfo(_))
     {
         return None;
     }
@@ -308,6 +309,14 @@ mod tests {
 
         serve(&meter, 30, &Header { is_background: true, ..Default::default() }, get).await;
         assert!(meter.cold_for() >= WINDOW && meter.samples().is_empty());
+        assert_eq!(meter.rates(RangeId(7)), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_range_that_only_a_change_stream_reads_gets_cold() {
+        let meter = Meter::default();
+        serve(&meter, 30, &Header::default(), |_| Request::Changes(Default::default())).await;
+        assert!(meter.cold_for() >= WINDOW);
         assert_eq!(meter.rates(RangeId(7)), None);
     }
 }
