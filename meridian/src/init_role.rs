@@ -5,16 +5,19 @@ use anyhow::Context;
 use clap::Args;
 use control::{ControlError, registry};
 use proto::{AdminClient, Dialer, admin::AdminError, wire};
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// For the first ranges, their leases and the catalog.
 const INIT: Duration = Duration::from_secs(90);
 /// For so long a step is repeated while a cell is starting or overloaded.
 const RETRY_FOR: Duration = Duration::from_secs(60);
 const RETRY_EVERY: Duration = Duration::from_millis(250);
+/// The longest wait for the other cells to join the new cluster.
+const JOIN_WAIT_MAX: Duration = Duration::from_secs(30);
 const PASSWORD_CHARS: usize = 24;
 
 #[derive(Args)]
@@ -44,9 +47,10 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     let (dialer, _) = remote::dialer(&options.certs)?;
     let given = options.password_file.as_deref().map(remote::password).transpose()?;
     // One that belongs to a cluster knows better than the others: it refuses, or takes up what was interrupted.
-    let mut to = None;
+    let (mut to, mut expected) = (None, BTreeSet::new());
     for address in &options.join {
         let status = status_of(&dialer, address).await?;
+        expected.insert(status.address);
         if to.is_none() || status.initialized {
             to = Some(address);
         }
@@ -79,7 +83,30 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     if given.is_none() {
         writeln!(out, "password {password}")?;
     }
+
+    let joined = timeout(JOIN_WAIT_MAX, await_registration(&dialer, to, &mut expected));
+    if progress::during("waiting for the other cells to join", joined).await.is_err() {
+        let missing = Vec::from_iter(expected).join(", ");
+        eprintln!(
+            "meridian: the cluster is ready, but these cells have not joined it yet; read their logs: {missing}"
+        );
+    }
     Ok(())
+}
+
+/// Removes addresses from `missing` as their cells register, until none is left. Only a few cells take part in the bootstrap, and a
+/// CREATE DATABASE right after it would not find the others.
+async fn await_registration(dialer: &Dialer, address: &str, missing: &mut BTreeSet<String>) {
+    loop {
+        let ask = async { AdminClient::connect(dialer, address, remote::ASK).await?.overview().await };
+        for cell in ask.await.map(|overview| overview.cells).unwrap_or_default() {
+            missing.remove(&cell.address);
+        }
+        if missing.is_empty() {
+            return;
+        }
+        sleep(RETRY_EVERY).await;
+    }
 }
 
 async fn status_of(dialer: &Dialer, address: &str) -> anyhow::Result<wire::StatusReply> {

@@ -160,10 +160,10 @@ async fn a_job_ends_with_the_copies_that_cells_can_keep(client: &Client) {
 async fn cells_of_a_class_take_only_what_asks_for_them_and_no_statement_needs_a_columnar_one() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::create(dir.path(), &[]).await;
+    let root = cluster.connect(REGIONS[0], "app").await;
+    assert_eq!(rows(&root, "select count(*) from meridian_catalog.cells").await, "9", "init waits for all");
     cluster.add_cell(REGIONS[0], "columns", &["--class", "columnar"]);
     cluster.add_cell(REGIONS[0], "gold", &["--class", "gold"]);
-    let root = cluster.connect(REGIONS[0], "app").await;
-    // The first nine cells may register after the two added ones.
     let live = "select count(*) = 11 and count(class) = 2 from meridian_catalog.cells where state = 'live'";
     until(&root, live, "t").await;
     run(&root, &format!(r#"create database shop primary region "{}""#, REGIONS[0])).await;
