@@ -389,8 +389,10 @@ async fn each_region_logs_into_its_own_folder_and_another_cluster_restores_any_m
     let admin = session(&other, 0, "app").await.0;
     add_site(&admin, "us-east", eu.path()).await;
     add_site(&admin, "eu-west", us.path()).await;
-    for sql in ["restore cluster from location vault", "verify backup database shop in location vault"] {
-        refused(&admin, sql, "55000", "holds the rows of region").await;
+    // At the newest moment the table is gone, so the folders may hold nothing that tells them apart.
+    for start in ["restore cluster from", "verify backup database shop in"] {
+        let sql = format!("{start} location vault as of system time '{before}'");
+        refused(&admin, &sql, "55000", "holds the rows of region").await;
     }
     let swapped = "region_map = 'eu-west=us-east, us-east=eu-west'";
     let restore = format!("restore cluster from location vault as of system time '{before}' with {swapped}");
