@@ -241,7 +241,17 @@ fn quotable(log: &str) -> Option<String> {
     let log = log.split_once("DETAIL: ").map_or(log, |(before, _)| before).trim();
     let has_error =
         log.lines().any(|line| ["meridian: ", "pg_dump: "].iter().any(|start| line.starts_with(start)));
-    has_error.then(|| log.chars().skip(log.chars().count().saturating_sub(LOG_CHARS_MAX)).collect())
+    has_error.then(|| last_lines(log.find("\nblocker: ").map_or(log, |at| &log[at + 1..])))
+}
+
+/// Returns the end of a log, in whole lines unless the last one is too long.
+fn last_lines(log: &str) -> String {
+    let excess = log.chars().count().saturating_sub(LOG_CHARS_MAX);
+    let end: String = log.chars().skip(excess).collect();
+    match end.split_once('\n') {
+        Some((_, whole_lines)) if excess > 0 => whole_lines.to_owned(),
+        _ => end,
+    }
 }
 
 #[cfg(test)]
@@ -313,6 +323,15 @@ mod tests {
 
         let source = MigrationSource { skip_tables: vec!["$(PGPASSWORD)".to_owned()], ..source() };
         assert!(job(&database(), "app", &source, "m:1").to_string().contains("=$$(PGPASSWORD)"));
+    }
+
+    #[test]
+    fn a_quoted_log_starts_at_its_first_blocker_or_at_a_line() {
+        let end = "blocker: no key\n  found:  t\nmeridian: blockers: 1";
+        assert_eq!(quotable(&format!("warning: a role exists\n{end}")).as_deref(), Some(end));
+
+        let long = format!("{}\nmeridian: failed", "x".repeat(LOG_CHARS_MAX));
+        assert_eq!(quotable(&long).as_deref(), Some("meridian: failed"));
     }
 
     #[test]
