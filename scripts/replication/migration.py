@@ -199,7 +199,8 @@ def a_whole_schema_moves(scene: Scene) -> None:
         create role {role}s; create role {role} login password 'secret' in role {role}s;
         grant all on all tables in schema public to {role}s; grant all on all sequences in schema public to {role}s;
         revoke connect on database {source.name} from public; grant connect on database {source.name} to {role}s;
-        alter database {source.name} set timezone = 'Asia/Tokyo'; alter role {role} set search_path = "Odd; 'name", public""")
+        alter database {source.name} set timezone = 'Asia/Tokyo'; alter role {role} set search_path = "Odd; 'name", public;
+        alter role current_user in database {source.name} set bytea_output = 'escape'""")
     file = scene.work / "schema.sql"
     file.write_text(scene.run("pg_dump", "--schema-only", source.url).replace("PRIMARY KEY (id)", "PRIMARY KEY (id) USING HASH"))
     for command in ("assess", "start", "start"):
@@ -223,6 +224,7 @@ def a_whole_schema_moves(scene: Scene) -> None:
     with target.connect(user=role, password="secret") as client:
         settings = "select current_setting('timezone'), current_setting('transaction_isolation'), current_setting('search_path')"
         equal("settings", client.execute(settings).fetchall(), [("Asia/Tokyo", "read committed", '"Odd; \'name", public')])
+        equal("a setting of the migration's role", client.execute("show bytea_output").fetchall(), [("hex",)])
         equal("the report", client.execute("select count, nextval('unused') from a_report").fetchall(), [(61, 7)])
         equal("the next order", client.execute(order).fetchall(), [(62,)])
         client.execute("delete from customers where id = 2; update customers set age = 5 where id = 3; update log set line = 'x'")

@@ -121,11 +121,26 @@ const SETTINGS: &str = "SELECT NULL::name, name, reset_val, -1::int8 FROM pg_set
     FROM pg_db_role_setting, unnest(setconfig) s
     WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database())) ORDER BY 4";
 
+/// The settings that the session's own role overrides. `pg_settings` then hides the server's default.
+const OWN_SETTINGS: &str = "SELECT lower(split_part(s, '=', 1)) FROM pg_db_role_setting, unnest(setconfig) s
+    WHERE pg_get_userbyid(setrole) = session_user
+        AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))";
+
 /// Stores the source's default settings for the target database. Their values may be secrets, and are not printed.
 pub(super) async fn copy_settings(source: &mut Server, target: &mut Server) -> Result<()> {
     let database = identifier(&target.database);
+    let overridden = source.texts(OWN_SETTINGS).await?;
     for row in source.run(SETTINGS).await? {
         let (name, value) = (row.text(1)?, row.text(2)?);
+        let is_server_default = row.parse::<i64>(3)? < 0;
+        if is_server_default && overridden.contains(&name.to_lowercase()) {
+            target.output.line(&format!(
+                "warning: the source server's default of {name} is not copied, because the role of this migration overrides it; \
+                 set it with ALTER DATABASE if the application depends on it"
+            ));
+            continue;
+        }
+
         let value = match name {
             "search_path" => {
                 split_idents(value).iter().map(|schema| literal(schema)).collect::<Vec<_>>().join(", ")
