@@ -377,23 +377,23 @@ def a_failed_copy_discards_only_its_own_rows(scene: Scene) -> None:
     """A referenced table is emptied before the next attempt, and a table with rows of its own is not."""
     schema = "create table t (id int primary key); create table child (id int primary key references t)"
     pair = Pair(source := scene.postgres(), target := scene.meridian(), schema)
-    source.run("insert into t select generate_series(1, 50010)")
-    target.run("insert into t values (50005)")
+    source.run("insert into t select generate_series(1, 10010)")
+    target.run("insert into t values (10005)")
     pair.subscribe()
     pair.stops('could not copy table "public"."t": duplicate key')
     pair.alter("enable")
     pair.stops("duplicate key")
-    equal("the local rows", target.run("select * from t"), [(50005,)])
+    equal("the local rows", target.run("select * from t"), [(10005,)])
 
     target.run("delete from t")
-    with uncommitted(target, "insert into t values (50005)"):
+    with uncommitted(target, "insert into t values (10005)"):
         pair.alter("enable")
         target.wait_for("select exists (select from t where id = 1)")
         pair.alter("disable")
-        equal("the rows at DISABLE", target.value("select count(*) from t"), 50000)
+        equal("the rows at DISABLE", target.value("select count(*) from t"), 10000)
     # The waiting piece goes on, and only the fence keeps it from committing.
     target.wait_for(f"select count(*) {WORKERS}", 0)
-    equal("the rows of the first piece", target.value("select count(*) from t"), 50000)
+    equal("the rows of the first piece", target.value("select count(*) from t"), 10000)
     pair.alter("enable")
     pair.agree("t")
 

@@ -18,8 +18,9 @@ use tokio::task::JoinSet;
 const PARALLEL_TABLES_MAX: usize = 2;
 const PARALLEL_PIECES_MAX: usize = 3;
 /// A piece of this size commits in one phase, and the session can retry it after a conflict.
-const PIECE_BYTES_MAX: usize = 4 << 20;
-const PIECE_ROWS_MAX: u64 = 50_000;
+/// Writing it takes about ten times its size in memory.
+const PIECE_BYTES_MAX: usize = 1 << 20;
+const PIECE_ROWS_MAX: u64 = 10_000;
 const PIECE_ATTEMPTS_MAX: usize = 5;
 
 type Tasks = JoinSet<SqlResult<()>>;
@@ -198,12 +199,7 @@ impl TableCopy {
         }
 
         let name = self.table.qualified();
-        if let Err(error) = target.write(&format!("TRUNCATE {name}"), &[]).await {
-            // TRUNCATE refuses a table that a foreign key references.
-            if error.code() != SqlState::FEATURE_NOT_SUPPORTED {
-                return Err(error);
-            }
-            target.roll_back().await?;
+        if !target.try_truncate(&format!("TRUNCATE {name}")).await? {
             target.write(&format!("DELETE FROM {name}"), &[]).await?;
         }
         (self.state.is_partial, self.state.rows_copied) = (false, 0);

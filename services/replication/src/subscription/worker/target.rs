@@ -170,10 +170,6 @@ impl Target {
         committed
     }
 
-    pub async fn roll_back(&mut self) -> SqlResult<()> {
-        self.run("ROLLBACK").await
-    }
-
     async fn run(&mut self, sql: &str) -> SqlResult<()> {
         self.connection.simple(sql).await.map(drop).map_err(|error| self.hooks.explain(error))
     }
