@@ -5,7 +5,9 @@
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
+use crate::parse::ast::Expr;
 use crate::parse::collation::{AlterCollation, CollationStatement};
+use crate::parse::ddl::backup::BackupStatement;
 use crate::parse::ddl::publication::{AlterPublication, ListChange, Objects, PublicationStatement};
 use crate::parse::ddl::search::{SearchAction, SearchStatement};
 use crate::parse::ddl::{
@@ -116,6 +118,8 @@ pub enum Requirement<'a> {
     CreateDatabase {
         unless_exists: Option<&'a str>,
     },
+    /// To own the database of this name, unless it is marked as a template.
+    CopyDatabase(&'a str),
     /// CREATEDB.
     RenameDatabase,
     /// Nothing, as long as the statement changes only temporary objects.
@@ -187,7 +191,7 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         Session::Load { .. } => vec![Superuser("load a library")],
         // The replication service asks, because anybody may drop a subscription "if it exists" that does not.
         Session::Subscription(_) => vec![],
-        Session::Backup { .. } => vec![Superuser("work with backups")],
+        Session::Backup { statement, as_of } => of_backup(statement, as_of.as_ref()),
         // The inner statement has a plan and a proof of its own.
         Session::Prepare { .. }
         | Session::Execute { .. }
@@ -241,6 +245,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }
         Ddl::AlterRegions { database: name, .. }
         | Ddl::LimitConnections { database: name, .. }
+        | Ddl::MarkTemplate { database: name, .. }
         | Ddl::RecordScript { database: name, .. }
         | Ddl::DropDatabase { name, .. } => vec![Own(Database(name))],
         Ddl::AlterDatabaseSet { database, variable, .. }
@@ -391,6 +396,17 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::Analyze(_) => vec![],
         Ddl::Cluster(cluster) => cluster.iter().map(|cluster| Own(Relation(&cluster.table))).collect(),
     }
+}
+
+fn of_backup<'a>(statement: &'a BackupStatement, as_of: Option<&Expr>) -> Vec<Requirement<'a>> {
+    let BackupStatement::Clone(clone) = statement else { return vec![Superuser("work with backups")] };
+    let unless_exists = clone.if_not_exists.then_some(clone.name.as_str());
+    // The past may have privileges that were revoked since.
+    let copy = match as_of {
+        Some(_) => Superuser("clone the past of a database"),
+        None => CopyDatabase(&clone.source),
+    };
+    and(CreateDatabase { unless_exists }, clone.owner.as_deref().map(Become).into_iter().chain([copy]))
 }
 
 fn and<'a>(first: Requirement<'a>, rest: impl IntoIterator<Item = Requirement<'a>>) -> Vec<Requirement<'a>> {

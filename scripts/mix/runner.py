@@ -357,13 +357,25 @@ class Runner:
         self.retried(run)
 
     def restore(self) -> None:
-        """Restores the backup that ran beside the statements, with an incremental one on top, and compares the copy."""
+        """Restores the backup that ran beside the statements, with an incremental one on top, and makes a clone."""
         copy, backup = f"{self.database}_restored", f"backup database {self.database} into location {LOCATION} with"
         self.faults.wait()
         self.run_job(backup, "full")
         self.run_job(f"{backup} incremental,", "incremental")
         self.run_job(f"restore database {self.database} from location {LOCATION} with new_db_name = '{copy}',", "restore")
+        self.counts["tables restored"] += self.compare_copy(copy, "a restored copy")
 
+        clone = f"{self.database}_cloned"
+        if failure := self.retried(lambda client: self.clone(client, clone)):
+            raise Failure(f"the clone fails\n{failure}")
+        self.counts["tables cloned"] += self.compare_copy(clone, "a clone")
+
+    def clone(self, client: Client, name: str) -> str | None:
+        answer = self.ask_meridian(client, f"create database if not exists {name} template {self.database}")
+        return str(answer) if answer.code else None
+
+    def compare_copy(self, copy: str, kind: str) -> int:
+        """Compares another database's definitions, rows and regions with the original's, and returns the number of tables."""
         tables = stored_tables(self.postgres)
         rows = [listed(columns, table) for table, columns in tables.items()]
         homes = [f"select meridian_region, count(*) from {table} group by 1" for table in tables]
@@ -379,8 +391,8 @@ class Runner:
             return None
 
         if found := self.retried(differs):
-            raise Failure(f"a restored copy differs: {found}")
-        self.counts["tables restored"] += len(tables)
+            raise Failure(f"{kind} differs: {found}")
+        return len(tables)
 
     def search_files(self) -> None:
         """No log may hold a marker or a panic, and under PLACEMENT RESTRICTED no file of another region may hold a marker."""

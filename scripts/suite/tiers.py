@@ -67,6 +67,7 @@ SEARCHED = dict.fromkeys(SHORT_SEEDS, 1) | {
 # These tests of meridian_it run for minutes under load, or repeat a scenario. `make test` has other tests of the same features.
 STRESS = [
     "backup_chains::the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_key",
+    "clones::a_clone_continues_after_a_crash_at_any_step",
     "online::a_generated_column_is_filled_while_others_write",
     "pauses::jobs_go_on_whenever_they_are_paused",
     "repairs::a_command_that_stops_every_replica_is_skipped_or_its_range_recreated",

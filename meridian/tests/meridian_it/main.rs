@@ -19,6 +19,7 @@ mod busy_tables;
 mod catalog_keys;
 mod catalogs;
 mod chart;
+mod clones;
 mod closed_output;
 mod cluster;
 mod collector;

@@ -62,6 +62,9 @@ impl Parser<'_> {
             if self.eat_all(&["with", "connection"]) || self.eat("connection") {
                 return Ok(Ddl::LimitConnections { database: name, limit: self.connection_limit()? });
             }
+            if self.eat_all(&["with", "is_template"]) || self.eat("is_template") {
+                return Ok(Ddl::MarkTemplate { database: name, is_template: self.is_template_value()? });
+            }
             if self.eat_all(&["refresh", "collation", "version"]) {
                 return Ok(Ddl::Collation(super::collation::CollationStatement::RefreshDatabase(name)));
             }

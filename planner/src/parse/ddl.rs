@@ -156,6 +156,10 @@ pub struct CreateDatabase {
     pub regions: RegionOptions,
     pub connection_limit: Option<i64>,
     pub isolation: Option<String>,
+    pub is_template: bool,
+    /// AS OF SYSTEM TIME and WITH NO DATA, which concern the template.
+    pub as_of: Option<Expr>,
+    pub with_data: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -171,6 +175,11 @@ pub enum Ddl {
     LimitConnections {
         database: String,
         limit: i64,
+    },
+    /// ALTER DATABASE ... IS_TEMPLATE.
+    MarkTemplate {
+        database: String,
+        is_template: bool,
     },
     /// ALTER DATABASE ... REGION, SURVIVE, PLACEMENT.
     AlterRegions {

@@ -36,7 +36,7 @@ impl Parser<'_> {
     pub(super) fn ignore_database_option(&mut self, option: &str, value: &str) {
         match (option, value.to_ascii_lowercase().as_str()) {
             ("tablespace", _) => self.ignore_tablespace(value),
-            ("allow_connections", "false" | "off" | "0") | ("is_template", "true" | "on" | "1") => {
+            ("allow_connections", "false" | "off" | "0") => {
                 self.warnings.push(format!("{} {value} is ignored", option.to_ascii_uppercase()));
             }
             _ => {}

@@ -9,6 +9,7 @@ mod as_of;
 pub mod ast;
 mod backup;
 mod built_routines;
+mod clone_database;
 pub mod cursor;
 pub mod ddl;
 pub mod distribute;
@@ -227,8 +228,11 @@ impl Parser<'_> {
         if let Some(statement) = self.drop_absent()? {
             return Ok(StatementKind::Session(Box::new(ddl::Session::DropAbsent(Box::new(statement)))));
         }
-        if let Some(ddl) = self.schema_statement()? {
-            return Ok(StatementKind::Ddl(Box::new(ddl)));
+        let at = self.at();
+        match self.schema_statement()? {
+            Some(Ddl::CreateDatabase(create)) => return clone_database::statement_of(create, at),
+            Some(ddl) => return Ok(StatementKind::Ddl(Box::new(ddl))),
+            None => {}
         }
         if let Some(query) = self.show_query()? {
             return Ok(query);

@@ -80,6 +80,7 @@ impl Parser<'_> {
             name.push_str(&self.name()?);
             self.eat("with");
             let (mut owner, mut encoding, mut template) = (None, None, None);
+            let (mut is_template, mut as_of, mut with_data) = (false, None, true);
             let (mut connection_limit, mut isolation) = (None, None);
             let mut locale = super::collation::LocaleOptions::default();
             let mut regions = RegionOptions::default();
@@ -87,8 +88,20 @@ impl Parser<'_> {
                 if self.region_option(&mut regions)? {
                     continue;
                 }
+                if self.eat_all(&["with", "no", "data"]) {
+                    with_data = false;
+                    continue;
+                }
+                if let Some(time) = self.as_of()? {
+                    as_of = Some(time);
+                    continue;
+                }
                 let at = self.at();
                 self.pos += 1;
+                if option == "is_template" {
+                    is_template = self.is_template_value()?;
+                    continue;
+                }
                 if option == "connection" {
                     connection_limit = Some(self.connection_limit()?);
                     continue;
@@ -113,7 +126,7 @@ impl Parser<'_> {
                     "encoding" => encoding = Some(value),
                     "isolation" => isolation = Some(value),
                     "template" => template = Some(value),
-                    "allow_connections" | "is_template" | "tablespace" | "strategy" => {}
+                    "allow_connections" | "tablespace" | "strategy" => {}
                     _ => {
                         return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
                             "option \"{option}\" not recognized"
@@ -132,6 +145,9 @@ impl Parser<'_> {
                 regions,
                 connection_limit,
                 isolation,
+                is_template,
+                as_of,
+                with_data,
             })));
         }
         if self.eat("schema") {

@@ -65,7 +65,7 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
 }
 
 /// Whether a moment lies after the last repair with data loss.
-async fn is_in_this_epoch(cx: &Context, at: Timestamp) -> SqlResult<bool> {
+pub async fn is_in_this_epoch(cx: &Context, at: Timestamp) -> SqlResult<bool> {
     let epoch = cx.epoch().await?;
     if epoch == 0 {
         return Ok(true);

@@ -303,6 +303,12 @@ impl History {
     }
 }
 
+/// Returns the descriptors of one database at a timestamp, and all roles by name.
+pub async fn descriptors_at(db: &Db, database_id: u32, at: Timestamp) -> SqlResult<Vec<Descriptor>> {
+    let stages = History::at(db, database_id, at).await?.objects.into_values();
+    Ok(stages.filter_map(|mut stages| stages.pop()?.descriptor).map(Arc::unwrap_or_clone).collect())
+}
+
 fn is_temporary(kind: &DescriptorKind) -> bool {
     matches!(kind, DescriptorKind::Schema(own) if own.temporary.is_some())
 }

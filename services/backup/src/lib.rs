@@ -41,6 +41,7 @@ mod restore;
 mod explain;
 mod verify;
 mod submit;
+mod clone;
 mod schedule;
 mod definitions;
 mod listing;

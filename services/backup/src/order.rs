@@ -86,7 +86,7 @@ pub struct Order {
     /// Empty in a survey of all.
     #[prost(string, tag = "2")]
     pub series: String,
-    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 30")]
+    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 30, 31")]
     pub task: Option<Task>,
 }
 
@@ -127,6 +127,9 @@ pub enum Task {
     FindSeries(Expected),
     #[prost(message, tag = "15")]
     DeleteSeries(Expected),
+    /// Ingests the rows of a domicile from another database, for a clone. Its order names no site.
+    #[prost(message, tag = "31")]
+    Copy(Part),
 }
 
 /// The sites that earlier backups were written to. If the folder of one is missing, its volume is probably not mounted.

@@ -219,14 +219,9 @@ impl<'a> Restore<'a> {
         self.work.destinations.iter().map(|own| own.database_id).collect()
     }
 
-    /// Puts the filled databases on standby, if the cluster has a log, and has that copy them. With the job's `age` it waits for the copy.
     async fn have_copied(&self, age: Option<Duration>) -> SqlResult<()> {
-        let (cx, ids) = (self.sites.cx, self.database_ids());
-        if ids.is_empty() || standby::logs_of(cx, "").await?.is_empty() {
-            return Ok(());
-        }
-        self.catalog.put_on_standby(&ids).await?;
-        standby::copy_ahead(cx, self.sites.worker.job().id, "", age).await
+        let job_id = self.sites.worker.job().id;
+        standby::copy_databases(self.sites.cx, &self.catalog, job_id, &self.database_ids(), age).await
     }
 
     /// Returns a remark if new databases would store rows beyond the borders that their originals have now.

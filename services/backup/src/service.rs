@@ -6,8 +6,8 @@ use crate::failure::malformed;
 use crate::options::{Given, Waiting};
 use crate::order::Order;
 use crate::{
-    backup, damage, drop_series, explain, forecast, listing, records, restore, schedule, site, standby,
-    submit, verify,
+    backup, clone, damage, drop_series, explain, forecast, listing, records, restore, schedule, site,
+    standby, submit, verify,
 };
 use catalog::Feature;
 use catalog::backup::{Site, Work, WorkKind};
@@ -93,6 +93,10 @@ impl Service {
         let (cx, noted) =
             (&self.0, |notice: Notice| DdlOutcome { notices: Vec::from_iter(notice), ..Default::default() });
         let outcome = match statement {
+            S::Clone(asked) => {
+                let notices = Box::pin(clone::create(cx, session, asked, as_of)).await?;
+                DdlOutcome { notices, ..Default::default() }
+            }
             S::Show { location } => return listing::show(cx, location).await,
             S::Backup { scope, location, options } => {
                 self.start(session, Given::new(options)?.backup(scope, location)?, as_of).await?
@@ -194,6 +198,7 @@ impl JobService for Service {
             Ok(work) => match work.kind() {
                 WorkKind::Full | WorkKind::Incremental => Box::pin(backup::run(cx, worker, work)),
                 WorkKind::Restore => Box::pin(restore::run(cx, worker, work)),
+                WorkKind::Clone => Box::pin(clone::run(cx, worker, work)),
                 WorkKind::Explain => Box::pin(explain::run(cx, worker, work)),
                 WorkKind::Verify => Box::pin(verify::run(cx, worker, work)),
                 WorkKind::Drop => Box::pin(drop_series::run(cx, worker, work)),
@@ -211,7 +216,7 @@ impl JobService for Service {
             }
             match work.kind() {
                 WorkKind::Full | WorkKind::Incremental => backup::take_back(cx, worker, work).await,
-                WorkKind::Restore => restore::take_back(cx, worker, &work).await,
+                WorkKind::Restore | WorkKind::Clone => restore::take_back(cx, worker, &work).await,
                 WorkKind::Verify => verify::take_back(cx, worker, work).await,
                 WorkKind::Drop | WorkKind::Explain => Ok(()),
                 WorkKind::Schedule => {

@@ -61,6 +61,11 @@ impl<'a> Sites<'a> {
         Ok(Sites { cx, worker, all: records::sites(&cx.db, location).await?, asker, notes: Mutex::default() })
     }
 
+    /// For a job that uses no bucket, and only calls `ask_in`.
+    pub fn without_location(cx: &'a Context, worker: &'a ServiceWorker) -> Sites<'a> {
+        Sites { cx, worker, all: Vec::new(), asker: Asker::Job, notes: Mutex::default() }
+    }
+
     /// Has a router of one of the site's regions do a task; this one, for the default site.
     pub async fn ask(&self, site: &Site, series: &str, task: Task) -> SqlResult<Answer> {
         let order = Order { site: site.clone(), series: series.to_owned(), task: Some(task) };
@@ -97,7 +102,14 @@ impl<'a> Sites<'a> {
     async fn ask_patiently(&self, regions: &[String], slot: u32, order: Order) -> SqlResult<Answer> {
         let reads_rows = matches!(
             order.task,
-            Some(Task::Write(_) | Task::Verify(_) | Task::Fill(_) | Task::Check(_) | Task::Compare(_))
+            Some(
+                Task::Write(_)
+                    | Task::Verify(_)
+                    | Task::Fill(_)
+                    | Task::Copy(_)
+                    | Task::Check(_)
+                    | Task::Compare(_)
+            )
         );
         let report =
             if reads_rows && self.asker == Asker::Job { self.worker.new_report() } else { Report::default() };

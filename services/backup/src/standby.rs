@@ -5,6 +5,7 @@ use crate::moment::{self, MINUTE_S};
 use crate::records;
 use catalog::backup::{Schedule, StandbyCopy, Status};
 use kv::Timestamp;
+use schema::Restoring;
 use std::time::Duration;
 use tables::error::SqlResult;
 use tokio::time::{Instant, sleep};
@@ -53,6 +54,21 @@ pub async fn copy_ahead(cx: &Context, job_id: u64, database: &str, age: Option<D
         }
     }
     Ok(())
+}
+
+/// Puts filled databases on standby, if the cluster has a log, and has that copy them. With the job's `age` it waits for the copy.
+pub async fn copy_databases(
+    cx: &Context,
+    catalog: &Restoring,
+    job_id: u64,
+    database_ids: &[u32],
+    age: Option<Duration>,
+) -> SqlResult<()> {
+    if database_ids.is_empty() || logs_of(cx, "").await?.is_empty() {
+        return Ok(());
+    }
+    catalog.put_on_standby(database_ids).await?;
+    copy_ahead(cx, job_id, "", age).await
 }
 
 fn ask(status: &mut Status, job_id: u64) {

@@ -59,7 +59,9 @@ pub async fn run(cx: &Context, session: &DdlSession, work: Work, waiting: Waitin
 
 /// Refuses at once what the job would fail at.
 async fn check(cx: &Context, work: &Work) -> SqlResult<()> {
-    records::sites(&cx.db, &work.location).await?;
+    if work.kind() != WorkKind::Clone {
+        records::sites(&cx.db, &work.location).await?;
+    }
     let options = &work.restore;
     let gated = [
         ("EXPLAIN RESTORE", work.kind() == WorkKind::Explain),

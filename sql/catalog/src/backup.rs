@@ -297,6 +297,8 @@ pub enum WorkKind {
     Explain = 30,
     /// DROP BACKUP SERIES. Release 0.9 would read it as `Full`, so the statement waits at the version gate.
     Drop = 5,
+    /// CREATE DATABASE ... TEMPLATE, which waits at the version gate too.
+    Clone = 31,
 }
 
 impl WorkKind {
@@ -309,6 +311,7 @@ impl WorkKind {
             WorkKind::Schedule => "schedule",
             WorkKind::Explain => "explain",
             WorkKind::Drop => "drop",
+            WorkKind::Clone => "clone",
         }
     }
 }
@@ -371,6 +374,25 @@ pub struct Work {
     /// DROP BACKUP SERIES accepts a series that another cluster may still be writing.
     #[prost(bool, tag = "19")]
     pub is_forced: bool,
+    /// Set for `Clone`, whose new name is in `restore`.
+    #[prost(message, optional, tag = "32")]
+    pub cloning: Option<CloneOptions>,
+}
+
+/// The options of CREATE DATABASE ... TEMPLATE.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct CloneOptions {
+    #[prost(uint32, tag = "1")]
+    pub source_id: u32,
+    #[prost(uint32, tag = "2")]
+    pub owner: u32,
+    #[prost(int32, optional, tag = "3")]
+    pub connection_limit: Option<i32>,
+    #[prost(bool, tag = "4")]
+    pub is_template: bool,
+    /// WITH NO DATA.
+    #[prost(bool, tag = "5")]
+    pub is_empty: bool,
 }
 
 /// What RESTORE has said.

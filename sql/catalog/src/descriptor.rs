@@ -180,6 +180,9 @@ pub struct DatabaseDescriptor {
     /// That job has put all rows in, and backups follow them (`standby`).
     #[prost(bool, tag = "642")]
     pub is_on_standby: bool,
+    /// IS_TEMPLATE: any role with CREATEDB may clone it, and nobody may drop it.
+    #[prost(bool, tag = "643")]
+    pub is_template: bool,
     /// Its advisory locks are stored in its primary domicile instead of the system domicile.
     #[prost(bool, tag = "770")]
     pub stores_advisory_locks: bool,

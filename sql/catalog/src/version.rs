@@ -132,6 +132,7 @@ pub enum Feature {
 impl Feature {
     /// An older release would drop the field from the descriptor, and spread the rows.
     pub const SUPER_REGIONS: Feature = Feature::Of0_10("super regions");
+    pub const TEMPLATES: Feature = Feature::Of0_10("template databases");
     pub const SUBSCRIPTIONS: Feature = Feature::Of0_10("subscriptions");
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
@@ -244,6 +245,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         }
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
+        used.extend(database.is_template.then_some(Feature::TEMPLATES));
         used.extend((!database.subscriptions.is_empty()).then_some(Feature::SUBSCRIPTIONS));
         if !database.other_language_grants.is_empty() {
             used.push(Feature::Of0_9("privileges on this language"));

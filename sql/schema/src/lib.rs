@@ -55,7 +55,10 @@ pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
 pub use ddl::truncate::tables_of as truncated_tables;
 pub use ddl::wishes::{checked_class, checked_copies};
-pub use ddl::{check_by_row, check_key_confinement, column_position, settle_unique_keys};
+pub use ddl::{
+    check_by_row, check_encoding, check_key_confinement, checked_limit, column_position, public_database,
+    settle_unique_keys,
+};
 pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;
 pub use editor::look_ahead;
@@ -65,7 +68,9 @@ pub use inspect::{Finding, Inspector, check_here, check_tables, recheck_widened_
 pub use jobs::claim;
 pub use jobs::kinds::fill_index::fill_closed;
 pub use jobs::restoring::{Restoring, being_restored, dropped_meanwhile};
-pub use jobs::{JobService, Report, ServiceJobs, ServiceWorker, Throttle, jobs_with_unverified_errors};
+pub use jobs::{
+    JobService, Report, ServiceJobs, ServiceWorker, Throttle, find_shortage, jobs_with_unverified_errors,
+};
 pub use lease::{
     Entered, Lease, Locker, PreparedChange, PreparedDetails, REPORT_EVERY, Routers, StatementWaits, Use,
     User, Uses, Waiter, Want,

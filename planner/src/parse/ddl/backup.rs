@@ -31,8 +31,25 @@ pub enum IfTaken {
 /// Names and values as written, each name once. A name without a value has the value `true`.
 pub type Options = Vec<(String, String)>;
 
+/// CREATE DATABASE with a template that names a database.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CloneDatabase {
+    pub name: String,
+    pub if_not_exists: bool,
+    pub source: String,
+    pub owner: Option<String>,
+    pub encoding: Option<String>,
+    pub lc_collate: Option<String>,
+    pub lc_ctype: Option<String>,
+    pub icu_locale: Option<String>,
+    pub connection_limit: Option<i64>,
+    pub is_template: bool,
+    pub with_data: bool,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupStatement {
+    Clone(Box<CloneDatabase>),
     CreateLocation {
         name: String,
         site: SiteClause,
@@ -96,6 +113,7 @@ impl BackupStatement {
     /// The command tag, by which messages call it too.
     pub fn tag(&self) -> &'static str {
         match self {
+            BackupStatement::Clone(_) => "CREATE DATABASE",
             BackupStatement::CreateLocation { .. } => "CREATE BACKUP LOCATION",
             BackupStatement::DropLocation { .. } => "DROP BACKUP LOCATION",
             BackupStatement::CreateSchedule { .. } => "CREATE BACKUP SCHEDULE",

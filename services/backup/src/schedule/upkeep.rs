@@ -158,7 +158,7 @@ fn spare(asked: &mut Expire, schedule: &Schedule, series: &str, work: &Work) {
         WorkKind::Restore | WorkKind::Verify | WorkKind::Explain => {
             (asked.keep_from, asked.replace_before) = (asked.keep_from.min(at), Timestamp::ZERO)
         }
-        WorkKind::Schedule | WorkKind::Drop => {}
+        WorkKind::Schedule | WorkKind::Drop | WorkKind::Clone => {}
     }
 }
 

@@ -1,24 +1,23 @@
-//! Restores the rows and the sequences of one domicile.
+//! Restores or clones the rows and the sequences of one domicile.
 //!
 //! ```text
 //! layers -> merged to the moment -> new ids -> sorted blocks -> ingested, some at a time
 //! ```
 //! Secondary indexes that the layers lack, or that are computed from OIDs, are built from the restored rows afterwards.
 
-use super::counters::{ALLOCATED_WITHIN_NS, Counter};
-use super::stored::{Stored, is_built};
+use super::counters::Counter;
+use super::origin::{Medium, Origin, Row};
+use super::stored::Stored;
 use super::write::split_at;
 use crate::context::Context;
-use crate::failure::{of_bucket, without_values};
-use crate::history::counters_span;
+use crate::failure::without_values;
 use crate::order::{Answer, Order, Part};
-use crate::records;
 use crate::remarks::listing;
 use crate::transplant::Transplant;
+use crate::{history, records, selection};
 use catalog::{Descriptor, DescriptorKind, reserved};
 use kv::request::Ingest;
-use kv::{Bytes, DomicileId, Key, Span, Timestamp, key};
-use layers::{Rows, Stack};
+use kv::{DomicileId, Key, Span, Timestamp, key};
 use planner::TableRef;
 use runtime::background::Class;
 use schema::Report;
@@ -30,8 +29,6 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Db;
 
-/// Small tables are gathered to so many bytes, since each block becomes a table of each store.
-const LOT_BYTES_MIN: usize = 2 << 20;
 /// A block ends with the row that passes this. A row of more bytes is written by a transaction, so blocks stay below their limit.
 const BLOCK_BYTES: usize = 3 << 20;
 const LOTS_IN_FLIGHT_MAX: usize = 3;
@@ -39,8 +36,6 @@ const KEEP_POSITION_EVERY: Duration = Duration::from_secs(5);
 /// Ranges are cut ahead at this size, if the domicile would have so many. A smaller one stays whole, as it would if it had grown.
 const RANGE_BYTES: u64 = 96 << 20;
 const RANGES_MIN: usize = 6;
-
-type Row = (Key, Bytes);
 
 /// Rows with their new keys.
 #[derive(Default)]
@@ -53,44 +48,34 @@ struct Lot {
 struct Filling<'a> {
     cx: &'a Context,
     part: &'a Part,
-    stored: Stored,
-    stack: Stack,
+    origin: Origin,
     transplant: Arc<Transplant>,
-    /// In the backup, and here.
-    old: DomicileId,
     new: DomicileId,
 }
 
+/// Fills a domicile from a backup.
 pub async fn fill(cx: &Context, order: &Order, part: &Part, report: &Report) -> SqlResult<Answer> {
     let _turn = cx.turn_at(&order.site).await;
     let stored = Stored::open(cx, order, part.moment).await?;
     let (descriptors, transplant) = stored.transplant(part).await?;
-    let old = DomicileId(part.domicile_id);
-    let new = part
-        .destination
-        .domiciles
-        .get(&old.0)
-        .ok_or_else(|| SqlError::internal("a domicile without its new one"))?;
 
+    let old = DomicileId(part.domicile_id);
     let layers = stored.layers_of(old);
     report.set_left(layers.iter().map(|layer| layer.versions).sum());
-    let filling =
-        Filling { cx, part, stack: stored.stack(old).await?, stored, transplant, old, new: DomicileId(*new) };
+    let medium = Medium::Backup { stack: Box::new(stored.stack(old).await?), stored: Box::new(stored) };
 
-    cx.db.clock().reach(part.at).await;
-    let filled = async {
-        let remarks = filling.counters(&descriptors).await?;
-        drop(descriptors);
-        filling.rows(report).await.map(|rows| (rows, remarks))
-    };
-    let (rows, remarks) = txn::history::keep(&cx.db, part.at, Box::pin(filled)).await?;
-    report.set_left(0);
-    Ok(Answer {
-        rows,
-        remarks,
-        bytes: layers.iter().map(|layer| layer.stored_bytes).sum(),
-        ..Default::default()
-    })
+    let answer = Filling::new(cx, part, medium, transplant)?.run(descriptors, report).await?;
+    Ok(Answer { bytes: layers.iter().map(|layer| layer.stored_bytes).sum(), ..answer })
+}
+
+/// Fills a domicile from the source of a clone.
+pub async fn copy(cx: &Context, order: &Order, part: &Part, report: &Report) -> SqlResult<Answer> {
+    let _turn = cx.turn_at(&order.site).await;
+    let descriptors = history::descriptors_at(&cx.db, part.destination.source_id, part.moment).await?;
+    let transplant = selection::transplant(&descriptors, &part.destination, &part.options, &part.roles)?.1;
+    Filling::new(cx, part, Medium::Database(cx.db.clone()), Arc::new(transplant))?
+        .run(descriptors, report)
+        .await
 }
 
 /// How far a restore has come with a domicile.
@@ -109,18 +94,37 @@ struct Position {
     built: Vec<u32>,
 }
 
-impl Filling<'_> {
+impl<'a> Filling<'a> {
+    fn new(cx: &'a Context, part: &'a Part, medium: Medium, transplant: Arc<Transplant>) -> SqlResult<Self> {
+        let new = part.destination.domiciles.get(&part.domicile_id);
+        let new = new.ok_or_else(|| SqlError::internal("a domicile without its new one"))?;
+        let origin = Origin { domicile: DomicileId(part.domicile_id), moment: part.moment, medium };
+        Ok(Filling { cx, part, origin, transplant, new: DomicileId(*new) })
+    }
+
+    async fn run(self, descriptors: Vec<Descriptor>, report: &Report) -> SqlResult<Answer> {
+        let (db, at) = (&self.cx.db, self.part.at);
+        db.clock().reach(at).await;
+        let filled = async {
+            let remarks = self.counters(&descriptors).await?;
+            drop(descriptors);
+            self.rows(report).await.map(|rows| Answer { rows, remarks, ..Default::default() })
+        };
+        let answer = txn::history::keep(db, at, Box::pin(filled)).await?;
+        report.set_left(0);
+        Ok(answer)
+    }
+
     /// Returns their number.
     async fn rows(&self, report: &Report) -> SqlResult<u64> {
         let mut position: Position =
             records::get(&self.cx.db, self.position_key()).await?.unwrap_or_default();
 
         // The bucket may have got a copy of an index since an earlier attempt has passed it by.
-        let is_absent = |span: &Span| {
-            position.absent.contains(span) || is_built(&self.transplant, &self.stack, span, self.part.moment)
-        };
+        let is_absent =
+            |span: &Span| position.absent.contains(span) || self.origin.lacks_index(&self.transplant, span);
         let (absent, spans): (Vec<Span>, Vec<Span>) =
-            self.transplant.spans(self.old).into_iter().partition(is_absent);
+            self.transplant.spans(self.origin.domicile).into_iter().partition(is_absent);
         if absent != position.absent {
             (position.absent, position.built) = (absent, Vec::new());
         }
@@ -161,21 +165,20 @@ impl Filling<'_> {
         Ok(())
     }
 
-    /// Ingests what the layers have of `spans`, from the position on.
+    /// Ingests what the origin has of `spans`, from the position on.
     async fn ingest(&self, spans: Vec<Span>, position: &mut Position, report: &Report) -> SqlResult<()> {
         let db = &self.cx.db;
-        let mut cuts =
-            VecDeque::from(self.stack.cuts(&spans, self.part.moment, RANGE_BYTES).map_err(of_bucket)?);
+        let mut cuts = VecDeque::from(self.origin.split_points(&spans, RANGE_BYTES)?);
         if cuts.len() + 1 < RANGES_MIN {
             cuts.clear();
         }
         cuts.retain(|cut| *cut >= position.next);
 
-        let mut rows = self.stack.rows(split_at(spans, &position.next).1, self.part.moment);
+        let mut rows = self.origin.read(split_at(spans, &position.next).1);
         let (mut writing, mut kept) = (VecDeque::new(), Instant::now());
         let throttle = report.throttle(db);
         loop {
-            let gathered = self.gather(&mut rows).await?;
+            let gathered = rows.next_batch().await?;
             let is_last = gathered.is_none();
             if let Some((old, end)) = gathered {
                 let (passed, count) = (cuts.partition_point(|cut| *cut <= old[0].0), old.len() as u64);
@@ -210,19 +213,6 @@ impl Filling<'_> {
         }
     }
 
-    /// The next rows, at least one, and the key at which to go on after them.
-    async fn gather(&self, rows: &mut Rows) -> SqlResult<Option<(Vec<Row>, Key)>> {
-        let (mut gathered, mut bytes, mut end) = (Vec::new(), 0, Key::new());
-        while bytes < LOT_BYTES_MIN {
-            let page = rows.next().await;
-            let Some(page) = self.stored.explained(page).await? else { break };
-            bytes += page.rows.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
-            gathered.extend(page.rows);
-            end = page.end;
-        }
-        Ok((!gathered.is_empty()).then_some((gathered, end)))
-    }
-
     /// Lets a range begin with a lot. Tables of a group share their boundaries, which is left to the cells.
     async fn cut_before(&self, lot: &Lot) -> SqlResult<()> {
         let Some(first) = lot.blocks.first().map(|block| block.span.start.clone()) else { return Ok(()) };
@@ -238,11 +228,11 @@ impl Filling<'_> {
         let mut counters = BTreeMap::new();
         for Descriptor { id, kind, .. } in descriptors {
             if let Some(DescriptorKind::Sequence(sequence)) = kind
-                && sequence.domicile_id == self.old.0
+                && sequence.domicile_id == self.origin.domicile.0
                 && let Some(new_id) = self.transplant.new_id(*id)
             {
                 counters.insert(
-                    reserved::sequence_key(self.old, *id),
+                    reserved::sequence_key(self.origin.domicile, *id),
                     (Counter::of(sequence), new_id, &sequence.name),
                 );
             }
@@ -251,21 +241,9 @@ impl Filling<'_> {
             return Ok(Vec::new());
         }
 
-        let (span, moment) = (counters_span(self.old), self.part.moment);
-        let mut rows = self.stack.rows(vec![span.clone()], moment);
-        while let Some((stored, _)) = self.gather(&mut rows).await? {
-            for (key, value) in stored {
-                counters.entry(key).and_modify(|(counter, ..)| counter.value = Some(value));
-            }
-        }
-
-        let last = self.stored.layers_of(self.old).iter().map(|layer| layer.window.to).fold(moment, Ord::max);
-        let later = self.stack.versions(span, moment, moment.add_ns(ALLOCATED_WITHIN_NS).min(last)).await;
-        for version in self.stored.explained(later).await? {
-            if let Some(((counter, ..), value)) = counters.get_mut(&version.key).zip(version.value) {
-                counter.follow(value);
-            }
-        }
+        let mut by_key: BTreeMap<Key, &mut Counter> =
+            counters.iter_mut().map(|(key, (counter, ..))| (key.clone(), counter)).collect();
+        self.origin.read_counters(&mut by_key).await?;
 
         let (mut rows, mut advanced, mut set) = (Vec::new(), Vec::new(), Vec::new());
         for (counter, new_id, name) in counters.into_values() {

@@ -5,6 +5,7 @@
 //! write     layers and roots
 //! stored    the backups that lead to one moment: their catalog, and the check of their files
 //! counters  chooses the values of restored sequences
+//! origin    reads a domicile's rows from a backup, or from the source of a clone
 //! fill      ingests the rows of a domicile
 //! compare   checks restored rows against their indexes, and against their originals
 //! ```
@@ -13,6 +14,7 @@ mod survey;
 mod write;
 mod stored;
 mod counters;
+mod origin;
 mod fill;
 mod compare;
 
@@ -44,6 +46,7 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
             Task::Verify(asked) => Box::pin(stored::verify(cx, order, *asked, report)),
             Task::Measure(part) => Box::pin(stored::measure(cx, order, part)),
             Task::Fill(part) => Box::pin(fill::fill(cx, order, part, report)),
+            Task::Copy(part) => Box::pin(fill::copy(cx, order, part, report)),
             Task::Check(asked) => Box::pin(compare::check(cx, order, asked, report)),
             Task::Compare(part) => Box::pin(compare::compare(cx, order, part, report)),
         };

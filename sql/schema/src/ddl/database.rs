@@ -14,7 +14,6 @@ use tables::error::{SqlError, SqlResult, SqlState};
 /// What CREATE DATABASE says about the text in a database.
 pub struct Text<'a> {
     pub encoding: Option<&'a str>,
-    pub template: Option<&'a str>,
     pub locale: Option<Box<catalog::collation::CollationDescriptor>>,
 }
 
@@ -24,7 +23,7 @@ pub async fn create(
     name: &str,
     if_not_exists: bool,
     owner: Option<&str>,
-    Text { encoding, template, locale }: Text<'_>,
+    Text { encoding, locale }: Text<'_>,
     regions: &RegionOptions,
 ) -> SqlResult<()> {
     if edit.snapshot().database(name).is_some() {
@@ -37,21 +36,7 @@ pub async fn create(
             format!("database \"{name}\" already exists"),
         ));
     }
-    if let Some(e) = encoding.filter(|e| {
-        !matches!(e.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "6" | "default")
-    }) {
-        if datum::encoding::Encoding::named(e).is_none() && e.parse::<i32>().is_err() {
-            return Err(SqlError::new(
-                SqlState::UNDEFINED_OBJECT,
-                format!("{e} is not a valid encoding name"),
-            ));
-        }
-        return Err(SqlError::unsupported(format!("encoding \"{e}\" is not supported, only UTF8 is"))
-            .with_hint("A client may have another encoding: see client_encoding."));
-    }
-    if let Some(t) = template.filter(|t| !matches!(*t, "template0" | "template1" | "default")) {
-        return Err(SqlError::unsupported(format!("template database \"{t}\" is not supported")));
-    }
+    encoding.map(check_encoding).transpose()?;
     let owner = match owner {
         Some(o) => edit.role(o)?.0,
         None => edit.session.role_id,
@@ -79,6 +64,22 @@ pub async fn create(
     edit.put(id, DescriptorKind::Database(database)).await
 }
 
+/// # Errors
+/// 0A000: the encoding is not UTF8. 42704: there is no such encoding.
+pub fn check_encoding(name: &str) -> SqlResult<()> {
+    if matches!(name.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "6" | "default") {
+        return Ok(());
+    }
+    if datum::encoding::Encoding::named(name).is_none() && name.parse::<i32>().is_err() {
+        return Err(SqlError::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!("{name} is not a valid encoding name"),
+        ));
+    }
+    Err(SqlError::unsupported(format!("encoding \"{name}\" is not supported, only UTF8 is"))
+        .with_hint("A client may have another encoding: see client_encoding."))
+}
+
 /// What PUBLIC may do with a new database.
 pub fn public_database(owner: u32) -> Vec<Grant> {
     let privileges = privilege::DATABASE_PUBLIC;
@@ -98,6 +99,10 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
         }
         return Err(undefined(name));
     };
+    if database.is_template {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot drop a template database")
+            .with_hint("First run ALTER DATABASE ... IS_TEMPLATE false."));
+    }
     if id == edit.session.database_id {
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
     }
@@ -147,6 +152,18 @@ pub async fn limit_connections(
         edit.notice(
             "CONNECTION LIMIT of a database is ignored; set it again when the upgrade is finished".into(),
         );
+        return Ok(());
+    }
+    edit.put(id, DescriptorKind::Database(new)).await
+}
+
+pub async fn mark_template(edit: &mut Editor<'_>, name: &str, is_template: bool) -> SqlResult<()> {
+    let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;
+    let new = DatabaseDescriptor { is_template, ..(**old).clone() };
+
+    // Earlier releases accept and ignore the option in CREATE DATABASE.
+    if is_template && !edit.snapshot().cluster_version.allows(catalog::Feature::TEMPLATES) {
+        edit.notice("IS_TEMPLATE is ignored; set it again when the upgrade is finished".into());
         return Ok(());
     }
     edit.put(id, DescriptorKind::Database(new)).await

@@ -109,6 +109,8 @@ fn edits<'a>(
         }),
         Ddl::LimitConnections { database, limit } =>
             tagged("ALTER DATABASE", database::limit_connections(edit, database, database::checked_limit(*limit)?)),
+        Ddl::MarkTemplate { database, is_template } =>
+            tagged("ALTER DATABASE", database::mark_template(edit, database, *is_template)),
         Ddl::AlterRegions { database, change } => tagged("ALTER DATABASE", region::alter(edit, domiciles, database, change)),
         Ddl::RenameDatabase { name, to } => tagged("ALTER DATABASE", database::rename(edit, name, to)),
         Ddl::RecordScript { database, name, sha256 } =>
@@ -233,8 +235,7 @@ async fn create_database(
         create.connection_limit.filter(|_| is_new).map(database::checked_limit).transpose()?.flatten();
     let locale = if is_new { collation::of_database(edit, &create.locale)? } else { None };
 
-    let text =
-        database::Text { encoding: create.encoding.as_deref(), template: create.template.as_deref(), locale };
+    let text = database::Text { encoding: create.encoding.as_deref(), locale };
     database::create(
         edit,
         domiciles,
@@ -248,6 +249,9 @@ async fn create_database(
 
     if limit.is_some() {
         database::limit_connections(edit, name, limit).await?;
+    }
+    if is_new && create.is_template {
+        database::mark_template(edit, name, true).await?;
     }
     if level.is_some() {
         isolation::set_of_database(edit, name, level).await?;

@@ -4,7 +4,7 @@
 mod subscription;
 mod database;
 pub use alter::position as column_position;
-pub use database::{public_database, public_schema};
+pub use database::{check_encoding, checked_limit, public_database, public_schema};
 pub use foreign_key_regions::check_key_confinement;
 mod publication;
 mod defaults;

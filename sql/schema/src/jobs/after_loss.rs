@@ -38,7 +38,8 @@ pub(crate) async fn pause_jobs_in_doubt(db: &Db) -> SqlResult<()> {
 fn is_in_doubt(job: &Job) -> bool {
     let writes_rows = match job.service() {
         Some(service) if service.kind() == ServiceKind::Subscription => true,
-        Some(service) => Work::decode(&service.state[..]).is_ok_and(|work| work.kind() == WorkKind::Restore),
+        Some(service) => Work::decode(&service.state[..])
+            .is_ok_and(|work| matches!(work.kind(), WorkKind::Restore | WorkKind::Clone)),
         None => kind_of_job(job).is_ok_and(|kind| kind.row_work() >= RowWork::Index),
     };
     writes_rows && job.client.is_none() && record::goes_forward(job)

@@ -100,18 +100,20 @@ impl Holders {
 
     /// A copy begins beside the original, so each cell needs as much again as it holds. A range that also has other rows counts whole.
     fn check_room(&self) -> SqlResult<()> {
-        for (store_id, report) in &self.0 {
-            let needed = ROOM_BYTES_MIN + report.positions.iter().map(|own| own.bytes).sum::<u64>();
-            let Some(room) = report.room_bytes.filter(|room| *room < needed) else { continue };
+        let Some(shortage) = self.shortage() else { return Ok(()) };
+        Err(SqlError::new(SqlState::DISK_FULL, format!("resharding {shortage}"))
+            .with_hint("Both shapes are stored until it is complete. Enlarge the disks, or add cells."))
+    }
 
+    fn shortage(&self) -> Option<String> {
+        self.0.iter().find_map(|(store_id, report)| {
+            let needed = ROOM_BYTES_MIN + report.positions.iter().map(|own| own.bytes).sum::<u64>();
+            let room = report.room_bytes.filter(|room| *room < needed)?;
             let (needed, room) = (needed.div_ceil(1 << 20), room >> 20);
-            let text = format!(
-                "resharding needs up to {needed} MiB on cell {store_id}, whose disk has {room} MiB above its reserve"
-            );
-            return Err(SqlError::new(SqlState::DISK_FULL, text)
-                .with_hint("Both shapes are stored until it is complete. Enlarge the disks, or add cells."));
-        }
-        Ok(())
+            Some(format!(
+                "needs up to {needed} MiB on cell {store_id}, whose disk has {room} MiB above its reserve"
+            ))
+        })
     }
 }
 
@@ -128,6 +130,11 @@ async fn ranges_of(db: &Db, domicile: DomicileId) -> Vec<RangeDescriptor> {
 /// 53100: a disk has no room for a second copy of these keys.
 pub async fn check_room(db: &Db, spans: &[Span]) -> SqlResult<()> {
     Box::pin(Holders::of(db, spans)).await.check_room()
+}
+
+/// Finds a disk that has no room for a second copy of these keys. The text continues a sentence about the work.
+pub async fn find_shortage(db: &Db, spans: &[Span]) -> Option<String> {
+    Box::pin(Holders::of(db, spans)).await.shortage()
 }
 
 /// The obstacles that a `Monitor` reports. Lag includes that of compactions.

@@ -44,6 +44,7 @@ pub(crate) mod restoring;
 
 pub use attach::AttachedJob;
 pub use commands::Wish;
+pub use headroom::find_shortage;
 pub use in_cell::CellPasses;
 pub use kind::RowWork;
 pub use kinds::kind_of;

@@ -96,6 +96,12 @@ impl<'a> Asking<'a> {
                 Ok(())
             }
             R::CreateDatabase { .. } => Ok(catalog.may(Need::CreateDatabase)?),
+            R::CopyDatabase(name) => match catalog.snapshot.database(name) {
+                Some((_, source)) if !source.is_template => catalog
+                    .may(Need::Own(Object::database(source)))
+                    .map_err(|_| denied(format!("permission denied to copy database \"{name}\""))),
+                _ => Ok(()),
+            },
             R::RenameDatabase => self.may_to(Need::CreateDatabase, "rename database"),
             R::Temporary => {
                 self.change.temporary = true;
