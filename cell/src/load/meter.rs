@@ -198,8 +198,8 @@ pub(crate) async fn timed<T>(work: impl Future<Output = T>) -> (T, Duration) {
     (outcome, busy)
 }
 
-/// What any replica may serve does not move with the lease, and the cell's own chores keep no range warm. A change stream polls idle
-/// ranges too, so counting its reads would keep them from merging.
+/// Classifies a batch that counts as load. Follower reads do not count, because they do not move with the lease. Maintenance requests
+/// and change streams also reach idle ranges, so counting them would keep those ranges from merging.
 fn work_of(batch: &BatchRequest) -> Option<Work> {
     let first = batch.iter().next()?;
     if batch.header.follower_read

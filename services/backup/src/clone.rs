@@ -160,7 +160,7 @@ struct CloneJob<'a> {
 }
 
 impl CloneJob<'_> {
-    /// Returns the database that an earlier worker has created. One that was only recorded may have lost its domiciles.
+    /// Returns the database that an earlier worker has created. A database that was only recorded may have lost its domiciles.
     async fn created(&self) -> SqlResult<Option<Destination>> {
         let Some(destination) = self.work.destinations.first() else { return Ok(None) };
         Ok(self.catalog.database(destination.database_id).await?.map(|_| destination.clone()))

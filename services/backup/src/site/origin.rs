@@ -1,4 +1,4 @@
-//! Where the rows of a new domicile come from: the layers of a backup, or another database of this cluster.
+//! Reads the rows for a new domicile, from the layers of a backup or from another database of this cluster.
 
 use super::counters::{ALLOCATED_WITHIN_NS, Counter};
 use super::stored::{Stored, is_built};
