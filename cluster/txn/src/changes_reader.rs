@@ -96,6 +96,8 @@ pub struct ReaderOptions {
     pub source: ChangesSource,
     /// See `Changes::newest_only`: from timestamp zero it makes a copy.
     pub newest_only: bool,
+    /// A copy also asks for the tables of a domicile in shared requests. Each gap between its spans then costs up to one page.
+    pub joins_spans: bool,
     /// A `timeout_ms` of 0 stands for 20 s, and `is_background` holds for all readers but streams.
     pub pages: ChangesOptions,
     pub hindered: Hindered,
@@ -142,10 +144,11 @@ impl ChangesReader {
         any.is_followed = any.with_previous || options.source == ChangesSource::NearReplicas;
 
         // The tables of a domicile share requests, so a quiet database costs one for each range. A copy would pay for the gaps.
+        let joins_spans = options.joins_spans || !any.is_copy();
         let mut unread: Vec<Changes> = Vec::new();
         for span in spans.iter().rev() {
             match unread.last_mut() {
-                Some(next) if !any.is_copy() && are_tables_of_one_domicile(span, &next.span) => {
+                Some(next) if joins_spans && are_tables_of_one_domicile(span, &next.span) => {
                     next.span.start = span.start.clone();
                 }
                 _ => unread.push(Changes { span: span.clone(), ..any.clone() }),

@@ -60,7 +60,7 @@ impl Origin {
                 Reader::Backup(stored, Box::new(stack.rows(spans, self.moment)))
             }
             Medium::Database(db) => {
-                let options = ReaderOptions { newest_only: true, ..Default::default() };
+                let options = ReaderOptions { newest_only: true, joins_spans: true, ..Default::default() };
                 let reader = ChangesReader::new(db.clone(), spans, Timestamp::ZERO, self.moment, options);
                 Reader::Database(Box::new(reader))
             }

@@ -464,7 +464,7 @@ impl<'a> Writing<'a> {
             newest_only: !window.has_history,
             pages: ChangesOptions { bytes_max: PAGE_BYTES, ..Default::default() },
             hindered: hindered.clone(),
-            stream: None,
+            ..Default::default()
         };
         ChangesReader::new(self.cx.db.clone(), spans, read.from, read.to, options)
     }

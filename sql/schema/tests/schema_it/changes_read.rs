@@ -147,6 +147,7 @@ pub fn any_options(rng: &mut StdRng) -> ReaderOptions {
     ReaderOptions {
         source: if rng.random() { ChangesSource::NearReplicas } else { ChangesSource::Leaseholders },
         newest_only: rng.random_range(0..3) == 0,
+        joins_spans: rng.random(),
         pages: ChangesOptions {
             versions_max: [100, 2_000, 0][rng.random_range(0..3)],
             timeout_ms: 3_000,
