@@ -31,6 +31,7 @@ mod own_relay;
 mod backup_metrics;
 mod subscription_metrics;
 mod slot_metrics;
+mod clone_expiry;
 mod sql;
 mod residency;
 mod metrics;

@@ -1,6 +1,7 @@
 //! Wires a router: the catalog over KV, the executor of queries, the computed tables, backups.
 
 use crate::backup_metrics;
+use crate::clone_expiry;
 use crate::cluster_info::ClusterTables;
 use crate::domiciles::CatalogDomiciles;
 use crate::fragment_reader::FragmentReader;
@@ -107,6 +108,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
     let notifications = router::delivery::upkeep(router.services().clone());
+    let clones = Box::pin(clone_expiry::drop_expired_clones(router.services().clone()));
     let load = load_history::record_router(router.services().clone(), links);
     let services = router.services().clone();
     let upkeep = async move {
@@ -117,6 +119,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
             listen,
             statistics,
             notifications,
+            clones,
             gauges,
             slots,
             lags,

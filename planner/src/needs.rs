@@ -246,6 +246,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::AlterRegions { database: name, .. }
         | Ddl::LimitConnections { database: name, .. }
         | Ddl::MarkTemplate { database: name, .. }
+        | Ddl::RetainDatabase { database: name, .. }
         | Ddl::RecordScript { database: name, .. }
         | Ddl::DropDatabase { name, .. } => vec![Own(Database(name))],
         Ddl::AlterDatabaseSet { database, variable, .. }

@@ -18,6 +18,8 @@ const SHOP: &str = "
     create materialized view totals as select count(*) from orders";
 const PEOPLE: &str =
     "select id, name, mood, home = 'people'::regclass, length(notes) from people order by id";
+const STATISTICS: &str = "select reltuples, most_common_vals from pg_class, pg_stats
+    where relname = 'orders' and tablename = relname and attname = 'person'";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clone_has_every_commit_and_then_its_own_life() {
@@ -29,6 +31,7 @@ async fn a_clone_has_every_commit_and_then_its_own_life() {
         run(&shop, sql).await;
     }
     run(&shop, "update people set home = 'people'; create temp table scratch as select 1").await;
+    run(&shop, "analyze").await;
 
     // Another router clones right after the commit, and the source's session stays open.
     run(&admin, r#"CREATE DATABASE "shop 1" WITH TEMPLATE "shop" ENCODING 'UTF8' CONNECTION LIMIT 9"#).await;
@@ -40,6 +43,7 @@ async fn a_clone_has_every_commit_and_then_its_own_life() {
         rows(&copy, "check table people, orders").await,
         rows(&shop, "check table people, orders").await
     );
+    until(&copy, STATISTICS, "100|{1}").await;
     assert_eq!(rows(&copy, "insert into people (name) values ('cy') returning id").await, "3");
     assert_eq!(rows(&copy, "insert into orders (person) values (3) returning id").await, "101");
     refused(&copy, "insert into people (name) values ('ann')", "23505", "people_name_key").await;
@@ -61,6 +65,12 @@ async fn a_clone_has_every_commit_and_then_its_own_life() {
         ("create database x template shop locale 'sv_SE.UTF-8'", "22023", "incompatible"),
         ("create database x template shop primary region \"eu-west\"", "0A000", "regions"),
         ("create database x as of system time '-1s'", "42601", "TEMPLATE"),
+        ("create database x with owner root with (expires = '1h')", "42601", "TEMPLATE"),
+        ("create database x template shop with (expires = 3)", "22023", "expires"),
+        ("create database x template shop with (expires = '-1 day')", "22023", "expires"),
+        ("create database x template shop with (expire = '1 day')", "22023", "not recognized"),
+        ("alter database shop set (expires = '1 day')", "55000", "not a clone that expires"),
+        ("alter database copy set (backup = false)", "55000", "included in backups"),
         ("create database x is_template maybe", "42601", "Boolean"),
         ("begin; create database x template shop", "25001", "transaction block"),
     ] {
@@ -70,6 +80,35 @@ async fn a_clone_has_every_commit_and_then_its_own_life() {
     run(&admin, "rollback").await;
     run(&admin, "drop database shop with (force)").await;
     assert_eq!(rows(&copy, "select count(*) from orders").await, "101");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clone_expires_and_is_not_backed_up_unless_it_is_kept() {
+    let (demo, bucket) = (Demo::start(), tempfile::tempdir().unwrap());
+    let admin = session(&demo, 0, "app").await.0;
+    run(&admin, "create database shop").await;
+    run(&session(&demo, 0, "shop").await.0, "create table items as select 7 as n").await;
+    for name in ["kept", "brief"] {
+        run(&admin, &format!("create database {name} template shop with (expires = '1 day')")).await;
+    }
+    let listed = "select name, expires > now() + '23h', is_backed_up from meridian_catalog.databases
+        where name in ('kept', 'brief') order by 1";
+    assert_eq!(rows(&admin, listed).await, "brief|t|f\nkept|t|f");
+
+    run(&admin, &format!("create backup location main at 'file://{}'", bucket.path().display())).await;
+    run(&admin, "backup cluster into location main").await;
+    run(&admin, "alter database kept set (expires = 'never')").await;
+    run(&admin, "backup cluster into location main").await;
+    run(&admin, "restore database kept from location main with new_db_name = restored").await;
+    assert_eq!(rows(&session(&demo, 1, "restored").await.0, "table items").await, "7");
+    refused(&admin, "restore database brief from location main with new_db_name = x", "3D000", "brief").await;
+
+    let user = session(&demo, 2, "brief").await.0;
+    run(&admin, "drop database brief with (force, expired)").await;
+    run(&user, "begin; insert into items values (8)").await;
+    run(&admin, "alter database brief set (expires = '1 ms')").await;
+    until(&admin, listed, "kept|NULL|t").await;
+    assert!(user.batch_execute("commit").await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]

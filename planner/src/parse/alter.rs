@@ -65,6 +65,9 @@ impl Parser<'_> {
             if self.eat_all(&["with", "is_template"]) || self.eat("is_template") {
                 return Ok(Ddl::MarkTemplate { database: name, is_template: self.is_template_value()? });
             }
+            if *self.peek_at(1) == super::lexer::Tok::Punct('(') && self.eat("set") {
+                return Ok(Ddl::RetainDatabase { database: name, retention: self.retention()? });
+            }
             if self.eat_all(&["refresh", "collation", "version"]) {
                 return Ok(Ddl::Collation(super::collation::CollationStatement::RefreshDatabase(name)));
             }

@@ -160,6 +160,7 @@ pub struct CreateDatabase {
     /// AS OF SYSTEM TIME and WITH NO DATA, which concern the template.
     pub as_of: Option<Expr>,
     pub with_data: bool,
+    pub retention: backup::Retention,
 }
 
 #[derive(Clone, Debug)]
@@ -181,6 +182,11 @@ pub enum Ddl {
         database: String,
         is_template: bool,
     },
+    /// ALTER DATABASE ... SET (expires = ..., backup = ...).
+    RetainDatabase {
+        database: String,
+        retention: backup::Retention,
+    },
     /// ALTER DATABASE ... REGION, SURVIVE, PLACEMENT.
     AlterRegions {
         database: String,
@@ -190,6 +196,8 @@ pub enum Ddl {
         name: String,
         if_exists: bool,
         force: bool,
+        /// WITH (EXPIRED): a database that has not expired is kept.
+        if_expired: bool,
     },
     RenameDatabase {
         name: String,

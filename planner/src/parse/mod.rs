@@ -9,7 +9,7 @@ mod as_of;
 pub mod ast;
 mod backup;
 mod built_routines;
-mod clone_database;
+mod database;
 pub mod cursor;
 pub mod ddl;
 pub mod distribute;
@@ -230,7 +230,7 @@ impl Parser<'_> {
         }
         let at = self.at();
         match self.schema_statement()? {
-            Some(Ddl::CreateDatabase(create)) => return clone_database::statement_of(create, at),
+            Some(Ddl::CreateDatabase(create)) => return database::statement_of(create, at),
             Some(ddl) => return Ok(StatementKind::Ddl(Box::new(ddl))),
             None => {}
         }

@@ -51,7 +51,7 @@ impl Parser<'_> {
             }
         }))
     }
-    fn skip_to_end(&mut self) {
+    pub(super) fn skip_to_end(&mut self) {
         while !matches!(self.peek(), Tok::End | Tok::Punct(';')) {
             self.pos += 1;
         }
@@ -75,80 +75,7 @@ impl Parser<'_> {
             return Ok(view);
         }
         if self.eat("database") {
-            let mut name = String::new();
-            let if_not_exists = self.eat_if_not_exists();
-            name.push_str(&self.name()?);
-            self.eat("with");
-            let (mut owner, mut encoding, mut template) = (None, None, None);
-            let (mut is_template, mut as_of, mut with_data) = (false, None, true);
-            let (mut connection_limit, mut isolation) = (None, None);
-            let mut locale = super::collation::LocaleOptions::default();
-            let mut regions = RegionOptions::default();
-            while let Some(option) = self.word().map(str::to_string) {
-                if self.region_option(&mut regions)? {
-                    continue;
-                }
-                if self.eat_all(&["with", "no", "data"]) {
-                    with_data = false;
-                    continue;
-                }
-                if let Some(time) = self.as_of()? {
-                    as_of = Some(time);
-                    continue;
-                }
-                let at = self.at();
-                self.pos += 1;
-                if option == "is_template" {
-                    is_template = self.is_template_value()?;
-                    continue;
-                }
-                if option == "connection" {
-                    connection_limit = Some(self.connection_limit()?);
-                    continue;
-                }
-                self.eat_op("=");
-                let value = match self.next() {
-                    Tok::Ident { name, .. } => name,
-                    Tok::String(s) => s,
-                    Tok::Number(n) => n,
-                    Tok::Op(op) if op == "-" => match self.next() {
-                        Tok::Number(n) => format!("-{n}"),
-                        _ => return Err(self.unexpected_at(self.pos - 1)),
-                    },
-                    _ => return Err(self.unexpected_at(self.pos - 1)),
-                };
-                if locale.take_of_database(&option, &value, at)? {
-                    continue;
-                }
-                self.ignore_database_option(&option, &value);
-                match option.as_str() {
-                    "owner" => owner = Some(value),
-                    "encoding" => encoding = Some(value),
-                    "isolation" => isolation = Some(value),
-                    "template" => template = Some(value),
-                    "allow_connections" | "tablespace" | "strategy" => {}
-                    _ => {
-                        return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
-                            "option \"{option}\" not recognized"
-                        )))
-                        .at(at));
-                    }
-                }
-            }
-            return Ok(Ddl::CreateDatabase(Box::new(CreateDatabase {
-                name,
-                if_not_exists,
-                owner,
-                encoding,
-                template,
-                locale,
-                regions,
-                connection_limit,
-                isolation,
-                is_template,
-                as_of,
-                with_data,
-            })));
+            return self.create_database();
         }
         if self.eat("schema") {
             let if_not_exists = self.eat_if_not_exists();
@@ -440,12 +367,7 @@ impl Parser<'_> {
             return Ok(Ddl::DropSchema { names: self.name_list()?, if_exists, cascade: self.cascade() });
         }
         if self.eat("database") {
-            let if_exists = self.eat_if_exists();
-            let name = self.name()?;
-            self.eat("with");
-            let force = self.eat_punct('(') && self.eat("force");
-            self.skip_to_end();
-            return Ok(Ddl::DropDatabase { name, if_exists, force });
+            return self.drop_database();
         }
         if self.is_any(&["role", "user", "group"]) && !(self.is("user") && self.is_at(1, "mapping")) {
             self.pos += 1;

@@ -17,22 +17,24 @@ use crate::options::Waiting;
 use crate::order::{Order, Part, Task};
 use crate::roles::Roles;
 use crate::sites::Sites;
-use crate::transplant::{self, Lineage, Selection};
+use crate::transplant::{self, Lineage, Selection, Transplant};
 use crate::{layout, records, remarks, selection, standby, submit};
 use catalog::backup::{CloneOptions, Destination, RestoreOptions, Site, Work, WorkKind};
 use catalog::descriptor::UsageGrants;
 use catalog::rights::{self, Acl, Need, Object};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, Feature, SchemaDescriptor, reserved};
 use futures::future::try_join_all;
-use kv::{Bytes, DomicileId, Span, Timestamp, key};
+use kv::{Bytes, DomicileId, Key, Span, Timestamp, key};
 use planner::parse::ddl::backup::CloneDatabase;
 use schema::{DdlSession, Restoring, ServiceWorker};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tables::error::{Severity, SqlError, SqlResult, SqlState};
+use tokio::time::sleep;
 
 /// A continuous backup copies a smaller clone when it opens, so the clone need not wait for it.
 const STANDBY_ROWS_MIN: u64 = 100_000;
+const BORDER_CHECK_EVERY: Duration = Duration::from_secs(2);
 
 /// Runs the statement, whose privileges the caller has checked, and returns its notices.
 pub async fn create(
@@ -49,12 +51,15 @@ pub async fn create(
     let (source_id, source) = find_source(cx, session, &statement.source, as_of).await?;
     check_text_options(statement, &source)?;
     let owner = statement.owner.as_deref().map(|name| session.catalog.role_named(name)).transpose()?;
+    let expires_ns = statement.retention.lifetime.and_then(|lifetime| lifetime.end_ns(cx.now().wall_ns));
     let options = CloneOptions {
         source_id,
         owner: owner.map_or(session.role_id, |(id, _)| id),
         connection_limit: statement.connection_limit.map(schema::checked_limit).transpose()?.flatten(),
         is_template: statement.is_template,
         is_empty: !statement.with_data,
+        expires_ns,
+        is_excluded_from_backups: !statement.retention.is_backed_up.unwrap_or(expires_ns.is_none()),
     };
 
     // Another router's clock may be ahead, and every commit that it has acknowledged belongs into the clone.
@@ -201,7 +206,38 @@ impl CloneJob<'_> {
         let code = self.module_code(&selected).await?;
         self.record(&destination).await?;
         self.catalog.create(&transplant.descriptors, &code).await?;
+        self.copy_counts(&descriptors, &transplant, &destination).await?;
         Ok(destination)
+    }
+
+    /// Copies the statistics that hold no values. They only guide plans, so a worker that takes over does not repeat this step.
+    async fn copy_counts(
+        &self,
+        source: &[Descriptor],
+        transplant: &Transplant,
+        destination: &Destination,
+    ) -> SqlResult<()> {
+        if self.options.is_empty {
+            return Ok(());
+        }
+
+        let tables = transplant.table_pairs(source);
+        let keys: Vec<Key> = tables.iter().map(|table| table.old_counts_key()).collect();
+        let stored = records::reader(&self.cx.db, self.work.moment).get_many(&keys).await?;
+        let pairs = tables.iter().zip(stored);
+        let rows: Vec<_> =
+            pairs.filter_map(|(table, counts)| table.counts_row(counts?, &destination.domiciles)).collect();
+
+        let rows = &rows;
+        records::transact(&self.cx.db, |txn| {
+            Box::pin(async move {
+                for (key, value) in rows {
+                    txn.put(key.clone(), value.clone()).await?;
+                }
+                Ok(())
+            })
+        })
+        .await
     }
 
     async fn read_source(&self) -> SqlResult<Vec<Descriptor>> {
@@ -216,25 +252,47 @@ impl CloneJob<'_> {
         if self.options.is_empty {
             return Ok(());
         }
-        let (domiciles, at) = (domiciles_of(source), self.work.moment);
-        if let Some(present) = self.catalog.database(self.options.source_id).await? {
-            let kept = domiciles_of(&present);
-            let is_narrowed =
-                |id: &DomicileId| kept.contains(id) && !present.reach(*id).covers(source.reach(*id));
-            let has_lost_region = source.regions.iter().any(|own| present.region(&own.name).is_none());
-            if has_lost_region || domiciles.iter().any(is_narrowed) {
-                return Err(not_now(format!(
-                    "the rows of database \"{}\" are now confined to fewer regions than at {}; choose a later time",
-                    source.name,
-                    moment::text(at)
-                )));
-            }
-        }
+        self.check_borders(source).await?;
 
+        let (domiciles, at) = (domiciles_of(source), self.work.moment);
         let age_max = Duration::from_secs(moment::seconds_between(at, self.worker.job().created) + DAY_S);
         self.worker.hold(&domiciles, at, age_max).await?;
         let spans = Vec::from_iter(domiciles.into_iter().map(key::domicile_span));
         check_room(self.cx, &spans).await
+    }
+
+    /// Fails if the source has narrowed a border or dropped a region since it had the descriptor `source`.
+    async fn check_borders(&self, source: &DatabaseDescriptor) -> SqlResult<()> {
+        let Some(present) = self.catalog.database(self.options.source_id).await? else { return Ok(()) };
+        let kept = domiciles_of(&present);
+        let is_narrowed =
+            |id: &DomicileId| kept.contains(id) && !present.reach(*id).covers(source.reach(*id));
+        let has_lost_region = source.regions.iter().any(|own| present.region(&own.name).is_none());
+        if has_lost_region || domiciles_of(source).iter().any(is_narrowed) {
+            return Err(not_now(format!(
+                "the rows of database \"{}\" are now confined to fewer regions than at {}; choose a later time",
+                source.name,
+                moment::text(self.work.moment)
+            )));
+        }
+        Ok(())
+    }
+
+    /// Repeats `check_borders` until it fails, so that a long copy does not go on sending rows across a new border.
+    async fn watch_borders(&self) -> SqlError {
+        loop {
+            sleep(BORDER_CHECK_EVERY).await;
+            let checked = async {
+                let source =
+                    records::database_at(&self.cx.db, self.options.source_id, self.work.moment).await?;
+                self.check_borders(&source.ok_or_else(|| no_database(&self.work.database))?).await
+            };
+            if let Err(error) = checked.await
+                && !error.is_transient()
+            {
+                return error;
+            }
+        }
     }
 
     /// Maps the source's roles to the present ones. A role that was dropped since is created without any attribute, as in a restore.
@@ -282,7 +340,12 @@ impl CloneJob<'_> {
             copies.push(async move { sites.ask_in(&regions, new, order).await });
         }
 
-        for answer in try_join_all(copies).await? {
+        let answers = tokio::select! {
+            biased;
+            answers = try_join_all(copies) => answers?,
+            error = Box::pin(self.watch_borders()) => return Err(error),
+        };
+        for answer in answers {
             if answer.is_collected {
                 let at = moment::text(self.work.moment);
                 let text = format!("garbage collection has removed the rows of {at}; choose a later time");
@@ -296,7 +359,7 @@ impl CloneJob<'_> {
 
     async fn open(&self, database_id: u32) -> SqlResult<()> {
         let (cx, job, ids) = (self.cx, self.worker.job(), [database_id]);
-        if self.work.rows >= STANDBY_ROWS_MIN {
+        if self.work.rows >= STANDBY_ROWS_MIN && !self.options.is_excluded_from_backups {
             let age = Duration::from_nanos(cx.now().wall_ns.saturating_sub(job.created.wall_ns));
             let copied = standby::copy_databases(cx, &self.catalog, job.id, &ids, Some(age));
             self.worker.waiting("the backup of its new rows", Box::pin(copied)).await?;
@@ -327,6 +390,8 @@ fn apply_options(descriptors: &mut [Descriptor], options: CloneOptions) {
                     grants: schema::public_database(options.owner),
                     connection_limit: options.connection_limit,
                     is_template: options.is_template,
+                    expires_ns: options.expires_ns,
+                    is_excluded_from_backups: options.is_excluded_from_backups,
                     settings: Vec::new(),
                     comment: None,
                     ..std::mem::take(database)

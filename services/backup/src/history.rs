@@ -143,7 +143,9 @@ impl History {
         let (mut opened, mut filled) = (BTreeMap::<u32, Period>::new(), BTreeMap::<u32, Period>::new());
         for (id, kind, period) in self.stages() {
             let DescriptorKind::Database(database) = kind else { continue };
-            if is_open(database) {
+            if self.database_id == 0 && database.is_excluded_from_backups {
+                continue;
+            } else if is_open(database) {
                 opened.entry(id).or_insert(Period { until: Timestamp::MAX, ..period });
             } else if let Some(job_id) = database.standby_job_id() {
                 filled.entry(id).or_insert(period.on_standby_for(job_id)).until = period.until;

@@ -82,12 +82,15 @@ pub(crate) async fn database_named(
     name: &str,
     at: Timestamp,
 ) -> SqlResult<Option<(u32, DatabaseDescriptor)>> {
-    let reader = reader(db, at);
-    let row = reader.get(Name::database(name).key()).await?;
+    let row = reader(db, at).get(Name::database(name).key()).await?;
     let Some(id) = row.and_then(|row| names::decode_id(&row)) else { return Ok(None) };
-    let Some(bytes) = reader.get(reserved::descriptor_key(id)).await? else { return Ok(None) };
+    Ok(database_at(db, id, at).await?.map(|database| (id, database)))
+}
+
+pub(crate) async fn database_at(db: &Db, id: u32, at: Timestamp) -> SqlResult<Option<DatabaseDescriptor>> {
+    let Some(bytes) = reader(db, at).get(reserved::descriptor_key(id)).await? else { return Ok(None) };
     Ok(match Descriptor::decode_checked(id, &bytes)?.kind {
-        Some(DescriptorKind::Database(database)) => Some((id, database)),
+        Some(DescriptorKind::Database(database)) => Some(database),
         _ => None,
     })
 }

@@ -138,6 +138,7 @@ impl Source {
             let descriptor = Descriptor::decode_checked(reserved::descriptor_id(&entry.key), &entry.value)?;
             if let Some(DescriptorKind::Database(database)) = &descriptor.kind
                 && is_open(database)
+                && (about.database_id != 0 || !database.is_excluded_from_backups)
                 && (about.database_id != 0 || name.is_empty() || database.name == name)
             {
                 source.databases.push((descriptor.id, database.clone()));

@@ -393,6 +393,10 @@ pub struct CloneOptions {
     /// WITH NO DATA.
     #[prost(bool, tag = "5")]
     pub is_empty: bool,
+    #[prost(uint64, optional, tag = "6")]
+    pub expires_ns: Option<u64>,
+    #[prost(bool, tag = "7")]
+    pub is_excluded_from_backups: bool,
 }
 
 /// What RESTORE has said.

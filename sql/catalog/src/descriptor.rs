@@ -183,6 +183,12 @@ pub struct DatabaseDescriptor {
     /// IS_TEMPLATE: any role with CREATEDB may clone it, and nobody may drop it.
     #[prost(bool, tag = "643")]
     pub is_template: bool,
+    /// The wall time from which any router drops this clone.
+    #[prost(uint64, optional, tag = "644")]
+    pub expires_ns: Option<u64>,
+    /// Backups of the whole cluster skip this clone. It can only change to false, so the rows in a backup never have a gap.
+    #[prost(bool, tag = "645")]
+    pub is_excluded_from_backups: bool,
     /// Its advisory locks are stored in its primary domicile instead of the system domicile.
     #[prost(bool, tag = "770")]
     pub stores_advisory_locks: bool,
@@ -190,6 +196,13 @@ pub struct DatabaseDescriptor {
     pub publications: Vec<crate::stored_publication::Publication>,
     #[prost(message, repeated, tag = "1781")]
     pub subscriptions: Vec<crate::subscription::Subscription>,
+}
+
+impl DatabaseDescriptor {
+    /// Whether this is a finished clone whose lifetime has ended.
+    pub fn has_expired(&self, now_ns: u64) -> bool {
+        self.restoring_job_id == 0 && self.expires_ns.is_some_and(|end_ns| end_ns <= now_ns)
+    }
 }
 
 /// A region of a database: the domicile of rows that live there.

@@ -30,6 +30,7 @@ pub fn databases(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             name: &d.name, primary_region: has_regions.then_some(&d.primary_region),
             regions: texts(d.regions.iter().map(|r| r.name.clone())),
             survival_goal: has_goal.then(|| survival_goal(d.survival_goal())), placement: has_regions.then_some(placement),
+            expires: d.expires_ns.map(super::time::time), is_backed_up: !d.is_excluded_from_backups,
         });
     }
 }

@@ -10,7 +10,7 @@ use tables::activity::RouterReport;
 
 const SILENT: &str = "it did not answer, or its release does not tell";
 
-fn time(wall_ns: u64) -> Datum {
+pub fn time(wall_ns: u64) -> Datum {
     Datum::Timestamptz(micros(Timestamp::new(wall_ns, 0)))
 }
 

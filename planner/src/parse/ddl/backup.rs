@@ -1,5 +1,7 @@
 //! Statements on backups. Their options are checked by whoever carries them out.
 
+use std::time::Duration;
+
 /// What is backed up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scope {
@@ -45,6 +47,31 @@ pub struct CloneDatabase {
     pub connection_limit: Option<i64>,
     pub is_template: bool,
     pub with_data: bool,
+    pub retention: Retention,
+}
+
+/// The options `expires` and `backup` of a clone, as far as a statement gives them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Retention {
+    pub lifetime: Option<Lifetime>,
+    pub is_backed_up: Option<bool>,
+}
+
+/// How long a clone is kept, counted from the statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lifetime {
+    Limited(Duration),
+    Unlimited,
+}
+
+impl Lifetime {
+    /// Returns the value for `DatabaseDescriptor::expires_ns`.
+    pub fn end_ns(self, now_ns: u64) -> Option<u64> {
+        match self {
+            Lifetime::Limited(duration) => Some(now_ns + duration.as_nanos() as u64),
+            Lifetime::Unlimited => None,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -73,9 +73,8 @@ pub async fn copy(cx: &Context, order: &Order, part: &Part, report: &Report) -> 
     let _turn = cx.turn_at(&order.site).await;
     let descriptors = history::descriptors_at(&cx.db, part.destination.source_id, part.moment).await?;
     let transplant = selection::transplant(&descriptors, &part.destination, &part.options, &part.roles)?.1;
-    Filling::new(cx, part, Medium::Database(cx.db.clone()), Arc::new(transplant))?
-        .run(descriptors, report)
-        .await
+    let filling = Filling::new(cx, part, Medium::Database(cx.db.clone()), Arc::new(transplant))?;
+    filling.run(descriptors, report).await
 }
 
 /// How far a restore has come with a domicile.
@@ -107,6 +106,7 @@ impl<'a> Filling<'a> {
         db.clock().reach(at).await;
         let filled = async {
             let remarks = self.counters(&descriptors).await?;
+            self.statistics(&descriptors).await?;
             drop(descriptors);
             self.rows(report).await.map(|rows| Answer { rows, remarks, ..Default::default() })
         };
@@ -221,6 +221,23 @@ impl<'a> Filling<'a> {
             schema::cuts::split_until(&self.cx.db, &BTreeSet::from([first]), Some(Timestamp::ZERO)).await?;
         }
         Ok(())
+    }
+
+    /// Copies the common values and histograms, which are row data. A backup has none.
+    async fn statistics(&self, descriptors: &[Descriptor]) -> SqlResult<()> {
+        let Medium::Database(db) = &self.origin.medium else { return Ok(()) };
+        let mut tables = self.transplant.table_pairs(descriptors);
+        tables.retain(|table| table.keeps_values_in(self.origin.domicile));
+
+        let keys: Vec<Key> = tables.iter().map(|table| table.old_values_key(self.origin.domicile)).collect();
+        let stored = records::reader(db, self.part.moment).get_many(&keys).await?;
+        let mut rows: Vec<Row> = tables
+            .iter()
+            .zip(stored)
+            .filter_map(|(table, values)| table.values_row(values?, self.new))
+            .collect();
+        rows.sort();
+        write(db.clone(), blocks_of(rows, self.part.at), self.part.at, Closed::of(self.part)).await
     }
 
     /// Restores the sequences, and returns remarks on them.

@@ -21,6 +21,7 @@ mod values;
 mod derived;
 mod rows;
 mod target;
+mod statistics;
 mod counterparts;
 mod graft;
 #[cfg(test)]

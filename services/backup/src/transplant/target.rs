@@ -86,7 +86,10 @@ pub fn transplant(selection: &Selection, target: &Target) -> SqlResult<Transplan
 
         let id = numbers.object(old_id);
         match (&mut object, settle::table(&selection.objects, old_id)) {
-            (DescriptorKind::Database(database), _) => database.name.clone_from(&target.name),
+            (DescriptorKind::Database(database), _) => {
+                database.name.clone_from(&target.name);
+                (database.expires_ns, database.is_excluded_from_backups) = (None, false);
+            }
             (DescriptorKind::Table(new), Some(old)) => {
                 let values = Arc::new(Values::new(&numbers, old, new));
                 values.translate_descriptor(old, new)?;

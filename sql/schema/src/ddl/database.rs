@@ -9,6 +9,7 @@ use catalog::{
     descriptor::{AppliedScript, Grant, privilege},
 };
 use planner::parse::ddl::RegionOptions;
+use planner::parse::ddl::backup::{Lifetime, Retention};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// What CREATE DATABASE says about the text in a database.
@@ -91,6 +92,16 @@ pub fn public_schema(database_id: u32, owner: u32) -> SchemaDescriptor {
     SchemaDescriptor { name: "public".into(), database_id, owner, grants, ..Default::default() }
 }
 
+/// Drops a database only if it has expired. The check is in the same transaction, so a renamed or prolonged clone is safe.
+pub async fn drop_if_expired(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> SqlResult<()> {
+    let now_ns = edit.db.clock().now().wall_ns;
+    if edit.snapshot().database(name).is_some_and(|(_, database)| !database.has_expired(now_ns)) {
+        edit.notice(format!("database \"{name}\" has not expired, skipping"));
+        return Ok(());
+    }
+    drop_one(edit, name, if_exists).await
+}
+
 pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> SqlResult<()> {
     let Some((id, database)) = edit.snapshot().database(name).map(|(id, d)| (id, d.clone())) else {
         if if_exists {
@@ -99,7 +110,7 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
         }
         return Err(undefined(name));
     };
-    if database.is_template {
+    if database.is_template && !database.has_expired(edit.db.clock().now().wall_ns) {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot drop a template database")
             .with_hint("First run ALTER DATABASE ... IS_TEMPLATE false."));
     }
@@ -165,6 +176,30 @@ pub async fn mark_template(edit: &mut Editor<'_>, name: &str, is_template: bool)
     if is_template && !edit.snapshot().cluster_version.allows(catalog::Feature::TEMPLATES) {
         edit.notice("IS_TEMPLATE is ignored; set it again when the upgrade is finished".into());
         return Ok(());
+    }
+    edit.put(id, DescriptorKind::Database(new)).await
+}
+
+/// Changes when a clone expires, or includes it in backups. No statement makes an existing database disposable.
+pub async fn retain(edit: &mut Editor<'_>, name: &str, retention: Retention) -> SqlResult<()> {
+    let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;
+    let refuse = |text: String| {
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+            .with_hint("Only CREATE DATABASE ... TEMPLATE can turn on expiry or turn off backups."))
+    };
+    if matches!(retention.lifetime, Some(Lifetime::Limited(_))) && old.expires_ns.is_none() {
+        return refuse(format!("database \"{name}\" is not a clone that expires"));
+    }
+    if retention.is_backed_up == Some(false) && !old.is_excluded_from_backups {
+        return refuse(format!("database \"{name}\" is already included in backups"));
+    }
+
+    let mut new = DatabaseDescriptor::clone(old);
+    if let Some(lifetime) = retention.lifetime {
+        new.expires_ns = lifetime.end_ns(edit.db.clock().now().wall_ns);
+    }
+    if retention.is_backed_up.unwrap_or(retention.lifetime == Some(Lifetime::Unlimited)) {
+        new.is_excluded_from_backups = false;
     }
     edit.put(id, DescriptorKind::Database(new)).await
 }

@@ -115,6 +115,9 @@ fn edits<'a>(
         Ddl::RenameDatabase { name, to } => tagged("ALTER DATABASE", database::rename(edit, name, to)),
         Ddl::RecordScript { database, name, sha256 } =>
             tagged("ALTER DATABASE", database::record_script(edit, database, name, sha256)),
+        Ddl::RetainDatabase { database, retention } => tagged("ALTER DATABASE", database::retain(edit, database, *retention)),
+        Ddl::DropDatabase { name, if_exists, if_expired: true, .. } =>
+            tagged("DROP DATABASE", database::drop_if_expired(edit, name, *if_exists)),
         Ddl::DropDatabase { name, if_exists, .. } => tagged("DROP DATABASE", database::drop_one(edit, name, *if_exists)),
 
         Ddl::CreateSchema { name, if_not_exists, owner } =>

@@ -20,6 +20,12 @@ use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 impl Session {
+    pub(crate) fn warn_of_ignored_clauses(&mut self, bound: &Bound) {
+        for warning in &bound.prepared.statement.warnings {
+            self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
+        }
+    }
+
     /// Gives the statement's tag.
     ///
     /// # Errors
@@ -32,9 +38,7 @@ impl Session {
         (bound, plan): (&Bound, &Arc<Plan>),
         mode: Mode,
     ) -> SqlResult<String> {
-        for warning in &bound.prepared.statement.warnings {
-            self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
-        }
+        self.warn_of_ignored_clauses(bound);
         if mode.autocommit {
             self.consider_deferring(std::slice::from_ref(&bound.prepared));
         }

@@ -26,8 +26,10 @@ pub(crate) async fn evict_sessions(
     catalog: &Arc<SessionCatalog>,
     ddl: &Ddl,
 ) -> SqlResult<Option<AbortOnDropHandle<()>>> {
-    let Ddl::DropDatabase { name, force: true, .. } = ddl else { return Ok(None) };
-    let found = catalog.snapshot.database(name).map(|(id, _)| id);
+    let Ddl::DropDatabase { name, force: true, if_expired, .. } = ddl else { return Ok(None) };
+    let now_ns = services.db.clock().now().wall_ns;
+    let named = catalog.snapshot.database(name);
+    let found = named.filter(|(_, database)| !if_expired || database.has_expired(now_ns)).map(|(id, _)| id);
     let Some(database_id) = found.filter(|id| *id != catalog.database_id) else { return Ok(None) };
     catalog.allow_change(ddl)?;
     refuse_prepared(&services.db, database_id, name).await?;

@@ -348,6 +348,7 @@ impl Session {
                 let session = self.ddl_session(catalog, &bound.prepared.statement.text);
                 let outcome = match command {
                     Command::Backup { statement, as_of } => {
+                        self.warn_of_ignored_clauses(bound);
                         Box::pin(self.backup_statement(&session, statement, as_of.as_ref())).await?
                     }
                     _ => self.services.catalog.session_command(&session, command).await?,

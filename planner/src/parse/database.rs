@@ -1,0 +1,202 @@
+//! CREATE and DROP DATABASE, and the options of a clone.
+//!
+//! The backup service copies a template that has contents, so such a statement becomes a command of the session.
+
+use super::ast::StatementKind;
+use super::collation::LocaleOptions;
+use super::ddl::backup::{BackupStatement, CloneDatabase, Lifetime, Retention};
+use super::ddl::{CreateDatabase, Ddl, RegionOptions, Session};
+use super::lexer::Tok;
+use super::parser::Parser;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use datum::{Datum, EvalContext, TypeId, text_format};
+use std::time::Duration;
+
+const EMPTY_TEMPLATES: [&str; 3] = ["template0", "template1", "default"];
+const LIFETIME_MAX: Duration = Duration::from_secs(3_660 * 86_400);
+
+/// Returns the statement for a parsed CREATE DATABASE, which begins at `at`.
+pub(super) fn statement_of(mut create: Box<CreateDatabase>, at: usize) -> Result<StatementKind> {
+    let Some(source) = create.template.take().filter(|name| !EMPTY_TEMPLATES.contains(&name.as_str())) else {
+        if create.as_of.is_some() || create.retention != Retention::default() {
+            let clause = if create.as_of.is_some() { "AS OF SYSTEM TIME" } else { "WITH (expires, backup)" };
+            return Err(syntax_error(format!("{clause} needs a TEMPLATE that names a database"), at));
+        }
+        return Ok(StatementKind::Ddl(Box::new(Ddl::CreateDatabase(create))));
+    };
+
+    let CreateDatabase { regions, locale, .. } = *create;
+    let has_layout = regions.primary.is_some()
+        || !regions.regions.is_empty()
+        || regions.survival.is_some()
+        || regions.restricted.is_some();
+    if has_layout || create.isolation.is_some() {
+        return Err(PlanError::not_supported("TEMPLATE together with regions or ISOLATION")
+            .with_hint("A clone has those of its template. Change them afterwards with ALTER DATABASE.")
+            .at(at));
+    }
+
+    let clone = CloneDatabase {
+        name: create.name,
+        if_not_exists: create.if_not_exists,
+        source,
+        owner: create.owner,
+        encoding: create.encoding,
+        lc_collate: locale.lc_collate.or_else(|| locale.locale.clone()),
+        lc_ctype: locale.lc_ctype.or(locale.locale),
+        icu_locale: locale.icu_locale,
+        connection_limit: create.connection_limit,
+        is_template: create.is_template,
+        with_data: create.with_data,
+        retention: create.retention,
+    };
+    let statement = Box::new(BackupStatement::Clone(Box::new(clone)));
+    Ok(StatementKind::Session(Box::new(Session::Backup { statement, as_of: create.as_of })))
+}
+
+fn syntax_error(text: String, at: usize) -> PlanError {
+    PlanError::new(PlanErrorKind::SyntaxError(text)).at(at)
+}
+
+/// Reads the value of the option `expires`.
+fn lifetime(text: &str) -> Option<Lifetime> {
+    if text.eq_ignore_ascii_case("never") {
+        return Some(Lifetime::Unlimited);
+    }
+
+    // An interval without a unit means seconds, and the clone would be dropped almost at once.
+    if text.trim().parse::<f64>().is_ok() {
+        return None;
+    }
+    let parsed = text_format::input(TypeId::INTERVAL.plain(), text, &EvalContext::default());
+    let Ok(Datum::Interval(interval)) = parsed else { return None };
+    let duration = Duration::from_micros(interval.comparison_value().try_into().ok()?);
+    (!duration.is_zero() && duration <= LIFETIME_MAX).then_some(Lifetime::Limited(duration))
+}
+
+impl Parser<'_> {
+    /// Reads what follows CREATE DATABASE.
+    pub(super) fn create_database(&mut self) -> Result<Ddl> {
+        let mut create = Box::new(CreateDatabase {
+            if_not_exists: self.eat_if_not_exists(),
+            name: self.name()?,
+            owner: None,
+            encoding: None,
+            template: None,
+            locale: LocaleOptions::default(),
+            regions: RegionOptions::default(),
+            connection_limit: None,
+            isolation: None,
+            is_template: false,
+            as_of: None,
+            with_data: true,
+            retention: Retention::default(),
+        });
+
+        self.eat("with");
+        while self.word().is_some() {
+            self.database_option(&mut create)?;
+        }
+        Ok(Ddl::CreateDatabase(create))
+    }
+
+    fn database_option(&mut self, create: &mut CreateDatabase) -> Result<()> {
+        if self.region_option(&mut create.regions)? {
+            return Ok(());
+        }
+
+        if self.eat_all(&["with", "no", "data"]) {
+            create.with_data = false;
+        } else if *self.peek_at(1) == Tok::Punct('(') && self.eat("with") {
+            create.retention = self.retention()?;
+        } else if let Some(time) = self.as_of()? {
+            create.as_of = Some(time);
+        } else if self.eat("is_template") {
+            create.is_template = self.is_template_value()?;
+        } else if self.eat("connection") {
+            create.connection_limit = Some(self.connection_limit()?);
+        } else {
+            self.database_option_with_value(create)?;
+        }
+        Ok(())
+    }
+
+    /// Reads `name [=] value`.
+    fn database_option_with_value(&mut self, create: &mut CreateDatabase) -> Result<()> {
+        let (at, option) = (self.at(), self.label()?);
+        self.eat_op("=");
+        let value = self.parameter_value()?;
+        if create.locale.take_of_database(&option, &value, at)? {
+            return Ok(());
+        }
+
+        self.ignore_database_option(&option, &value);
+        match option.as_str() {
+            "owner" => create.owner = Some(value),
+            "encoding" => create.encoding = Some(value),
+            "isolation" => create.isolation = Some(value),
+            "template" => create.template = Some(value),
+            "allow_connections" | "tablespace" | "strategy" => {}
+            _ => return Err(syntax_error(format!("option \"{option}\" not recognized"), at)),
+        }
+        Ok(())
+    }
+
+    /// Reads `(expires = ..., backup = ...)`.
+    pub(super) fn retention(&mut self) -> Result<Retention> {
+        let at = self.at();
+        let invalid = |text: String| PlanError::new(PlanErrorKind::InvalidParameterValue(text)).at(at);
+
+        let mut retention = Retention::default();
+        for (name, value) in self.parameter_list()? {
+            match name.as_str() {
+                "expires" => {
+                    let error = || {
+                        invalid(format!("invalid value for option expires: \"{value}\"")).with_hint(
+                            "Give a positive interval of at most 10 years, such as '3 days', or 'never'.",
+                        )
+                    };
+                    retention.lifetime = Some(lifetime(&value).ok_or_else(error)?);
+                }
+                "backup" => {
+                    let parsed = if value.is_empty() { Ok(true) } else { text_format::parse_bool(&value) };
+                    let error = |_| invalid("option backup requires a Boolean value".to_owned());
+                    retention.is_backed_up = Some(parsed.map_err(error)?);
+                }
+                _ => {
+                    return Err(invalid(format!("option \"{name}\" not recognized"))
+                        .with_hint("The options of a clone are expires and backup."));
+                }
+            }
+        }
+        Ok(retention)
+    }
+
+    /// Reads what follows DROP DATABASE.
+    pub(super) fn drop_database(&mut self) -> Result<Ddl> {
+        let (if_exists, name) = (self.eat_if_exists(), self.name()?);
+        self.eat("with");
+
+        let options = if self.is_punct('(') { self.paren_list(Self::label)? } else { Vec::new() };
+        let has = |wanted: &str| options.iter().any(|option| option == wanted);
+        self.skip_to_end();
+        Ok(Ddl::DropDatabase { name, if_exists, force: has("force"), if_expired: has("expired") })
+    }
+
+    /// Reads the value after the word IS_TEMPLATE.
+    pub(super) fn is_template_value(&mut self) -> Result<bool> {
+        self.eat_op("=");
+        let at = self.at();
+        let value = match self.next() {
+            Tok::Ident { name: text, .. } | Tok::String(text) | Tok::Number(text) => {
+                text.to_ascii_lowercase()
+            }
+            _ => return Err(self.unexpected_at(self.pos - 1)),
+        };
+        match value.as_str() {
+            "true" | "on" | "1" => Ok(true),
+            "false" | "off" | "0" | "default" => Ok(false),
+            _ => Err(syntax_error("is_template requires a Boolean value".to_owned(), at)),
+        }
+    }
+}
