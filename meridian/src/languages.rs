@@ -1,10 +1,11 @@
-//! Installs the languages of routines. Only the binary names their crate, so an edit of it rebuilds nothing else.
+//! Installs the extensions and the languages of routines. Only the binary names their crates, so an edit of these rebuilds nothing else.
 
 use planner::routine::{Cause, Failure, Report};
 use planner::{PlanError, PlanErrorKind};
 use tables::error::{Retry, SqlError};
 
 pub fn install() {
+    datum::extensions::install(extensions::ALL);
     planner::routine::install(Box::new(routines::Interpreter { describe }));
     planner::pure::install_wasm(tables::policy::load_function);
 }

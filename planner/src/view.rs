@@ -247,6 +247,14 @@ pub trait CatalogView {
     fn extension_schema(&self, _extension: &str) -> Option<String> {
         None
     }
+    /// The type of an extension that a name finds, unless another type comes first in the search path.
+    fn extension_type_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        let (extension, id) = datum::extensions::type_named(name)?;
+        let home = self.extension_schema(extension.name)?;
+        let has_type = |schema: &String| *schema == home || self.type_named(Some(schema), name).is_some();
+        let first = schema.map(str::to_owned).or_else(|| self.search_path().into_iter().find(has_type))?;
+        (first == home).then_some(id)
+    }
     /// Whether the database's own collation is another than the order of bytes.
     fn sorts_by_locale(&self) -> bool {
         false

@@ -181,10 +181,14 @@ impl Binder<'_> {
         call: &Call,
         at: usize,
     ) -> Result<(&'static Aggregate, Vec<Scalar>, SqlType)> {
-        let all = datum::aggregates::by_name(name);
+        let mut all = self.aggregates_called(name);
+        let is_added = |own: &&Aggregate| datum::extensions::of_routine(own.oid).is_some();
+        if matches!(&call.name[..], [schema, _] if schema != "pg_catalog") && all.iter().any(is_added) {
+            all.retain(is_added);
+        }
         if call.star {
             return match all.iter().find(|a| a.args.is_empty()) {
-                Some(a) => Ok((a, vec![], a.result.plain())),
+                Some(a) => Ok((*a, vec![], a.result.plain())),
                 None => Err(no_function(name, &[], false, at)),
             };
         }
@@ -202,6 +206,7 @@ impl Binder<'_> {
         let actual: Vec<TypeId> = args.iter().map(|a| a.ty().id).collect();
         let (i, s) =
             choose_overload(&overloads, &actual, false).map_err(|amb| no_function(name, &actual, amb, at))?;
+        self.note_extension_of(all[i].oid);
         if matches!(name, "min" | "max") && actual == [TypeId::CITEXT] {
             return Ok((all[i], args, TypeId::CITEXT.plain()));
         }
@@ -309,8 +314,8 @@ impl Binder<'_> {
         let (function, args, ty) = if let Some(chosen) = chosen {
             chosen
         } else if pure.is_empty() {
-            if datum::aggregates::by_name(name).is_empty() {
-                if !datum::functions::by_name(name).is_empty() {
+            if self.aggregates_called(name).is_empty() {
+                if !self.functions_called(name).is_empty() {
                     let what = format!(
                         "OVER specified, but {name} is not a window function nor an aggregate function"
                     );
@@ -497,7 +502,10 @@ impl Binder<'_> {
             return Ok(());
         }
         let has_order = s.ty().id.has_order() || self.compares_any_array();
-        (has_order && self.self_operator("<", s.ty().id, at).is_ok()).then_some(()).ok_or_else(|| {
+        // The order of hstore has operators of other names.
+        let has_operator = s.ty().id.codec().is_some() && s.ty().id.has_order()
+            || self.self_operator("<", s.ty().id, at).is_ok();
+        (has_order && has_operator).then_some(()).ok_or_else(|| {
             PlanError::new(PlanErrorKind::UndefinedFunction(format!(
                 "could not identify an ordering operator for type {}",
                 s.ty().id

@@ -3,9 +3,10 @@
 //! All but the constructor of one dimension and the single subscript become calls of `datum::functions::array_syntax`.
 
 use super::expr::array_of;
+use super::resolve::can_coerce;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{Expr, ExprKind};
+use crate::parse::ast::{Expr, ExprKind, OperatorName};
 use crate::scalar::Scalar;
 use datum::functions::array_syntax::{
     ACCUMULATE, COORDINATE, ELEMENT, SET_COORDINATE, SET_ELEMENT, SET_SLICE, SLICE, STACK,
@@ -42,6 +43,11 @@ fn element_type(array: SqlType, at: usize) -> Result<SqlType> {
     Ok(element)
 }
 
+/// The function that assigns to the text subscript of an extension's type, such as hstore.
+fn key_assignment(ty: TypeId) -> Option<&'static Function> {
+    ty.codec()?.assign_subscript
+}
+
 /// Whether an array made of such values has a dimension more. int2vector and oidvector are elements instead.
 pub(super) fn is_stacked(ty: TypeId) -> bool {
     ty.element().is_some() && ty.array().is_none()
@@ -65,6 +71,7 @@ fn proper_array(ty: SqlType) -> SqlType {
 pub(super) fn part_type(column: SqlType, part: Option<&Expr>) -> SqlType {
     match part {
         Some(_) if column.id == TypeId::POINT => TypeId::FLOAT8.plain(),
+        Some(_) if key_assignment(column.id).is_some() => TypeId::TEXT.plain(),
         Some(part) if !has_slice(&brackets(part).1) => element_type(column, part.at).unwrap_or(column),
         _ => column,
     }
@@ -150,6 +157,10 @@ impl Binder<'_> {
                 let args = [vec![array], self.point_subscripts(&brackets)?].concat();
                 return Ok(call(&COORDINATE, args, TypeId::FLOAT8.plain()));
             }
+            (ty, _) if key_assignment(ty).is_some() => {
+                let key = self.key_subscript(ty, &brackets)?;
+                return self.operator(&OperatorName::plain("->"), Some(array), key, e.at);
+            }
             _ => {}
         }
 
@@ -198,7 +209,28 @@ impl Binder<'_> {
         self.subscripts(brackets)
     }
 
-    /// As `with_part`, of an array or a point. NULL counts as an empty array.
+    /// The one subscript of a type that has a `key_assignment`.
+    fn key_subscript(&mut self, ty: TypeId, brackets: &[&Expr]) -> Result<Scalar> {
+        let name = ty.info().map_or("", |info| info.name);
+        let [Expr { kind: ExprKind::Subscript { index, .. }, .. }] = brackets else {
+            let at = brackets.first().map_or(0, |first| first.at);
+            return error(
+                PlanErrorKind::FeatureNotSupported(format!("{name} allows only one subscript")),
+                at,
+            );
+        };
+
+        let key = self.expr(index)?;
+        if !can_coerce(key.ty().id, TypeId::TEXT, CastContext::Assignment) {
+            return error(
+                PlanErrorKind::DatatypeMismatch(format!("{name} subscript must have type text")),
+                index.at,
+            );
+        }
+        self.coerce(key, TypeId::TEXT.plain(), CastContext::Assignment, index.at)
+    }
+
+    /// As `with_part`, of an array, a point or an extension's type. NULL counts as an empty array.
     pub(super) fn array_assignment(
         &mut self,
         array: Scalar,
@@ -211,6 +243,12 @@ impl Binder<'_> {
             let mut args = vec![array, self.part_value(new, TypeId::FLOAT8.plain(), column)?];
             args.extend(self.point_subscripts(&brackets)?);
             return Ok(call(&SET_COORDINATE, args, ty.base()));
+        }
+
+        if let Some(function) = key_assignment(ty.id) {
+            let key = self.key_subscript(ty.id, &brackets)?;
+            let args = vec![array, key, self.part_value(new, TypeId::TEXT.plain(), column)?];
+            return Ok(call(function, args, ty.base()));
         }
 
         let element = element_type(ty, part.at)?;

@@ -37,8 +37,7 @@ impl Binder<'_> {
             let what = format!("window function {name} requires an OVER clause");
             return error(PlanErrorKind::WindowingError(what), at);
         }
-        let aggregates = datum::aggregates::by_name(&name);
-        if !aggregates.is_empty() {
+        if !self.aggregates_called(&name).is_empty() {
             return self.aggregate_call(&name, call, at);
         }
         if call.star {
@@ -62,7 +61,7 @@ impl Binder<'_> {
             let what = format!("{part} specified, but {name} is not an aggregate function");
             return error(PlanErrorKind::WrongObjectType(what), at);
         }
-        if !datum::table_functions::by_name(&name).is_empty() && datum::functions::by_name(&name).is_empty() {
+        if !self.table_functions_called(&name).is_empty() && self.functions_called(&name).is_empty() {
             return self.set_call_in_list(&name, call, at);
         }
         if super::json::makes_rows(&name) {
@@ -134,7 +133,10 @@ impl Binder<'_> {
             let refused = PlanError::new(PlanErrorKind::FeatureNotSupported(what));
             return Err(refused.with_hint("Keep the data in a column of type bytea.").at(at));
         }
-        let functions = datum::functions::by_name(name);
+        if let Some(cast) = self.cast_by_name(name, &args, at)? {
+            return Ok(cast);
+        }
+        let functions = self.functions_called(name);
         let overloads: Vec<Overload> = functions
             .iter()
             .map(|f| Overload { args: f.args, variadic: f.variadic, optional: f.optional, result: f.result })
@@ -143,7 +145,8 @@ impl Binder<'_> {
         let arg_at = |i: usize| exprs.get(i).map_or(at, |e| e.at);
         match choose_overload(&overloads, &actual, variadic) {
             Ok((i, signature)) => {
-                let function = functions[i];
+                let (function, first_type) = (functions[i], args.first().map(Scalar::ty));
+                self.note_extension_of(function.oid);
                 let mut spread = variadic && function.variadic;
                 if spread && signature.args.last().is_none_or(|t| t.element().is_none()) {
                     let what = "VARIADIC argument must be an array".to_string();
@@ -158,6 +161,9 @@ impl Binder<'_> {
                     .enumerate()
                     .map(|(i, (a, ty))| self.coerce(a, ty.plain(), CastContext::Implicit, arg_at(i)))
                     .collect::<Result<Vec<_>>>()?;
+                if let Some((function, row)) = datum::extensions::row_function(function.oid).zip(first_type) {
+                    return self.row_call(function, args, row, at);
+                }
                 super::reg_names::for_function(name, &mut args);
                 self.open_query_argument(function.oid, &mut args, at)?;
                 self.check_hashed_table(name, &args)?;
@@ -208,7 +214,7 @@ impl Binder<'_> {
                 };
                 match self.after_own_casts(&args, fits, at)? {
                     Some(args) => self.scalar_call(name, args, variadic, exprs, at),
-                    None => Err(no_function(name, &actual, ambiguous, at)),
+                    None => Err(self.with_missing_extension(no_function(name, &actual, ambiguous, at), name)),
                 }
             }
         }
@@ -222,7 +228,7 @@ impl Binder<'_> {
         at: usize,
     ) -> Result<SetCall> {
         self.citext_flags(name, &mut args, at)?;
-        let functions = datum::table_functions::by_name(name);
+        let functions = self.table_functions_called(name);
         let ends_in_array = args.last().is_some_and(|last| last.ty().id.element().is_some());
         let overloads: Vec<Overload> = functions
             .iter()
@@ -235,6 +241,7 @@ impl Binder<'_> {
         let (i, signature) = choose_overload(&overloads, &actual, false)
             .map_err(|ambiguous| no_function(name, &actual, ambiguous, at))?;
         let function = functions[i];
+        self.note_extension_of(function.oid);
         let mut args = args
             .into_iter()
             .zip(&signature.args)

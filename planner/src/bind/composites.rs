@@ -104,7 +104,8 @@ impl Binder<'_> {
         if let Some(value) = self.routine_of_row(name, |binder| binder.whole_row(table), at).transpose() {
             return Some(value);
         }
-        let overloads: Vec<Overload> = datum::functions::by_name(name)
+        let overloads: Vec<Overload> = self
+            .functions_called(name)
             .iter()
             .map(|f| Overload { args: f.args, variadic: f.variadic, optional: f.optional, result: f.result })
             .collect();

@@ -434,7 +434,7 @@ impl Binder<'_> {
                     calls.push(call);
                     continue;
                 }
-                if !datum::table_functions::by_name(&name).is_empty() {
+                if !self.table_functions_called(&name).is_empty() {
                     let exprs: Vec<_> = c.args.iter().map(|a| &a.expr).collect();
                     let args = exprs
                         .iter()

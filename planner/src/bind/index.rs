@@ -245,8 +245,8 @@ fn is_built_in(table: &TableDescriptor, expression: &IndexExpression, bound: &Sc
     let mut columns = expression.column_ids.iter().filter_map(|id| table.column(*id));
     let is_users_collation = |oid: u32| oid != 0 && collation::predefined::by_oid(oid).is_none();
     let mut is_users = |part: &Scalar| match part {
-        _ if part.ty().id.catalog_type().is_some() || part.ty().id.is_of_citext() => true,
-        Scalar::Call { function, .. } => extensions::of_function(function.name).is_some(),
+        _ if part.ty().id.catalog_type().is_some() || part.ty().id.is_of_extension() => true,
+        Scalar::Call { function, .. } => extensions::of_routine(function.oid).is_some(),
         Scalar::Operator { operator, .. } => extensions::of_operator(operator.oid).is_some(),
         _ => false,
     };

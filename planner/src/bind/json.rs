@@ -263,6 +263,11 @@ impl Binder<'_> {
                 self.record_fields.get(index).cloned()
             }
             Scalar::Param { index, .. } => self.variable_of(*index)?.fields.as_deref().cloned(),
+            Scalar::Call { function, args, ty, .. }
+                if ty.id == TypeId::RECORD && datum::extensions::row_function(function.oid).is_some() =>
+            {
+                RowType::from_datum(args.get(function.args.len())?.as_const()?).map(Arc::unwrap_or_clone)
+            }
             Scalar::Call { function, args, .. } => row_type_of(function.name, args),
             Scalar::Pure { routine, .. } => routine.fields.as_deref().cloned(),
             Scalar::Routine { callee, .. } => callee.fields.as_deref().cloned(),

@@ -19,7 +19,7 @@ mod direct_arguments;
 mod dml;
 pub mod domains;
 mod expr;
-mod extensions;
+pub mod extensions;
 mod from;
 mod generated;
 mod group;

@@ -27,6 +27,7 @@ pub fn is_binary_coercible(from: TypeId, to: TypeId) -> bool {
     from == to
         || matches!((from, to), (TypeId::VARCHAR, TypeId::TEXT) | (TypeId::TEXT, TypeId::VARCHAR))
         || from.held_as() == Some(to)
+        || from.extension_base() == Some(to)
         || (to == TypeId::OID && from.is_reg())
         || (from == TypeId::OID && to.is_reg())
 }
@@ -263,6 +264,51 @@ pub fn choose_overload(
     Ok((which[chosen], signature))
 }
 
+/// Chooses among the operators of a name for one or two operands, and gives the types that these must have.
+pub(super) fn choose_operator(
+    candidates: &[&'static Operator],
+    name: &OperatorName,
+    actual: &[TypeId],
+    at: usize,
+) -> Result<(&'static Operator, Signature)> {
+    let declared = |o: &Operator| o.left.into_iter().chain([o.right]).collect::<Vec<TypeId>>();
+    let concrete = |o: &'static Operator| make_concrete(&declared(o), o.result, actual).map(|s| (o, s));
+    let exact =
+        |l: Option<TypeId>, r: TypeId| candidates.iter().find(|o| o.left == l && o.right == r).copied();
+    let found = match *actual {
+        [UNKNOWN] | [UNKNOWN, UNKNOWN] => None,
+        // One side unknown: first try that it is of the other's type.
+        [UNKNOWN, known] | [known, UNKNOWN] => exact(Some(known), known),
+        [left, right] => exact(Some(left), right),
+        _ => actual.first().and_then(|only| exact(None, *only)),
+    };
+    if let Some(found) = found.and_then(concrete) {
+        return Ok(found);
+    }
+
+    let types: Vec<Vec<TypeId>> = candidates.iter().map(|o| declared(o)).collect();
+    let is_ambiguous = match select_candidate(&types, actual).map(|i| concrete(candidates[i])) {
+        Ok(Some(found)) => return Ok(found),
+        Ok(None) => false,
+        Err(is_ambiguous) => is_ambiguous,
+    };
+
+    let mut words: Vec<String> = actual.iter().map(TypeId::to_string).collect();
+    words.insert(actual.len() - 1, name.to_string());
+    let spelled = words.join(" ");
+    let (kind, reason) = match is_ambiguous {
+        true => (
+            PlanErrorKind::AmbiguousFunction(format!("operator is not unique: {spelled}")),
+            "Could not choose a best candidate operator.",
+        ),
+        false => (
+            PlanErrorKind::UndefinedFunction(format!("operator does not exist: {spelled}")),
+            "No operator matches the given name and argument types.",
+        ),
+    };
+    Err(PlanError::new(kind).with_hint(format!("{reason} You might need to add explicit type casts.")).at(at))
+}
+
 /// Gives polymorphic types of a signature the types that the actual arguments imply. `None`: they contradict each other.
 fn make_concrete(declared: &[TypeId], result: TypeId, actual: &[TypeId]) -> Option<Signature> {
     let range = super::range_types::implied(declared, actual).ok()?;
@@ -336,9 +382,10 @@ pub fn common_type(types: &[TypeId]) -> Option<TypeId> {
         if category(ty) != category(current) {
             return None;
         }
-        if !preferred(current)
-            && can_coerce(current, ty, CastContext::Implicit)
-            && !can_coerce(ty, current, CastContext::Implicit)
+        if current.extension_base() == Some(ty)
+            || !preferred(current)
+                && can_coerce(current, ty, CastContext::Implicit)
+                && !can_coerce(ty, current, CastContext::Implicit)
         {
             current = ty;
         }
@@ -628,50 +675,9 @@ impl Binder<'_> {
         {
             return Ok(found);
         }
-        let candidates = self.visible_operators(name, left, right, at)?;
-        let exact =
-            |l: Option<TypeId>, r: TypeId| candidates.iter().find(|o| o.left == l && o.right == r).copied();
-        let concrete = |o: &'static Operator, actual: &[TypeId]| {
-            let declared: Vec<TypeId> = o.left.into_iter().chain([o.right]).collect();
-            make_concrete(&declared, o.result, actual).map(|s| (o, s))
-        };
-        let actual: Vec<TypeId> = left.into_iter().chain([right]).collect();
-        let found = exact(left, right).or_else(|| match left {
-            // One side unknown: first try that it is of the other's type.
-            Some(l) if l == UNKNOWN && right != UNKNOWN => exact(Some(right), right),
-            Some(l) if right == UNKNOWN && l != UNKNOWN => exact(Some(l), l),
-            _ => None,
-        });
-        if let Some(o) = found
-            && !actual.iter().all(|t| *t == UNKNOWN)
-            && let Some(out) = concrete(o, &actual)
-        {
-            self.note_operator(o);
-            return Ok(out);
-        }
-        let types: Vec<Vec<TypeId>> =
-            candidates.iter().map(|o| o.left.into_iter().chain([o.right]).collect()).collect();
-        let spelled = match left {
-            Some(l) => format!("{l} {name} {right}"),
-            None => format!("{name} {right}"),
-        };
-        let undefined = || {
-            PlanError::new(PlanErrorKind::UndefinedFunction(format!("operator does not exist: {spelled}")))
-                .with_hint("No operator matches the given name and argument types. You might need to add explicit type casts.")
-                .at(at)
-        };
-        match select_candidate(&types, &actual) {
-            Ok(i) => {
-                concrete(candidates[i], &actual).ok_or_else(undefined).inspect(|(o, _)| self.note_operator(o))
-            }
-            Err(true) => Err(PlanError::new(PlanErrorKind::AmbiguousFunction(format!(
-                "operator is not unique: {spelled}"
-            )))
-            .with_hint(
-                "Could not choose a best candidate operator. You might need to add explicit type casts.",
-            )
-            .at(at)),
-            Err(false) => Err(undefined()),
+        match left {
+            Some(left) => self.built_in_operator(name, &[left, right], at),
+            None => self.built_in_operator(name, &[right], at),
         }
     }
 
@@ -734,9 +740,14 @@ impl Binder<'_> {
                         .ok_or(error);
                 }
             };
+        self.note_hiding_operator(operator, name, &types.map(|ty| ty.id)[usize::from(left.is_none())..], at)?;
+
         let mut args = Vec::with_capacity(2);
         for ((arg, ty), at) in left.into_iter().chain([right]).zip(&signature.args).zip(ats) {
             args.push(self.coerce(arg, ty.plain(), CastContext::Implicit, at)?);
+        }
+        if let Some(function) = datum::extensions::row_function(operator.oid) {
+            return self.row_call(function, args, types[0], at);
         }
         super::reg_names::for_operator(operator, &mut args);
         let value = self.collated(Scalar::Operator { operator, args, ty: signature.result.plain() }, at)?;
@@ -751,7 +762,13 @@ impl Binder<'_> {
 
 /// The operator of a name that takes two values of one type, as an exclusion constraint needs it.
 pub fn operator_of_type(name: &str, ty: TypeId) -> Option<&'static Operator> {
-    let infix: Vec<_> = datum::operators::by_name(name).iter().filter_map(|o| Some((*o, o.left?))).collect();
+    let is_native =
+        |o: &&&Operator| datum::extensions::of_operator(o.oid).is_none() || o.right.is_of_extension();
+    let infix: Vec<_> = datum::operators::by_name(name)
+        .iter()
+        .filter(is_native)
+        .filter_map(|o| Some((*o, o.left?)))
+        .collect();
     let types: Vec<Vec<TypeId>> = infix.iter().map(|(operator, left)| vec![*left, operator.right]).collect();
     select_candidate(&types, &[ty, ty]).ok().map(|at| infix[at].0)
 }

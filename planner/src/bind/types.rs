@@ -34,15 +34,18 @@ impl Binder<'_> {
             known => return known,
         };
         self.use_schema(name.schema.as_deref(), name.at)?;
-        if let Some(id) = self.citext_named(name)? {
-            return Ok(id.plain());
+        if let Some(ty) = self.extension_type(name)? {
+            return Ok(ty);
         }
         let Some(id) = self.view.type_named(name.schema.as_deref(), &name.name) else {
             return match &name.schema {
                 Some(s) if !self.view.schema_exists(s) => {
                     error(PlanErrorKind::InvalidSchemaName(s.clone()), name.at)
                 }
-                _ => Err(undefined),
+                _ => Err(match datum::extensions::type_named(&name.name) {
+                    Some((extension, _)) => undefined.with_hint(self.extension_hint(extension)),
+                    None => undefined,
+                }),
             };
         };
         if !name.modifiers.is_empty() {
@@ -165,7 +168,7 @@ impl Binder<'_> {
         *sql = types::rename_types(sql, &|name| {
             let plain = TypeName { array: false, ..name.clone() };
             let ty = self.named_type(&plain).ok()?.id;
-            (ty.0 >= datum::types::FIRST_CATALOG_TYPE || ty.is_of_citext()).then(|| ty.to_string())
+            (ty.0 >= datum::types::FIRST_CATALOG_TYPE || ty.is_of_extension()).then(|| ty.to_string())
         })?;
         Ok(())
     }

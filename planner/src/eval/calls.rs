@@ -19,7 +19,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 type Result<T> = std::result::Result<T, DatumError>;
 
 /// The built-in functions that may wait, besides `nextval` and the advisory locks.
-const WAITING: [&str; 11] = [
+const WAITING: [&str; 13] = [
+    "bt_index_check",
+    "bt_index_parent_check",
     "setval",
     "pg_sleep",
     "pg_sleep_for",
@@ -128,6 +130,8 @@ pub enum Wait {
     Demand,
     /// Runs the function on replication slots that the expression has left with the session.
     SlotCall,
+    /// Checks the index with this OID, and fails if it is damaged.
+    IndexCheck(u32),
 }
 
 impl Wait {
@@ -139,6 +143,7 @@ impl Wait {
             DatumError::SnapshotWanted => Wait::Snapshot,
             DatumError::ReportWanted(database_id) => Wait::Report(database_id),
             DatumError::SlotCallWanted => Wait::SlotCall,
+            DatumError::IndexCheckWanted(oid) => Wait::IndexCheck(oid),
             _ => return None,
         })
     }
@@ -223,8 +228,10 @@ impl Answers {
                 log.given.push((site_of(node), value.clone()));
                 log.next = log.given.len();
             }
-            // A sleep is over once it was waited for. Other functions are called again.
-            Err(DatumError::Sleep(_)) if log.open.is_none() => log.open = Some(site_of(node)),
+            // A sleep or a check is over once it was waited for. Other functions are called again.
+            Err(DatumError::Sleep(_) | DatumError::IndexCheckWanted(_)) if log.open.is_none() => {
+                log.open = Some(site_of(node))
+            }
             Err(_) => {}
         }
         computed

@@ -38,6 +38,13 @@ pub fn name_of_call(sql: &str, at: usize) -> Option<(std::ops::Range<usize>, Str
     }
 }
 
+/// The bytes and the symbol of the unqualified operator at a position.
+pub fn operator_at(sql: &str, at: usize) -> Option<(std::ops::Range<usize>, String)> {
+    let token = tokenize(sql).ok()?.into_iter().find(|token| token.at == at)?;
+    let Tok::Op(symbol) = token.tok else { return None };
+    Some((token.start..token.end, symbol))
+}
+
 /// Splits a list of identifiers, as in search_path.
 pub fn split_idents(text: &str) -> Vec<String> {
     let mut out = Vec::new();
@@ -62,16 +69,6 @@ pub fn split_idents(text: &str) -> Vec<String> {
         out.push(name);
     }
     out
-}
-
-/// Whether the text calls a function of an extension.
-pub fn calls_extension(sql: &str, extension: &str) -> bool {
-    let mut found = false;
-    rename_functions(sql, |_, name| {
-        found |= datum::extensions::of_function(name).is_some_and(|of| of.name == extension);
-        None
-    });
-    found
 }
 
 #[cfg(test)]

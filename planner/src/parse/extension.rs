@@ -11,6 +11,8 @@ pub struct CreateExtension {
     pub if_not_exists: bool,
     pub schema: Option<String>,
     pub version: Option<String>,
+    /// The extensions that it requires are created too.
+    pub cascade: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,8 +29,6 @@ impl Parser<'_> {
         let mut create = CreateExtension { name: self.name()?, if_not_exists, ..Default::default() };
         self.eat("with");
 
-        // CASCADE has no effect, since no extension needs another.
-        let mut cascades = false;
         loop {
             let at = self.at();
             let is_repeated = if self.eat("schema") {
@@ -36,7 +36,7 @@ impl Parser<'_> {
             } else if self.eat("version") {
                 create.version.replace(self.extension_version()?).is_some()
             } else if self.eat("cascade") {
-                std::mem::replace(&mut cascades, true)
+                std::mem::replace(&mut create.cascade, true)
             } else {
                 return Ok(Ddl::CreateExtension(create));
             };

@@ -8,8 +8,7 @@ use super::lexer::{Tok, Token};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::index::Method;
-use datum::operator_class::gist::INVERTING_CLASSES;
-use datum::operator_class::{INVERTED_CLASSES, OperatorClass};
+use datum::operator_class::OperatorClass;
 
 /// 0A000, in PostgreSQL's words.
 fn method_lacks(method: Method, what: &str) -> PlanError {
@@ -101,12 +100,10 @@ impl Parser<'_> {
         if matches!(name.name.as_str(), "citext_ops" | "citext_pattern_ops") && method != Method::Gin {
             return Ok(None);
         }
+        let own = OperatorClass::of_method(method.name()).iter().find(|class| class.name == name.name);
         let class = match method {
-            Method::Btree | Method::Hash => OperatorClass::by_name(&name.name),
-            Method::Gin => INVERTED_CLASSES.iter().find(|class| class.name == name.name),
-            Method::Gist | Method::SpGist => {
-                method.tree_classes().iter().find(|class| class.name == name.name)
-            }
+            Method::Btree | Method::Gin | Method::Gist | Method::SpGist => own,
+            Method::Hash => own.or_else(|| OperatorClass::by_name(&name.name)),
             Method::Brin if name.name.ends_with("_bloom_ops") || name.name.ends_with("_minmax_multi_ops") => {
                 return Err(PlanError::not_supported(format!("operator class \"{name}\"")).at(name.at));
             }
@@ -123,25 +120,29 @@ impl Parser<'_> {
         })
     }
 
-    /// The length of GiST's signatures is checked and forgotten, since an inverted index has none.
+    /// An option such as the length of GiST's signatures is checked and forgotten, since an inverted index has none.
     fn class_option(&mut self, class: &OperatorClass) -> Result<()> {
+        let invalid = |text: String| Err(datum::DatumError::InvalidParameterValue(text).into());
         let name = self.label()?;
-        let fault = match name.as_str() {
-            _ if !INVERTING_CLASSES.contains(&class.oid) => {
-                format!("operator class {} has no options", class.name)
-            }
-            "siglen" if !self.eat_op("=") => return self.unexpected(),
-            "siglen" => match if matches!(self.peek(), Tok::String(_)) {
-                self.string()?.parse().unwrap_or(0)
-            } else {
-                self.integer()?
-            } {
-                1..=2024 => return Ok(()),
-                length => format!("value {length} out of bounds for option \"siglen\""),
-            },
-            _ => format!("unrecognized parameter \"{name}\""),
+        let Some(option) = class.options().iter().find(|option| option.name == name) else {
+            return invalid(match class.options() {
+                [] => format!("operator class {} has no options", class.name),
+                _ => format!("unrecognized parameter \"{name}\""),
+            });
         };
-        Err(datum::DatumError::InvalidParameterValue(fault).into())
+        if !self.eat_op("=") {
+            return self.unexpected();
+        }
+
+        let is_quoted = matches!(self.peek(), Tok::String(_));
+        let value = if is_quoted { self.string()?.parse().unwrap_or(0) } else { self.integer()? };
+        if !(option.min..=option.max).contains(&value) {
+            return invalid(format!("value {value} out of bounds for option \"{name}\""));
+        }
+        if value % option.multiple_of != 0 {
+            return invalid(format!("{name} value must be a multiple of {}", option.multiple_of));
+        }
+        Ok(())
     }
 
     /// `[INCLUDE (column, ...)]` of CREATE INDEX.

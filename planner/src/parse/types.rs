@@ -10,7 +10,18 @@ use std::sync::Arc;
 /// # Errors
 /// `UndefinedObject`: no such type. `InvalidParameterValue`: a modifier out of bounds. `SyntaxError`: a modifier where none may be.
 pub fn resolve_type(name: &TypeName) -> Result<SqlType> {
-    let scalar = resolve_scalar(name).map_err(|e| e.at(name.at))?;
+    with_brackets(resolve_scalar(name).map_err(|e| e.at(name.at))?, name)
+}
+
+/// The type `id`, which a name has found, with the modifiers and brackets that follow the name.
+///
+/// # Errors
+/// As `resolve_type`.
+pub fn as_written(id: TypeId, name: &TypeName) -> Result<SqlType> {
+    with_brackets(SqlType::new(id, typmod(id, name).map_err(|e| e.at(name.at))?), name)
+}
+
+fn with_brackets(scalar: SqlType, name: &TypeName) -> Result<SqlType> {
     if !name.array {
         return Ok(scalar);
     }
@@ -123,8 +134,8 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
     if let Some(ty) = TypeId::from_mark(&name.name).filter(|_| name.modifiers.is_empty()) {
         return Ok(ty.plain());
     }
-    if name.name == datum::extensions::citext::MARK && name.modifiers.is_empty() {
-        return Ok(TypeId::CITEXT.plain());
+    if let Some(id) = TypeId::from_any_mark(&name.name).filter(|id| id.is_of_extension()) {
+        return Ok(SqlType::new(id, typmod(id, name)?));
     }
     if name.schema.as_deref().is_some_and(|s| s != "pg_catalog") {
         return Err(undefined());
@@ -134,7 +145,7 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
         Some(info) => info,
         None => {
             return Err(match name.name.as_str() {
-                "line" | "lseg" | "box" | "path" | "polygon" | "circle" | "hstore" => {
+                "line" | "lseg" | "box" | "path" | "polygon" | "circle" => {
                     PlanError::not_supported(format!("type {}", name.name))
                 }
                 _ => undefined(),
@@ -213,10 +224,13 @@ fn typmod(id: TypeId, name: &TypeName) -> Result<i32> {
             }
         }
         _ if m.is_empty() => Ok(-1),
-        _ => Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
-            "type modifier is not allowed for type \"{}\"",
-            name.name
-        )))),
+        _ => match id.innermost().codec().and_then(|codec| codec.modifier.as_ref()) {
+            Some(modifier) => Ok((modifier.parse)(m)?),
+            None => Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
+                "type modifier is not allowed for type \"{}\"",
+                name.name
+            )))),
+        },
     }
 }
 

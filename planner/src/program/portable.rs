@@ -103,8 +103,10 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
 
 /// Cells of release 0.6 do not know nested arrays, nor those of 0.8 the later types. Reading `xml` takes the session's `xmloption` too.
 /// The types of text search are of use only with their functions, and a cell that lacks one leaves the work to the gateway.
+/// No database has an extension before all cells do.
 fn is_known_to_cells(ty: TypeId) -> bool {
     matches!(ty, TypeId::TSVECTOR | TypeId::TSQUERY)
+        || ty.is_of_extension()
         || !may_print_names(ty) && !ty.is_nested_array() && ty.since() == datum::Release::Earlier
 }
 

@@ -11,7 +11,9 @@ use datum::functions::advisory::scope_of;
 use datum::{Datum, Function, TypeId};
 
 /// Beside the advisory locks and `nextval`.
-const ACTIONS: [&str; 14] = [
+const ACTIONS: [&str; 16] = [
+    "bt_index_check",
+    "bt_index_parent_check",
     "set_config",
     "setval",
     "setseed",

@@ -181,25 +181,30 @@ fn search(
 ) -> Option<ColumnConstraint> {
     let Scalar::Operator { operator, args, .. } = test else { return None };
     let [left, right] = &args[..] else { return None };
-    let turned = datum::inverted::commutator(operator.name);
 
-    let mut readings =
-        [(operator.name, left, right)].into_iter().chain(turned.map(|name| (name, right, left)));
-    readings.find_map(|(operator, subject, operand)| {
-        let serves = |at: &usize| {
-            let class = index.columns[*at].inverted_class(&scan.table.descriptor);
-            same(unlabelled(&keys[*at]), unlabelled(subject)) && class.serves(operator, operand.ty().id)
+    let of_key = |key: usize, is_commuted: bool| {
+        let class = index.columns[key].inverted_class(&scan.table.descriptor);
+        let (operator, subject, operand) = match is_commuted {
+            true => (class.commutator(operator.name)?, right, left),
+            false => (operator.name, left, right),
         };
-        let key = (0..keys.len()).find(serves).filter(|_| independent(operand, &scan.fetch_ids))?;
-        Some(ColumnConstraint::Search { condition, key, operator, operand: operand.clone() })
-    })
+        let is_served = same(unlabelled(&keys[key]), unlabelled(subject))
+            && class.serves(operator, operand.ty().id)
+            && independent(operand, &scan.fetch_ids);
+        is_served.then(|| ColumnConstraint::Search { condition, key, operator, operand: operand.clone() })
+    };
+    [false, true].into_iter().find_map(|is_commuted| (0..keys.len()).find_map(|key| of_key(key, is_commuted)))
 }
 
 /// A value without a relabelling that leaves its equality as it is, or that of its elements.
 fn unlabelled(expr: &Scalar) -> &Scalar {
     let is_text = |expr: &Scalar| matches!(expr.ty().id.innermost(), TypeId::TEXT | TypeId::VARCHAR);
     match expr {
-        Scalar::Relabel { arg, ty } if ty.id == arg.ty().id || is_text(expr) && is_text(arg) => {
+        Scalar::Relabel { arg, ty }
+            if ty.id == arg.ty().id
+                || arg.ty().id.extension_base() == Some(ty.id)
+                || is_text(expr) && is_text(arg) =>
+        {
             unlabelled(arg)
         }
         _ => expr,

@@ -145,6 +145,7 @@ fn take_call(input: &mut Reader<'_>) -> Option<AggregateCall> {
         .iter()
         .copied()
         .chain(datum::collation::functions::aggregates(name))
+        .chain(datum::extensions::aggregates(name))
         .find(|function| function.args == types)?;
     let call = AggregateCall {
         function: AggregateFunction::Registered(function),

@@ -193,6 +193,8 @@ impl Reader<'_> {
                 let function = listed.or_else(|| datum::functions::unlisted(name));
                 let is_it = |own: &&datum::Function| own.name == name && own.args == types;
                 let function = function.or_else(|| datum::collation::functions::all().find(is_it));
+                let function = function.or_else(|| datum::extensions::functions(name).find(is_it));
+                let function = function.or_else(|| types.first()?.codec()?.assign_subscript.filter(is_it));
                 let function = function.or_else(|| spans::FUNCTIONS.into_iter().find(is_it))?;
                 Scalar::Call { function, args, spread: self.flag()?, ty }
             }

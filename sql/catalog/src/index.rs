@@ -5,7 +5,7 @@ use crate::foreign_key::Timing;
 use datum::operator_class::{OperatorClass, gist};
 use datum::{SqlType, TypeId, inverted};
 
-/// The access method that CREATE INDEX named. All but GIN, and GiST for text search, are stored and read as btrees.
+/// The access method that CREATE INDEX named. All are stored and read as btrees, but GIN, and GiST with an inverting class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
 pub enum Method {
@@ -35,8 +35,7 @@ impl Method {
     /// The operator classes of GiST or SP-GiST; none of another method.
     pub fn tree_classes(self) -> &'static [OperatorClass] {
         match self {
-            Method::Gist => gist::GIST_CLASSES,
-            Method::SpGist => gist::SPGIST_CLASSES,
+            Method::Gist | Method::SpGist => OperatorClass::of_method(self.name()),
             Method::Btree | Method::Hash | Method::Brin | Method::Gin => &[],
         }
     }
@@ -131,7 +130,7 @@ impl IndexDescriptor {
     pub fn is_inverted(&self) -> bool {
         match self.method() {
             Method::Gist => {
-                self.columns.iter().any(|key| gist::INVERTING_CLASSES.contains(&key.operator_class))
+                !self.is_exclusion && self.columns.iter().any(|key| gist::is_inverting(key.operator_class))
             }
             method => method == Method::Gin,
         }

@@ -341,8 +341,13 @@ impl RoutineDescriptor {
     }
 
     pub fn needs_extension(&self, name: &str) -> bool {
-        let mut declared = self.parameters.iter().map(|parameter| parameter.ty).chain([self.result]);
-        name == datum::extensions::citext::NAME && declared.any(|ty| ty.declared().is_of_citext())
+        let declared = self.parameters.iter().map(|parameter| parameter.ty).chain([self.result]);
+        let states = self.aggregate.iter().flat_map(|own| own.state_types());
+        let of_types = declared.map(StoredType::declared).chain(states).filter_map(TypeId::extension);
+        let built_in = self.supports().filter(|support| support.built_in.is_some());
+        let of_supports = built_in.filter_map(|support| datum::extensions::of_routine(support.oid));
+
+        of_types.chain(of_supports).any(|extension| extension.name == name)
             || self.definitions().flat_map(|definition| &definition.extensions).any(|own| own == name)
     }
 

@@ -37,7 +37,11 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
         Datum::Packed(own @ (TypeId::TSVECTOR | TypeId::TSQUERY), b) => {
             crate::packed::search::send(out, *own, b)
         }
-        Datum::Bytea(b) | Datum::Packed(_, b) => out.extend_from_slice(b),
+        Datum::Packed(own, bytes) => match crate::packed::extension::wire(*own) {
+            Some(wire) => (wire.send)(out, bytes),
+            None => out.extend_from_slice(bytes),
+        },
+        Datum::Bytea(b) => out.extend_from_slice(b),
         Datum::Time(v) | Datum::Money(v) => out.extend_from_slice(&v.to_be_bytes()),
         Datum::Timetz(time) => time.send_into(out),
         Datum::Bit(bits) | Datum::Varbit(bits) => bits.send_into(out),
@@ -83,10 +87,15 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
 /// # Errors
 /// As `budget::reserve`.
 pub fn reserve_output(datum: &Datum) -> Result<(), DatumError> {
+    let own = datum.natural_type();
+    if own.is_of_extension() && own.innermost().codec().is_some_and(|codec| codec.wire.is_none()) {
+        return Err(crate::packed::extension::no_binary_format(own.innermost(), "output"));
+    }
+
     let extent = datum.extent();
     let is_document = |ty: TypeId| ty == TypeId::JSONB || ty.element() == Some(TypeId::JSONB);
     // A document goes out as text, in which a control character takes six bytes.
-    let is_printed = matches!(datum, Datum::Record(_)) || is_document(datum.natural_type());
+    let is_printed = matches!(datum, Datum::Record(_)) || is_document(own);
     let factor = if is_printed { 6 } else { 1 };
     crate::value::Extent { payload_bytes: extent.payload_bytes.saturating_mul(factor), ..extent }
         .reserve_encoding()
@@ -206,6 +215,7 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         _ if id.is_reg() => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         TypeId::XML => crate::packed::xml::parse(utf8(body)?, ctx)?,
         TypeId::TSVECTOR | TypeId::TSQUERY => crate::packed::search::receive(id, body)?,
+        _ if id.codec().is_some() => crate::packed::extension::receive(ty, body)?,
         _ if id.is_packed() => crate::packed::receive(id, body)?,
         _ if id.is_enum() => ctx.enums.get(id)?.value(utf8(body)?)?,
         _ if id.is_composite() => receive_row(id, body, ctx)?,

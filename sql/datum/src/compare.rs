@@ -3,6 +3,7 @@
 //! Both sides have the same type; the binder has cast them. Text compares by bytes (collation C); bpchar ignores trailing
 //! spaces; NaN equals itself and is the greatest float and numeric; -0.0 equals 0.0; intervals compare with months of 30 days.
 
+use crate::packed::extension::sort_key;
 use crate::{Array, Datum, TypeId};
 use std::cmp::Ordering;
 
@@ -31,7 +32,7 @@ pub fn compare(ty: TypeId, a: &Datum, b: &Datum) -> Ordering {
         (Datum::Timetz(a), Datum::Timetz(b)) => a.cmp(b),
         (Datum::Bit(a) | Datum::Varbit(a), Datum::Bit(b) | Datum::Varbit(b)) => a.cmp(b),
         (Datum::PgLsn(a), Datum::PgLsn(b)) => a.cmp(b),
-        (Datum::Packed(_, a), Datum::Packed(_, b)) => a.cmp(b),
+        (Datum::Packed(own, a), Datum::Packed(_, b)) => sort_key(*own, a).cmp(&sort_key(*own, b)),
         (Datum::Interval(a), Datum::Interval(b)) => a.cmp(b),
         (Datum::Uuid(a), Datum::Uuid(b)) => a.cmp(b),
         (Datum::Inet(a) | Datum::Cidr(a), Datum::Inet(b) | Datum::Cidr(b)) => a.cmp(b),

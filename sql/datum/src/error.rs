@@ -5,7 +5,7 @@ use crate::TypeId;
 use crate::functions::advisory::{AdvisoryLock, Patience};
 
 /// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted`, `SnapshotWanted`,
-/// `ReportWanted`, `SlotCallWanted`, `Call` and `UnknownEnumPlace`.
+/// `ReportWanted`, `SlotCallWanted`, `IndexCheckWanted`, `Call` and `UnknownEnumPlace`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatumError {
     /// 22P02
@@ -212,7 +212,7 @@ pub enum DatumError {
     /// 0A000
     #[error("{0}")]
     FeatureNotSupported(String),
-    /// Suspends the expression until the session has allocated values of this sequence. The client sees this error and the next four
+    /// Suspends the expression until the session has allocated values of this sequence. The client sees this error and the next six
     /// only where no session serves the expression.
     #[error("sequence {0} cannot be changed here")]
     SequenceEmpty(u32),
@@ -231,6 +231,9 @@ pub enum DatumError {
     /// Suspends the expression until the session has run a function on replication slots.
     #[error("a replication function cannot be called here")]
     SlotCallWanted,
+    /// Suspends the expression until the session has checked the index with this OID.
+    #[error("an index cannot be checked here")]
+    IndexCheckWanted(u32),
     /// Not the client's where a session serves the expression: run this routine and evaluate again.
     #[error("function {0} needs a session, and cannot be called here")]
     Call(std::sync::Arc<str>),

@@ -2,18 +2,32 @@
 //!
 //! A search may find more values than meet its condition, never fewer. The bytes of terms are on disk.
 
-mod groups;
 mod texts;
 
-pub use groups::{Group, Groups, Term, TermRange, any_of};
+pub use crate::terms::{Group, Groups, Term, TermRange, any_of};
 
+use crate::extensions::{self, Inverted};
 use crate::jsonb::gin::{self, Search};
-use crate::operator_class::{INVERTED_CLASSES, OperatorClass};
+use crate::operator_class::OperatorClass;
+use crate::terms::all_of;
 use crate::{Datum, DatumError, EvalContext, TypeId, key};
-use groups::all_of;
 
 /// The term of an array that has no element but NULL. No element has an empty key.
 const NO_ELEMENT: Term = Vec::new();
+
+/// Pairs of operators that say the same of exchanged operands.
+const COMMUTATORS: [[&str; 2]; 10] = [
+    ["@>", "<@"],
+    ["&&", "&&"],
+    ["=", "="],
+    ["<", ">"],
+    ["<=", ">="],
+    ["@@", "@@"],
+    ["@@@", "@@@"],
+    ["%", "%"],
+    ["<%", "%>"],
+    ["<<%", "%>>"],
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
@@ -25,6 +39,16 @@ pub enum Class {
     Trigrams,
     /// The value is its only term, as with `btree_gin`. It has the type whose keys the terms are.
     Scalar(TypeId),
+    /// The class with this OID, which an added extension declares.
+    Extension(u32),
+}
+
+fn declared(oid: u32) -> Option<&'static Inverted> {
+    extensions::class(oid)?.1.inverted.as_ref()
+}
+
+fn undeclared(oid: u32) -> DatumError {
+    DatumError::Internal(format!("operator class {oid} has no terms"))
 }
 
 impl Class {
@@ -34,7 +58,7 @@ impl Class {
             0 => class.is_default && class.is_native_to(ty),
             _ => class.oid == named && class.accepts(ty),
         };
-        INVERTED_CLASSES.iter().find(|class| is_meant(class))
+        OperatorClass::of_method("gin").iter().find(|class| is_meant(class))
     }
 
     /// As `listed`; `named` may also be a class of GiST.
@@ -42,6 +66,7 @@ impl Class {
         match (OperatorClass::by_oid(named).map(|class| class.name), ty.element()) {
             (Some("jsonb_path_ops"), _) => Class::Jsonb(gin::Class::Paths),
             (Some("gin_trgm_ops" | "gist_trgm_ops"), _) => Class::Trigrams,
+            _ if declared(named).is_some() => Class::Extension(named),
             (_, Some(element)) => Class::Array(element),
             _ if ty == TypeId::JSONB => Class::Jsonb(gin::Class::KeysAndValues),
             _ if ty == TypeId::TSVECTOR => Class::Lexemes,
@@ -64,13 +89,15 @@ impl Class {
             (Class::Lexemes, _) => texts::lexemes(value),
             (Class::Trigrams, _) => texts::trigrams(value.as_str().unwrap_or_default())?,
             (Class::Scalar(ty), _) => vec![scalar_term(ty, value)],
+            (Class::Extension(oid), _) => (declared(oid).ok_or_else(|| undeclared(oid))?.terms)(value)?,
         })
     }
 
     /// Whether `search` knows an operator that has the indexed value on its left, and an operand of this type on its right.
     pub fn serves(self, operator: &str, operand: TypeId) -> bool {
         match self {
-            Class::Array(_) => matches!(operator, "@>" | "<@" | "&&" | "="),
+            // ltree has operators with these names between an array and one path.
+            Class::Array(_) => matches!(operator, "@>" | "<@" | "&&" | "=") && operand.element().is_some(),
             Class::Jsonb(class) => class.serves(operator),
             Class::Lexemes => matches!(operator, "@@" | "@@@"),
             Class::Trigrams => {
@@ -79,7 +106,18 @@ impl Class {
             Class::Scalar(ty) => {
                 matches!(operator, "=" | "<" | "<=" | ">" | ">=") && compared_as(operand) == ty
             }
+            Class::Extension(oid) => declared(oid).is_some_and(|class| {
+                class.operators.iter().any(|(name, ty)| *name == operator && *ty == operand)
+            }),
         }
+    }
+
+    /// The operator that says the same with its operands exchanged, if the class may serve that.
+    pub fn commutator(self, operator: &str) -> Option<&'static str> {
+        let own = if let Class::Extension(oid) = self { declared(oid) } else { None };
+        let pairs = own.into_iter().flat_map(|class| class.commutators).copied();
+        let common = COMMUTATORS.into_iter().flat_map(|[a, b]| [(a, b), (b, a)]);
+        pairs.chain(common).find(|(written, _)| *written == operator).map(|(_, meant)| meant)
     }
 
     /// What an indexed value must have for `value operator operand` to be true. `ctx` has the thresholds of similarity.
@@ -107,29 +145,11 @@ impl Class {
             }
             (Class::Scalar(ty), "<" | "<=") => vec![Group::between(Term::new(), scalar_term(ty, operand))],
             (Class::Scalar(ty), _) => vec![Group::between(scalar_term(ty, operand), Term::new())],
+            (Class::Extension(oid), _) => {
+                (declared(oid).ok_or_else(|| undeclared(oid))?.search)(operator, operand)?
+            }
         })
     }
-}
-
-/// The operator that says the same with its operands exchanged, among those that some class serves.
-pub fn commutator(operator: &str) -> Option<&'static str> {
-    const PAIRS: [[&str; 2]; 10] = [
-        ["@>", "<@"],
-        ["&&", "&&"],
-        ["=", "="],
-        ["<", ">"],
-        ["<=", ">="],
-        ["@@", "@@"],
-        ["@@@", "@@@"],
-        ["%", "%"],
-        ["<%", "%>"],
-        ["<<%", "%>>"],
-    ];
-    PAIRS
-        .into_iter()
-        .flat_map(|[a, b]| [[a, b], [b, a]])
-        .find(|[own, _]| *own == operator)
-        .map(|[_, other]| other)
 }
 
 /// Types whose values compare with each other have the same terms.

@@ -17,6 +17,7 @@
 //! inet, cidr     network, length of the mask, address (both addresses: 4 or 16, then so many bytes)
 //! macaddr(8)     6 or 8 bytes
 //! jsonb          see `jsonb`
+//! packed types   as bytea, their bytes or the sort key that an extension gives them
 //! range types    see `range_value`
 //! composite      see `composite`
 //! enum           the member's place, 0x00
@@ -33,6 +34,7 @@ mod range_value;
 pub use range_value::encode_lower_bound;
 
 use crate::numeric::Small;
+use crate::packed::extension::{from_sort_key, has_sort_key, sort_key};
 use crate::{Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
 use core::net::IpAddr;
 use num_bigint::{BigInt, BigUint, Sign};
@@ -69,7 +71,7 @@ pub fn type_is_lossy(ty: TypeId) -> bool {
         | TypeId::JSONB
         | TypeId::RECORD
         | TypeId::ANYARRAY => true,
-        _ if ty.is_composite() => true,
+        _ if ty.is_composite() || has_sort_key(ty) => true,
         _ => ty.element().or_else(|| ty.range_type().map(|kind| kind.subtype)).is_some_and(type_is_lossy),
     }
 }
@@ -86,6 +88,7 @@ pub fn datum_is_lossy(ty: TypeId, datum: &Datum) -> bool {
         Datum::Float8(v) => *v == 0.0 && v.is_sign_negative(),
         Datum::Text(s) => ty == TypeId::BPCHAR && s.ends_with(' '),
         Datum::Array(a) => a.values.iter().any(|v| datum_is_lossy(a.element, v)),
+        Datum::Packed(own, _) => has_sort_key(*own),
         Datum::Jsonb(_) | Datum::Record(_) | Datum::Void => true,
         _ => false,
     }
@@ -179,7 +182,8 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
         }
         Datum::Numeric(n) => put_numeric(out, n),
         Datum::Text(s) => put_text(out, ty, s),
-        Datum::Bytea(b) | Datum::Packed(_, b) => put_bytes(out, b),
+        Datum::Bytea(b) => put_bytes(out, b),
+        Datum::Packed(own, bytes) => put_bytes(out, &sort_key(*own, bytes)),
         // Not of an index: json has no order. Grouping by the text is what is left.
         Datum::Json(s) => put_bytes(out, s.as_bytes()),
         Datum::JsonPath(path) => put_bytes(out, path.source().as_bytes()),
@@ -399,7 +403,9 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
         TypeId::MACADDR8 => Datum::Macaddr8(r.array()?),
         TypeId::OID => Datum::Oid(u32::from_be_bytes(r.array()?)),
         _ if ty.is_packed() => {
-            crate::packed::receive(ty, &r.bytes()?).map_err(|_| corrupt("malformed packed value"))?
+            let value =
+                from_sort_key(ty, r.bytes()?).and_then(|bytes| crate::packed::receive(ty, &bytes).ok());
+            value.ok_or_else(|| corrupt("malformed packed value"))?
         }
         _ if ty.is_reg() => Datum::Oid(u32::from_be_bytes(r.array()?)),
         _ if ty.is_composite() => composite::read(r)?,

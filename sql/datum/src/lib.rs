@@ -39,6 +39,7 @@ pub mod partition_hash;
 pub mod record;
 pub mod system_types;
 pub mod table_functions;
+pub mod terms;
 pub mod text_format;
 pub mod types;
 pub mod value;

@@ -6,10 +6,11 @@
 pub mod gist;
 
 use crate::TypeId as T;
+use crate::extensions::{self, ClassOption, Lookup, SIGLEN};
 use std::ops::Range;
 
 /// One row of `pg_opclass`.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperatorClass {
     pub oid: u32,
     pub name: &'static str,
@@ -82,7 +83,7 @@ const fn of_btree_gin(number: u32, name: &'static str, input: T) -> OperatorClas
 }
 
 /// The classes of GIN (`inverted`). Each has a family of its own, with its name.
-pub static INVERTED_CLASSES: &[OperatorClass] = &[
+static INVERTED_CLASSES: &[OperatorClass] = &[
     default(10_064, "array_ops", 2745, T::ANYARRAY),
     default(10_090, "jsonb_ops", 4036, T::JSONB),
     other(10_091, "jsonb_path_ops", 4037, T::JSONB),
@@ -168,28 +169,67 @@ fn input_type(ty: T) -> T {
         _ if ty.is_enum() => T::ANYENUM,
         _ if ty.is_composite() => T::RECORD,
         _ if ty.element().is_some() && ty != T::OIDVECTOR => T::ANYARRAY,
-        _ => ty.held_as().unwrap_or(ty),
+        _ => ty.held_as().or_else(|| ty.extension_base()).unwrap_or(ty),
     }
 }
 
+/// The classes of each access method, by its name. Those that added extensions declare come last.
+fn by_method() -> &'static [(&'static str, Vec<OperatorClass>)] {
+    static METHODS: Lookup<Vec<(&'static str, Vec<OperatorClass>)>> = Lookup::new();
+    METHODS.get(|| {
+        let mut methods = vec![
+            ("btree", CLASSES.to_vec()),
+            ("gin", INVERTED_CLASSES.to_vec()),
+            ("gist", gist::GIST_CLASSES.to_vec()),
+            ("spgist", gist::SPGIST_CLASSES.to_vec()),
+        ];
+        for own in extensions::added().flat_map(|extension| extension.classes) {
+            let class = OperatorClass {
+                is_default: own.is_default,
+                ..default(own.oid, own.name, own.oid, own.input)
+            };
+            match methods.iter().position(|(method, _)| *method == own.method) {
+                Some(at) => methods[at].1.push(class),
+                None => methods.push((own.method, vec![class])),
+            }
+        }
+        methods
+    })
+}
+
 impl OperatorClass {
+    /// The classes of the access method with this name. Hash and BRIN borrow those of btree, and have only those of extensions.
+    pub fn of_method(method: &str) -> &'static [OperatorClass] {
+        by_method().iter().find(|(name, _)| *name == method).map_or(&[], |(_, classes)| classes.as_slice())
+    }
+
+    /// A class of btree.
     pub fn by_name(name: &str) -> Option<&'static OperatorClass> {
-        CLASSES.iter().find(|class| class.name == name)
+        OperatorClass::of_method("btree").iter().find(|class| class.name == name)
     }
 
     pub fn by_oid(oid: u32) -> Option<&'static OperatorClass> {
-        let all = [CLASSES, INVERTED_CLASSES, gist::GIST_CLASSES, gist::SPGIST_CLASSES];
-        all.into_iter().flatten().find(|class| class.oid == oid)
+        by_method().iter().flat_map(|(_, classes)| classes).find(|class| class.oid == oid)
     }
 
     pub fn default_for(ty: T) -> Option<&'static OperatorClass> {
-        CLASSES.iter().find(|class| class.is_default && class.is_native_to(ty))
+        OperatorClass::of_method("btree").iter().find(|class| class.is_default && class.is_native_to(ty))
     }
 
     /// The extension without which it does not exist.
     pub fn extension(&self) -> Option<&'static str> {
         let all = [(OF_BTREE_GIST, "btree_gist"), (OF_BTREE_GIN, "btree_gin"), (OF_PG_TRGM, "pg_trgm")];
-        all.into_iter().find(|(oids, _)| oids.contains(&self.oid)).map(|(_, name)| name)
+        let own = all.into_iter().find(|(oids, _)| oids.contains(&self.oid)).map(|(_, name)| name);
+        own.or_else(|| extensions::class(self.oid).map(|(extension, _)| extension.name))
+    }
+
+    /// The options that may follow its name.
+    pub fn options(&self) -> &'static [ClassOption] {
+        match extensions::class(self.oid) {
+            Some((_, class)) => class.options,
+            None if gist::is_inverting(self.oid) => &[SIGLEN],
+            None => &[],
+        }
     }
 
     /// Of a class of btree.
@@ -199,7 +239,7 @@ impl OperatorClass {
 
     /// Whether it compares values as their own type does.
     pub fn is_native_to(&self, ty: T) -> bool {
-        self.input == input_type(ty)
+        self.input == input_type(ty) || self.input == ty && ty.element().is_some()
     }
 
     /// Whether a column of this type may name it. PostgreSQL also admits types that are stored as its input is.

@@ -152,7 +152,7 @@ fn of_bytes(bytes: &[u8]) -> u64 {
 }
 
 /// With the seed 0, the low half is PostgreSQL's hash of 32 bits.
-pub(crate) fn with_seed(bytes: &[u8], seed: u64) -> u64 {
+pub fn with_seed(bytes: &[u8], seed: u64) -> u64 {
     let mut state = [0x9e37_79b9_u32.wrapping_add(bytes.len() as u32).wrapping_add(3_923_095); 3];
     let add = |state: &mut [u32; 3], words: [u32; 3]| {
         state.iter_mut().zip(words).for_each(|(own, word)| *own = own.wrapping_add(word));

@@ -53,7 +53,8 @@ pub struct TableFunction {
 
 crate::release::dated!(TableFunction);
 
-const fn t(oid: u32, name: &'static str, args: &'static [T], result: T, open: OpenFn) -> TableFunction {
+/// A strict and immutable function with one column.
+pub const fn t(oid: u32, name: &'static str, args: &'static [T], result: T, open: OpenFn) -> TableFunction {
     TableFunction {
         oid,
         name,
@@ -77,7 +78,7 @@ impl<I: Iterator<Item = Datum> + Send> Rows for Iter<I> {
 }
 
 /// One column of values already computed.
-fn values(values: Vec<Datum>) -> Result<Box<dyn Rows>, DatumError> {
+pub fn values(values: Vec<Datum>) -> Result<Box<dyn Rows>, DatumError> {
     Ok(Box::new(Iter(values.into_iter())))
 }
 
@@ -371,11 +372,6 @@ pub fn by_name(name: &str) -> &'static [&'static TableFunction] {
         names
     });
     names.get(name).map_or(&[], Vec::as_slice)
-}
-
-/// The table function of a `pg_proc` OID.
-pub fn by_oid(oid: u32) -> Option<&'static TableFunction> {
-    all().find(|f| f.oid == oid)
 }
 
 #[cfg(test)]

@@ -66,7 +66,7 @@ macro_rules! types {
                         preferred: $pref, array: TypeId($array), element: TypeId($elem), since: since!($($since)?) };
                     Some(&INFO)
                 })*
-                _ => crate::extensions::citext::TYPES.iter().find(|info| info.id == id),
+                _ => id.extension_info(),
             }
         }
     };
@@ -291,8 +291,12 @@ impl TypeId {
     }
     /// Whether values can be compared, and so be grouped and be keys.
     pub fn has_order(self) -> bool {
+        let inner = self.innermost();
+        if let Some(codec) = inner.codec() {
+            return !matches!(codec.order, crate::extensions::Order::None);
+        }
         !matches!(
-            self.innermost(),
+            inner,
             TypeId::JSON
                 | TypeId::JSONPATH
                 | TypeId::PG_SNAPSHOT
@@ -430,6 +434,7 @@ impl fmt::Display for SqlType {
                     precision => write!(f, "({precision})"),
                 }
             }
+            id if self.typmod >= 0 && id.codec().is_some() => write!(f, "{}({})", info.sql_name, self.typmod),
             _ => write!(f, "{}", info.sql_name),
         }
     }
@@ -467,20 +472,25 @@ impl fmt::Display for TypeId {
     }
 }
 
-/// A type of the catalog prints as its number between these: only the catalog knows the name. SQL text that is kept names
+/// A type of the catalog or of an extension prints as its number between these: only the catalog knows the name. SQL text that is kept names
 /// such types so too, and outlives their renaming; to the parser it is an identifier.
 const MARK: char = '‹';
 const MARK_END: char = '›';
 
 impl TypeId {
-    /// The type that a mark stands for.
+    /// The type of the catalog that a mark stands for.
     pub fn from_mark(mark: &str) -> Option<TypeId> {
+        TypeId::from_any_mark(mark).filter(|ty| ty.kind().is_some())
+    }
+
+    /// As `from_mark`, with the types of extensions.
+    pub fn from_any_mark(mark: &str) -> Option<TypeId> {
         let number = mark.strip_prefix(MARK)?.strip_suffix(MARK_END)?;
-        number.parse::<u32>().ok().map(TypeId).filter(|t| t.kind().is_some())
+        number.parse::<u32>().ok().map(TypeId).filter(|ty| ty.kind().is_some() || ty.is_of_extension())
     }
 }
 
-/// The types that have a mark in a text.
+/// The types of the catalog that have a mark in a text.
 pub fn marked(text: &str) -> impl Iterator<Item = TypeId> + '_ {
     let ended = text.split(MARK).skip(1).filter_map(|rest| rest.split_once(MARK_END));
     ended.filter_map(|(number, _)| number.parse::<u32>().ok()).map(TypeId).filter(|t| t.kind().is_some())
@@ -496,7 +506,7 @@ pub fn name_marked(text: &str, name: impl Fn(TypeId) -> Option<String>) -> Cow<'
     while let Some(at) = rest.find(MARK) {
         out.push_str(&rest[..at]);
         let end = rest[at..].find(MARK_END).map_or(rest.len(), |end| at + end + MARK_END.len_utf8());
-        match TypeId::from_mark(&rest[at..end]).and_then(&name) {
+        match TypeId::from_any_mark(&rest[at..end]).and_then(&name) {
             Some(name) => {
                 out.push_str(&name);
                 rest = &rest[end..];

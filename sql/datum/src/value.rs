@@ -37,7 +37,7 @@ pub enum Datum {
     /// Cents.
     Money(i64),
     PgLsn(u64),
-    /// A value as bytes: tid, xid8, the snapshots, point, xml, tsvector and tsquery.
+    /// A value as bytes: tid, xid8, the snapshots, point, xml, tsvector, tsquery, and the types of extensions.
     Packed(TypeId, Arc<[u8]>),
     Interval(Interval),
     Uuid([u8; 16]),

@@ -199,6 +199,7 @@ states! {
     RAISE_EXCEPTION "P0001";
     INTERNAL_ERROR "XX000";
     DATA_CORRUPTED "XX001";
+    INDEX_CORRUPTED "XX002";
 }
 
 impl fmt::Debug for SqlState {
@@ -573,6 +574,7 @@ impl From<DatumError> for SqlError {
             | DatumError::LockWanted(..)
             | DatumError::SnapshotWanted
             | DatumError::SlotCallWanted
+            | DatumError::IndexCheckWanted(_)
             | DatumError::ReportWanted(_) => {
                 return SqlError::unsupported(e.to_string())
                     .with_hint("Call the function in a separate statement.");

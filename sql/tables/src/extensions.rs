@@ -1,12 +1,13 @@
-//! The extensions of a session's database, and how their functions are shown in SQL text.
+//! The extensions of a session's database, and how their members are shown in SQL text.
 
 use crate::SessionCatalog;
 use catalog::extension::InstalledExtension;
+use catalog::index::Method;
 use catalog::reserved::PG_CATALOG_OID;
-use datum::extensions::citext;
+use catalog::{IndexColumn, TableDescriptor};
+use datum::{TypeId, extensions};
 use planner::CatalogView;
 use planner::parse::calls::rename_functions;
-use std::borrow::Cow;
 
 impl SessionCatalog {
     /// Those that CREATE EXTENSION has added.
@@ -25,27 +26,50 @@ impl SessionCatalog {
         }
     }
 
-    /// The schema of a type's comparison operators, if an extension provides them.
-    pub fn schema_of_operators(&self, ty: datum::TypeId) -> Option<String> {
-        self.extension_schema(citext::NAME).filter(|_| ty == datum::TypeId::CITEXT)
+    /// The schema of the operators that compare a key of an exclusion constraint, if an extension provides them.
+    pub fn schema_of_operators(
+        &self,
+        table: &TableDescriptor,
+        key: &IndexColumn,
+        method: Method,
+    ) -> Option<String> {
+        let ty = key.declared().sql_type(table).id;
+        let of_type = ty.extension_base().unwrap_or(ty).extension().filter(|_| ty.element().is_none());
+        let of_class = || Some(extensions::class(key.tree_class(table, method)?.oid)?.0);
+        self.extension_schema(of_type.or_else(of_class)?.name)
     }
 
-    /// The schema of an extension's function, unless the search path finds the function.
-    pub fn qualifier_of_function(&self, name: &str) -> Option<String> {
-        let schema = self.extension_schema(datum::extensions::of_function(name)?.name)?;
-        (!self.schemas(true).contains(&schema)).then_some(schema)
+    /// The schema of an extension that the database has, unless the search path finds it.
+    pub fn qualifier_of_extension(&self, name: &str) -> Option<String> {
+        self.extension_schema(name).filter(|schema| !self.schemas(true).contains(schema))
     }
 
-    /// Puts the name of citext in the place of its mark, with its schema unless the search path finds it.
-    pub(crate) fn name_citext<'t>(&self, text: Cow<'t, str>) -> Cow<'t, str> {
-        if !text.contains(citext::MARK) {
-            return text;
+    /// The schema that an unqualified call in a stored expression needs in this session.
+    fn qualifier_of_function(&self, name: &str) -> Option<String> {
+        let added =
+            || extensions::called(name).first().copied().filter(|_| self.routines(None, name).is_empty());
+        self.qualifier_of_extension(extensions::of_function(name).or_else(added)?.name)
+    }
+
+    /// Whether a schema holds an added extension with a type of this name. Earlier releases let other types have the name of citext.
+    pub fn has_extension_type(&self, schema_id: u32, name: &str) -> bool {
+        let found = extensions::type_named(name).filter(|(_, ty)| ty.codec().is_some());
+        found
+            .and_then(|(extension, _)| self.extension(extension.name))
+            .is_some_and(|own| own.schema_id == schema_id)
+    }
+
+    /// The name of an extension's type, with its schema unless the name alone finds it.
+    pub fn extension_type_name(&self, ty: TypeId) -> Option<String> {
+        if let Some(element) = ty.element() {
+            return Some(self.extension_type_name(element)? + "[]");
         }
-        let schema =
-            self.extension_schema(citext::NAME).filter(|schema| !self.schemas(true).contains(schema));
-        let name = schema
-            .map_or_else(|| citext::NAME.to_owned(), |schema| crate::names::qualified(&schema, citext::NAME));
-        Cow::Owned(text.replace(citext::MARK, &name))
+        let name = ty.info()?.name;
+        let home = self.extension_schema(ty.extension()?.name);
+        Some(match home.filter(|_| self.extension_type_named(None, name).is_none()) {
+            Some(home) => crate::names::qualified(&home, name),
+            None => name.to_owned(),
+        })
     }
 
     /// A stored expression in which this session finds the functions of extensions, and the objects that literals name.

@@ -5,6 +5,7 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::RoutineDescriptor;
 use catalog::routine::{Mode, RoutineKind};
 use datum::TypeId;
+use datum::extensions::Extension;
 use datum::functions::string_any::quote_ident;
 use planner::bind::routines::{is_built_in, written_type};
 use planner::parse::ddl::ObjectName;
@@ -81,7 +82,7 @@ impl SessionCatalog {
     /// Whether a routine or an extension in the schema already has this name with these types of inputs.
     pub fn is_signature_taken(&self, schema_id: u32, name: &str, signature: &[TypeId]) -> bool {
         let is_here = |name| self.extension(name).is_some_and(|installed| installed.schema_id == schema_id);
-        let extensions = datum::extensions::EXTENSIONS.iter().filter(|extension| is_here(extension.name));
+        let extensions = datum::extensions::all().filter(|extension| is_here(extension.name));
         extensions
             .flat_map(|extension| extension.signatures())
             .any(|(own, types)| own == name && types == signature)
@@ -185,6 +186,7 @@ impl SessionCatalog {
             RoutineWord::Operator => {
                 datum::operators::by_name(&name.name)
                     .iter()
+                    .filter(|own| datum::extensions::of_operator(own.oid).is_none())
                     .any(|own| own.left.into_iter().chain([own.right]).eq(operands.iter().copied()))
                     && name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog")
             }
@@ -215,12 +217,18 @@ impl SessionCatalog {
     }
 
     fn names_built_in(&self, name: &ObjectName, types: Option<&[TypeId]>) -> bool {
+        let is_found = |extension: &Extension| {
+            let home = self.extension_schema(extension.name);
+            home.is_some_and(|home| name.schema.as_ref().is_none_or(|schema| *schema == home))
+        };
         let is_there = match datum::extensions::of_function(&name.name) {
-            Some(extension) => self
-                .extension_schema(extension.name)
-                .is_some_and(|home| name.schema.as_ref().is_none_or(|schema| *schema == home)),
+            Some(extension) => is_found(extension),
             None => name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog"),
         };
+
+        let added = datum::extensions::called(&name.name).iter().copied().filter(|own| is_found(own));
+        let mut signatures = added.flat_map(|extension| extension.signatures());
         is_there && is_built_in(&name.name, types)
+            || signatures.any(|(own, inputs)| own == name.name && types.is_none_or(|types| types == inputs))
     }
 }

@@ -213,11 +213,13 @@ impl SessionCatalog {
     }
     /// Puts names in the place of marks for types and routines of the catalog, in a message or in SQL text.
     pub fn name_types<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        let text = types::name_marked(text, |ty| self.virtuals.reg_out(self, TypeId::REGTYPE.0, ty.0));
+        let text = types::name_marked(text, |ty| {
+            self.extension_type_name(ty).or_else(|| self.virtuals.reg_out(self, TypeId::REGTYPE.0, ty.0))
+        });
         let text = catalog::routine_copies::name_marked(text, |id| {
             Some(self.routine_name(&self.routine_by_id(id)?))
         });
-        self.name_citext(datum::collation::name_marked(text, |oid| self.shown_collation(oid)))
+        datum::collation::name_marked(text, |oid| self.shown_collation(oid))
     }
     /// Puts names in the place of the OIDs that stored text holds in literals of reg* types.
     pub fn name_objects(&self, sql: &str) -> String {

@@ -4,15 +4,20 @@ use super::definition::{Rows, row};
 use super::routines::{self, Routine};
 use catalog::extension::InstalledExtension;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
-use datum::extensions::{self, EXTENSIONS, Extension, Home};
+use datum::extensions::{self, Extension, Home};
+use datum::{Cast, Datum, TypeId};
 use tables::SessionCatalog;
 
 const PG_TYPE: u32 = 1247;
 const PG_PROC: u32 = 1255;
+const PG_CAST: u32 = 2605;
 const PG_LANGUAGE: u32 = 2612;
 const PG_NAMESPACE: u32 = 2615;
 const PG_OPERATOR: u32 = 2617;
 const PG_EXTENSION: u32 = 3079;
+
+/// Nothing stores the OID of a cast, so those of extensions are numbered from here.
+const FIRST_CAST_OID: u32 = 15_900;
 
 /// The extension as the session's database has it, if it does.
 fn installed(catalog: &SessionCatalog, extension: &Extension) -> Option<InstalledExtension> {
@@ -28,7 +33,7 @@ fn installed(catalog: &SessionCatalog, extension: &Extension) -> Option<Installe
 }
 
 fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (&'static Extension, InstalledExtension)> {
-    EXTENSIONS.iter().filter_map(|extension| Some((extension, installed(catalog, extension)?)))
+    extensions::all().filter_map(|extension| Some((extension, installed(catalog, extension)?)))
 }
 
 pub fn pg_extension(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -42,24 +47,43 @@ pub fn pg_extension(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_available_extensions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for e in EXTENSIONS {
+    for e in extensions::all() {
         let version = installed(catalog, e).map(|installed| installed.version);
         row!(rows, { name: e.name, default_version: e.version, installed_version: version, comment: e.comment });
     }
 }
 
 pub fn pg_available_extension_versions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for e in EXTENSIONS {
+    for e in extensions::all() {
         let is_relocatable = e.home == Home::AnySchema;
+        let requires = Datum::array(TypeId::NAME, e.requires.iter().map(Datum::text).collect());
         row!(rows, {
             name: e.name, version: e.version, installed: installed(catalog, e).is_some(), superuser: true, trusted: true,
             relocatable: is_relocatable, schema: (!is_relocatable).then_some("pg_catalog"), comment: e.comment,
+            requires: (!e.requires.is_empty()).then_some(requires),
         });
     }
 }
 
-/// pg_dump leaves out the members of an extension, and creates its schema first.
+/// The casts of the database's extensions, each with its OID, its function if it has one, and the OID of its extension.
+pub fn casts(catalog: &SessionCatalog) -> Vec<(u32, &'static Cast, Option<u32>, u32)> {
+    let all =
+        extensions::added().flat_map(|extension| extension.casts.iter().map(move |cast| (extension, cast)));
+    let listed = (FIRST_CAST_OID..).zip(all).filter_map(|(oid, (extension, cast))| {
+        let mut functions = extension.functions.iter();
+        let function = functions.find(|own| own.args.first() == Some(&cast.from) && own.result == cast.to);
+        let installed =
+            catalog.extension(extension.name).filter(|_| cast.to.extension_base() != Some(cast.from))?;
+        Some((oid, cast, function.map(|own| own.oid), installed.oid))
+    });
+    listed.collect()
+}
+
+/// pg_dump leaves out the members of an extension, and creates its schema and the extensions that it requires first.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (oid, _, _, extension_oid) in casts(catalog) {
+        row!(rows, { classid: PG_CAST, objid: oid, refclassid: PG_EXTENSION, refobjid: extension_oid, deptype: b'e' });
+    }
     for (extension, e) in all(catalog) {
         for (oid, _) in extension.routines() {
             row!(rows, { classid: PG_PROC, objid: oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
@@ -67,8 +91,11 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for own in extension.operators {
             row!(rows, { classid: PG_OPERATOR, objid: own.oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
         }
-        for ty in extensions::citext::TYPES.iter().filter(|_| extension.name == extensions::citext::NAME) {
+        for ty in extension.type_infos() {
             row!(rows, { classid: PG_TYPE, objid: ty.id, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
+        }
+        for required in extension.requires.iter().filter_map(|name| catalog.extension(name)) {
+            row!(rows, { classid: PG_EXTENSION, objid: e.oid, refclassid: PG_EXTENSION, refobjid: required.oid, deptype: b'n' });
         }
         if e.oid == extensions::PLPGSQL_OID {
             let language = super::usage_grants::LANGUAGE_PLPGSQL;
@@ -95,15 +122,22 @@ pub fn comment(catalog: &SessionCatalog, oid: u32) -> Option<String> {
 }
 
 /// The OID of a function's schema; `None` if it belongs to an extension that the database does not have.
-pub fn schema_of(catalog: &SessionCatalog, function: &str) -> Option<u32> {
-    match extensions::of_function(function) {
+pub fn schema_of(catalog: &SessionCatalog, function: &Routine) -> Option<u32> {
+    match extensions::of_routine(function.oid) {
         Some(extension) => catalog.extension(extension.name).map(|installed| installed.schema_id),
-        None if function.starts_with("_pg_") => Some(catalog::reserved::INFORMATION_SCHEMA_OID),
+        None if function.name.starts_with("_pg_") => Some(catalog::reserved::INFORMATION_SCHEMA_OID),
         None => Some(PG_CATALOG_OID),
     }
 }
 
 /// The routines of the session's database, each with the OID of its schema.
 pub fn routines(catalog: &SessionCatalog) -> impl Iterator<Item = (&'static Routine, u32)> {
-    routines::all().iter().filter_map(|routine| Some((routine, schema_of(catalog, routine.name)?)))
+    routines::all().iter().filter_map(|routine| Some((routine, schema_of(catalog, routine)?)))
+}
+
+/// Whether the search path finds a member of this extension, or a built-in object if there is none.
+pub fn is_on_path(catalog: &SessionCatalog, extension: Option<&Extension>) -> bool {
+    extension.is_none_or(|own| {
+        catalog.extension(own.name).is_some() && catalog.qualifier_of_extension(own.name).is_none()
+    })
 }

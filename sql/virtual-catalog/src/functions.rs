@@ -134,9 +134,12 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_serial_sequence" => return serial_sequence(catalog, arg_text(args, 0), arg_text(args, 1)),
         "pg_table_is_visible" => names::is_visible(catalog, first).map_or(Datum::Null, Datum::Bool),
         "pg_type_is_visible" => names::type_is_visible(catalog, T(first)).map_or(Datum::Null, Datum::Bool),
-        "pg_function_is_visible" => routines::by_oid(first)
-            .map_or(Datum::Null, |r| Datum::Bool(catalog.qualifier_of_function(r.name).is_none())),
-        "pg_operator_is_visible" => visible(datum::operators::by_oid(first).is_some()),
+        "pg_function_is_visible" => routines::by_oid(first).map_or(Datum::Null, |r| {
+            Datum::Bool(super::extensions::is_on_path(catalog, datum::extensions::of_routine(r.oid)))
+        }),
+        "pg_operator_is_visible" => datum::operators::by_oid(first).map_or(Datum::Null, |own| {
+            Datum::Bool(super::extensions::is_on_path(catalog, datum::extensions::of_operator(own.oid)))
+        }),
         _ if name.starts_with("pg_ts_") => {
             super::text_search::is_visible(catalog, name, first).map_or(Datum::Null, Datum::Bool)
         }

@@ -1,11 +1,11 @@
-//! The operator classes of GIN, GiST and SP-GiST, and the operators of exclusion constraints.
+//! The operator classes of GIN, GiST and SP-GiST and those of extensions, and the operators of exclusion constraints.
 
 use super::definition::{Rows, oids, row};
 use catalog::index::Method;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::Datum;
-use datum::operator_class::{INVERTED_CLASSES, OperatorClass};
+use datum::operator_class::OperatorClass;
 use planner::bind::resolve::operator_of_type;
 use tables::SessionCatalog;
 
@@ -20,9 +20,10 @@ fn classes(catalog: &SessionCatalog) -> Vec<(Method, &'static OperatorClass, u32
         None => Some(PG_CATALOG_OID),
     };
     let of_method =
-        |method: Method| if method == Method::Gin { INVERTED_CLASSES } else { method.tree_classes() };
-    let all =
-        Method::ALL.into_iter().flat_map(|method| of_method(method).iter().map(move |class| (method, class)));
+        |method: Method| OperatorClass::of_method(method.name()).iter().map(move |class| (method, class));
+    // `types` lists the built-in classes of btree.
+    let all = Method::ALL.into_iter().flat_map(of_method);
+    let all = all.filter(|(method, class)| *method != Method::Btree || class.extension().is_some());
     all.filter_map(|(method, class)| Some((method, class, schema(class)?))).collect()
 }
 

@@ -134,7 +134,7 @@ pub fn type_name(ty: T) -> String {
     if ty.element().is_some() && ty != T::INT2VECTOR && ty != T::OIDVECTOR {
         return "ARRAY".to_owned();
     }
-    if ty.kind().is_some() || ty == T::CITEXT {
+    if ty.kind().is_some() || ty.is_of_extension() {
         return "USER-DEFINED".to_owned();
     }
     ty.to_string()
@@ -142,8 +142,8 @@ pub fn type_name(ty: T) -> String {
 /// Schema and name in pg_type.
 pub fn udt(catalog: &SessionCatalog, ty: T) -> (Option<String>, Option<String>) {
     if let Some(info) = ty.info() {
-        let of_extension = planner::CatalogView::extension_schema(catalog, info.name.trim_start_matches('_'))
-            .filter(|_| ty.is_of_citext());
+        let of_extension =
+            ty.extension().and_then(|own| planner::CatalogView::extension_schema(catalog, own.name));
         return (of_extension.or(Some("pg_catalog".to_owned())), Some(info.name.to_owned()));
     }
     let Some((name, schema_id, _)) = user_types::identity(catalog, ty.element().unwrap_or(ty)) else {
@@ -401,11 +401,12 @@ pub fn column_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn routines(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (r, schema_id) in super::extensions::routines(catalog) {
         let schema = &super::signatures::schema_name(catalog, schema_id);
+        let (udt_schema, udt_name) = udt(catalog, r.result);
         row!(rows, {
             specific_catalog: &catalog.database, specific_schema: schema, specific_name: format!("{}_{}", r.name, r.oid),
             routine_catalog: &catalog.database, routine_schema: schema, routine_name: r.name,
             routine_type: (r.kind == b'f').then_some("FUNCTION"), data_type: type_name(r.result),
-            type_udt_catalog: &catalog.database, type_udt_schema: "pg_catalog", type_udt_name: r.result.info().map(|i| i.name),
+            type_udt_catalog: &catalog.database, type_udt_schema: udt_schema, type_udt_name: udt_name,
             routine_body: "EXTERNAL", external_language: "INTERNAL", parameter_style: "GENERAL",
             is_deterministic: yes(r.volatility == datum::function::Volatility::Immutable), is_null_call: yes(r.strict),
             security_type: "INVOKER",

@@ -2,7 +2,7 @@
 
 use super::{definition, print, relations, routines};
 use catalog::reserved;
-use datum::extensions::citext;
+use datum::extensions::{self, Extension};
 use datum::functions::string_any::quote_ident;
 use datum::{DatumError, TypeId as T, operators};
 use planner::CatalogView;
@@ -136,15 +136,15 @@ fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<
         routine.descriptor.kind().is_called() && (schema.is_some() || catalog.is_routine_visible(routine))
     });
     let mut found: Vec<_> = own.map(|routine| (routine.id, routine.descriptor.signature())).collect();
-    let home = super::extensions::schema_of(catalog, &name);
-    let is_home =
-        |schema: &str| schema == "pg_catalog" || catalog.schema(schema).ok().map(|(id, _)| id) == home;
-    if home.is_some() && schema.as_deref().is_none_or(is_home) {
-        let hidden: Vec<Vec<T>> = found.iter().map(|(_, inputs)| inputs.clone()).collect();
-        found.extend(
-            routines::by_name(&name).filter(|r| !hidden.contains(&r.args)).map(|r| (r.oid, r.args.clone())),
-        );
-    }
+    let hidden: Vec<Vec<T>> = found.iter().map(|(_, inputs)| inputs.clone()).collect();
+    let is_found = |routine: &&routines::Routine| {
+        let Some(home) = super::extensions::schema_of(catalog, routine) else { return false };
+        schema
+            .as_deref()
+            .is_none_or(|schema| schema == "pg_catalog" || schema_oid(catalog, schema) == Some(home))
+    };
+    let built_in = routines::by_name(&name).filter(is_found);
+    found.extend(built_in.filter(|r| !hidden.contains(&r.args)).map(|r| (r.oid, r.args.clone())));
     Ok(found)
 }
 
@@ -168,19 +168,19 @@ fn find_type(catalog: &SessionCatalog, text: &str) -> Option<T> {
     let bare = text.strip_prefix("pg_catalog.").unwrap_or(text);
     let by_name = || datum::types::TYPES.iter().find(|t| t.name == bare.trim_matches('"')).map(|t| t.id);
     let builtin = planner::parse::parse_type(bare).ok().map(|t| t.id).or_else(by_name);
-    builtin.or_else(|| find_enum(catalog, text)).or_else(|| find_citext(catalog, text))
+    builtin.or_else(|| find_of_extension(catalog, text)).or_else(|| find_enum(catalog, text))
 }
-fn find_citext(catalog: &SessionCatalog, text: &str) -> Option<T> {
+fn find_of_extension(catalog: &SessionCatalog, text: &str) -> Option<T> {
     if let Some(element) = text.strip_suffix("[]") {
-        return find_citext(catalog, element)?.array();
+        return find_of_extension(catalog, element)?.array();
     }
-    let home = catalog.extension_schema(citext::NAME)?;
-    let name = match split_name(text).ok()?.as_slice() {
-        [name] if catalog.search_path().contains(&home) => name.clone(),
-        [schema, name] if *schema == home => name.clone(),
-        _ => return None,
-    };
-    citext::TYPES.iter().find(|info| info.name == name).map(|info| info.id)
+    let without_modifier =
+        text.strip_suffix(')').and_then(|rest| rest.rsplit_once('(')).map_or(text, |(name, _)| name);
+    match split_name(without_modifier).ok()?.as_slice() {
+        [name] => catalog.extension_type_named(None, name),
+        [schema, name] => catalog.extension_type_named(Some(schema), name),
+        _ => None,
+    }
 }
 fn find_enum(catalog: &SessionCatalog, text: &str) -> Option<T> {
     if let Some(element) = text.strip_suffix("[]") {
@@ -205,8 +205,8 @@ fn enum_name(catalog: &SessionCatalog, ty: T) -> Option<String> {
 }
 /// Whether the name alone finds the type; `None`: no such type.
 pub fn type_is_visible(catalog: &SessionCatalog, ty: T) -> Option<bool> {
-    if ty.is_of_citext() {
-        return Some(find_citext(catalog, citext::NAME).is_some());
+    if ty.is_of_extension() {
+        return Some(catalog.extension_type_named(None, ty.info()?.name).is_some());
     }
     if ty.info().is_some() {
         return Some(true);
@@ -252,7 +252,13 @@ fn operators_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, [Op
         None => (None, text.trim()),
     };
     let built_in =
-        operators::by_name(symbol).iter().filter(|_| schema.as_deref().is_none_or(|own| own == "pg_catalog"));
+        operators::by_name(symbol).iter().filter(|own| match (extensions::of_operator(own.oid), &schema) {
+            (Some(extension), Some(schema)) => {
+                catalog.extension_schema(extension.name).as_ref() == Some(schema)
+            }
+            (None, Some(schema)) => schema == "pg_catalog",
+            (extension, None) => super::extensions::is_on_path(catalog, extension),
+        });
     let mut found: Vec<_> = built_in.map(|own| (own.oid, [own.left, Some(own.right)])).collect();
     for routine in
         catalog.routines(schema.as_deref(), symbol).iter().filter(|own| own.descriptor.operator.is_some())
@@ -334,6 +340,17 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
     }
 }
 
+/// The schema of a member of this extension, or of a built-in object if there is none.
+fn home_of(catalog: &SessionCatalog, extension: Option<&Extension>) -> String {
+    extension.and_then(|own| catalog.extension_schema(own.name)).unwrap_or_else(|| "pg_catalog".to_owned())
+}
+
+/// What precedes the name of such a member: its schema and a dot, unless the search path finds it.
+fn qualifier_of(catalog: &SessionCatalog, extension: Option<&Extension>) -> String {
+    let schema = extension.and_then(|own| catalog.qualifier_of_extension(own.name));
+    schema.map(|schema| quote_ident(&schema) + ".").unwrap_or_default()
+}
+
 /// `VirtualCatalog::reg_out`.
 pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<String> {
     if oid == 0 {
@@ -341,7 +358,7 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
     }
     match T(type_oid) {
         T::REGCLASS => relation_name(catalog, oid),
-        T::REGTYPE if T(oid).is_of_citext() => Some(catalog.name_types(&T(oid).to_string()).into_owned()),
+        T::REGTYPE if T(oid).is_of_extension() => catalog.extension_type_name(T(oid)),
         T::REGTYPE if T(oid).info().is_none() && T(oid).listed_element().is_none() => {
             enum_name(catalog, T(oid))
         }
@@ -351,24 +368,32 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
         }
         T::REGPROC => routines::by_oid(oid).map(|r| {
             // An ambiguous name is told with its schema, as PostgreSQL does.
-            let one = routines::by_name(r.name).nth(1).is_none();
-            if one { quote_ident(r.name) } else { print::qualified("pg_catalog", r.name) }
+            let extension = extensions::of_routine(r.oid);
+            let is_alone = routines::by_name(r.name).nth(1).is_none()
+                && super::extensions::is_on_path(catalog, extension);
+            if is_alone {
+                quote_ident(r.name)
+            } else {
+                print::qualified(&home_of(catalog, extension), r.name)
+            }
         }),
         T::REGPROCEDURE => {
             let types = |r: &routines::Routine| r.args.iter().map(T::to_string).collect::<Vec<_>>().join(",");
+            let qualifier = qualifier_of(catalog, extensions::of_routine(oid));
             routines::by_oid(oid)
-                .map(|r| format!("{}({})", quote_ident(r.name), catalog.name_types(&types(r))))
+                .map(|r| format!("{qualifier}{}({})", quote_ident(r.name), catalog.name_types(&types(r))))
         }
         ty @ (T::REGOPER | T::REGOPERATOR) if operators::by_oid(oid).is_none() => {
             own_operator_name(catalog, ty, oid)
         }
-        T::REGOPER => operators::by_oid(oid).map(|o| {
-            let one = operators::by_name(o.name).len() == 1;
-            if one { o.name.to_owned() } else { format!("pg_catalog.{}", o.name) }
+        T::REGOPER => operators::by_oid(oid).map(|o| match operators_named(catalog, o.name).as_deref() {
+            Ok([(only, _)]) if *only == oid => o.name.to_owned(),
+            _ => format!("{}.{}", quote_ident(&home_of(catalog, extensions::of_operator(oid))), o.name),
         }),
         T::REGOPERATOR => operators::by_oid(oid).map(|o| {
             let left = o.left.map_or_else(|| "NONE".to_owned(), |t| t.to_string());
-            format!("{}({left},{})", o.name, o.right)
+            let qualifier = qualifier_of(catalog, extensions::of_operator(oid));
+            catalog.name_types(&format!("{qualifier}{}({left},{})", o.name, o.right)).into_owned()
         }),
         T::REGROLE => catalog.snapshot.role_by_id(oid).map(|r| quote_ident(&r.name)),
         kind @ (T::REGCONFIG | T::REGDICTIONARY) => catalog

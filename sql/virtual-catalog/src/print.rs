@@ -8,7 +8,7 @@ use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexColumn, IndexDescript
 use datum::Datum;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
-use datum::operator_class::gist::INVERTING_CLASSES;
+use datum::operator_class::gist::is_inverting;
 use planner::bind::Style;
 use planner::bind::index;
 use planner::bind::views::{StoredIn, print_stored};
@@ -88,12 +88,13 @@ pub fn key_columns(
 
 /// What follows a key that names its operator class.
 fn class_clause(catalog: &SessionCatalog, oid: u32) -> String {
-    let is_implied = |class: &OperatorClass| class.is_default && INVERTING_CLASSES.contains(&oid);
+    let is_implied = |class: &OperatorClass| {
+        class.is_default && (is_inverting(oid) || datum::extensions::class(oid).is_some())
+    };
     let Some(class) = OperatorClass::by_oid(oid).filter(|class| !is_implied(class)) else {
         return String::new();
     };
-    let home = class.extension().and_then(|name| catalog.schema_of_extension(catalog.extension(name)?));
-    match home.filter(|home| !catalog.schemas(true).contains(home)) {
+    match class.extension().and_then(|name| catalog.qualifier_of_extension(name)) {
         Some(home) => format!(" {}", qualified(&home, class.name)),
         None => format!(" {}", class.name),
     }
@@ -161,7 +162,7 @@ pub fn key_constraint(
     if index.is_exclusion {
         let with = |(text, key): (String, &IndexColumn)| {
             let symbol = key.comparison().operator();
-            let home = catalog.schema_of_operators(key.declared().sql_type(table).id);
+            let home = catalog.schema_of_operators(table, key, index.method());
             match home.filter(|home| !catalog.schemas(true).contains(home)) {
                 Some(home) => format!("{text} WITH OPERATOR({}.{symbol})", quote_ident(&home)),
                 None => format!("{text} WITH {symbol}"),

@@ -1,7 +1,7 @@
 //! Functions of all kinds in one list: scalar, aggregate, window, set-returning, and those that only types name.
 
 use datum::function::Volatility;
-use datum::{TypeId as T, aggregates, functions, table_functions, window};
+use datum::{TypeId as T, aggregates, extensions, functions, table_functions, window};
 use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
@@ -69,11 +69,17 @@ impl Routine {
     }
 }
 
+/// The set-returning functions, with those of every extension.
+pub fn set_functions() -> impl Iterator<Item = &'static table_functions::TableFunction> {
+    table_functions::all().chain(extensions::added().flat_map(|own| own.table_functions))
+}
+
 /// All routines; each OID once.
 pub fn all() -> &'static [Routine] {
     static ALL: OnceLock<Vec<Routine>> = OnceLock::new();
     ALL.get_or_init(|| {
-        let scalar = functions::all().filter(|f| !functions::system::is_refused(f.name)).map(|f| Routine {
+        let scalar = functions::all().chain(extensions::added().flat_map(|own| own.functions));
+        let scalar = scalar.filter(|f| !functions::system::is_refused(f.name)).map(|f| Routine {
             oid: f.oid,
             name: f.name,
             args: f.args.to_vec(),
@@ -84,15 +90,16 @@ pub fn all() -> &'static [Routine] {
             optional: f.optional,
             ..Routine::scalar()
         });
-        let aggregate = aggregates::all().map(|a| Routine {
-            oid: a.oid,
-            name: a.name,
-            args: a.args.to_vec(),
-            result: a.result,
-            kind: b'a',
-            strict: false,
-            ..Routine::scalar()
-        });
+        let aggregate =
+            aggregates::all().chain(extensions::added().flat_map(|own| own.aggregates)).map(|a| Routine {
+                oid: a.oid,
+                name: a.name,
+                args: a.args.to_vec(),
+                result: a.result,
+                kind: b'a',
+                strict: false,
+                ..Routine::scalar()
+            });
         let window = window::FUNCTIONS.iter().map(|w| Routine {
             oid: w.oid,
             name: w.name,
@@ -102,7 +109,7 @@ pub fn all() -> &'static [Routine] {
             strict: !w.args.is_empty(),
             ..Routine::scalar()
         });
-        let set = table_functions::all().map(|t| Routine {
+        let set = set_functions().map(|t| Routine {
             oid: t.oid,
             name: t.name,
             args: t.args.to_vec(),

@@ -6,7 +6,7 @@ use super::{extensions, information_schema, names, print};
 use catalog::reserved::ROOT_ROLE_ID;
 use datum::function::Volatility;
 use datum::functions::string_any::{quote_ident, quote_literal};
-use datum::{Datum, TypeId as T, functions, table_functions};
+use datum::{Datum, TypeId as T, functions};
 use tables::SessionCatalog;
 
 pub const LANGUAGE_INTERNAL: u32 = 12;
@@ -39,8 +39,8 @@ fn parameters(routine: &Routine) -> Vec<Parameter> {
         }
     });
 
-    let columns =
-        routine.set.then(|| table_functions::by_oid(routine.oid)).flatten().map_or(&[][..], |f| f.columns);
+    let set = routine.set.then(|| routines::set_functions().find(|own| own.oid == routine.oid)).flatten();
+    let columns = set.map_or(&[][..], |f| f.columns);
     inputs
         .chain(columns.iter().map(|&(name, ty)| Parameter { mode: b'o', name, ty, default: None }))
         .collect()
@@ -87,7 +87,7 @@ fn volatility(routine: &Routine) -> (u8, &'static str) {
 }
 
 fn definition(catalog: &SessionCatalog, routine: &Routine) -> Option<String> {
-    let schema = schema_name(catalog, extensions::schema_of(catalog, routine.name)?);
+    let schema = schema_name(catalog, extensions::schema_of(catalog, routine)?);
     Some(format!(
         "CREATE OR REPLACE FUNCTION {}({})\n RETURNS {}\n LANGUAGE internal\n{}{} PARALLEL SAFE{}\nAS $function${}$function$\n",
         print::qualified(&schema, routine.name),
@@ -152,12 +152,13 @@ pub fn standard_parameters(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (routine, schema_id) in extensions::routines(catalog) {
         let schema = schema_name(catalog, schema_id);
         for (p, position) in parameters(routine).into_iter().zip(1i32..) {
+            let (udt_schema, udt_name) = information_schema::udt(catalog, p.ty);
             row!(rows, {
                 specific_catalog: &catalog.database, specific_schema: &schema,
                 specific_name: format!("{}_{}", routine.name, routine.oid), ordinal_position: position,
                 parameter_mode: if p.mode == b'o' { "OUT" } else { "IN" }, is_result: "NO", as_locator: "NO",
                 parameter_name: (!p.name.is_empty()).then_some(p.name), data_type: information_schema::type_name(p.ty),
-                udt_catalog: &catalog.database, udt_schema: "pg_catalog", udt_name: p.ty.info().map(|info| info.name),
+                udt_catalog: &catalog.database, udt_schema: udt_schema, udt_name: udt_name,
                 dtd_identifier: position.to_string(), parameter_default: p.default,
             });
         }

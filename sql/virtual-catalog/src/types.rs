@@ -4,11 +4,10 @@ use super::definition::{Rows, row};
 use catalog::EnumDescriptor;
 use catalog::index::Method;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
-use datum::extensions::citext;
 use datum::function::CastContext;
 use datum::operator_class::{self, OperatorClass};
 use datum::types::{TYPES, TypeInfo};
-use datum::{Datum, TypeId as T, TypeKind, aggregates, cast, operators};
+use datum::{Datum, TypeId as T, TypeKind, aggregates, cast, extensions, operators};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 use tables::SessionCatalog;
@@ -70,8 +69,9 @@ pub fn layout(ty: T) -> Layout {
     if ty.is_composite() {
         return COMPOSITE;
     }
-    if ty.is_of_citext() {
-        return layout(if ty == T::CITEXT { T::TEXT } else { T::TEXT_ARRAY });
+    if ty.is_of_extension() {
+        let like = if ty.is_of_citext() { T::TEXT } else { T::BYTEA };
+        return layout(like.array().filter(|_| ty.element().is_some()).unwrap_or(like));
     }
     if ty.info().is_none() {
         return if ty.is_enum() { ENUM } else { ENUM_ARRAY };
@@ -108,6 +108,7 @@ pub fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
         typsubscript: subscript, typelem: element, typarray: array, typinput: input, typoutput: output,
         typreceive: receive, typsend: send, typmodin: modin, typmodout: modout, typanalyze: analyze,
         typalign: l.align, typstorage: l.storage, typtypmod: -1, typcollation: l.collation,
+        typbasetype: ty.extension_base().unwrap_or(T(0)),
     });
 }
 
@@ -151,12 +152,14 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             array_without_values(rows, t);
         }
     }
-    if let Some(extension) = catalog.extension(citext::NAME) {
-        for t in &citext::TYPES {
+    for installed in catalog.extensions() {
+        for t in extensions::by_name(&installed.name).into_iter().flat_map(|extension| extension.type_infos())
+        {
+            let kind = if t.id.extension_base().is_some() { b'd' } else { b'b' };
             type_row(
                 rows,
                 t.id,
-                &Named { name: t.name, schema: extension.schema_id, owner: extension.owner, kind: b'b' },
+                &Named { name: t.name, schema: installed.schema_id, owner: installed.owner, kind },
             );
         }
     }
@@ -249,13 +252,14 @@ pub fn pg_operator(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for o in operators::all() {
         let OperatorFacts { oids: [code, commutator, negator, restrict, join], can_merge, can_hash } =
             operator_facts(o.oid);
-        // An operator of an extension has the OID of its function.
-        let (schema_id, code) =
-            match datum::extensions::of_operator(o.oid).map(|own| catalog.extension(own.name)) {
-                Some(Some(extension)) => (extension.schema_id, o.oid),
-                Some(None) => continue,
-                None => (PG_CATALOG_OID, code),
-            };
+        // An operator of an extension has the OID of its function, if it has one.
+        let (schema_id, code) = match extensions::of_operator(o.oid).map(|own| catalog.extension(own.name)) {
+            Some(Some(extension)) => {
+                (extension.schema_id, extensions::of_routine(o.oid).map_or(0, |_| o.oid))
+            }
+            Some(None) => continue,
+            None => (PG_CATALOG_OID, code),
+        };
         row!(rows, {
             oid: o.oid, oprname: o.name, oprnamespace: schema_id, oprowner: ROOT_ROLE_ID,
             oprkind: if o.left.is_some() { b'b' } else { b'l' }, oprcanmerge: can_merge, oprcanhash: can_hash,
@@ -264,10 +268,13 @@ pub fn pg_operator(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
     }
 }
-pub fn pg_cast(rows: &mut Rows<'_>) {
-    for c in cast::casts() {
-        // Those of extensions are not listed.
-        let Some((oid, function, method)) = cast_facts(c.from, c.to) else { continue };
+pub fn pg_cast(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    // Those of citext are not listed.
+    let built_in = cast::casts().iter().filter_map(|c| Some((c, cast_facts(c.from, c.to)?)));
+    let added = super::extensions::casts(catalog).into_iter().map(|(oid, c, function, _)| {
+        (c, (oid, function.unwrap_or(0), if function.is_some() { b'f' } else { b'i' }))
+    });
+    for (c, (oid, function, method)) in built_in.chain(added) {
         let context = match c.context {
             CastContext::Implicit => b'i',
             CastContext::Assignment => b'a',
@@ -278,8 +285,9 @@ pub fn pg_cast(rows: &mut Rows<'_>) {
         });
     }
 }
-pub fn pg_aggregate(rows: &mut Rows<'_>) {
-    for a in aggregates::all() {
+pub fn pg_aggregate(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let installed = extensions::added().filter(|own| catalog.extension(own.name).is_some());
+    for a in aggregates::all().chain(installed.flat_map(|own| own.aggregates)) {
         row!(rows, {
             aggfnoid: a.oid, aggkind: if a.direct_args.is_some() { b'o' } else { b'n' },
             aggnumdirectargs: i16::from(a.direct_args.unwrap_or(0)), aggfinalmodify: b'r', aggmfinalmodify: b'r',

@@ -16,6 +16,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("my-functions", &["meridian-policy"]),
     ("text-search", &[]),
     ("datum", &["text-search"]),
+    ("extensions", &["datum"]),
     ("catalog", &["kv", "datum"]),
     ("planner", &["kv", "datum", "catalog"]),
     ("routines", &["datum", "catalog", "planner"]),
@@ -56,6 +57,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
         &[
             "kv",
             "datum",
+            "extensions",
             "catalog",
             "planner",
             "routines",
@@ -117,7 +119,7 @@ pub const LIGHT: &[&str] =
 pub const HEAVY: &[&str] = &["datafusion", "arrow", "kube", "wasmtime", "pgwire"];
 
 /// Pure crates: no clock, no randomness, no runtime.
-pub const PURE: &[&str] = &["kv", "text-search", "datum", "catalog", "planner", "routines"];
+pub const PURE: &[&str] = &["kv", "text-search", "datum", "extensions", "catalog", "planner", "routines"];
 /// What a pure crate must not depend on.
 pub const IMPURE: &[&str] = &["tokio", "rand", "getrandom", "fjall", "tonic", "futures"];
 

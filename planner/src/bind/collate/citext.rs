@@ -1,4 +1,4 @@
-//! The type citext: its name, and the operators and functions of text that ignore case for it.
+//! The operators and functions of text that ignore case for the type citext.
 //!
 //! As in PostgreSQL, they do so only where no operand is text: `citext = text` compares as text does.
 
@@ -6,9 +6,9 @@ use super::call;
 use crate::bind::Binder;
 use crate::bind::resolve::{Signature, can_coerce};
 use crate::error::Result;
-use crate::parse::ast::{OperatorName, TypeName};
+use crate::parse::ast::OperatorName;
 use crate::scalar::Scalar;
-use datum::extensions::{self, citext};
+use datum::extensions::citext;
 use datum::{CastContext, Datum, Function, Operator, TypeId};
 
 pub(super) fn is_pattern_order(operator: &str) -> bool {
@@ -58,17 +58,6 @@ impl Binder<'_> {
     /// Whether a qualified call means a citext overload, as `public.strpos(mail, '@')` does in a dump.
     pub(in crate::bind) fn names_citext_overload(&self, schema: &str, name: &str, types: &[TypeId]) -> bool {
         self.is_citext_schema(schema) && overload_types(name, types).is_some()
-    }
-
-    /// The type, if a name means citext or its arrays.
-    pub(in crate::bind) fn citext_named(&self, name: &TypeName) -> Result<Option<TypeId>> {
-        let info = citext::TYPES.iter().find(|info| info.name == name.name && name.modifiers.is_empty());
-        let Some((info, extension)) = info.zip(extensions::by_name(citext::NAME)) else { return Ok(None) };
-        if !self.views.is_inside() && !self.finds(extension, name.schema.as_deref(), name.at)? {
-            return Ok(None);
-        }
-        self.views.note_extension(citext::NAME);
-        Ok(Some(if name.array { TypeId::CITEXT_ARRAY } else { info.id }))
     }
 
     /// The operator of text that stands for one of citext. A comparison keeps its operands' type, by which `collated` knows it.

@@ -37,6 +37,8 @@ pub struct Lowering {
     known: Vec<(u32, Vec<SqlType>, Arc<Lowered>)>,
     /// While calls are kept: the position of each, and its routine.
     pub(super) calls: Vec<(usize, RoutineRef)>,
+    /// The positions of the operators of extensions that hide built-in ones, each with the name of its extension.
+    pub hiding_operators: Vec<(usize, &'static str)>,
     /// An operator or a cast of the catalog was used.
     pub(super) has_built: bool,
     /// What the catalog has answered, if it was asked.

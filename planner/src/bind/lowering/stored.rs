@@ -5,8 +5,8 @@ use crate::bind::Binder;
 use crate::bind::deparse::{Style, deparse};
 use crate::bind::literals::Site;
 use crate::bind::same::same;
-use crate::error::{PlanError, Result};
-use crate::parse::calls::name_of_call;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::calls::{name_of_call, operator_at};
 use crate::parse::literals::replaced;
 use crate::plan::{Access, AccessObject};
 use crate::rules::{is_immutable, number_scalar};
@@ -42,8 +42,18 @@ impl<'a> Binder<'a> {
     /// whole expression is written anew, with calls of their functions. The binder must keep calls.
     pub(in crate::bind) fn mark_calls(mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
         self.lowering.takes_names = true;
-        // Whoever stores the text says what is wrong with it.
-        let Ok(Some((mut bound, ids))) = self.bind_at(sql, site) else { return Ok(()) };
+        let (mut bound, ids) = match self.bind_at(sql, site) {
+            Ok(Some(bound)) => bound,
+            // Stored text finds every extension, also one that the database lacks.
+            Err(error)
+                if matches!(error.kind(), PlanErrorKind::UndefinedFunction(_))
+                    && Binder::keeping_calls(self.view).bind_at(sql, site).is_ok() =>
+            {
+                return Err(error.without_position());
+            }
+            // Whoever stores the text says what else is wrong with it.
+            _ => return Ok(()),
+        };
 
         let mut calls = std::mem::take(&mut self.lowering.calls);
         calls.sort_by_key(|(at, _)| *at);
@@ -53,9 +63,15 @@ impl<'a> Binder<'a> {
             (name == routine.descriptor.name || from_mark(&name) == Some(routine.id))
                 .then(|| (bytes, mark(routine.id)))
         };
-        if let Some(edits) =
+        if let Some(mut edits) =
             calls.iter().map(edit).collect::<Option<Vec<_>>>().filter(|_| !self.lowering.has_built)
         {
+            edits.extend(self.lowering.hiding_operators.iter().filter_map(|(at, extension)| {
+                let (bytes, symbol) = operator_at(sql, *at)?;
+                Some((bytes, format!(" OPERATOR({}.{symbol}) ", quote_ident(extension))))
+            }));
+            edits.sort_by_key(|(bytes, _)| bytes.start);
+            edits.dedup();
             *sql = replaced(sql, edits);
             return Ok(());
         }

@@ -58,15 +58,15 @@ fn check_call(call: &Call, callee: &Callee, at: usize) -> Result<()> {
     Ok(())
 }
 
-/// Whether every built-in function of this name takes its arguments as they are bound.
-fn is_only_scalar(name: &str) -> bool {
-    datum::aggregates::by_name(name).is_empty()
-        && datum::table_functions::by_name(name).is_empty()
-        && datum::window::by_name(name).next().is_none()
-        && !crate::bind::json::makes_rows(name)
-}
-
 impl Binder<'_> {
+    /// Whether every built-in function of this name takes its arguments as they are bound.
+    fn is_only_scalar(&self, name: &str) -> bool {
+        self.aggregates_called(name).is_empty()
+            && self.table_functions_called(name).is_empty()
+            && datum::window::by_name(name).next().is_none()
+            && !crate::bind::json::makes_rows(name)
+    }
+
     /// A call in an expression. `None`: it means a built-in function, and is still to be bound.
     pub(in crate::bind) fn routine_call(&mut self, call: &Call, at: usize) -> Result<Option<Scalar>> {
         let name = call.name.last().map_or("", String::as_str);
@@ -79,7 +79,7 @@ impl Binder<'_> {
                 self.value_of_routine(bound, at).map(Some)
             }
             Resolved::BuiltIn(Some(args))
-                if is_only_scalar(name) && aggregate_clause(call, name).is_none() =>
+                if self.is_only_scalar(name) && aggregate_clause(call, name).is_none() =>
             {
                 let name = self.function_name(call, at)?;
                 let written: Vec<&Expr> = call.args.iter().map(|argument| &argument.expr).collect();

@@ -7,7 +7,8 @@ use crate::bind::resolve::{Overload, best_candidate, can_coerce};
 use crate::callee::RoutineRef;
 use crate::parse::ast::Argument;
 use catalog::routine::Mode;
-use datum::{CastContext, SqlType, TypeId};
+use datum::extensions::Extension;
+use datum::{CastContext, Function, SqlType, TypeId};
 use std::cmp::Ordering;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,15 +63,32 @@ impl<'c> Notation<'c> {
     }
 }
 
+fn fixed(args: &'static [TypeId], optional: u8, result: TypeId) -> Overload {
+    Overload { args, variadic: false, optional, result }
+}
+
+fn of_scalar(function: &Function) -> Overload {
+    Overload { variadic: function.variadic, ..fixed(function.args, function.optional, function.result) }
+}
+
 /// The built-in functions of all kinds that have this name.
 pub(super) fn built_in_overloads(name: &str) -> Vec<Overload> {
-    let fixed = |args, optional, result| Overload { args, variadic: false, optional, result };
-    let scalar = datum::functions::by_name(name).iter();
-    let scalar = scalar.map(|f| Overload { variadic: f.variadic, ..fixed(f.args, f.optional, f.result) });
+    let scalar = datum::functions::by_name(name).iter().copied().map(of_scalar);
     scalar
         .chain(datum::aggregates::by_name(name).iter().map(|f| fixed(f.args, 0, f.result)))
         .chain(datum::table_functions::by_name(name).iter().map(|f| fixed(f.args, f.optional, f.result)))
         .chain(datum::window::by_name(name).map(|f| fixed(f.args, 0, f.result)))
+        .collect()
+}
+
+/// The same of an added extension.
+pub(super) fn extension_overloads(extension: &Extension, name: &str) -> Vec<Overload> {
+    let scalar = extension.functions.iter().filter(|f| f.name == name).map(of_scalar);
+    let aggregates = extension.aggregates.iter().filter(|f| f.name == name);
+    let sets = extension.table_functions.iter().filter(|f| f.name == name);
+    scalar
+        .chain(aggregates.map(|f| fixed(f.args, 0, f.result)))
+        .chain(sets.map(|f| fixed(f.args, f.optional, f.result)))
         .collect()
 }
 

@@ -16,7 +16,7 @@ impl Binder<'_> {
     fn casts_from(&self, from: TypeId, context: CastContext) -> Vec<RoutineRef> {
         let mut casts = match self.views.is_inside() {
             // A stored expression calls the cast's function.
-            _ if from == TypeId::UNKNOWN || self.is_stored && !self.lowering.takes_names => Vec::new(),
+            _ if from == TypeId::UNKNOWN || self.binds_stored_text() => Vec::new(),
             true => self.all_routines_named(None, CAST_NAME, 0).unwrap_or_default(),
             false => self.view.casts(),
         };

@@ -43,7 +43,7 @@ impl Binder<'_> {
         at: usize,
     ) -> Result<Option<OwnOperator>> {
         // A stored expression calls the operator's function.
-        if self.is_stored && !self.lowering.takes_names {
+        if self.binds_stored_text() {
             return Ok(None);
         }
         let view = self.view;
@@ -65,16 +65,14 @@ impl Binder<'_> {
         if !candidates.iter().any(|candidate| candidate.takes(actual)) {
             return Ok(None);
         }
-        if let Some(rank) = self.rank_of_built_ins(schema, &name.name) {
-            let operands = datum::operators::by_name(&name.name)
-                .iter()
-                .map(|own| own.left.into_iter().chain([own.right]));
-            let types = operands.map(|types| types.map(TypeId::plain).collect::<Vec<_>>());
-            candidates.extend(
-                types
-                    .filter(|types| types.len() == actual.len())
-                    .map(|types| Candidate::of_types(types, rank)),
-            );
+        let operands: Vec<TypeId> = actual.iter().map(|ty| ty.id).collect();
+        for own in self.visible_operators(name, &operands, at)? {
+            let rank = match datum::extensions::of_operator(own.oid) {
+                Some(extension) => self.rank_of_extension(schema, extension),
+                None => self.rank_of_built_ins(schema, &name.name),
+            };
+            let types = own.left.into_iter().chain([own.right]).map(TypeId::plain).collect();
+            candidates.extend(rank.map(|rank| Candidate::of_types(types, rank)));
         }
 
         // An operand without a type is first taken to have that of the other.

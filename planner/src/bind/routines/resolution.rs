@@ -1,7 +1,10 @@
 //! From a written call to a routine with all its arguments.
 
-use super::candidates::{Calling, Candidate, NoChoice, Notation, built_in_overloads, choose};
+use super::candidates::{
+    Calling, Candidate, NoChoice, Notation, built_in_overloads, choose, extension_overloads,
+};
 use super::polymorphism::Implied;
+use crate::bind::resolve::Overload;
 use crate::bind::{Binder, error};
 use crate::callee::{Callee, RoutineRef};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -12,6 +15,7 @@ use crate::scalar::Scalar;
 use catalog::descriptor::privilege::EXECUTE;
 use catalog::routine::{INPUTS_MAX, RoutineKind};
 use catalog::routine_copies::from_mark;
+use datum::extensions::{self, Extension};
 use datum::{CastContext, SqlType, TypeId};
 
 /// A call whose routine is chosen.
@@ -88,7 +92,7 @@ impl Binder<'_> {
         name: &str,
         at: usize,
     ) -> Result<Vec<RoutineRef>> {
-        let is_kept = self.is_stored && !self.lowering.takes_names;
+        let is_kept = self.binds_stored_text();
         if let Some(routine) = from_mark(name).and_then(|id| self.marked_routine(id)) {
             // Anybody can write a mark.
             let home = self.view.schema_name(routine.descriptor.schema_id).filter(|_| !is_kept);
@@ -96,7 +100,10 @@ impl Binder<'_> {
             return Ok(Vec::from_iter(routine.descriptor.kind().is_called().then_some(routine)));
         }
         // A stored expression must keep its meaning when an overload comes.
-        if is_kept && !built_in_overloads(name).is_empty() {
+        let is_installed = |extension: &&Extension| self.view.extension_schema(extension.name).is_some();
+        if is_kept
+            && (!built_in_overloads(name).is_empty() || extensions::called(name).iter().any(is_installed))
+        {
             return Ok(Vec::new());
         }
         let mut found = self.all_routines_named(schema, name, at)?;
@@ -139,15 +146,37 @@ impl Binder<'_> {
     }
 
     pub(super) fn rank_of_built_ins(&self, schema: Option<&str>, name: &str) -> Option<usize> {
-        let home = match datum::extensions::of_function(name) {
-            Some(extension) => self.view.extension_schema(extension.name)?,
-            None => "pg_catalog".to_owned(),
-        };
+        match extensions::of_function(name) {
+            Some(extension) => self.rank_of_extension(schema, extension),
+            None => self.rank_of_home(schema, "pg_catalog"),
+        }
+    }
+
+    pub(super) fn rank_of_extension(&self, schema: Option<&str>, extension: &Extension) -> Option<usize> {
+        self.rank_of_home(schema, &self.view.extension_schema(extension.name)?)
+    }
+
+    /// The rank of the schema `home` for a name that has the qualifier `schema`. `None`: the name does not find it.
+    fn rank_of_home(&self, schema: Option<&str>, home: &str) -> Option<usize> {
         match schema {
             _ if self.views.is_inside() => (schema.is_none() || home != "pg_catalog").then_some(1),
             Some(schema) => (schema == home).then_some(0),
-            None => self.rank_of(&home),
+            None => self.rank_of(home),
         }
+    }
+
+    /// The built-in functions and those of extensions that a name finds, each with the rank of its schema.
+    fn ranked_built_ins(&self, schema: Option<&str>, name: &str) -> Vec<(Overload, usize)> {
+        let added = self.called_extensions(name).into_iter().map(|extension| {
+            (extension_overloads(extension, name), self.rank_of_extension(schema, extension))
+        });
+        let mut found = Vec::new();
+        for (overloads, rank) in
+            added.chain([(built_in_overloads(name), self.rank_of_built_ins(schema, name))])
+        {
+            found.extend(overloads.into_iter().filter_map(|overload| Some((overload, rank?))));
+        }
+        found
     }
 
     /// The overloads that take so many arguments, and with these names.
@@ -162,9 +191,10 @@ impl Binder<'_> {
             Candidate::of_routine(routine, notation, home.and_then(|home| self.rank_of(&home)).unwrap_or(0))
         };
         let mut all: Vec<Candidate> = routines.iter().filter_map(of_routine).collect();
-        if let Some(rank) = self.rank_of_built_ins(schema, name).filter(|_| !notation.has_names()) {
+        if !notation.has_names() {
+            let built_ins = self.ranked_built_ins(schema, name);
             all.extend(
-                built_in_overloads(name).iter().filter_map(|own| Candidate::of_built_in(own, notation, rank)),
+                built_ins.iter().filter_map(|(own, rank)| Candidate::of_built_in(own, notation, *rank)),
             );
         }
         all
@@ -204,9 +234,7 @@ impl Binder<'_> {
         check_notation(&arguments, at)?;
         let notation = Notation::of(&arguments, call.variadic, calling);
         let candidates = self.candidates(&routines, (schema, name), &notation);
-        let has_built_ins = calling == Calling::Function
-            && self.rank_of_built_ins(schema, name).is_some()
-            && !built_in_overloads(name).is_empty();
+        let has_built_ins = calling == Calling::Function && !self.ranked_built_ins(schema, name).is_empty();
         if has_built_ins && candidates.iter().all(|candidate| candidate.routine.is_none()) {
             return Ok(Resolved::BuiltIn(None));
         }

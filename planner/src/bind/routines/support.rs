@@ -10,7 +10,7 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::built_routines::Support;
 use catalog::routine::{Mode, RoutineKind};
-use datum::{CastContext, SqlType, TypeId};
+use datum::{CastContext, Function, SqlType, TypeId};
 use std::sync::Arc;
 
 /// A function as CREATE has found it. Types are as the catalog lists them, and may be polymorphic.
@@ -37,14 +37,20 @@ pub fn functions_named(view: &dyn CatalogView, name: &ObjectName) -> Vec<FoundSu
         Some(extension) => view.extension_schema(extension.name).is_some(),
         None => name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog"),
     };
-    let built_in =
-        datum::functions::by_name(&name.name).iter().filter(|_| is_in_sight).map(|function| FoundSupport {
-            support: Support { oid: function.oid, built_in: Some(function.name.to_owned()) },
-            inputs: function.args.to_vec(),
-            result: function.result,
-            is_strict: function.strict,
-            returns_set: false,
-        });
+    let is_installed = |function: &&Function| {
+        let home =
+            datum::extensions::of_routine(function.oid).and_then(|own| view.extension_schema(own.name));
+        home.is_some_and(|home| name.schema.as_ref().is_none_or(|schema| *schema == home))
+    };
+    let listed = datum::functions::by_name(&name.name).iter().copied().filter(|_| is_in_sight);
+    let added = datum::extensions::functions(&name.name).filter(is_installed);
+    let built_in = listed.chain(added).map(|function| FoundSupport {
+        support: Support { oid: function.oid, built_in: Some(function.name.to_owned()) },
+        inputs: function.args.to_vec(),
+        result: function.result,
+        is_strict: function.strict,
+        returns_set: false,
+    });
 
     let own = view.routines(name.schema.as_deref(), &name.name).into_iter();
     let own = own.filter(|routine| routine.descriptor.kind() == RoutineKind::Function).map(|routine| {
@@ -163,9 +169,7 @@ impl Binder<'_> {
 
     pub(super) fn is_strict(&self, support: &Support) -> bool {
         match &support.built_in {
-            Some(name) => {
-                datum::functions::by_name(name).iter().any(|own| own.oid == support.oid && own.strict)
-            }
+            Some(name) => self.functions_called(name).iter().any(|own| own.oid == support.oid && own.strict),
             None => self.marked_routine(support.oid).is_some_and(|routine| routine.descriptor.is_strict),
         }
     }

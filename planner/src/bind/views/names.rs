@@ -289,6 +289,11 @@ impl Views {
         }
     }
 
+    /// Whether the view at hand used an extension when it was defined.
+    pub fn lists_extension(&self, name: &str) -> bool {
+        self.definition().is_some_and(|definition| definition.extensions.iter().any(|own| own == name))
+    }
+
     /// What a literal meant when an earlier release defined the view at hand.
     pub fn literal(&self, ty: TypeId, written: &str) -> Option<&str> {
         let mut literals = self.definition()?.literals.iter();

@@ -273,17 +273,22 @@ impl Binder<'_> {
         Ok((Layer { view: view.clone(), select, shown_ids: Vec::new() }, below))
     }
 
-    /// As `multiplying_call`, for the routines in the select list of the view at hand.
+    /// As `multiplying_call`, for the routines and the functions of extensions in the select list of the view at hand.
     fn multiplying_routine(&self, select: &Select) -> Option<&'static str> {
-        let mut called = Vec::new();
+        let (mut called, mut has_set) = (Vec::new(), false);
         for item in &select.items {
             item.expr.walk(&mut |part| {
                 if let ExprKind::Call(call) = &part.kind
                     && let Some((name, qualifiers)) = call.name.split_last()
                 {
                     called.extend(self.views.routines_named(qualifiers.last().map(String::as_str), name));
+                    has_set |= !self.table_functions_called(name).is_empty()
+                        && self.functions_called(name).is_empty();
                 }
             });
+        }
+        if has_set {
+            return Some("set-returning functions");
         }
         called.into_iter().filter_map(|id| self.view.routine_by_id(id)).find_map(|routine| {
             match routine.descriptor.kind() {

@@ -245,6 +245,7 @@ impl TreeReader<'_> {
             .iter()
             .copied()
             .chain(datum::collation::functions::aggregates(name))
+            .chain(datum::extensions::aggregates(name))
             .find(|function| function.args == types && function.oid == oid)
     }
 

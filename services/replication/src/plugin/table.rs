@@ -25,7 +25,7 @@ pub(super) struct Table {
 impl Table {
     /// The schema and name of a type in `pg_type`. The schema of built-in types is empty.
     pub fn catalog_name(&self, ty: TypeId) -> (String, String) {
-        if let Some(info) = ty.info().filter(|_| !ty.is_of_citext()) {
+        if let Some(info) = ty.info().filter(|_| !ty.is_of_extension()) {
             return (String::new(), info.name.to_owned());
         }
         if let Some(element) = ty.element() {

@@ -14,7 +14,7 @@ use std::collections::HashMap;
 use std::sync::OnceLock;
 
 /// A row of the registry of an ordinary aggregate that leaves NULLs out.
-pub(crate) const fn aggregate(
+pub const fn aggregate(
     oid: u32,
     name: &'static str,
     args: &'static [TypeId],

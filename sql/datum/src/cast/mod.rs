@@ -7,20 +7,20 @@ mod convert;
 mod json;
 mod table;
 
+use crate::extensions::{self, Lookup};
 use crate::function::{CastContext, EvalFn, Volatility};
 use crate::{Cast, Datum, DatumError, EvalContext, SqlType, TypeId, text_format};
 use std::collections::HashMap;
-use std::sync::OnceLock;
 
-/// The rows of `pg_cast`.
+/// The rows of `pg_cast`, without `extensions::casts`.
 pub fn casts() -> &'static [Cast] {
     table::CASTS
 }
 
 /// The cast from one type to another, of any kind; of a type to itself it is implicit and changes nothing.
 pub fn find_cast(from: TypeId, to: TypeId) -> Option<&'static Cast> {
-    static ALL: OnceLock<HashMap<(TypeId, TypeId), Cast>> = OnceLock::new();
-    ALL.get_or_init(all).get(&(from, to))
+    static ALL: Lookup<HashMap<(TypeId, TypeId), Cast>> = Lookup::new();
+    ALL.get(all).get(&(from, to))
 }
 
 /// A type with the functions that cast by its text, and as the element of an array.
@@ -72,7 +72,7 @@ fn all() -> HashMap<(TypeId, TypeId), Cast> {
     let mut add = |cast: Cast| {
         all.entry((cast.from, cast.to)).or_insert(cast);
     };
-    for c in table::CASTS {
+    for c in table::CASTS.iter().chain(extensions::casts()) {
         add(Cast { ..*c });
     }
     for t in BY_TEXT {
@@ -168,6 +168,10 @@ pub fn coerce_typmod(datum: Datum, ty: SqlType, explicit: bool) -> Result<Datum,
         (Datum::Bit(bits), TypeId::BIT) => Datum::Bit(bits.fit(ty, explicit)?),
         (Datum::Varbit(bits), TypeId::VARBIT) => Datum::Varbit(bits.fit(ty, explicit)?),
         (Datum::Interval(v), TypeId::INTERVAL) => Datum::Interval(v.coerce_typmod(ty.typmod)?),
+        (Datum::Packed(own, bytes), _) => {
+            crate::packed::extension::check_modifier(ty, &bytes)?;
+            Datum::Packed(own, bytes)
+        }
         (Datum::Array(a), id) => match id.element() {
             None => Datum::Array(a),
             Some(element) => {

@@ -1,6 +1,7 @@
 //! Converts the texts within the binary form of a value, which are in the client's encoding too.
 
 use super::Encoding;
+use crate::extensions::WireTexts;
 use crate::{DatumError, TypeId};
 
 /// Arrays and rows within one another.
@@ -26,12 +27,16 @@ fn recode(ty: TypeId, body: &[u8], convert: Convert<'_>, depth: usize) -> Result
     };
     let word = |at: usize| body.get(at..)?.first_chunk::<4>().map(|bytes| u32::from_be_bytes(*bytes));
 
+    let texts = crate::packed::extension::wire(ty).map_or(WireTexts::None, |wire| wire.texts);
+
     // Where the parts begin, and their type unless each names its own.
     let (mut at, element) = match (ty, ty.category()) {
         // The version number of jsonb and jsonpath is a character of ASCII.
         (TypeId::JSON | TypeId::JSONB | TypeId::JSONPATH | TypeId::CSTRING, _) | (_, 'S' | 'E' | 'X') => {
             return convert(body);
         }
+        _ if texts == WireTexts::Whole => return convert(body),
+        _ if texts == WireTexts::Counted => (4, Some(TypeId::TEXT.0)),
         (TypeId::RECORD, _) | (_, 'C') => (4, None),
         (_, 'A') => (12 + 8 * word(0).unwrap_or(0) as usize, word(8)),
         _ => return Ok(body.to_vec()),

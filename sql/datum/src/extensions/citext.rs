@@ -2,19 +2,16 @@
 //!
 //! Its values are plain text here. The binder compares their sort keys (`collation::Order`), and gives searches their forms below.
 
+use super::types::Type;
 use crate::Release;
 use crate::function::Function;
 use crate::functions::args::eval;
 use crate::functions::{f, text};
-use crate::types::TypeInfo;
 use crate::{DatumError, TypeId as T};
 
 pub const NAME: &str = "citext";
-/// The type as kept SQL text and messages name it, since only the catalog knows its schema.
-pub const MARK: &str = "‹12900›";
 
 impl T {
-    /// Drivers take smaller numbers than 10,000 for types that they must know.
     pub const CITEXT: T = T(12_900);
     pub const CITEXT_ARRAY: T = T(12_901);
 
@@ -24,30 +21,7 @@ impl T {
     }
 }
 
-pub static TYPES: [TypeInfo; 2] = [
-    TypeInfo {
-        id: T::CITEXT,
-        name: NAME,
-        sql_name: MARK,
-        len: -1,
-        category: 'S',
-        preferred: false,
-        array: T::CITEXT_ARRAY,
-        element: T(0),
-        since: Release::Earlier,
-    },
-    TypeInfo {
-        id: T::CITEXT_ARRAY,
-        name: "_citext",
-        sql_name: "‹12900›[]",
-        len: -1,
-        category: 'A',
-        preferred: false,
-        array: T(0),
-        element: T::CITEXT,
-        since: Release::Earlier,
-    },
-];
+pub(super) const TYPES: &[Type] = &[crate::extension_type!(12900, "citext", 'S', Release::Earlier, None)];
 
 /// The bytes of each match of `sought`. Lower case has as many characters as its text, but not as many bytes.
 fn matches(text: &str, sought: &str, count_max: usize) -> Result<Vec<std::ops::Range<usize>>, DatumError> {

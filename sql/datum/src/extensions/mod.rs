@@ -1,18 +1,33 @@
-//! The extensions that come with the program. Their functions exist in a database only once CREATE EXTENSION has named them.
+//! What an extension declares, and the extensions of this crate. The crate `extensions` has the others.
+//!
+//! All come with the program. Their members exist in a database only once CREATE EXTENSION has named them.
 
 mod ciphers;
 pub mod citext;
 pub mod citext_support;
+mod classes;
 mod des_passwords;
 mod passwords;
 pub mod pg_trgm;
 mod pgp;
 pub(crate) mod pgcrypto;
+mod registry;
+mod types;
 pub mod unaccent;
 pub(crate) mod uuid_ossp;
 
+pub use classes::{Class, ClassOption, Inverted, SIGLEN};
+pub(crate) use registry::Lookup;
+pub use registry::{
+    added, aggregates, all, by_name, called, casts, class, functions, install, of_alias, of_function,
+    of_operator, of_routine, row_function, type_named,
+};
+pub use types::{Codec, Modifier, Order, TYPE_OIDS, Type, Wire, WireTexts};
+
+use crate::functions::Parameter;
 use crate::table_functions::TableFunction;
-use crate::{Function, Operator, Release, TypeId};
+use crate::types::TypeInfo;
+use crate::{Aggregate, Cast, Function, Operator, Release, TypeId};
 
 /// What CREATE EXTENSION can name.
 pub struct Extension {
@@ -21,29 +36,74 @@ pub struct Extension {
     pub version: &'static str,
     pub comment: &'static str,
     pub home: Home,
+    /// The extensions that a database must have first.
+    pub requires: &'static [&'static str],
+    pub types: &'static [Type],
     pub functions: &'static [Function],
+    /// The OIDs of those functions whose first argument is a row. A NULL does not know its fields, so where the binder does, it adds
+    /// a last argument for `RowType::from_datum`. It also checks the domains in a resulting row. An operator with such an OID
+    /// becomes a call of the function.
+    pub row_functions: &'static [u32],
     pub table_functions: &'static [TableFunction],
+    pub aggregates: &'static [Aggregate],
+    /// The names of functions whose arguments a call may name, each with its parameters.
+    pub parameters: &'static [(&'static str, &'static [Parameter])],
     /// Functions of `pg_catalog`, without arguments, that may be called by the extension's schema too.
     pub aliases: &'static [&'static str],
+    /// The catalog shows the function with the same OID, if there is one, as that of an operator.
     pub operators: &'static [Operator],
+    /// Each is from or to one of its types. Casts through text and between arrays need no entry.
+    pub casts: &'static [Cast],
+    pub classes: &'static [Class],
+    /// It counts for all members, which need no `since` of their own.
     pub since: Release,
 }
 
 impl Extension {
-    /// The OIDs and names of its functions of both kinds.
+    /// An extension of release 0.10 without members, which any schema can take.
+    pub const fn new(name: &'static str, version: &'static str, comment: &'static str) -> Extension {
+        Extension {
+            name,
+            version,
+            comment,
+            home: Home::AnySchema,
+            requires: &[],
+            types: &[],
+            functions: &[],
+            row_functions: &[],
+            table_functions: &[],
+            aggregates: &[],
+            parameters: &[],
+            aliases: &[],
+            operators: &[],
+            casts: &[],
+            classes: &[],
+            since: Release::V0_10,
+        }
+    }
+
+    /// The OIDs and names of its functions of all kinds.
     pub fn routines(&self) -> impl Iterator<Item = (u32, &'static str)> {
-        let sets = self.table_functions.iter().map(|function| (function.oid, function.name));
-        self.functions.iter().map(|function| (function.oid, function.name)).chain(sets)
+        let sets = self.table_functions.iter().map(|own| (own.oid, own.name));
+        let aggregates = self.aggregates.iter().map(|own| (own.oid, own.name));
+        self.functions.iter().map(|own| (own.oid, own.name)).chain(sets).chain(aggregates)
     }
 
     /// The names and argument types of its functions and operators. No routine in its schema may have the same.
     pub fn signatures(&self) -> impl Iterator<Item = (&'static str, Vec<TypeId>)> {
         let functions = self.functions.iter().map(|own| (own.name, own.args.to_vec()));
         let sets = self.table_functions.iter().map(|own| (own.name, own.args.to_vec()));
+        let aggregates = self.aggregates.iter().map(|own| (own.name, own.args.to_vec()));
         let aliases = self.aliases.iter().map(|name| (*name, Vec::new()));
         let operators =
             self.operators.iter().map(|own| (own.name, own.left.into_iter().chain([own.right]).collect()));
-        functions.chain(sets).chain(aliases).chain(operators)
+        functions.chain(sets).chain(aggregates).chain(aliases).chain(operators)
+    }
+
+    /// Its types, and those of their arrays.
+    pub fn type_infos(&self) -> impl Iterator<Item = &'static TypeInfo> {
+        let types: &'static [Type] = self.types;
+        types.iter().flat_map(|own| [&own.info, &own.array])
     }
 }
 
@@ -65,29 +125,20 @@ const fn extension(
     home: Home,
     comment: &'static str,
 ) -> Extension {
-    Extension {
-        name,
-        version,
-        comment,
-        home,
-        functions: &[],
-        table_functions: &[],
-        aliases: &[],
-        operators: &[],
-        since: Release::Earlier,
-    }
+    Extension { home, since: Release::Earlier, ..Extension::new(name, version, comment) }
 }
 
 /// Every database of PostgreSQL has this extension, and dumps and tools ask for it. No routine can be written in its language.
 pub const PLPGSQL_OID: u32 = 13_004;
 
-pub static EXTENSIONS: &[Extension] = &[
+static OWN: &[Extension] = &[
     Extension {
         since: Release::V0_9,
         ..extension("btree_gin", "1.3", Home::AnySchema, "the types of btree as keys of GIN indexes")
     },
     extension("btree_gist", "1.7", Home::AnySchema, "the types of btree as keys of GiST indexes"),
     Extension {
+        types: citext::TYPES,
         functions: citext_support::FUNCTIONS,
         ..extension(citext::NAME, "1.6", Home::AnySchema, "text that compares without regard to case")
     },
@@ -131,22 +182,3 @@ pub static EXTENSIONS: &[Extension] = &[
         ..extension("uuid-ossp", "1.1", Home::AnySchema, "UUIDs of versions 1, 3, 4 and 5")
     },
 ];
-
-pub fn by_name(name: &str) -> Option<&'static Extension> {
-    EXTENSIONS.iter().find(|extension| extension.name == name)
-}
-
-/// The extension without which no function of this name exists.
-pub fn of_function(name: &str) -> Option<&'static Extension> {
-    EXTENSIONS.iter().find(|extension| extension.routines().any(|(_, routine)| routine == name))
-}
-
-/// The extension without which the operator with this OID does not exist.
-pub fn of_operator(oid: u32) -> Option<&'static Extension> {
-    EXTENSIONS.iter().find(|extension| extension.operators.iter().any(|operator| operator.oid == oid))
-}
-
-/// The extension in whose schema a function of `pg_catalog` is found too.
-pub fn of_alias(name: &str) -> Option<&'static Extension> {
-    EXTENSIONS.iter().find(|extension| extension.aliases.contains(&name))
-}

@@ -7,12 +7,12 @@ use crate::{Array, Datum, DatumError, EnumValue, EvalContext, Inet, Interval, Nu
 use std::sync::Arc;
 
 /// A Rust type that can be borrowed from a [`Datum`].
-pub(crate) trait FromDatum<'a>: Sized {
+pub trait FromDatum<'a>: Sized {
     fn from_datum(datum: &'a Datum) -> Option<Self>;
 }
 
 /// A Rust type that becomes a [`Datum`].
-pub(crate) trait IntoDatum {
+pub trait IntoDatum {
     fn into_datum(self) -> Datum;
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Money(pub i64);
 pub(crate) struct Lsn(pub u64);
 /// An OID or reg* value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Oid(pub u32);
+pub struct Oid(pub u32);
 
 macro_rules! by_value {
     ($($rust:ty, $variant:ident $(, $wrap:path)?;)*) => {
@@ -169,7 +169,10 @@ impl<V: IntoDatum> IntoDatum for Option<V> {
 }
 
 /// Argument `index` as `V`.
-pub(crate) fn get<'a, V: FromDatum<'a>>(args: &'a [Datum], index: usize) -> Result<V, DatumError> {
+///
+/// # Errors
+/// `Internal`: it is missing, or of another variant.
+pub fn get<'a, V: FromDatum<'a>>(args: &'a [Datum], index: usize) -> Result<V, DatumError> {
     let datum =
         args.get(index).ok_or_else(|| DatumError::Internal(format!("argument {} is missing", index + 1)))?;
     V::from_datum(datum).ok_or_else(|| {
@@ -186,7 +189,7 @@ pub(crate) fn get<'a, V: FromDatum<'a>>(args: &'a [Datum], index: usize) -> Resu
 ///
 /// # Errors
 /// `FeatureNotSupported` where an expression is evaluated without a session (a default that is folded, a check).
-pub(crate) fn session(ctx: &EvalContext) -> Result<&dyn crate::context::SessionInfo, DatumError> {
+pub fn session(ctx: &EvalContext) -> Result<&dyn crate::context::SessionInfo, DatumError> {
     ctx.session
         .as_deref()
         .ok_or_else(|| DatumError::FeatureNotSupported("this function needs a session".into()))
@@ -224,6 +227,7 @@ pub(crate) fn secure_bytes(ctx: &EvalContext, count: usize) -> Result<Vec<u8>, D
 }
 
 /// An evaluation function from a typed closure body that gives a `Result`.
+#[macro_export]
 macro_rules! eval {
     ($ctx:ident, || $body:expr) => { $crate::functions::args::eval!($ctx, | | $body) };
     (|| $body:expr) => { $crate::functions::args::eval!(_ctx, | | $body) };
@@ -238,6 +242,7 @@ macro_rules! eval {
     (|$($a:ident : $t:ty),*| $body:expr) => { $crate::functions::args::eval!(_ctx, |$($a: $t),*| $body) };
 }
 /// An evaluation function from a typed closure body that cannot fail.
+#[macro_export]
 macro_rules! pure {
     ($ctx:ident, || $body:expr) => { $crate::functions::args::pure!($ctx, | | $body) };
     (|| $body:expr) => { $crate::functions::args::pure!(_ctx, | | $body) };
@@ -246,7 +251,7 @@ macro_rules! pure {
     };
     (|$($a:ident : $t:ty),*| $body:expr) => { $crate::functions::args::pure!(_ctx, |$($a: $t),*| $body) };
 }
-pub(crate) use {eval, pure};
+pub use {eval, pure};
 
 #[cfg(test)]
 mod tests {

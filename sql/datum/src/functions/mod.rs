@@ -4,7 +4,7 @@
 //! name's overloads here and chooses by PostgreSQL's resolution rules; polymorphic results (anyelement, anyarray) are
 //! its to resolve.
 
-pub(crate) mod args;
+pub mod args;
 pub mod advisory;
 pub mod array;
 pub mod array_syntax;
@@ -78,7 +78,7 @@ const fn function(
 macro_rules! constructors {
     ($($(#[$doc:meta])* $name:ident $strict:literal $volatility:ident;)*) => {
         $($(#[$doc])*
-        pub(crate) const fn $name(
+        pub const fn $name(
             oid: u32, name: &'static str, args: &'static [TypeId], result: TypeId, eval: EvalFn,
         ) -> Function {
             function(oid, name, args, result, $strict, Volatility::$volatility, eval)
@@ -100,11 +100,11 @@ constructors! {
     nv false Volatile;
 }
 /// The last declared argument may repeat.
-pub(crate) const fn variadic(function: Function) -> Function {
+pub const fn variadic(function: Function) -> Function {
     Function { variadic: true, ..function }
 }
 /// The last `count` arguments may be left out.
-pub(crate) const fn optional(count: u8, function: Function) -> Function {
+pub const fn optional(count: u8, function: Function) -> Function {
     Function { optional: count, ..function }
 }
 
@@ -153,7 +153,7 @@ static CHAPTERS: &[&[Function]] = &[
     crate::extensions::uuid_ossp::FUNCTIONS,
 ];
 
-/// All scalar functions, for `pg_proc`.
+/// All scalar functions but those of `extensions::added`.
 pub fn all() -> impl Iterator<Item = &'static Function> {
     let listed = || CHAPTERS.iter().flat_map(|chapter| chapter.iter());
     listed().chain(of_operators::all(listed()))
@@ -268,7 +268,11 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
         _ if name.starts_with("jsonb_path_") => {
             &[("target", None), ("path", None), ("vars", Some("{}")), ("silent", Some("false"))]
         }
-        _ => &[],
+        _ => {
+            let mut listed =
+                crate::extensions::called(name).iter().flat_map(|extension| extension.parameters);
+            listed.find(|(function, _)| *function == name).map_or(&[], |(_, parameters)| *parameters)
+        }
     }
 }
 

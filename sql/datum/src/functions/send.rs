@@ -5,7 +5,8 @@ use crate::binary_format::output_into;
 use crate::function::Function;
 use crate::{Datum, DatumError, EvalContext, Release, TypeId as T};
 
-fn send(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+/// Evaluates the send function of any type.
+pub fn send(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     args.iter().try_for_each(crate::binary_format::reserve_output)?;
     let mut out = Vec::new();
     args.iter().for_each(|v| output_into(&mut out, v, v.natural_type()));

@@ -66,9 +66,16 @@ fn format_type(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let Some(oid) = get::<Option<Oid>>(args, 0)? else { return Ok(Datum::Null) };
     let typmod: Option<i32> = get(args, 1)?;
     let ty = T(oid.0);
-    if (ty.info().is_none() || ty.is_of_citext()) && oid.0 != 0 {
-        let named = ctx.session.as_deref().and_then(|s| s.reg_out(T::REGTYPE.0, oid.0));
-        return Ok(Datum::text(named.unwrap_or_else(|| "???".to_string())));
+    let name = |ty: T| {
+        let named = ctx.session.as_deref().and_then(|s| s.reg_out(T::REGTYPE.0, ty.0));
+        named.unwrap_or_else(|| "???".to_string())
+    };
+    if ty.is_of_extension() {
+        let marked = SqlType::new(ty, typmod.unwrap_or(-1)).to_string();
+        return Ok(Datum::text(crate::types::name_marked(&marked, |ty| Some(name(ty)))));
+    }
+    if ty.info().is_none() && oid.0 != 0 {
+        return Ok(Datum::text(name(ty)));
     }
     Ok(Datum::text(match typmod {
         _ if oid.0 == 0 => "-".to_string(),

@@ -1,9 +1,9 @@
 //! The terms of texts: the lexemes of a `tsvector`, or trigrams.
 
-use super::groups::{Group, Groups, Term, all_of, any_of};
 use crate::extensions::pg_trgm::Measure;
 use crate::functions::args::FromDatum;
 use crate::packed::search::Caller;
+use crate::terms::{Group, Groups, Term, all_of, any_of};
 use crate::{Datum, DatumError, EvalContext, budget};
 use text_search::query::{Node, Operator};
 use text_search::trigram::{self, Trigram};

@@ -5,7 +5,7 @@ use super::text::{quote, quote_within};
 use crate::context::DateStyle;
 use crate::functions::output::output;
 use crate::jsonb::{Jsonb, build};
-use crate::{Datum, DatumError, EvalContext, Numeric, Record};
+use crate::{Cast, Datum, DatumError, EvalContext, Numeric, Record, TypeId};
 use std::borrow::Cow;
 
 /// The text of a value that is neither array nor row, without quotes. Times are spelled as ISO 8601 has them.
@@ -39,9 +39,17 @@ fn is_number(value: &Datum) -> bool {
     }
 }
 
+/// The cast by which a value of an extension's type becomes JSON, instead of a string.
+fn cast_to_json(value: &Datum) -> Option<&'static Cast> {
+    let Datum::Packed(ty, _) = value else { return None };
+    ty.extension()?.casts.iter().find(|cast| (cast.from, cast.to) == (*ty, TypeId::JSON))
+}
+
 /// The key of an object that a value other than NULL makes.
 pub(crate) fn key<'a>(ctx: &EvalContext, value: &'a Datum) -> Result<Cow<'a, str>, DatumError> {
-    if matches!(value, Datum::Array(_) | Datum::Record(_) | Datum::Json(_) | Datum::Jsonb(_)) {
+    if matches!(value, Datum::Array(_) | Datum::Record(_) | Datum::Json(_) | Datum::Jsonb(_))
+        || cast_to_json(value).is_some()
+    {
         return invalid("key value must be scalar, not array, composite, or json");
     }
     scalar_text(ctx, value)
@@ -75,6 +83,10 @@ pub(crate) fn write_json(
     value: &Datum,
     separator: &str,
 ) -> Result<(), DatumError> {
+    if let Some(cast) = cast_to_json(value) {
+        return write_json(ctx, out, &(cast.eval)(ctx, std::slice::from_ref(value))?, separator);
+    }
+
     match value {
         Datum::Null | Datum::Void => out.push_str("null"),
         Datum::Json(text) => out.push_str(text),
@@ -128,6 +140,10 @@ pub(crate) fn write_member(
 
 pub(crate) fn to_jsonb(ctx: &EvalContext, value: &Datum) -> Result<Jsonb, DatumError> {
     crate::budget::reserve(value.payload_bytes() + crate::budget::CALL_STEPS)?;
+    if let Some(cast) = cast_to_json(value) {
+        return to_jsonb(ctx, &(cast.eval)(ctx, std::slice::from_ref(value))?);
+    }
+
     Ok(match value {
         Datum::Null | Datum::Void => build::null(),
         Datum::Bool(truth) => build::boolean(*truth),

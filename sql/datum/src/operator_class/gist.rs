@@ -1,17 +1,24 @@
 //! The operator classes of GiST and SP-GiST. Such an index is stored as a btree, so a class only says which types the method takes,
-//! and which operators an exclusion constraint may name. The classes of text search are the exception: they make an inverted index.
+//! and which operators an exclusion constraint may name. The classes of text search, and most of those that extensions declare, are the exception:
+//! they make an inverted index.
 
 use super::{OF_BTREE_GIST, OF_PG_TRGM, OperatorClass, default, other};
-use crate::TypeId as T;
+use crate::{TypeId as T, extensions};
 
-/// An index with a key of one of these classes is inverted. Such a key names its class even if that is the default.
-pub const INVERTING_CLASSES: [u32; 2] = [10_072, OF_PG_TRGM.start + 1];
+const INVERTING_CLASSES: [u32; 2] = [10_072, OF_PG_TRGM.start + 1];
+
+/// Whether a key of the class with this OID makes an index inverted. Such a key names its class even if that is the default.
+pub fn is_inverting(oid: u32) -> bool {
+    oid != 0
+        && (INVERTING_CLASSES.contains(&oid)
+            || extensions::class(oid).is_some_and(|(_, class)| class.inverted.is_some()))
+}
 
 const fn of_extension(number: u32, name: &'static str, input: T) -> OperatorClass {
     default(OF_BTREE_GIST.start + number, name, OF_BTREE_GIST.start + number, input)
 }
 
-pub static GIST_CLASSES: &[OperatorClass] = &[
+pub(super) static GIST_CLASSES: &[OperatorClass] = &[
     other(10_017, "inet_ops", 3550, T::INET),
     default(10_078, "range_ops", 3919, T::ANYRANGE),
     default(10_082, "multirange_ops", 6158, T::ANYMULTIRANGE),
@@ -46,7 +53,7 @@ pub static GIST_CLASSES: &[OperatorClass] = &[
     OperatorClass { is_default: false, ..of_extension(24, "gist_cidr_ops", T::INET) },
 ];
 
-pub static SPGIST_CLASSES: &[OperatorClass] = &[
+pub(super) static SPGIST_CLASSES: &[OperatorClass] = &[
     default(10_018, "inet_ops", 3794, T::INET),
     default(10_079, "range_ops", 3474, T::ANYRANGE),
     default(10_086, "text_ops", 4017, T::TEXT),
@@ -60,6 +67,9 @@ impl OperatorClass {
 
     /// Of a class of this module: the commutative operators of its family.
     pub fn exclusion_operators(&self) -> &'static [&'static str] {
+        if let Some((_, class)) = extensions::class(self.oid) {
+            return class.exclusion_operators;
+        }
         match self.name {
             "range_ops" | "multirange_ops" => &["=", "&&", "-|-"],
             "inet_ops" => &["=", "<>", "&&"],

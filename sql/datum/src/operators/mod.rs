@@ -14,11 +14,12 @@ pub mod text;
 
 use crate::Release;
 use crate::TypeId;
+use crate::extensions::{self, Lookup};
 use crate::function::{EvalFn, Operator, Volatility};
 use std::collections::HashMap;
-use std::sync::OnceLock;
 
-pub(crate) const fn op(
+/// Strict and immutable. `left` is absent for a prefix operator.
+pub const fn op(
     oid: u32,
     name: &'static str,
     left: Option<TypeId>,
@@ -60,7 +61,7 @@ pub(crate) const fn ops(
 }
 
 /// Is called with NULL operands too.
-pub(crate) const fn seeing_null(operator: Operator) -> Operator {
+pub const fn seeing_null(operator: Operator) -> Operator {
     Operator { strict: false, ..operator }
 }
 
@@ -98,15 +99,16 @@ static CHAPTERS: &[&[Operator]] = &[
     crate::extensions::pg_trgm::OPERATORS,
 ];
 
-/// All operators, for `pg_operator`.
+/// All operators, with those of every extension.
 pub fn all() -> impl Iterator<Item = &'static Operator> {
-    CHAPTERS.iter().flat_map(|chapter| chapter.iter())
+    let added = extensions::added().flat_map(|extension| extension.operators);
+    CHAPTERS.iter().flat_map(|chapter| chapter.iter()).chain(added)
 }
 
 /// The overloads of an operator's name, prefix and infix; `!=` is `<>`.
 pub fn by_name(name: &str) -> &'static [&'static Operator] {
-    static NAMES: OnceLock<HashMap<&'static str, Vec<&'static Operator>>> = OnceLock::new();
-    let names = NAMES.get_or_init(|| {
+    static NAMES: Lookup<HashMap<&'static str, Vec<&'static Operator>>> = Lookup::new();
+    let names = NAMES.get(|| {
         let mut names: HashMap<_, Vec<_>> = HashMap::new();
         for operator in all() {
             names.entry(operator.name).or_default().push(operator);
@@ -118,6 +120,6 @@ pub fn by_name(name: &str) -> &'static [&'static Operator] {
 
 /// The operator of a `pg_operator` OID.
 pub fn by_oid(oid: u32) -> Option<&'static Operator> {
-    static OIDS: OnceLock<HashMap<u32, &'static Operator>> = OnceLock::new();
-    OIDS.get_or_init(|| all().map(|o| (o.oid, o)).collect()).get(&oid).copied()
+    static OIDS: Lookup<HashMap<u32, &'static Operator>> = Lookup::new();
+    OIDS.get(|| all().map(|o| (o.oid, o)).collect()).get(&oid).copied()
 }

@@ -1,7 +1,9 @@
 //! Types whose values are held in their binary wire format, because little is computed with them. Those of `search` have a form of their own.
 //!
-//! Equal values have equal bytes, and bytes compare as their values do, if these have an order. So keys, rows and executors need to know none of these types.
+//! The bytes of a built-in type compare as its values do, if these have an order. A type of an extension has its own form and may have
+//! a sort key (`extension`). Keys, rows and executors need to know none of these types.
 
+pub(crate) mod extension;
 pub(crate) mod point;
 pub(crate) mod search;
 pub(crate) mod snapshot;
@@ -9,7 +11,7 @@ pub(crate) mod tid;
 pub(crate) mod xid8;
 pub(crate) mod xml;
 
-use crate::{Datum, DatumError, EvalContext, TypeId as T};
+use crate::{Datum, DatumError, EvalContext, SqlType, TypeId as T};
 use point::Point;
 
 /// How the values of one type are read and printed. `point` and `xml` have none, because their texts depend on settings.
@@ -36,7 +38,9 @@ fn codec(ty: T) -> Option<&'static Codec> {
 impl T {
     /// Whether its values are `Datum::Packed`.
     pub fn is_packed(self) -> bool {
-        matches!(self, T::POINT | T::XML | T::TSVECTOR | T::TSQUERY) || codec(self).is_some()
+        matches!(self, T::POINT | T::XML | T::TSVECTOR | T::TSQUERY)
+            || codec(self).is_some()
+            || self.codec().is_some()
     }
 
     /// Whether it is such a type or an array of one. Release 0.6 has none of them.
@@ -49,7 +53,12 @@ fn codec_of_packed(ty: T) -> Result<&'static Codec, DatumError> {
     codec(ty).ok_or_else(|| DatumError::Internal(format!("type {ty} is not packed")))
 }
 
-pub(crate) fn parse(ty: T, text: &str, ctx: &EvalContext) -> Result<Datum, DatumError> {
+pub(crate) fn parse(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumError> {
+    if let Some(codec) = ty.id.codec() {
+        return extension::fitted(ty, &(codec.parse)(text)?);
+    }
+
+    let ty = ty.id;
     let codec = match ty {
         T::POINT => return point::parse(text),
         T::XML => return xml::parse(text, ctx),
@@ -60,12 +69,16 @@ pub(crate) fn parse(ty: T, text: &str, ctx: &EvalContext) -> Result<Datum, Datum
     Ok(Datum::Packed(ty, bytes.into()))
 }
 
-/// Storage reads its values so too, and therefore `xml` is not parsed here, and the types of text search are packed already.
+/// Storage reads its values so too, and therefore `xml` is not parsed here, and the types of text search and of extensions are packed already.
 pub(crate) fn receive(ty: T, body: &[u8]) -> Result<Datum, DatumError> {
     let malformed = || DatumError::InvalidBinaryRepresentation {
         type_name: ty.to_string(),
         why: format!("these {} bytes are no such value", body.len()),
     };
+    if let Some(codec) = ty.codec() {
+        return (codec.is_valid)(body).then(|| extension::value(ty, body)).ok_or_else(malformed);
+    }
+
     let bytes = match ty {
         T::POINT => Point::unpack(body).map(|_| body.into()),
         T::XML => Some(body.into()),
@@ -81,6 +94,9 @@ pub(crate) fn write(out: &mut String, ty: T, bytes: &[u8], ctx: &EvalContext) {
         T::POINT => Point::unpack(bytes).into_iter().for_each(|point| point.write_into(out, ctx)),
         T::XML => xml::write(out, bytes),
         T::TSVECTOR | T::TSQUERY => search::write(out, ty, bytes),
-        _ => out.extend(codec(ty).and_then(|codec| (codec.text)(bytes))),
+        _ => match ty.codec() {
+            Some(codec) => (codec.write)(out, bytes, ctx),
+            None => out.extend(codec(ty).and_then(|codec| (codec.text)(bytes))),
+        },
     }
 }

@@ -69,7 +69,7 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         TypeId::JSONPATH => Datum::JsonPath(crate::JsonPath::parse(text)?),
         TypeId::INT2VECTOR | TypeId::OIDVECTOR => array::parse_vector(ty.id, text)?,
         _ if ty.id.is_reg() => Datum::Oid(scalar::parse_reg(ty.id, text, ctx)?),
-        _ if ty.id.is_packed() => crate::packed::parse(ty.id, text, ctx)?,
+        _ if ty.id.is_packed() => crate::packed::parse(ty, text, ctx)?,
         _ if ty.id.is_enum() => ctx.enums.get(ty.id)?.value(text)?,
         _ if ty.id.is_composite() => composite::parse(ty.id, text, ctx)?,
         TypeId::RECORD => {
@@ -124,7 +124,7 @@ fn names_object(datum: &Datum, ty: TypeId) -> bool {
     match datum {
         Datum::Oid(0) => false,
         Datum::Oid(oid) if ty == TypeId::REGTYPE => {
-            TypeId(*oid).info().is_none() || TypeId(*oid).is_of_citext()
+            TypeId(*oid).info().is_none() || TypeId(*oid).is_of_extension()
         }
         Datum::Oid(_) => ty.is_reg(),
         Datum::Array(array) => {

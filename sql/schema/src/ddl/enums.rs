@@ -73,7 +73,10 @@ fn check_length(label: &str) -> SqlResult<()> {
 pub fn check_free(edit: &Editor<'_>, database_id: u32, schema_id: u32, name: &str) -> SqlResult<()> {
     let relation = edit.snapshot().relation(database_id, schema_id, name);
     let is_table = relation.is_some_and(|e| matches!(e.object, Object::Table(_)));
-    if is_table || edit.snapshot().enum_named(schema_id, name).is_some() {
+    if is_table
+        || edit.snapshot().enum_named(schema_id, name).is_some()
+        || edit.catalog.has_extension_type(schema_id, name)
+    {
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists")));
     }
     Ok(())

@@ -5,12 +5,10 @@ use crate::editor::Editor;
 use catalog::extension::InstalledExtension;
 use catalog::reserved::PG_CATALOG_OID;
 use catalog::rights::Dependents;
-use catalog::{DatabaseDescriptor, DescriptorKind, TableDescriptor};
-use datum::extensions::{self, Extension, Home, citext, unaccent};
-use planner::parse::calls::calls_extension;
+use catalog::{DatabaseDescriptor, DescriptorKind};
+use datum::extensions::{self, Extension, Home, unaccent};
 use planner::parse::ddl::ObjectName;
 use planner::parse::extension::{AlterExtension, CreateExtension};
-use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Changes what the session's database lists.
@@ -27,8 +25,9 @@ pub async fn edit_database(
 pub async fn create(edit: &mut Editor<'_>, create: &CreateExtension) -> SqlResult<()> {
     let name = &create.name;
     let Some(extension) = extensions::by_name(name) else {
-        return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported"))
-            .with_hint("pg_available_extensions lists those that are."));
+        return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")).with_hint(
+            "Meridian loads no C libraries. pg_available_extensions lists the built-in extensions.",
+        ));
     };
     // Scripts that were written for PostgreSQL create it without asking.
     if matches!(extension.home, Home::BuiltIn(_)) {
@@ -48,10 +47,37 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateExtension) -> SqlResul
     }
 
     check_version(extension, create.version.as_deref())?;
+    create_required(edit, extension, create).await?;
+    add(edit, extension, create.schema.as_deref()).await
+}
+
+/// Creates, under CASCADE, the extensions that a new one requires. These require no others.
+async fn create_required(
+    edit: &mut Editor<'_>,
+    extension: &Extension,
+    statement: &CreateExtension,
+) -> SqlResult<()> {
+    for name in extension.requires.iter().copied() {
+        let is_missing = edit.database()?.extension(name).is_none();
+        let Some(required) = extensions::by_name(name).filter(|_| is_missing) else { continue };
+        if !statement.cascade {
+            let text = format!("required extension \"{name}\" is not installed");
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                .with_hint("Use CREATE EXTENSION ... CASCADE to install required extensions too."));
+        }
+
+        edit.notice(format!("installing required extension \"{name}\""));
+        add(edit, required, statement.schema.as_deref()).await?;
+    }
+    Ok(())
+}
+
+/// Lists an extension in the database.
+async fn add(edit: &mut Editor<'_>, extension: &Extension, schema: Option<&str>) -> SqlResult<()> {
     let installed = InstalledExtension {
-        schema_id: schema_for(edit, extension, create.schema.as_deref())?,
+        schema_id: schema_for(edit, extension, schema)?,
         oid: edit.new_id().await?,
-        name: name.clone(),
+        name: extension.name.to_owned(),
         version: extension.version.to_owned(),
         owner: edit.session.role_id,
         comment: extension.comment.to_owned(),
@@ -97,7 +123,16 @@ fn schema_for(edit: &Editor<'_>, extension: &Extension, named: Option<&str>) -> 
 }
 
 /// A routine with the signature of one of the extension's functions would make every call of that function ambiguous.
+/// A type would be hidden.
 fn check_names_free(edit: &Editor<'_>, extension: &Extension, schema_id: u32) -> SqlResult<()> {
+    if edit.catalog.extension(extension.name).is_some_and(|installed| installed.schema_id == schema_id) {
+        return Ok(());
+    }
+    // Earlier releases let other types have the name of citext.
+    for ty in extension.types.iter().filter(|ty| ty.codec.is_some()) {
+        super::enums::check_free(edit, edit.session.database_id, schema_id, ty.info.name)?;
+    }
+
     let taken = extension
         .signatures()
         .find(|(name, types)| edit.catalog.routine_in(schema_id, name, types).is_some());
@@ -159,11 +194,16 @@ pub async fn drop_all(
     if_exists: bool,
     dependents: Dependents,
 ) -> SqlResult<()> {
+    // One of them may require another, so it goes first or has gone with that.
+    let (before, mut names) = (edit.database()?, Vec::from_iter(names));
+    names.sort_by_key(|name| extensions::by_name(name).is_none_or(|extension| extension.requires.is_empty()));
+
     for name in names {
         match find(edit, name) {
             // pg_dump --clean of PostgreSQL 10 and before drops it, and creates it again.
             _ if name == "plpgsql" => edit.notice(format!("the built-in extension \"{name}\" stays")),
             Ok(_) => drop_one(edit, name, dependents).await?,
+            Err(_) if before.extension(name).is_some() => {}
             Err(error) if if_exists && error.is_undefined() => {
                 edit.notice(format!("{}, skipping", error.0.message))
             }
@@ -179,7 +219,8 @@ pub async fn drop_where(
     goes: impl Fn(&InstalledExtension) -> bool,
     dependents: Dependents,
 ) -> SqlResult<()> {
-    for extension in &edit.database()?.extensions {
+    // An extension is listed after those that it requires.
+    for extension in edit.database()?.extensions.iter().rev() {
         if goes(extension) {
             drop_one(edit, &extension.name, dependents).await?;
         }
@@ -234,118 +275,30 @@ pub fn is_needed(what: &str, detail: String) -> SqlError {
 }
 
 async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> SqlResult<()> {
-    views::release(edit, Going::Extension(name), dependents).await?;
-
-    if name == citext::NAME {
-        Box::pin(release_citext(edit, dependents)).await?;
+    let requiring: Vec<&'static str> =
+        extensions::all().filter(|other| other.requires.contains(&name)).map(|other| other.name).collect();
+    for other in requiring {
+        if edit.database()?.extension(other).is_none() {
+            continue;
+        }
+        if dependents == Dependents::Restrict {
+            return Err(is_needed(
+                &format!("extension {name}"),
+                format!("extension {other} depends on extension {name}"),
+            ));
+        }
+        edit.notice(format!("drop cascades to extension {other}"));
+        remove(edit, other, dependents).await?;
     }
+    remove(edit, name, dependents).await
+}
 
+/// Drops an extension that no other requires.
+async fn remove(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> SqlResult<()> {
+    Box::pin(views::release(edit, Going::Extension(name), dependents)).await?;
     if name == unaccent::NAME {
         Box::pin(super::users::search::release_unaccent(edit, dependents)).await?;
     }
-    Box::pin(release_inverted(edit, name, dependents)).await?;
-
-    let database_id = edit.session.database_id;
-    let tables: Vec<(u32, Arc<TableDescriptor>)> =
-        edit.snapshot().tables_and_views(database_id).map(|(id, table)| (id, table.clone())).collect();
-    for (id, old) in tables {
-        let mut table = (*old).clone();
-        let dropped = drop_calls(&mut table, name);
-        let kept = kept_call(&table, name);
-        if let Some(user) = dropped.first().or(kept.as_ref()).filter(|_| dependents == Dependents::Restrict) {
-            return Err(is_needed(
-                &format!("extension {name}"),
-                format!("{user} depends on extension {name}"),
-            ));
-        }
-        if let Some(user) = kept {
-            let text = format!("DROP ... CASCADE is not supported while {user} uses extension {name}");
-            return Err(SqlError::unsupported(text).with_hint("Drop that first."));
-        }
-
-        if !dropped.is_empty() {
-            dropped.iter().for_each(|user| edit.notice(format!("drop cascades to {user}")));
-            edit.put_table(id, table).await?;
-        }
-    }
+    Box::pin(super::types::release_extension(edit, name, dependents)).await?;
     edit_database(edit, |database| database.extensions.retain(|extension| extension.name != name)).await
-}
-
-/// Drops the inverted indexes that have a class of an extension.
-async fn release_inverted(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> SqlResult<()> {
-    let ids: Vec<u32> =
-        edit.snapshot().tables_and_views(edit.session.database_id).map(|(id, _)| id).collect();
-    for id in ids {
-        let Some(table) = edit.snapshot().table(id).map(|table| table.descriptor) else { continue };
-        let inverted = table.indexes.iter().filter(|index| index.is_named() && index.is_inverted());
-        let needing = inverted.filter(|index| super::gist::needs_extension(&table, index, name));
-        let parts = needing
-            .map(|index| (super::users::Part::Index(index.id), format!("index {}", index.name)))
-            .collect();
-        super::users::release(edit, id, parts, &format!("extension {name}"), dependents).await?;
-    }
-    Ok(())
-}
-
-async fn release_citext(edit: &mut Editor<'_>, dependents: Dependents) -> SqlResult<()> {
-    for (_, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
-        let Some(own) = &ty.definition else { continue };
-        let mut texts = own
-            .columns
-            .iter()
-            .flat_map(|column| &column.default_sql)
-            .chain(own.checks.iter().map(|check| &check.check_sql));
-        if own.columns.iter().any(|column| column.sql_type().id.is_of_citext())
-            || texts.any(|sql| sql.contains(citext::MARK))
-        {
-            let error =
-                is_needed("extension citext", format!("type {} depends on extension citext", ty.name));
-            return Err(error.with_hint("Drop that type first."));
-        }
-    }
-
-    let uses = super::users::Uses {
-        text: &|sql| sql.contains(citext::MARK),
-        column: &|column| column.sql_type().id.is_of_citext(),
-        key: &|_| false,
-    };
-    let ids: Vec<u32> =
-        edit.snapshot().tables_and_views(edit.session.database_id).map(|(id, _)| id).collect();
-    for id in ids {
-        // A view goes with the column that it reads.
-        let Some(table) = edit.snapshot().table(id).filter(|table| table.descriptor.view.is_none()) else {
-            continue;
-        };
-        super::users::release(edit, id, uses.in_table(&table.descriptor), "extension citext", dependents)
-            .await?;
-    }
-    Ok(())
-}
-
-/// Takes the defaults and checks out of a table that call an extension, and names them.
-fn drop_calls(table: &mut TableDescriptor, extension: &str) -> Vec<String> {
-    let mut dropped = Vec::new();
-    for column in &mut table.columns {
-        if column.default_sql.take_if(|sql| calls_extension(sql, extension)).is_some() {
-            dropped.push(format!("default value for column {} of table {}", column.name, table.name));
-        }
-    }
-    for check in table.checks.extract_if(.., |check| calls_extension(&check.check_sql, extension)) {
-        dropped.push(format!("constraint {} on table {}", check.name, table.name));
-    }
-    dropped
-}
-
-/// Names a user of an extension that CASCADE does not drop, because it has stored rows.
-fn kept_call(table: &TableDescriptor, extension: &str) -> Option<String> {
-    let calls = |sql: &String| calls_extension(sql, extension);
-    let column = table
-        .columns
-        .iter()
-        .find(|column| !column.is_leaving() && column.generated_sql.as_ref().is_some_and(calls));
-    let index = table.all_indexes().filter(|index| index.is_named()).find(|index| {
-        index.expressions().any(|e| calls(&e.sql)) || super::gist::needs_extension(table, index, extension)
-    });
-    let column = column.map(|column| format!("column {} of table {}", column.name, table.name));
-    column.or_else(|| index.map(|index| format!("index {}", index.name)))
 }

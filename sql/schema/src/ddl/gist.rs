@@ -5,7 +5,7 @@ use catalog::exclusion::Comparison;
 use catalog::index::Method;
 use catalog::{Feature, IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::operator_class::OperatorClass;
-use datum::operator_class::gist::INVERTING_CLASSES;
+use datum::operator_class::gist::is_inverting;
 use planner::bind::resolve::operator_of_type;
 use planner::parse::ast::OperatorName;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -29,7 +29,7 @@ pub fn settle_class(
     }
     require_extension(edit, table, key, method)?;
 
-    if INVERTING_CLASSES.contains(&class.oid) {
+    if is_inverting(class.oid) {
         key.operator_class = class.oid;
     } else if class.is_default && class.is_native_to(key.sql_type(table).id) {
         key.operator_class = 0;
@@ -55,12 +55,6 @@ pub fn require_extension(
     };
     Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{text} for access method \"{}\"", method.name()))
         .with_hint(format!("Run CREATE EXTENSION {extension} first.")))
-}
-
-/// Whether an index cannot be without an extension.
-pub fn needs_extension(table: &TableDescriptor, index: &IndexDescriptor, extension: &str) -> bool {
-    let mut classes = index.columns.iter().filter_map(|key| key.listed_class(table, index.method()));
-    classes.any(|class| class.extension() == Some(extension))
 }
 
 /// What a key of an exclusion constraint stores of its operator.

@@ -50,8 +50,9 @@ pub fn of_statement(
         check_type(table, &key, create.method)?;
         gist::settle_class(edit, table, &mut key, create.method)?;
         if let Some(operator) = &column.operator {
-            // A dump names the operators of citext by the extension's schema.
-            let (mut operator, home) = (operator.clone(), edit.catalog.schema_of_operators(ty));
+            // A dump names the operators of an extension by its schema.
+            let (mut operator, home) =
+                (operator.clone(), edit.catalog.schema_of_operators(table, &key, create.method));
             operator.schema.take_if(|schema| home.as_ref() == Some(&*schema));
             key.comparison = gist::comparison(table, &key, create.method, &operator)? as i32;
         }

@@ -172,7 +172,9 @@ pub fn check_name(edit: &Editor<'_>, schema_id: u32, name: &str) -> SqlResult<()
     {
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
     }
-    if edit.snapshot().enum_named(schema_id, name).is_some() {
+    if edit.snapshot().enum_named(schema_id, name).is_some()
+        || edit.catalog.has_extension_type(schema_id, name)
+    {
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
             .with_hint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type."));
     }

@@ -7,7 +7,6 @@ use catalog::descriptor::UsageGrants;
 use catalog::rights::{Acl, Object};
 use catalog::routine::Language;
 use datum::TypeId;
-use datum::extensions::citext;
 use planner::CatalogView;
 use planner::parse::ddl::{ObjectName, Privilege};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -32,14 +31,10 @@ pub fn type_named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<u32> {
     Err(enums::undefined(name))
 }
 
-/// As `enums::exists`, and finds citext too, which lies in the schema of its extension.
+/// As `enums::exists`, with the types of extensions.
 fn exists(edit: &Editor<'_>, name: &ObjectName) -> bool {
-    let is_searched = |home: String| match &name.schema {
-        Some(schema) => *schema == home,
-        None => edit.catalog.search_path().contains(&home),
-    };
     enums::exists(edit, name)
-        || name.name == citext::NAME && edit.catalog.extension_schema(citext::NAME).is_some_and(is_searched)
+        || edit.catalog.extension_type_named(name.schema.as_deref(), &name.name).is_some()
 }
 
 /// The id of the type that GRANT ON DOMAIN names.

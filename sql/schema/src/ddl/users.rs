@@ -1,4 +1,4 @@
-//! The parts of tables that use a collation, an object of text search or an extension's type, and that go with it under CASCADE.
+//! The parts of tables that use a collation or an object of text search, and that go with it under CASCADE.
 
 pub mod search;
 

@@ -23,6 +23,9 @@ impl Editor<'_> {
                 Evaluated::Wants(Wanted::Wait(Wait::Report(id))) => {
                     return Err(DatumError::ReportWanted(id).into());
                 }
+                Evaluated::Wants(Wanted::Wait(Wait::IndexCheck(oid))) => {
+                    return Err(DatumError::IndexCheckWanted(oid).into());
+                }
                 Evaluated::Wants(Wanted::Wait(Wait::SlotCall)) => {
                     return Err(DatumError::SlotCallWanted.into());
                 }

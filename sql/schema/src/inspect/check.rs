@@ -30,12 +30,11 @@ pub fn check_tables<'a>(
     eval: &'a EvalContext,
 ) -> BoxFuture<'a, SqlResult<Vec<Vec<Datum>>>> {
     Box::pin(async move {
-        let check =
-            Check { at: inspector.db.clock().now().to_timestamp(), settings: settings::capture(eval) };
+        let check = check_now(inspector, eval, None);
         let all = async {
             let mut rows = Vec::new();
             for id in table_ids {
-                let subject = Subject::read(inspector.db, *id, check.at).await?;
+                let subject = check.subject(inspector.db, *id).await?;
                 let findings = check_table(inspector, &subject, &check).await?;
                 rows.extend(
                     findings.into_iter().map(|finding| finding.into_row(&subject.table.descriptor.name)),
@@ -45,6 +44,31 @@ pub fn check_tables<'a>(
         };
         txn::history::keep(inspector.db, check.at, Box::pin(all)).await
     })
+}
+
+/// As `check_tables`, for one index of a table. Returns what is wrong with the index or the rows, such as "2 missing".
+///
+/// # Errors
+/// As `check_tables`.
+pub fn check_index<'a>(
+    inspector: &'a Inspector<'_>,
+    table_id: u32,
+    index_oid: u32,
+    eval: &'a EvalContext,
+) -> BoxFuture<'a, SqlResult<Vec<String>>> {
+    Box::pin(async move {
+        let check = check_now(inspector, eval, Some(index_oid));
+        let problems = async {
+            let subject = check.subject(inspector.db, table_id).await?;
+            let findings = check_table(inspector, &subject, &check).await?;
+            Ok(findings.iter().flat_map(Finding::problems).collect::<Vec<String>>())
+        };
+        txn::history::keep(inspector.db, check.at, Box::pin(problems)).await
+    })
+}
+
+fn check_now(inspector: &Inspector<'_>, eval: &EvalContext, only_index: Option<u32>) -> Check {
+    Check { at: inspector.db.clock().now().to_timestamp(), settings: settings::capture(eval), only_index }
 }
 
 async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check) -> SqlResult<Vec<Finding>> {

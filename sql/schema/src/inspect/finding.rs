@@ -56,22 +56,30 @@ impl Finding {
         self.gap = self.gap.take().or(other.gap);
     }
 
-    /// A row of the result. An incomplete check never says that there are no problems.
-    pub fn into_row(self, table: &str) -> Vec<Datum> {
-        let counts = [
+    fn counts(&self) -> [(u64, &'static str); 5] {
+        [
             (self.missing, "missing"),
             (self.dangling, "dangling"),
             (self.wrong, "wrong"),
             (self.duplicate, "duplicate"),
             (self.violating, "violating"),
-        ];
-        let problems = match counts.iter().map(|(count, _)| count).sum::<u64>() {
+        ]
+    }
+
+    /// Each kind of problem with its count, such as "2 missing".
+    pub fn problems(&self) -> Vec<String> {
+        let found = self.counts().into_iter().filter(|(count, _)| *count > 0);
+        found.map(|(count, what)| format!("{count} {what}")).collect()
+    }
+
+    /// A row of the result. An incomplete check never says that there are no problems.
+    pub fn into_row(self, table: &str) -> Vec<Datum> {
+        let problems = match self.counts().iter().map(|(count, _)| count).sum::<u64>() {
             0 if self.gap.is_some() => Datum::Null,
             sum => Datum::Int8(sum as i64),
         };
 
-        let found =
-            counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
+        let found = self.problems().into_iter();
         let advice = self.has_prefix_keys.then(|| OLD_FORM.to_owned());
         let detail = Datum::text(found.chain(self.gap).chain(advice).collect::<Vec<_>>().join(", "));
         let checked = Datum::Int8(self.checked as i64);

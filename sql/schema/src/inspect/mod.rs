@@ -21,7 +21,7 @@ mod task;
 mod check;
 mod widened_keys;
 
-pub use check::check_tables;
+pub use check::{check_index, check_tables};
 pub use finding::Finding;
 pub use measure::{Measure, Measures};
 pub use task::{Inspector, check_here, serve};

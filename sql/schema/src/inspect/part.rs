@@ -25,7 +25,10 @@ pub async fn check(subject: &Subject, domicile: DomicileId, eval: EvalContext) -
     // No role has the id 0, so no error shows a key.
     let scope =
         Scope { links: Links::new(subject.catalog.clone()), txn: subject.reader.clone(), eval, role_id: 0 };
-    let mut rules = rules(subject, &scope.links, &unproven_columns(subject).await?)?;
+    let mut rules = match subject.only_index {
+        Some(_) => Vec::new(),
+        None => rules(subject, &scope.links, &unproven_columns(subject).await?)?,
+    };
     let mut indexes = subject
         .indexes()
         .skip(1)

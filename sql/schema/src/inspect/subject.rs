@@ -20,6 +20,8 @@ pub struct Subject {
     pub catalog: Arc<CatalogSnapshot>,
     pub table: TableRef,
     pub primary: IndexCodec,
+    /// The OID of the only index to check against the rows. Constraints are then left out.
+    pub only_index: Option<u32>,
 }
 
 impl Subject {
@@ -45,13 +47,16 @@ impl Subject {
         };
         let table = catalog.table(table_id).ok_or_else(gone)?;
         let primary = IndexCodec::new(table_id, &table.descriptor, &table.descriptor.primary)?;
-        Ok(Subject { reader, catalog, table, primary })
+        Ok(Subject { reader, catalog, table, primary, only_index: None })
     }
 
     /// The indexes that readers use, the primary one first.
     pub fn indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
         let table = &self.table.descriptor;
-        std::iter::once(&table.primary).chain(table.indexes.iter().filter(|index| index.is_public()))
+        let is_wanted = move |index: &&IndexDescriptor| {
+            index.is_public() && self.only_index.is_none_or(|oid| oid == index.oid)
+        };
+        std::iter::once(&table.primary).chain(table.indexes.iter().filter(is_wanted))
     }
 
     pub fn pages(&self, index: &IndexCodec, domicile: DomicileId) -> Pages<'_> {

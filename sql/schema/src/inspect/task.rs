@@ -42,6 +42,15 @@ pub struct Check {
     pub at: Timestamp,
     #[prost(message, required, tag = "2")]
     pub settings: StepSettings,
+    /// As `Subject::only_index`. Since release 0.10.
+    #[prost(uint32, optional, tag = "3")]
+    pub only_index: Option<u32>,
+}
+
+impl Check {
+    pub(super) async fn subject(&self, db: &Db, table_id: u32) -> SqlResult<Subject> {
+        Ok(Subject { only_index: self.only_index, ..Subject::read(db, table_id, self.at).await? })
+    }
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -123,7 +132,7 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
             Ok(Answer { measures: Some(measures), ..Default::default() })
         }
         Work::Check(check) => {
-            let subject = Subject::read(db, order.table_id, check.at).await?;
+            let subject = check.subject(db, order.table_id).await?;
             let findings = check_subject(&subject, domicile, &check.settings).await?;
             Ok(Answer { findings, ..Default::default() })
         }

@@ -50,7 +50,8 @@ pub fn pg_operator(rows: &mut Rows<'_>, catalog: &SessionCatalog, routine: &Rout
 
     let partner = |symbol: &Option<String>, operands: &[TypeId]| {
         let Some(symbol) = symbol else { return 0 };
-        let mut built_in = operators::by_name(symbol).iter();
+        let mut built_in =
+            operators::by_name(symbol).iter().filter(|own| datum::extensions::of_operator(own.oid).is_none());
         let built_in =
             built_in.find(|other| other.left.into_iter().chain([other.right]).eq(operands.iter().copied()));
         catalog

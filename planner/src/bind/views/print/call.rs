@@ -155,7 +155,7 @@ impl Printer<'_> {
             }
             Some(routine) => self.binder.qualifier_of_routine(routine),
             None if is_of_citext => self.extension_qualifier(citext::NAME),
-            None => self.binder.qualifier_of_function(name),
+            None => self.function_qualifier(call)?,
         };
         let schema = match home {
             Some(home) => quote_ident(&home) + ".",

@@ -92,6 +92,7 @@ impl Printer<'_> {
 
             ExprKind::Unary { op, expr } => {
                 let symbol = self.symbol(op, &[expr], false)?;
+                let symbol = self.qualified_symbol(e, &symbol)?;
                 Ok(parentheses.around(format!("{symbol} {}", self.expr(expr)?.operand()), Shape::Operator))
             }
             ExprKind::Binary { op, left, right } => {
@@ -187,7 +188,11 @@ impl Printer<'_> {
             }
             ExprKind::Row { items, .. } => closed(format!("ROW({})", self.fields(items, &[])?.join(", "))),
             ExprKind::Subscript { expr, index } => {
-                closed(format!("{}[{}]", self.container(expr)?, self.expr(index)?.sql))
+                // The bound form of an extension's subscript is an operator, which would need its schema.
+                let is_key = self.binder.expr(expr)?.ty().id.codec().is_some();
+                self.uses_extension |= is_key;
+                let index = self.literal_or_expr(index, is_key.then_some(TypeId::TEXT))?.sql;
+                closed(format!("{}[{index}]", self.container(expr)?))
             }
             ExprKind::Slice { expr, lower, upper } => {
                 let array = self.container(expr)?;

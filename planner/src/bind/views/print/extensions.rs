@@ -15,7 +15,13 @@ use datum::functions::string_any::quote_ident;
 /// The extension that provides the operator of a bound operation. Pattern matches on citext are not visible there.
 fn extension_of(bound: &Scalar) -> Option<&'static str> {
     let (operator, left) = match bound {
-        Scalar::Not(inner) => return extension_of(inner),
+        Scalar::Not(inner) | Scalar::Checked { arg: inner, .. } | Scalar::Relabel { arg: inner, .. } => {
+            return extension_of(inner);
+        }
+        Scalar::Call { function, .. } => {
+            let function = extensions::row_function(function.oid)?;
+            return extensions::of_routine(function.oid).map(|extension| extension.name);
+        }
         Scalar::Operator { operator, args, .. } => (operator, args.get(..1)?),
         Scalar::Quantified { operator, arg, .. } | Scalar::InList { operator, arg, .. } => {
             (operator, std::slice::from_ref(&**arg))
@@ -37,8 +43,28 @@ impl Printer<'_> {
     /// Notes that the text uses an extension, and returns its schema unless the search path has it.
     pub(super) fn extension_qualifier(&mut self, extension: &str) -> Option<String> {
         self.uses_extension = true;
+        self.hidden_schema(extension)
+    }
+
+    fn hidden_schema(&self, extension: &str) -> Option<String> {
         let view = self.binder.view;
         view.extension_schema(extension).filter(|home| !view.search_path().contains(home))
+    }
+
+    /// The schema of the extension whose function a call means, unless the search path has it.
+    pub(super) fn function_qualifier(&mut self, call: &Call) -> Result<Option<String>> {
+        let name = call.name.last().map_or("", String::as_str);
+        if let Some(extension) = extensions::of_function(name) {
+            return Ok(self.hidden_schema(extension.name));
+        }
+        let Some(extension) = self.binder.called_extensions(name).pop() else { return Ok(None) };
+
+        // The overloads of a built-in name, such as avg, are those for the extension's types.
+        let mut is_meant = !crate::bind::routines::is_built_in(name, None);
+        for arg in &call.args {
+            is_meant = is_meant || self.binder.expr(&arg.expr)?.ty().id.is_of_extension();
+        }
+        Ok(if is_meant { self.extension_qualifier(extension.name) } else { None })
     }
 
     /// The `symbol` of the operation `e`, as `OPERATOR(schema.symbol)` where an extension's operator needs that.

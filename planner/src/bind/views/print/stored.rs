@@ -11,7 +11,6 @@ use crate::parse::ast::ExprKind;
 use crate::parse::parse_expr;
 use crate::view::CatalogView;
 use catalog::ColumnDescriptor;
-use datum::extensions::{citext, pg_trgm};
 
 /// The names that a stored expression can use.
 #[derive(Clone, Copy)]
@@ -30,9 +29,9 @@ pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, styl
     expr.walk(&mut |part| {
         has_key_words |= matches!(&part.kind, ExprKind::Call(call) if super::call::has_key_words(call));
     });
-    if !has_key_words
-        && [citext::NAME, pg_trgm::NAME].iter().all(|name| view.extension_schema(name).is_none())
-    {
+    let mut with_operators =
+        datum::extensions::all().filter(|own| !own.types.is_empty() || !own.operators.is_empty());
+    if !has_key_words && with_operators.all(|own| view.extension_schema(own.name).is_none()) {
         return None;
     }
 

@@ -3,7 +3,7 @@
 use super::entry::Entry;
 use crate::session::Session;
 use crate::session::admin::residency::make_residency_report;
-use crate::session::admin::slots;
+use crate::session::admin::{check, slots};
 use crate::session::execution::source::{Apart, Source};
 use crate::session::execution::subqueries::Reading;
 use datum::{Datum, EvalContext};
@@ -204,6 +204,12 @@ impl Session {
             }
             Wait::Report(database_id) => {
                 Box::pin(make_residency_report(&self.services, &self.shared, database_id)).await
+            }
+            Wait::IndexCheck(oid) => {
+                let catalog = self.shared.catalog();
+                let checked = Box::pin(check::check_index(&self.admin_context(), &catalog, oid)).await;
+                self.loading.wanted.lacks.check()?;
+                checked
             }
             Wait::Demand => Ok(()),
             Wait::SlotCall => Box::pin(slots::run_wanted_call(self)).await,

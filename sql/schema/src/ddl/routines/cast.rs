@@ -38,7 +38,10 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateCast) -> SqlResult<()>
     }
 
     let mut routine = create::built(edit, RoutineKind::Cast, None).await?;
-    let is_built_in = datum::cast::casts().iter().any(|cast| (cast.from, cast.to) == (from, to));
+    let is_built_in = datum::cast::casts()
+        .iter()
+        .chain(datum::extensions::casts())
+        .any(|cast| (cast.from, cast.to) == (from, to));
     if is_built_in || edit.catalog.routine_in(routine.schema_id, &routine.name, &[from, to]).is_some() {
         return Err(SqlError::new(
             SqlState::DUPLICATE_OBJECT,

@@ -9,7 +9,7 @@ use catalog::{DescriptorKind, EnumDescriptor, TableDescriptor};
 use datum::{TypeId, TypeKind, types};
 use planner::parse::ddl::AlterTable;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::snapshot::Object;
+use tables::snapshot::{CatalogSnapshot, Object};
 
 struct Dependent {
     id: u32,
@@ -138,6 +138,15 @@ pub async fn release(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents)
         drop_part(edit, id, part, &what).await?;
     }
     Ok(())
+}
+
+/// Whether a part of a partition goes with one of the `going` parts of a table above it.
+pub fn follows_parent(catalog: &CatalogSnapshot, going: &[(u32, Part)], id: u32, part: &Part) -> bool {
+    going.iter().any(|(other, own)| {
+        let goes_along =
+            *own == Part::Whole || own == part || matches!((own, part), (Part::Index(_), Part::Index(_)));
+        *other != id && goes_along && catalog.subtree(*other).iter().any(|below| below.id == id)
+    })
 }
 
 /// Drops a part of a table or of a type under CASCADE. `what`: its name in the notice.

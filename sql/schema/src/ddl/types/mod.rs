@@ -16,6 +16,7 @@
 //! follow       at the end of each statement: brings the copies of row types up to date
 //! collation_users  what of types goes with a collation
 //! routine_users    what of tables and domains goes with a routine
+//! extension_users  what of tables and types goes with an extension
 //! ```
 
 mod nesting;
@@ -33,10 +34,12 @@ mod range_type;
 mod follow;
 mod collation_users;
 mod routine_users;
+mod extension_users;
 
 pub use attributes::Attribute;
 pub use collation_users::release_collation;
 pub use dependents::release;
+pub use extension_users::release_extension;
 pub use follow::follow;
 pub use range_type::{refuse_lone_multiranges, with_partners};
 pub use routine_users::release_routines;

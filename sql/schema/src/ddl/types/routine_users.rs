@@ -1,6 +1,6 @@
 //! The parts of tables and domains that call a routine: they keep it from being dropped, or go with it.
 
-use super::dependents::drop_part;
+use super::dependents::{drop_part, follows_parent};
 use super::texts::Part;
 use crate::ddl::views::described;
 use crate::editor::Editor;
@@ -83,17 +83,8 @@ pub async fn release_routines(edit: &mut Editor<'_>, ids: &[u32], dependents: De
         }
     }
 
-    // Partitions follow their table.
     let callers: Vec<(u32, Part)> = found.iter().map(|(id, (part, _), _)| (*id, part.clone())).collect();
-    let follows = |id: u32, part: &Part| {
-        let is_above = |(other, own): &(u32, Part)| {
-            let goes_along =
-                *own == Part::Whole || own == part || matches!((own, part), (Part::Index(_), Part::Index(_)));
-            *other != id && goes_along && catalog.subtree(*other).iter().any(|below| below.id == id)
-        };
-        callers.iter().any(is_above)
-    };
-    found.retain(|(id, (part, _), _)| !ids.contains(id) && !follows(*id, part));
+    found.retain(|(id, (part, _), _)| !ids.contains(id) && !follows_parent(catalog, &callers, *id, part));
 
     if dependents == Dependents::Restrict && !found.is_empty() {
         let text = match ids {

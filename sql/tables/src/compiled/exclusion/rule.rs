@@ -13,10 +13,11 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::exclusion::Comparison;
 use catalog::row::Part;
 use datum::range_types::Cut;
-use datum::{Datum, EvalContext, RangeValue, TypeId, compare, key};
+use datum::{Datum, EvalContext, Operator, RangeValue, TypeId, compare, key};
 use kv::key::{INDEX_PREFIX_LEN, next, prefix_end};
 use kv::{Key, Span};
 use planner::TableRef;
+use planner::bind::resolve::operator_of_type;
 
 pub struct Rule<'a> {
     table: &'a TableRef,
@@ -34,6 +35,8 @@ struct Column {
     ty: TypeId,
     /// Its place among the declared columns.
     declared: usize,
+    /// `&&` of a type other than ranges and networks, such as cube or an array.
+    overlaps: Option<&'static Operator>,
 }
 
 /// An entry that can conflict: none of its values is NULL, and none that must meet another is empty.
@@ -76,7 +79,10 @@ impl<'a> Rule<'a> {
         for (key, stored) in descriptor.key_columns().zip(&index.codec.key_columns) {
             let declared =
                 descriptor.columns.iter().position(|declared| *declared == key).ok_or_else(gone)?;
-            columns.push(Column { comparison: key.comparison(), ty: stored.ty, declared });
+            let needs_operator =
+                key.comparison() == Comparison::Overlaps && !matches!(stored.ty.category(), 'R' | 'I');
+            let overlaps = needs_operator.then(|| operator_of_type("&&", stored.ty)).flatten();
+            columns.push(Column { comparison: key.comparison(), ty: stored.ty, declared, overlaps });
         }
         let group_len = columns.iter().take_while(|column| column.comparison == Comparison::Equal).count();
         let (is_over_regions, nulls_not_distinct) =
@@ -104,6 +110,13 @@ impl<'a> Rule<'a> {
             (Comparison::Overlaps, (Datum::Inet(a) | Datum::Cidr(a), Datum::Inet(b) | Datum::Cidr(b))) => {
                 a.contains(*b) || b.contains(*a)
             }
+            // These operators fail only when the statement must end.
+            (Comparison::Overlaps, (a, b)) => column.overlaps.is_none_or(|overlaps| {
+                !matches!(
+                    (overlaps.eval)(&EvalContext::default(), &[a.clone(), b.clone()]),
+                    Ok(Datum::Bool(false))
+                )
+            }),
             (comparison, (a, b)) => compare::equal(column.ty, a, b) != (comparison == Comparison::Unequal),
         })
     }
