@@ -28,7 +28,7 @@ fetch_source() (
   own=(-qq -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
   apt-get "${own[@]}" update
   apt-get "${own[@]}" source --download-only postgresql-15 >/dev/null
-  tar -xf postgresql-15_*.orig.tar.bz2 -C source --strip-components 1 --wildcards '*/src/test/regress' '*/contrib/*/sql' '*/contrib/pg_trgm/data'
+  tar -xf postgresql-15_*.orig.tar.bz2 -C source --strip-components 1 --wildcards '*/src/test/regress' '*/contrib/*/sql' '*/contrib/*/data'
   mv source "$source"
 )
 [ -n "${PG_SOURCE:-}" ] || [ -d "$source" ] || fetch_source

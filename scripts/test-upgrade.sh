@@ -86,6 +86,7 @@ after_0_9=(
   "create function doubled(x xml) returns xml return xmlconcat2(x, x)"
   "create extension if not exists citext; create view found as select public.strpos('A'::citext, 'a')"
   "alter role keeper set temp_file_limit = '1GB'"
+  "create extension ltree; create table paths (path ltree primary key)"
   "create database cloned template postgres"
   "create publication news for table parents"
   "select pg_create_logical_replication_slot('news', 'pgoutput', true)"

@@ -147,9 +147,9 @@ def going_back_survives_kills(scene: Scene) -> None:
 def assess_names_first_causes(scene: Scene) -> None:
     """It counts dependent objects, tries recorded queries, and changes nothing."""
     schema = """
-        create extension hstore;
+        create extension seg;
         create extension pg_stat_statements;
-        create table tagged (id int primary key, tags hstore);
+        create table tagged (id int primary key, tags seg);
         create view all_tags as select * from tagged;
         create table fine (id serial primary key);
         create table keyless (n int);
@@ -166,18 +166,18 @@ def assess_names_first_causes(scene: Scene) -> None:
     move = move_of(scene, schema, "shared_preload_libraries=pg_stat_statements")
     original = dump(scene, move.source)
     report = move.fails("assess", says="blockers: 4")
-    causes = ("extension hstore (dependent objects: 3)", "rule public.fine quiet", "public.keyless", "public.cache")
+    causes = ("extension seg (dependent objects: 3)", "rule public.fine quiet", "public.keyless", "public.cache")
     for text in (*causes, "MD5", "large objects", "max_slot_wal_keep_size", "USING HASH", "select xmin from fine"):
         equal(f"{report}\nnames {text}", text in report, True)
     equal(f"{report}\nnames later causes", re.findall("tagged|all_tags|interval", report), [])
 
     move.fails("start", says="blockers: 2")
     flags = ("--replica-identity-full", "--skip-table", "public.cache")
-    move.fails("start", *flags, says="cannot create extension hstore")
+    move.fails("start", *flags, says="cannot create extension seg")
     equal("roles at the target", move.target.run("select 1 from pg_roles where rolname = 'legacy'"), [])
     check_nothing_is_left(move, original)
 
-    move.source.run("drop extension hstore cascade; drop rule quiet on fine")
+    move.source.run("drop extension seg cascade; drop rule quiet on fine")
     move.run("assess", *flags, says="Nothing blocks")
     Move(scene, move.target, move.source).fails("assess", says="--from must name PostgreSQL")
     Move(scene, move.source, replace(move.target, name="absent")).fails("assess", says="run CREATE DATABASE")
