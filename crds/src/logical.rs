@@ -32,6 +32,10 @@ pub struct LogicalDatabase {
     /// A Secret of yours whose key `password` is the owner's password. Without it, one is generated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_name: Option<String>,
+    /// The version of PostgreSQL that it presents, 15 or 18. A change waits until the database has no sessions. Without it, SQL decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = Rule::new("self == 15 || self == 18").message("postgresVersion must be 15 or 18"))]
+    pub postgres_version: Option<i32>,
     /// Where rows live that do not say otherwise, one of `spec.regions`. The database gets regions with it, and this and the fields
     /// below belong to this manifest: what somebody changes of them in SQL is put back. Those left out are SQL's.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -55,6 +55,9 @@ pub struct Options {
     /// Do not load the sample tables into a new database
     #[arg(long)]
     no_sample: bool,
+    /// The version of PostgreSQL that a new demo presents; later databases inherit it
+    #[arg(long, value_name = "15|18", default_value = "15")]
+    postgres_version: datum::PostgresVersion,
     /// Do not let a new demo back itself up; one without the sample never does
     #[arg(long)]
     no_backup: bool,
@@ -222,7 +225,7 @@ async fn start(
         Err(e) => return Err(e).with_context(|| format!("cannot read {}", path.display())),
     };
     remember(&path, &remembered)?;
-    make_database(&cluster, &remembered.password).await?;
+    make_database(&cluster, &remembered.password, options.postgres_version).await?;
     // All cells and routers are in this process, so none of an older release is left.
     crate::upgrade::open_catalog(&cluster.home()).await.context("the upgrade was not finished")?;
 
@@ -341,7 +344,11 @@ fn generate_password() -> String {
 }
 
 /// Makes the first database unless it is there: a start that was stopped half way is taken up again.
-pub async fn make_database(cluster: &Arc<LocalCluster>, password: &str) -> anyhow::Result<()> {
+pub async fn make_database(
+    cluster: &Arc<LocalCluster>,
+    password: &str,
+    postgres_version: datum::PostgresVersion,
+) -> anyhow::Result<()> {
     let db = cluster.home();
     if db.get(catalog::reserved::catalog_version_key()).await?.is_some() {
         return Ok(());
@@ -355,6 +362,7 @@ pub async fn make_database(cluster: &Arc<LocalCluster>, password: &str) -> anyho
         user: USER.to_owned(),
         verifier: router::make_verifier(password),
         domicile,
+        postgres_version,
     };
     seed(&db, &options).await.map_err(|e| anyhow::anyhow!("the catalog was not made: {}", e.0.message))?;
     Ok(())

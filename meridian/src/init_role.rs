@@ -37,6 +37,9 @@ pub struct Options {
     /// File whose first line is the role's password; without it one is generated and printed once
     #[arg(long)]
     password_file: Option<PathBuf>,
+    /// The version of PostgreSQL that the first database presents; later databases inherit it
+    #[arg(long, value_name = "15|18", default_value = "15")]
+    postgres_version: datum::PostgresVersion,
 }
 
 /// Asks one of the cells to make the cluster.
@@ -65,6 +68,7 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         database: options.database.clone(),
         user: options.user.clone(),
         password: password.clone(),
+        postgres_version: options.postgres_version.stored(),
         ..Default::default()
     };
     let mut retries = Retries::new();

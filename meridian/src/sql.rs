@@ -231,7 +231,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let places = local::tests::places();
         let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places, None).await.unwrap());
-        demo::make_database(&cluster, "secret").await.unwrap();
+        demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
         let (address, _) = serve(&cluster, "eu-west", 1).await;
         let url = |database| format!("postgresql://root:secret@{address}/{database}?sslmode=require");
         let root = workload::postgres::connect(&url("app")).await.unwrap();

@@ -36,6 +36,7 @@ impl Catalog for SqlCatalog {
             user: request.user.clone(),
             verifier: router::make_verifier(&request.password),
             domicile,
+            postgres_version: datum::PostgresVersion::from_stored(request.postgres_version),
         };
         seed(db, &options).await.map_err(|error| ControlError::Catalog(error.into()))
     }

@@ -278,10 +278,20 @@ pub async fn make_databases(
         let sql = match found.map(|row| row.get::<_, &str>(1) == database.owner) {
             Some(true) => continue,
             Some(false) => format!("alter database {name} owner to {owner}"),
-            None => format!("create database {name} owner {owner}"),
+            None => {
+                let version = database.postgres_version.map(|version| format!(" postgres_version {version}"));
+                format!("create database {name} owner {owner}{}", version.unwrap_or_default())
+            }
         };
         admin.batch_execute(&sql).await.map_err(refused(format!("database {}", database.name)))?;
         tracing::info!(sql, "database");
+    }
+
+    // The statement changes nothing if the database has the version already.
+    for database in &spec.databases {
+        let Some(version) = database.postgres_version else { continue };
+        let sql = format!("alter database {} postgres_version {version}", quoted(&database.name));
+        admin.batch_execute(&sql).await.map_err(refused(format!("database {}", database.name)))?;
     }
     Ok(())
 }

@@ -245,6 +245,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }
         Ddl::AlterRegions { database: name, .. }
         | Ddl::LimitConnections { database: name, .. }
+        | Ddl::SetPostgresVersion { database: name, .. }
         | Ddl::MarkTemplate { database: name, .. }
         | Ddl::RetainDatabase { database: name, .. }
         | Ddl::RecordScript { database: name, .. }
@@ -501,6 +502,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::DropNotNull { .. }
         | AlterTable::DropIdentity { .. }
         | AlterTable::DropExpression { .. }
+        | AlterTable::SetExpression { .. }
         | AlterTable::DropConstraint { .. }
         | AlterTable::AlterConstraint { .. }
         | AlterTable::ValidateConstraint { .. }
@@ -523,7 +525,9 @@ fn of_constraint<'a>(table: Target<'a>, constraint: &'a TableConstraint) -> Opti
         | TableConstraint::Unique { .. }
         | TableConstraint::Exclude { .. } => Some(CreateBeside(table)),
         TableConstraint::ForeignKey(key) => Some(Refer { parent: &key.parent, created: None }),
-        TableConstraint::UsingIndex { .. } | TableConstraint::Check { .. } => None,
+        TableConstraint::UsingIndex { .. } | TableConstraint::Check { .. } | TableConstraint::NotNull(_) => {
+            None
+        }
     }
 }
 

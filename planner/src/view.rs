@@ -146,6 +146,10 @@ pub struct Enclosing {
 pub trait CatalogView {
     fn current_database(&self) -> &str;
     fn current_user(&self) -> &str;
+    /// Decides which built-in functions and system tables exist. The parser has no version: stored text is parsed without a catalog.
+    fn postgres_version(&self) -> datum::PostgresVersion {
+        datum::PostgresVersion::V15
+    }
     /// Existing schemas of the search path in order, `pg_catalog` included where it is searched.
     fn search_path(&self) -> Vec<String>;
     fn schema_exists(&self, name: &str) -> bool;

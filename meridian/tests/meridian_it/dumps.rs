@@ -133,7 +133,9 @@ async fn later_releases_of_postgres_are_understood(client: &Client) {
     run(client, "alter table seats add constraint named not null b not valid, add not null c").await;
     refused(client, "insert into seats values (2, null, 2)", "23514", "named").await;
     refused(client, "insert into seats values (2, 2, null)", "23502", "\"c\"").await;
-    refused(client, "alter table seats add check (a > 0) not enforced", "0A000", "NOT ENFORCED").await;
+    run(client, "alter table seats add check (a < 0) not enforced; insert into seats values (3, 3, 3)").await;
+    refused(client, "alter table seats add unique (a, b without overlaps)", "0A000", "WITHOUT OVERLAPS")
+        .await;
 
     run(
         client,

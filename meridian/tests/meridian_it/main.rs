@@ -1,4 +1,4 @@
-//! The built program answers as PostgreSQL 15 does: `meridian demo` is started, and every `tests/sql/*.slt` is run against it.
+//! The built program answers as PostgreSQL does: `meridian demo` is started, and every `tests/sql/*.slt` is run against it.
 //!
 //! The expected answers are PostgreSQL's own (`tests/sql/generate.py` wrote them); what still differs stands in
 //! `tests/sql/differences.md`, not here. Files without a source beside them are about what PostgreSQL does not have, and written by
@@ -20,6 +20,7 @@ mod catalog_keys;
 mod catalogs;
 mod chart;
 mod clones;
+mod postgres_versions;
 mod closed_output;
 mod cluster;
 mod collector;
@@ -221,7 +222,7 @@ fn resets_of(session: &Connection) -> Vec<Record<DefaultColumnType>> {
     sqllogictest::parse(&script.concat()).expect("the script parses")
 }
 
-/// A generated file gets a database of its own, as it had in PostgreSQL.
+/// A generated file gets a database of its own, as it had in PostgreSQL. That of `NAME.pg18.slt` has version 18.
 async fn first_session(demo: &Demo, file: &std::path::Path) -> Connection {
     let name = file.file_stem().expect("a name").to_string_lossy();
     if !is_generated(file) {
@@ -229,7 +230,10 @@ async fn first_session(demo: &Demo, file: &std::path::Path) -> Connection {
     }
 
     let client = workload::postgres::connect(&demo.url).await.expect("the demo serves");
-    sql::run(&client, &format!("create database slt_{name}")).await;
+    let (name, version) = name
+        .split_once(".pg")
+        .map_or((name.to_string(), "15"), |(name, version)| (format!("{name}_{version}"), version));
+    sql::run(&client, &format!("create database slt_{name} postgres_version {version}")).await;
     Connection::Named(format!("slt_{name}"))
 }
 

@@ -116,8 +116,15 @@ impl Binder<'_> {
         table: &str,
         columns: &[NamedColumn],
         def: &ColumnDef,
-        Generation { expr, .. }: &Generation,
+        Generation { expr, is_virtual, .. }: &Generation,
     ) -> Result<()> {
+        if *is_virtual && !self.view.postgres_version().is_18() {
+            let what = "a generated column must be STORED in a database of PostgreSQL 15".to_owned();
+            return Err(PlanError::new(PlanErrorKind::SyntaxError(what))
+                .with_hint("Add STORED, or run ALTER DATABASE ... POSTGRES_VERSION 18.")
+                .at(expr.location()));
+        }
+
         let mut refused = None;
         expr.walk(&mut |e| refused = refused.take().or_else(|| refusal(table, columns, e)));
         if let Some(e) = refused {

@@ -22,6 +22,17 @@ pub fn check_expression(query: &str, catalog: &dyn CatalogView) -> Result<()> {
     binder.query(&parse_query(query)?).map(drop)
 }
 
+/// Binds a stored expression over these columns.
+///
+/// # Errors
+/// The expression does not bind with this catalog.
+pub fn binds_over(columns: &[catalog::ColumnDescriptor], sql: &str, catalog: &dyn CatalogView) -> Result<()> {
+    let mut binder = Binder::new(catalog, Vec::new());
+    let scope = binder.scope_of_columns("", columns);
+    binder.scopes.push(scope);
+    binder.stored_expr(&crate::parse::parse_expr(sql)?, "stored expressions").map(drop)
+}
+
 /// A query in which the bytes `word` select the field `to` in the place of `from`.
 ///
 /// An item of a select list that has its name from the word keeps that name, by which an outer query may read it.

@@ -153,6 +153,10 @@ impl Settler<'_> {
                         self.settle(sql, Site::Default(column))?;
                     }
                 }
+                AlterTable::SetExpression { column, generation } => {
+                    let ty = columns.iter().find(|own| own.name == *column).map(ColumnDescriptor::sql_type);
+                    self.settle(&mut generation.sql, Site::Row { table, columns: &columns, ty })?;
+                }
                 AlterTable::AlterColumnType { ty, using_sql: Some(sql), .. } => {
                     self.settle(sql, Site::Row { table, columns: before, ty: Some(*ty) })?;
                 }

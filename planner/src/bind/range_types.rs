@@ -36,13 +36,6 @@ pub(super) fn written_bounds(text: &str) -> impl Iterator<Item = &str> {
     parts.filter(|part| !["", "empty", "infinity", "-infinity"].contains(part))
 }
 
-fn is_built_in(function: &str) -> bool {
-    !datum::functions::by_name(function).is_empty()
-        || !datum::aggregates::by_name(function).is_empty()
-        || !datum::table_functions::by_name(function).is_empty()
-        || datum::window::by_name(function).next().is_some()
-}
-
 /// The arguments that were written in a call of the constructor of a user's type.
 pub(super) fn constructor_arguments(expr: &Scalar) -> Option<&[Scalar]> {
     let expr = match expr {
@@ -57,7 +50,7 @@ impl Binder<'_> {
     /// The range type or multirange type of the catalog whose constructor has this name.
     pub(crate) fn constructed_type(&self, function: &[String]) -> Option<TypeId> {
         let (schema, name) = match function {
-            [name] if !is_built_in(name) => (None, name.clone()),
+            [name] if !self.view.postgres_version().has_function(name) => (None, name.clone()),
             [schema, name] if schema != "pg_catalog" => (Some(schema.clone()), name.clone()),
             _ => return None,
         };

@@ -294,6 +294,14 @@ impl Binder<'_> {
                         AlterTable::SetDefault { column, sql } => {
                             self.check_new_default(&columns, column, sql)?;
                         }
+                        AlterTable::SetExpression { column, generation } => {
+                            // The schema change says what is wrong with any other column.
+                            if let Some(own) = columns.iter().find(|own| own.name == *column && own.generated)
+                            {
+                                let def = ColumnDef::plain(column, own.ty);
+                                self.check_generation(&name.name, &columns, &def, generation)?;
+                            }
+                        }
                         _ => {}
                     }
                 }

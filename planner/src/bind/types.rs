@@ -109,6 +109,7 @@ impl Binder<'_> {
                 using_sql.iter_mut().try_for_each(|sql| self.mark_types(sql))
             }
             AlterTable::SetDefault { sql, .. } => self.mark_types(sql),
+            AlterTable::SetExpression { generation, .. } => self.mark_types(&mut generation.sql),
             AlterTable::AddConstraint(c) => self.mark_constraint(c),
             _ => Ok(()),
         }

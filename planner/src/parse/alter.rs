@@ -68,6 +68,9 @@ impl Parser<'_> {
             if *self.peek_at(1) == super::lexer::Tok::Punct('(') && self.eat("set") {
                 return Ok(Ddl::RetainDatabase { database: name, retention: self.retention()? });
             }
+            if self.eat_all(&["with", "postgres_version"]) || self.eat("postgres_version") {
+                return Ok(Ddl::SetPostgresVersion { database: name, version: self.postgres_version()? });
+            }
             if self.eat_all(&["refresh", "collation", "version"]) {
                 return Ok(Ddl::Collation(super::collation::CollationStatement::RefreshDatabase(name)));
             }
@@ -193,9 +196,6 @@ impl Parser<'_> {
     fn alter_table_action(&mut self, table: &str) -> Result<AlterTable> {
         let at = self.at();
         if self.eat("add") {
-            if let Some(action) = self.added_not_null()? {
-                return Ok(action);
-            }
             if let Some(constraint) = self.table_constraint()? {
                 return Ok(AlterTable::AddConstraint(constraint));
             }
@@ -289,6 +289,9 @@ impl Parser<'_> {
         }
         if self.eat_all(&["drop", "identity"]) {
             return Ok(AlterTable::DropIdentity { column, if_exists: self.eat_if_exists() });
+        }
+        if self.eat_all(&["set", "expression", "as"]) {
+            return Ok(AlterTable::SetExpression { column, generation: self.generation_expression()? });
         }
         if self.eat_all(&["drop", "expression"]) {
             return Ok(AlterTable::DropExpression { column, if_exists: self.eat_if_exists() });

@@ -47,6 +47,7 @@ pub(super) fn statement_of(mut create: Box<CreateDatabase>, at: usize) -> Result
         icu_locale: locale.icu_locale,
         connection_limit: create.connection_limit,
         is_template: create.is_template,
+        postgres_version: create.postgres_version,
         with_data: create.with_data,
         retention: create.retention,
     };
@@ -75,6 +76,15 @@ fn lifetime(text: &str) -> Option<Lifetime> {
 }
 
 impl Parser<'_> {
+    /// Reads the value after the word POSTGRES_VERSION.
+    pub(super) fn postgres_version(&mut self) -> Result<datum::PostgresVersion> {
+        self.eat_op("=");
+        let at = self.at();
+        let (Tok::String(text) | Tok::Number(text)) = self.peek().clone() else { return self.unexpected() };
+        self.pos += 1;
+        text.parse().map_err(|why| PlanError::new(PlanErrorKind::InvalidParameterValue(why)).at(at))
+    }
+
     /// Reads what follows CREATE DATABASE.
     pub(super) fn create_database(&mut self) -> Result<Ddl> {
         let mut create = Box::new(CreateDatabase {
@@ -88,6 +98,7 @@ impl Parser<'_> {
             connection_limit: None,
             isolation: None,
             is_template: false,
+            postgres_version: None,
             as_of: None,
             with_data: true,
             retention: Retention::default(),
@@ -111,6 +122,8 @@ impl Parser<'_> {
             create.retention = self.retention()?;
         } else if let Some(time) = self.as_of()? {
             create.as_of = Some(time);
+        } else if self.eat("postgres_version") {
+            create.postgres_version = Some(self.postgres_version()?);
         } else if self.eat("is_template") {
             create.is_template = self.is_template_value()?;
         } else if self.eat("connection") {

@@ -11,9 +11,9 @@ pub(super) mod routine;
 
 pub use session::{Discard, FetchCount, IsolationLevel, Session, SetValue, TransactionModes};
 pub use table::{
-    AlterTable, ColumnDef, ColumnarReplicas, ConstraintMode, CreateIndex, CreateTable, CreateTableAs,
-    ForeignKeyDef, Generation, Identity, IndexColumnDef, IndexKey, OnCommit, TableConstraint, TriggerSwitch,
-    Triggers, WrittenExpr,
+    AlterTable, ColumnDef, ColumnarReplicas, ConstraintChange, ConstraintMode, CreateIndex, CreateTable,
+    CreateTableAs, ForeignKeyDef, Generation, Identity, IndexColumnDef, IndexKey, NotNullDef, OnCommit,
+    TableConstraint, TriggerSwitch, Triggers, WrittenExpr,
 };
 
 use super::ast::{Expr, Statement};
@@ -157,6 +157,7 @@ pub struct CreateDatabase {
     pub connection_limit: Option<i64>,
     pub isolation: Option<String>,
     pub is_template: bool,
+    pub postgres_version: Option<datum::PostgresVersion>,
     /// AS OF SYSTEM TIME and WITH NO DATA, which concern the template.
     pub as_of: Option<Expr>,
     pub with_data: bool,
@@ -171,6 +172,11 @@ pub enum Ddl {
         database: String,
         variable: String,
         value: Option<SetValue>,
+    },
+    /// ALTER DATABASE ... POSTGRES_VERSION.
+    SetPostgresVersion {
+        database: String,
+        version: datum::PostgresVersion,
     },
     /// ALTER DATABASE ... CONNECTION LIMIT.
     LimitConnections {

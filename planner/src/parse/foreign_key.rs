@@ -1,13 +1,14 @@
 //! REFERENCES, the attributes of constraints, ALTER CONSTRAINT and SET CONSTRAINTS.
 
-use super::ddl::{AlterTable, ConstraintMode, ForeignKeyDef, Session, TableConstraint};
+use super::ddl::{AlterTable, ConstraintChange, ConstraintMode, ForeignKeyDef, Session, TableConstraint};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::foreign_key::{Action, Timing};
 
 /// What may follow a constraint.
 struct Attributes {
-    timing: Timing,
+    timing: Option<Timing>,
+    is_enforced: Option<bool>,
     not_valid: bool,
     not_inherited: bool,
 }
@@ -55,6 +56,7 @@ impl Parser<'_> {
             delete_set_columns,
             timing: Timing::NotDeferrable,
             not_valid: false,
+            not_enforced: false,
         }))
     }
 
@@ -92,32 +94,45 @@ impl Parser<'_> {
     ) -> Result<TableConstraint> {
         let at = self.at();
         let attributes = self.attributes()?;
-        let is_deferrable = attributes.timing != Timing::NotDeferrable;
+        let given = attributes.timing.unwrap_or(Timing::NotDeferrable);
+        let not_enforced = attributes.is_enforced == Some(false);
+        let refuse = |kind: &str, mark: &str| Err(cannot_be_marked(kind, mark).at(at));
 
         match &mut constraint {
             TableConstraint::ForeignKey(_) if attributes.not_inherited => {
-                return Err(cannot_be_marked("FOREIGN KEY", "NO INHERIT").at(at));
+                return refuse("FOREIGN KEY", "NO INHERIT");
             }
             TableConstraint::ForeignKey(key) => {
-                (key.timing, key.not_valid) = (attributes.timing, attributes.not_valid)
+                (key.timing, key.not_valid, key.not_enforced) = (given, attributes.not_valid, not_enforced)
             }
-            TableConstraint::Check { .. } if is_deferrable => {
-                return Err(cannot_be_marked("CHECK", "DEFERRABLE").at(at));
+            TableConstraint::Check { .. } if given != Timing::NotDeferrable => {
+                return refuse("CHECK", "DEFERRABLE");
             }
-            TableConstraint::Check { not_valid, not_inherited, .. } => {
-                *not_valid = attributes.not_valid;
+            TableConstraint::Check { not_valid, not_enforced: is_ignored, not_inherited, .. } => {
+                (*not_valid, *is_ignored) = (attributes.not_valid || not_enforced, not_enforced);
                 *not_inherited |= attributes.not_inherited;
+            }
+            _ if attributes.is_enforced.is_some() => {
+                let what = "only CHECK and FOREIGN KEY constraints can be marked ENFORCED or NOT ENFORCED";
+                return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what.to_owned())).at(at));
+            }
+            TableConstraint::NotNull(_) if given != Timing::NotDeferrable => {
+                return refuse("NOT NULL", "DEFERRABLE");
+            }
+            TableConstraint::NotNull(def) => {
+                (def.not_valid, def.not_inherited) = (attributes.not_valid, attributes.not_inherited)
             }
             TableConstraint::PrimaryKey { timing, .. }
             | TableConstraint::Unique { timing, .. }
             | TableConstraint::Exclude { timing, .. }
-            | TableConstraint::UsingIndex { timing, .. } => *timing = attributes.timing,
+            | TableConstraint::UsingIndex { timing, .. } => *timing = given,
         }
         Ok(constraint)
     }
 
     fn attributes(&mut self) -> Result<Attributes> {
         let (mut deferrable, mut deferred, mut not_valid, mut not_inherited) = (None, None, false, false);
+        let mut is_enforced = None;
         loop {
             let at = self.at();
             let syntax = |what: &str| Err(PlanError::new(PlanErrorKind::SyntaxError(what.to_owned())).at(at));
@@ -129,6 +144,10 @@ impl Parser<'_> {
                 (&mut deferred, true)
             } else if self.eat_all(&["initially", "immediate"]) {
                 (&mut deferred, false)
+            } else if self.eat("enforced") {
+                (&mut is_enforced, true)
+            } else if self.eat_all(&["not", "enforced"]) {
+                (&mut is_enforced, false)
             } else if self.eat_all(&["not", "valid"]) {
                 not_valid = true;
                 continue;
@@ -148,17 +167,31 @@ impl Parser<'_> {
         }
 
         let timing = match (deferrable, deferred) {
-            (_, Some(true)) => Timing::InitiallyDeferred,
-            (Some(true), _) => Timing::InitiallyImmediate,
-            _ => Timing::NotDeferrable,
+            (None, None) => None,
+            (_, Some(true)) => Some(Timing::InitiallyDeferred),
+            (Some(true), _) => Some(Timing::InitiallyImmediate),
+            _ => Some(Timing::NotDeferrable),
         };
-        Ok(Attributes { timing, not_valid, not_inherited })
+        Ok(Attributes { timing, is_enforced, not_valid, not_inherited })
     }
 
     /// What follows ALTER CONSTRAINT.
     pub(super) fn alter_constraint(&mut self) -> Result<AlterTable> {
         let name = self.name()?;
-        Ok(AlterTable::AlterConstraint { name, timing: self.timing_of("FOREIGN KEY")? })
+        if self.eat("inherit") {
+            let change = ConstraintChange { timing: None, is_enforced: None, is_inherited: Some(true) };
+            return Ok(AlterTable::AlterConstraint { name, change });
+        }
+
+        let at = self.at();
+        let Attributes { timing, is_enforced, not_valid, not_inherited } = self.attributes()?;
+        if not_valid {
+            return Err(cannot_be_marked("FOREIGN KEY", "NOT VALID").at(at));
+        }
+        // Without any attribute the constraint becomes NOT DEFERRABLE, as in PostgreSQL 15.
+        let timing = timing.or((is_enforced.is_none() && !not_inherited).then_some(Timing::NotDeferrable));
+        let change = ConstraintChange { timing, is_enforced, is_inherited: not_inherited.then_some(false) };
+        Ok(AlterTable::AlterConstraint { name, change })
     }
 
     /// The attributes of a `kind` of constraint that can only be deferred.
@@ -167,7 +200,8 @@ impl Parser<'_> {
         match self.attributes()? {
             Attributes { not_valid: true, .. } => Err(cannot_be_marked(kind, "NOT VALID").at(at)),
             Attributes { not_inherited: true, .. } => Err(cannot_be_marked(kind, "NO INHERIT").at(at)),
-            Attributes { timing, .. } => Ok(timing),
+            Attributes { is_enforced: Some(false), .. } => Err(cannot_be_marked(kind, "NOT ENFORCED").at(at)),
+            Attributes { timing, .. } => Ok(timing.unwrap_or(Timing::NotDeferrable)),
         }
     }
 

@@ -67,6 +67,7 @@ pub mod triggers;
 pub mod type_statements;
 pub mod types;
 mod unsupported;
+pub mod versioned;
 pub mod view;
 mod window;
 pub mod words;

@@ -199,6 +199,7 @@ impl Parser<'_> {
         let named = self.is("constraint");
         let starts = ["primary", "unique", "check", "foreign", "exclude"];
         if !named
+            && !self.are(&["not", "null"])
             && !(self.is_any(&starts)
                 && (!self.is("exclude") || self.is_at(1, "using") || *self.peek_at(1) == Tok::Punct('(')))
         {
@@ -230,6 +231,13 @@ impl Parser<'_> {
             }
         } else if self.eat("check") {
             self.check(name)?
+        } else if self.eat_all(&["not", "null"]) {
+            TableConstraint::NotNull(NotNullDef {
+                name,
+                column: self.name()?,
+                not_valid: false,
+                not_inherited: false,
+            })
         } else if self.eat_all(&["foreign", "key"]) {
             let columns = self.paren_names()?;
             self.references(name, columns)?
@@ -253,32 +261,10 @@ impl Parser<'_> {
             sql,
             expr: Box::new(expr),
             not_valid: false,
+            not_enforced: false,
             not_inherited,
             columns,
         })
-    }
-
-    /// `[CONSTRAINT name] NOT NULL column [NO INHERIT] [NOT VALID]` of PostgreSQL 18 behind ADD, if it follows.
-    ///
-    /// Only a CHECK can be NOT VALID here, so it becomes one then.
-    pub(super) fn added_not_null(&mut self) -> Result<Option<AlterTable>> {
-        let ahead = if self.is("constraint") { 2 } else { 0 };
-        if !self.is_at(ahead, "not") || !self.is_at(ahead + 1, "null") {
-            return Ok(None);
-        }
-        let name = if self.eat("constraint") { Some(self.name()?) } else { None };
-        self.expect_all(&["not", "null"])?;
-        let start = self.start();
-        let column = self.name()?;
-        let sql = rename_columns(&format!("{} IS NOT NULL", self.text_since(start)), |_| None)?;
-
-        let not_inherited = self.eat_all(&["no", "inherit"]);
-        if !self.eat_all(&["not", "valid"]) {
-            return Ok(Some(AlterTable::SetNotNull { column }));
-        }
-        let (expr, columns) = (Box::new(super::parse_expr(&sql)?), vec![column]);
-        let check = TableConstraint::Check { name, sql, expr, not_valid: true, not_inherited, columns };
-        Ok(Some(AlterTable::AddConstraint(check)))
     }
 
     pub(super) fn column_def(&mut self, table: &str) -> Result<(ColumnDef, Vec<TableConstraint>)> {
@@ -337,9 +323,17 @@ impl Parser<'_> {
             let constraint_name = if self.eat("constraint") { Some(self.name()?) } else { None };
             let at = self.at();
             if self.eat_all(&["not", "null"]) {
-                // No table inherits from another, so this holds anyway.
-                self.eat_all(&["no", "inherit"]);
+                let not_inherited = self.eat_all(&["no", "inherit"]);
                 column.not_null = true;
+                if constraint_name.is_some() || not_inherited {
+                    let def = NotNullDef {
+                        name: constraint_name,
+                        column: name.clone(),
+                        not_valid: false,
+                        not_inherited,
+                    };
+                    constraints.push(TableConstraint::NotNull(def));
+                }
             } else if self.eat_all(&["not", "visible"]) {
                 column.hidden = true;
             } else if self.eat("null") {
@@ -434,20 +428,25 @@ impl Parser<'_> {
         }
         Ok((column, constraints))
     }
-    /// `[GENERATED ALWAYS] AS (expression) STORED`; CockroachDB's users leave the first two words out.
-    fn generation(&mut self, column: &mut ColumnDef, table: &str) -> Result<()> {
-        let at = self.at();
-        self.eat_all(&["generated", "always"]);
-        self.expect("as")?;
+
+    /// `(expression)` of a generated column.
+    pub(super) fn generation_expression(&mut self) -> Result<Generation> {
         self.expect_punct('(')?;
         let start = self.start();
         let expr = Box::new(self.expr()?);
         let sql = rename_columns(&self.text_since(start), |_| None)?;
         self.expect_punct(')')?;
-        self.expect("stored").map_err(|error| {
-            error.with_hint("Add STORED. The virtual generated columns of PostgreSQL 18 are not supported.")
-        })?;
-        if column.generated.replace(Generation { sql, expr }).is_some() {
+        Ok(Generation { sql, expr, is_virtual: false })
+    }
+
+    /// `[GENERATED ALWAYS] AS (expression) [STORED | VIRTUAL]`; CockroachDB's users leave the first two words out.
+    fn generation(&mut self, column: &mut ColumnDef, table: &str) -> Result<()> {
+        let at = self.at();
+        self.eat_all(&["generated", "always"]);
+        self.expect("as")?;
+        let generation = self.generation_expression()?;
+        let is_virtual = self.eat("virtual") || !self.eat("stored");
+        if column.generated.replace(Generation { is_virtual, ..generation }).is_some() {
             return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
                 "multiple generation clauses specified for column \"{}\" of table \"{table}\"",
                 column.name

@@ -69,7 +69,12 @@ fn syntax_error<T>(what: impl Into<String>) -> Result<T> {
 
 fn only_check(constraint: &TableConstraint) -> Result<()> {
     let kind = match constraint {
+        TableConstraint::Check { not_enforced: true, .. } => {
+            let what = "the constraints of a domain are always enforced".to_owned();
+            return Err(PlanError::new(PlanErrorKind::InvalidObjectDefinition(what)));
+        }
         TableConstraint::Check { .. } => return Ok(()),
+        TableConstraint::NotNull(_) => "column",
         TableConstraint::PrimaryKey { .. } | TableConstraint::UsingIndex { primary: true, .. } => {
             "primary key"
         }
@@ -93,7 +98,9 @@ impl Parser<'_> {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(what)));
         }
 
-        let (value, checks) = self.without_serial(name.name.clone(), base)?;
+        let (value, mut checks) = self.without_serial(name.name.clone(), base)?;
+        // A domain's NOT NULL is a flag of its value, and keeps no name.
+        checks.retain(|constraint| !matches!(constraint, TableConstraint::NotNull(_)));
         if value.identity.is_some() || value.generated.is_some() || value.hidden {
             return syntax_error("a domain takes only a default, NULL, NOT NULL and CHECK constraints");
         }
@@ -121,7 +128,11 @@ impl Parser<'_> {
             AlterTable::SetDefault { column, sql: self.text_since(start) }
         } else if self.eat_all(&["drop", "default"]) {
             AlterTable::DropDefault { column }
-        } else if self.eat_all(&["set", "not", "null"]) {
+        } else if self.are(&["add", "constraint"]) && self.is_at(3, "not") {
+            return Err(PlanError::not_supported("a name for the NOT NULL constraint of a domain")
+                .with_hint("Use SET NOT NULL.")
+                .at(self.at()));
+        } else if self.eat_all(&["set", "not", "null"]) || self.eat_all(&["add", "not", "null"]) {
             AlterTable::SetNotNull { column }
         } else if self.eat_all(&["drop", "not", "null"]) {
             AlterTable::DropNotNull { column }

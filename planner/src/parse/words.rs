@@ -230,6 +230,26 @@ pub const UNRESERVED: &str = "
     vacuum valid validate validator value varying version view views volatile whitespace within without work
     wrapper write xml year yes zone";
 
+/// The key words that PostgreSQL 16 to 18 added, apart from `system_user` and `SYNTAX_FUNCTIONS_OF_18`. The parser restricts none of
+/// the three groups: a stored text must have one tree in both versions.
+pub const OF_18: &str = "
+    absent conditional empty enforced error format indent json json_object keep keys nested objects omit path period plan quotes
+    scalar source string target unconditional virtual";
+
+/// Calls of these names are syntax in PostgreSQL 18, and may mean a user's function in 15.
+pub const SYNTAX_FUNCTIONS_OF_18: &[&str] = &[
+    "json_array",
+    "json_arrayagg",
+    "json_exists",
+    "json_objectagg",
+    "json_query",
+    "json_scalar",
+    "json_serialize",
+    "json_table",
+    "json_value",
+    "merge_action",
+];
+
 /// Searches a sorted list. Most words differ in their first byte, so a loop is quicker than a call of `memcmp`.
 fn is_listed(list: &[&str], word: &str) -> bool {
     list.binary_search_by(|listed| listed.bytes().cmp(word.bytes())).is_ok()

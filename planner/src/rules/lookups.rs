@@ -95,11 +95,14 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
     }
 }
 
-/// A function over the replicas counts as a view of its name, because the router reads them beforehand.
+/// A function over the replicas or the sequences counts as a view of its name, because the router reads them beforehand.
 fn add_set_call(lookups: &mut Lookups, call: &SetCall) {
     let SetFunction::Table(function) = call.function else { return };
     lookups.by_rows |= function.name.starts_with("pg_partition_");
     lookups.by_rows |= function.name == "pg_get_publication_tables";
+    if function.name == datum::table_functions::SEQUENCE_DATA {
+        lookups.views.insert(("pg_catalog".to_owned(), function.name.to_owned()));
+    }
     if layout::NAMES.contains(&function.name) {
         lookups.views.insert(("meridian_catalog".to_owned(), function.name.to_owned()));
     }

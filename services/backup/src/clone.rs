@@ -50,6 +50,10 @@ pub async fn create(
 
     let (source_id, source) = find_source(cx, session, &statement.source, as_of).await?;
     check_text_options(statement, &source)?;
+    if let Some(asked) = statement.postgres_version.filter(|asked| *asked != source.postgres_version()) {
+        let text = format!("POSTGRES_VERSION {asked} differs from that of the template database");
+        return Err(invalid(text).with_hint("Omit the option, and change the clone with ALTER DATABASE."));
+    }
     let owner = statement.owner.as_deref().map(|name| session.catalog.role_named(name)).transpose()?;
     let expires_ns = statement.retention.lifetime.and_then(|lifetime| lifetime.end_ns(cx.now().wall_ns));
     let options = CloneOptions {

@@ -10,12 +10,14 @@
 mod locality;
 mod element;
 mod wishes;
+mod not_null;
 mod table;
 
 pub use crate::grant::{Grant, UsageGrants};
 pub use crate::setting::StoredSetting;
 pub use element::{ColumnDescriptor, Direction, ElementState, IndexColumn, IndexDescriptor};
 pub use locality::{Locality, LocalityKind, Partition};
+pub use not_null::NotNullOptions;
 pub use table::{ConstraintDescriptor, TableDescriptor};
 pub use wishes::{TableWishes, VoterWish};
 
@@ -196,12 +198,22 @@ pub struct DatabaseDescriptor {
     pub publications: Vec<crate::stored_publication::Publication>,
     #[prost(message, repeated, tag = "1781")]
     pub subscriptions: Vec<crate::subscription::Subscription>,
+    /// See [`Self::postgres_version`].
+    #[prost(uint32, tag = "1818")]
+    pub stored_version: u32,
 }
 
 impl DatabaseDescriptor {
     /// Whether this is a finished clone whose lifetime has ended.
     pub fn has_expired(&self, now_ns: u64) -> bool {
         self.restoring_job_id == 0 && self.expires_ns.is_some_and(|end_ns| end_ns <= now_ns)
+    }
+}
+
+impl DatabaseDescriptor {
+    /// The version of PostgreSQL that the database presents.
+    pub fn postgres_version(&self) -> datum::PostgresVersion {
+        datum::PostgresVersion::from_stored(self.stored_version)
     }
 }
 

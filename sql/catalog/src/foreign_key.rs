@@ -73,6 +73,9 @@ pub struct ForeignKey {
     /// The parent's index to which it belongs. Releases before 0.9 leave it out: see `TableDescriptor::index_of_key`.
     #[prost(uint32, tag = "12")]
     pub parent_index_oid: u32,
+    /// NOT ENFORCED: writers of both tables ignore it. It implies `not_valid`.
+    #[prost(bool, tag = "1818")]
+    pub not_enforced: bool,
 }
 
 /// The constraint that PostgreSQL derives from a foreign key for one partition of its parent. Catalogs and errors name it.

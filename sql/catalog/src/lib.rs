@@ -50,6 +50,7 @@ pub mod rights;
 pub mod backup;
 pub mod slot;
 pub mod job;
+pub mod not_null;
 pub mod version;
 pub mod super_region;
 pub mod region;

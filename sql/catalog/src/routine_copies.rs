@@ -79,6 +79,9 @@ pub struct RoutineCopies {
     /// The configurations and dictionaries of text search that literals name. Each `qualifier` is the type of its literal.
     #[prost(message, repeated, tag = "8")]
     pub search_objects: Vec<NamedType>,
+    /// The version of PostgreSQL whose built-in functions the bodies have found (`PostgresVersion::stored`).
+    #[prost(uint32, tag = "1818")]
+    pub stored_version: u32,
 }
 
 impl RoutineCopies {

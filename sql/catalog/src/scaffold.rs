@@ -57,11 +57,13 @@ impl TableDescriptor {
     }
 
     pub fn enforced_checks(&self) -> impl Iterator<Item = &ConstraintDescriptor> {
-        self.checks.iter().chain(self.scaffolds.iter().flat_map(|scaffold| &scaffold.checks))
+        let own = self.checks.iter().filter(|check| !check.not_enforced);
+        own.chain(self.scaffolds.iter().flat_map(|scaffold| &scaffold.checks))
     }
 
     pub fn enforced_foreign_keys(&self) -> impl Iterator<Item = &ForeignKey> {
-        self.foreign_keys.iter().chain(self.scaffolds.iter().flat_map(|scaffold| &scaffold.foreign_keys))
+        let own = self.foreign_keys.iter().filter(|key| !key.not_enforced);
+        own.chain(self.scaffolds.iter().flat_map(|scaffold| &scaffold.foreign_keys))
     }
 
     /// Removes the chosen scaffolds, and the columns that only they need.

@@ -133,6 +133,7 @@ impl Feature {
     /// An older release would drop the field from the descriptor, and spread the rows.
     pub const SUPER_REGIONS: Feature = Feature::Of0_10("super regions");
     pub const TEMPLATES: Feature = Feature::Of0_10("template databases");
+    pub const POSTGRES_18: Feature = Feature::Of0_10("POSTGRES_VERSION 18");
     pub const SUBSCRIPTIONS: Feature = Feature::Of0_10("subscriptions");
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
@@ -246,6 +247,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
         used.extend(database.is_template.then_some(Feature::TEMPLATES));
+        used.extend(database.postgres_version().is_18().then_some(Feature::POSTGRES_18));
         used.extend((!database.subscriptions.is_empty()).then_some(Feature::SUBSCRIPTIONS));
         if !database.other_language_grants.is_empty() {
             used.push(Feature::Of0_9("privileges on this language"));
@@ -342,6 +344,11 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::ForeignKeys);
     }
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
+    if table.checks.iter().any(|check| check.not_enforced)
+        || table.foreign_keys.iter().any(|key| key.not_enforced)
+    {
+        used.push(Feature::Of0_10("NOT ENFORCED"));
+    }
     if table.has_unresolved_routines() {
         used.push(Feature::Of0_10("a function that names a missing object in a key or a generated column"));
     }

@@ -3,7 +3,9 @@
 //! Reading order: `types` (what a type is), `value` (what a value is), `enums` (types that users make), then the formats, casts, functions, operators and
 //! aggregates over them. What a function needs from the session (time zone, now, user) comes in an `EvalContext`.
 
+mod postgres_version;
 mod release;
+mod built_ins;
 pub mod aggregates;
 pub mod array;
 pub mod binary_format;
@@ -61,6 +63,7 @@ pub use jsonpath::JsonPath;
 pub use network::Inet;
 pub use numeric::Numeric;
 pub use packed::xml::XmlForm;
+pub use postgres_version::PostgresVersion;
 pub use range_types::RangeValue;
 pub use record::Record;
 pub use release::Release;

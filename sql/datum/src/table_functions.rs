@@ -21,6 +21,9 @@ use crate::{Array, Datum, DatumError, EvalContext, Interval, Numeric, TypeId as 
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
+pub const SEQUENCE_DATA: &str = "pg_get_sequence_data";
+const PUBLICATION_TABLES_OF_18: u32 = 6900;
+
 /// The rows of one call, in order.
 pub trait Rows: Send {
     /// The next row's columns; `None` at the end.
@@ -312,6 +315,26 @@ static FUNCTIONS: &[TableFunction] = &[
             system::ask(ctx, "pg_get_publication_tables", a)
         }))
         .since(Release::V0_10)
+    },
+    TableFunction {
+        columns: &[("pubid", T::OID), ("relid", T::OID), ("attrs", T::INT2VECTOR), ("qual", T::PG_NODE_TREE)],
+        ..stable(t(
+            PUBLICATION_TABLES_OF_18,
+            "pg_get_publication_tables",
+            &[T::TEXT_ARRAY],
+            T::RECORD,
+            |ctx, a| {
+                let names = if let [Datum::Array(names)] = a { &names.values[..] } else { a };
+                system::ask(ctx, "pg_get_publication_tables", names)
+            },
+        ))
+        .since(Release::V0_10)
+    },
+    TableFunction {
+        columns: &[("last_value", T::INT8), ("is_called", T::BOOL)],
+        volatility: Volatility::Volatile,
+        ..t(6427, SEQUENCE_DATA, &[T::REGCLASS], T::RECORD, |ctx, a| system::ask(ctx, SEQUENCE_DATA, a))
+            .since(Release::V0_10)
     },
     t(5064, "pg_snapshot_xip", &[T::PG_SNAPSHOT], T::XID8, |_, a| {
         running_transactions(a, |id| Xid8(id).into_datum())

@@ -201,6 +201,7 @@ async fn log_in(
     identity::log_in(&mut settings, &within, user_id)?;
     stored.apply(&mut settings);
     settings.begin_isolation(&role, descriptor);
+    settings.follow_version(descriptor.postgres_version());
     // Only now: `log_in` takes what it finds for the client's wish.
     if let (Some(ms), None) = (options.slow_statement_ms, settings.initial("log_min_duration_statement")) {
         settings.set_startup("log_min_duration_statement", &ms.to_string())?;

@@ -23,6 +23,8 @@ pub struct SeedOptions {
     pub verifier: String,
     /// The database's domicile, whose first range exists.
     pub domicile: DomicileId,
+    /// Of the first database and of `postgres`, from which later databases inherit it.
+    pub postgres_version: datum::PostgresVersion,
 }
 
 /// Seeds the catalog if it is empty, and says whether it was.
@@ -50,6 +52,7 @@ pub fn seed<'a>(db: &'a Db, options: &'a SeedOptions) -> BoxFuture<'a, SqlResult
             domicile_id: options.domicile.0,
             grants: public_database(owner),
             has_isolation_levels: true,
+            stored_version: options.postgres_version.stored(),
             ..Default::default()
         };
         // Tools connect to this one when they are told no other, as to list databases or to make one.

@@ -228,7 +228,7 @@ impl SessionCatalog {
 
         let added = datum::extensions::called(&name.name).iter().copied().filter(|own| is_found(own));
         let mut signatures = added.flat_map(|extension| extension.signatures());
-        is_there && is_built_in(&name.name, types)
+        is_there && is_built_in(self.postgres_version(), &name.name, types)
             || signatures.any(|(own, inputs)| own == name.name && types.is_none_or(|types| types == inputs))
     }
 }

@@ -12,7 +12,7 @@ use catalog::descriptor::{LocalityKind, privilege};
 use catalog::layout::{Detail, Layout};
 use catalog::publication::{Publication, RegionFilter};
 use catalog::rights::{self, Denied, Need};
-use datum::{Datum, DatumError, EnumTypes, TypeId, types};
+use datum::{Datum, DatumError, EnumTypes, PostgresVersion, TypeId, types};
 use kv::DomicileId;
 use planner::distribute::Summary;
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
@@ -26,8 +26,8 @@ use std::sync::{Arc, Weak};
 /// Tables of pg_catalog, information_schema and meridian_catalog, and functions over the catalog.
 #[async_trait]
 pub trait VirtualCatalog: Send + Sync {
-    fn find(&self, schema: &str, name: &str) -> Option<VirtualTable>;
-    fn row_types(&self) -> datum::catalog_types::SystemRows {
+    fn find(&self, version: PostgresVersion, schema: &str, name: &str) -> Option<VirtualTable>;
+    fn row_types(&self, _: PostgresVersion) -> datum::catalog_types::SystemRows {
         |_| None
     }
     /// The rows of a virtual table, with all its columns. It may leave out the rows that `pinned` rules out.
@@ -139,6 +139,11 @@ impl SessionCatalog {
         regions
     }
 
+    /// The version of PostgreSQL that the session's database presents.
+    pub fn postgres_version(&self) -> PostgresVersion {
+        self.snapshot.database_by_id(self.database_id).map(|own| own.postgres_version()).unwrap_or_default()
+    }
+
     /// The session, unless it has ended.
     pub fn session(&self) -> Option<Arc<dyn SessionState>> {
         self.session.as_ref()?.upgrade()
@@ -233,7 +238,7 @@ impl SessionCatalog {
     fn relation_in(&self, schema: &str, name: &str) -> Option<planner::Relation> {
         let schema = self.real_schema(schema);
         if VIRTUAL_SCHEMAS.contains(&schema) {
-            return self.virtuals.find(schema, name).map(planner::Relation::Virtual);
+            return self.virtuals.find(self.postgres_version(), schema, name).map(planner::Relation::Virtual);
         }
         let (schema_id, _) = self.snapshot.schema(self.database_id, schema)?;
         as_relation(self.snapshot.relation(self.database_id, schema_id, name)?)
@@ -255,6 +260,9 @@ fn as_relation(entry: &Entry) -> Option<planner::Relation> {
 }
 
 impl CatalogView for SessionCatalog {
+    fn postgres_version(&self) -> PostgresVersion {
+        SessionCatalog::postgres_version(self)
+    }
     fn current_database(&self) -> &str {
         &self.database
     }
@@ -412,7 +420,9 @@ impl CatalogView for SessionCatalog {
         self.shown_collation(oid)
     }
     fn enums(&self) -> EnumTypes {
-        self.snapshot.enums_of(self.database_id).with_system_rows(self.virtuals.row_types())
+        self.snapshot
+            .enums_of(self.database_id)
+            .with_system_rows(self.virtuals.row_types(self.postgres_version()))
     }
     fn policy_module(&self, name: &str) -> Option<u32> {
         self.snapshot.policy_module_named(self.database_id, name).map(|(id, _)| id)

@@ -15,15 +15,19 @@ const PG_COLLATION: u32 = 3456;
 const ENCODING_UTF8: i32 = 6;
 
 fn all(catalog: &SessionCatalog) -> impl Iterator<Item = CollationDescriptor> {
+    let version = catalog.postgres_version();
     predefined::all()
         .iter()
+        .filter(move |own| version.has_collation(own.collation.oid))
         .map(CollationDescriptor::of_predefined)
         .chain(catalog.collations().iter().cloned())
 }
 
 pub fn pg_collation(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let selected = rows.selected.clone();
-    let predefined = predefined::all().iter().filter(|own| selected.has_row(own.collation.oid, &own.name));
+    let predefined =
+        predefined::all().iter().filter(|own| catalog.postgres_version().has_collation(own.collation.oid));
+    let predefined = predefined.filter(|own| selected.has_row(own.collation.oid, &own.name));
     for c in predefined.map(CollationDescriptor::of_predefined).chain(catalog.collations().iter().cloned()) {
         let provider = match c.rules.oid {
             DEFAULT => b'd',
@@ -35,7 +39,8 @@ pub fn pg_collation(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             oid: c.rules.oid, collname: c.name, collnamespace: c.schema_id, collowner: c.owner, collprovider: provider,
             collisdeterministic: !c.rules.is_nondeterministic, collencoding: if is_for_all { -1 } else { ENCODING_UTF8 },
-            collcollate: c.lc_collate, collctype: c.lc_ctype, colliculocale: c.icu_locale, collversion: c.version,
+            collcollate: c.lc_collate, collctype: c.lc_ctype, colliculocale: c.icu_locale.as_ref(), colllocale: c.icu_locale.as_ref(),
+            collversion: c.version,
         });
     }
 }

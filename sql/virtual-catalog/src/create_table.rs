@@ -50,6 +50,11 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         let definition = clauses.definition(key, &definition);
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&key.name)));
     }
+    for own in super::not_null::of_table(catalog, table) {
+        if table.not_null_options.contains_key(&own.column.id) {
+            elements.push(format!("CONSTRAINT {} {}", quote_ident(&own.name), super::not_null::clause(&own)));
+        }
+    }
     for check in table.declared_checks() {
         let definition = catalog.qualify_functions(&print::check_constraint(check, true));
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&check.name)));
@@ -122,7 +127,8 @@ fn column_definition(
             out += &format!(" ({})", options.trim_start());
         }
     } else if let Some(expression) = print::generation(column) {
-        out += &format!(" GENERATED ALWAYS AS ({}) STORED", print::expression(&expression, true));
+        let kind = if column.is_virtual { "VIRTUAL" } else { "STORED" };
+        out += &format!(" GENERATED ALWAYS AS ({}) {kind}", print::expression(&expression, true));
     } else if let Some(sql) = column.default_sql.as_ref().filter(|_| serial.is_none()) {
         out += &format!(" DEFAULT {sql}");
     }

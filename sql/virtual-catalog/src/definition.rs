@@ -3,7 +3,7 @@
 use super::keys;
 use super::selection::Selection;
 use datum::types::TYPES;
-use datum::{Array, Datum, SqlType, TypeId as T};
+use datum::{Array, Datum, PostgresVersion, SqlType, TypeId as T};
 use planner::plan::VirtualKey;
 use planner::view::VirtualTable;
 use std::collections::HashMap;
@@ -18,6 +18,9 @@ pub struct Definition {
     pub audience: Audience,
     /// For each column: it cannot be NULL.
     pub not_null: Vec<bool>,
+    pub version: PostgresVersion,
+    /// The columns that only the other version has. One builder serves both versions, so a row may name them.
+    other_columns: Vec<&'static str>,
 }
 
 /// Who sees the rows of a computed table.
@@ -36,9 +39,14 @@ pub enum Audience {
 
 static DEFINITIONS: &str = include_str!("tables.txt");
 
-fn parse(line: &str) -> Option<Definition> {
+/// A word of `tables.txt` without its mark, and whether `version` has the table or column.
+fn unmarked(word: &str, version: PostgresVersion) -> (&str, bool) {
+    word.split_once('@').map_or((word, true), |(word, only)| (word, only.parse() == Ok(version)))
+}
+
+fn parse(line: &'static str, version: PostgresVersion) -> Option<Definition> {
     let mut words = line.split(' ');
-    let (schema, name) = (words.next()?, words.next()?);
+    let (schema, (name, _)) = (words.next()?, unmarked(words.next()?, version));
     let (oid, kind) = (words.next()?.parse().ok()?, *words.next()?.as_bytes().first()?);
     let audience = match words.next()? {
         "all" => Audience::All,
@@ -50,8 +58,13 @@ fn parse(line: &str) -> Option<Definition> {
     };
 
     let (mut columns, mut not_null): (Vec<(Arc<str>, SqlType)>, Vec<bool>) = Default::default();
-    for word in words {
+    let mut other_columns = Vec::new();
+    for (word, exists) in words.map(|word| unmarked(word, version)) {
         let (column, ty) = word.split_once(':')?;
+        if !exists {
+            other_columns.push(column);
+            continue;
+        }
         let ty_name = ty.trim_end_matches('!');
         let info = TYPES.iter().find(|t| t.name == ty_name)?;
         columns.push((column.into(), SqlType::new(info.id, -1)));
@@ -64,28 +77,48 @@ fn parse(line: &str) -> Option<Definition> {
     };
     let keys = keys::of(schema, name).iter().map(key).collect::<Option<_>>()?;
     let table = VirtualTable { schema: schema.into(), name: name.into(), oid, columns: columns.into(), keys };
-    Some(Definition { table, kind, audience, not_null })
+    Some(Definition { table, kind, audience, not_null, version, other_columns })
 }
 
-/// All computed tables.
-pub fn all() -> &'static [Definition] {
-    static ALL: OnceLock<Vec<Definition>> = OnceLock::new();
-    ALL.get_or_init(|| {
-        let lines = DEFINITIONS.lines().filter(|l| !l.starts_with('#'));
-        lines.map(|l| parse(l).expect("the definitions are part of the program and well formed")).collect()
+/// The computed tables of one version, with their positions by name and by OID.
+struct Definitions {
+    all: Vec<Definition>,
+    by_name: HashMap<Arc<str>, Vec<usize>>,
+    by_oid: HashMap<u32, usize>,
+}
+
+fn of_version(version: PostgresVersion) -> &'static Definitions {
+    static BOTH: [OnceLock<Definitions>; 2] = [OnceLock::new(), OnceLock::new()];
+    BOTH[usize::from(version.is_18())].get_or_init(|| {
+        let exists = |line: &&str| line.split(' ').nth(1).is_some_and(|name| unmarked(name, version).1);
+        let lines = DEFINITIONS.lines().filter(|line| !line.starts_with('#')).filter(exists);
+        let all: Vec<Definition> = lines
+            .map(|line| {
+                parse(line, version).expect("the definitions are part of the program and well formed")
+            })
+            .collect();
+
+        let (mut by_name, mut by_oid) = (HashMap::<_, Vec<usize>>::new(), HashMap::new());
+        for (at, definition) in all.iter().enumerate() {
+            by_name.entry(definition.table.name.clone()).or_default().push(at);
+            by_oid.insert(definition.table.oid, at);
+        }
+        Definitions { all, by_name, by_oid }
     })
 }
-pub fn find(schema: &str, name: &str) -> Option<&'static Definition> {
-    type Names = HashMap<(&'static str, &'static str), &'static Definition>;
-    static NAMES: OnceLock<Names> = OnceLock::new();
-    NAMES
-        .get_or_init(|| all().iter().map(|d| ((&*d.table.schema, &*d.table.name), d)).collect())
-        .get(&(schema, name))
-        .copied()
+
+pub fn all(version: PostgresVersion) -> &'static [Definition] {
+    &of_version(version).all
 }
-pub fn by_oid(oid: u32) -> Option<&'static Definition> {
-    static OIDS: OnceLock<HashMap<u32, &'static Definition>> = OnceLock::new();
-    OIDS.get_or_init(|| all().iter().map(|d| (d.table.oid, d)).collect()).get(&oid).copied()
+
+pub fn find(version: PostgresVersion, schema: &str, name: &str) -> Option<&'static Definition> {
+    let own = of_version(version);
+    own.by_name.get(name)?.iter().map(|at| &own.all[*at]).find(|found| &*found.table.schema == schema)
+}
+
+pub fn by_oid(version: PostgresVersion, oid: u32) -> Option<&'static Definition> {
+    let own = of_version(version);
+    own.by_oid.get(&oid).map(|at| &own.all[*at])
 }
 
 /// Rows of one table, made by the names of its columns.
@@ -116,10 +149,13 @@ impl<'a> Rows<'a> {
             statistics: Arc::default(),
         }
     }
+    pub fn version(&self) -> PostgresVersion {
+        self.definition.version
+    }
     /// The selected ones among the computed tables.
     pub fn computed(&self) -> impl Iterator<Item = &'static Definition> + use<> {
         let selected = self.selected.clone();
-        all().iter().filter(move |definition| selected.has(definition.table.oid))
+        all(self.version()).iter().filter(move |definition| selected.has(definition.table.oid))
     }
     /// Adds a row; columns that are not named hold NULL, or zero where NULL cannot be.
     pub fn add<const N: usize>(&mut self, values: [(&'static str, Datum); N]) {
@@ -129,9 +165,17 @@ impl<'a> Rows<'a> {
         for (name, value) in values {
             // Mostly in the table's order: the search goes on from the last one, and around.
             let found = (at..columns.len()).chain(0..at).find(|i| *columns[*i].0 == *name);
-            debug_assert!(found.is_some(), "{} has no column {name}", self.definition.table.name);
+            debug_assert!(
+                found.is_some() || self.definition.other_columns.contains(&name),
+                "{} has no column {name}",
+                self.definition.table.name
+            );
             let Some(i) = found else { continue };
-            row[i] = value;
+            row[i] = match (value, columns[i].1.id) {
+                // PostgreSQL 16 and 17 have narrowed some columns.
+                (Datum::Int4(number), T::INT2) => Datum::Int2(i16::try_from(number).unwrap_or(i16::MAX)),
+                (value, _) => value,
+            };
             at = i + 1;
         }
         self.rows.push(row);

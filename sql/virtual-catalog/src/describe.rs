@@ -24,7 +24,7 @@ pub fn object(
         return Ok(None);
     }
 
-    Ok(match definition::by_oid(class).map_or("", |listed| &*listed.table.name) {
+    Ok(match definition::by_oid(catalog.postgres_version(), class).map_or("", |listed| &*listed.table.name) {
         "pg_class" if column == 0 => relation(catalog, oid),
         "pg_class" => column_of(catalog, oid, column),
         "pg_type" => named("type", TypeId::REGTYPE),
@@ -84,7 +84,7 @@ fn operator_family(oid: u32) -> Option<String> {
 
 fn relation(catalog: &SessionCatalog, oid: u32) -> Option<String> {
     let name = names::relation_name(catalog, oid)?;
-    let kind = match (definition::by_oid(oid), catalog.snapshot.table(oid)) {
+    let kind = match (definition::by_oid(catalog.postgres_version(), oid), catalog.snapshot.table(oid)) {
         (Some(computed), _) if computed.kind == b'v' => "view",
         (Some(_), _) => "table",
         (_, Some(table)) => table.descriptor.kind_name(),
@@ -96,17 +96,25 @@ fn relation(catalog: &SessionCatalog, oid: u32) -> Option<String> {
 }
 
 fn column_of(catalog: &SessionCatalog, oid: u32, number: u32) -> Option<String> {
-    let name = match (definition::by_oid(oid), user_types::of_relation(catalog, oid)) {
-        (Some(computed), _) => computed.table.columns.get(number as usize - 1)?.0.to_string(),
-        (_, Some(ty)) => {
-            ty.definition.as_ref()?.columns.iter().find(|column| column.id == number)?.name.clone()
-        }
-        _ => catalog.snapshot.table(oid)?.descriptor.column(number)?.name.clone(),
-    };
+    let name =
+        match (definition::by_oid(catalog.postgres_version(), oid), user_types::of_relation(catalog, oid)) {
+            (Some(computed), _) => computed.table.columns.get(number as usize - 1)?.0.to_string(),
+            (_, Some(ty)) => {
+                ty.definition.as_ref()?.columns.iter().find(|column| column.id == number)?.name.clone()
+            }
+            _ => catalog.snapshot.table(oid)?.descriptor.column(number)?.name.clone(),
+        };
     Some(format!("column {name} of {}", relation(catalog, oid)?))
 }
 
 fn constraint(catalog: &SessionCatalog, oid: u32) -> Option<String> {
+    let of_not_null = super::not_null::with(catalog, oid, |id, own| {
+        Some(format!("constraint {} on {}", own.name, relation(catalog, id)?))
+    });
+    if of_not_null.is_some() {
+        return of_not_null;
+    }
+
     let holders = Selection::of_part(catalog, key_oids::index_of(oid).unwrap_or(oid));
     let of_table = holders.tables(catalog).find_map(|(id, table)| {
         let (name, _) = table.constraints().find(|(_, own)| key_oids::shown(table, *own) == oid)?;

@@ -132,7 +132,9 @@ pub fn schema_of(catalog: &SessionCatalog, function: &Routine) -> Option<u32> {
 
 /// The routines of the session's database, each with the OID of its schema.
 pub fn routines(catalog: &SessionCatalog) -> impl Iterator<Item = (&'static Routine, u32)> {
-    routines::all().iter().filter_map(|routine| Some((routine, schema_of(catalog, routine)?)))
+    let version = catalog.postgres_version();
+    let all = routines::all().iter().filter(move |routine| version.has(routine.oid));
+    all.filter_map(|routine| Some((routine, schema_of(catalog, routine)?)))
 }
 
 /// Whether the search path finds a member of this extension, or a built-in object if there is none.

@@ -90,9 +90,7 @@ pub fn definition(catalog: &SessionCatalog, child: &TableDescriptor, key: &Forei
         Timing::InitiallyImmediate => " DEFERRABLE",
         Timing::InitiallyDeferred => " DEFERRABLE INITIALLY DEFERRED",
     };
-    if key.not_valid {
-        out += " NOT VALID";
-    }
+    out += super::print::validity(key.not_valid, key.not_enforced);
     Some(out)
 }
 
@@ -107,7 +105,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let (key, above) = (&r.key, r.above);
         let (own, other) = (types(r.child, &key.column_ids), types(&r.parent, &key.parent_column_ids));
         row!(rows, {
-            oid: key.oid, conname: &key.name, connamespace: r.child.schema_id, contype: b'f',
+            oid: key.oid, conname: &key.name, connamespace: r.child.schema_id, contype: b'f', conenforced: !key.not_enforced,
             condeferrable: key.timing() != Timing::NotDeferrable, condeferred: key.timing() == Timing::InitiallyDeferred,
             convalidated: !key.not_valid, conrelid: r.child_id, conindid: r.index().map_or(0, |index| index.oid),
             confrelid: key.parent_id, confupdtype: letter(key.on_update()), confdeltype: letter(key.on_delete()),
@@ -185,7 +183,7 @@ fn table_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog, r: &Reference
         constraint_catalog: &catalog.database, constraint_schema: schema(catalog, r.child), constraint_name: &r.key.name,
         table_catalog: &catalog.database, table_schema: schema(catalog, r.child), table_name: &r.child.name,
         constraint_type: "FOREIGN KEY", is_deferrable: yes(r.key.timing() != Timing::NotDeferrable),
-        initially_deferred: yes(r.key.timing() == Timing::InitiallyDeferred), enforced: yes(true),
+        initially_deferred: yes(r.key.timing() == Timing::InitiallyDeferred), enforced: yes(!r.key.not_enforced),
     });
 }
 

@@ -54,7 +54,8 @@ fn description(catalog: &SessionCatalog, oid: u32, class: &str) -> Datum {
         "pg_trigger" => super::triggers::by_oid(catalog, oid).and_then(|(.., own)| own.comment.clone()),
         "pg_publication" => super::publications::by_oid(catalog, oid).and_then(|own| own.comment.clone()),
         "pg_extension" => super::extensions::comment(catalog, oid),
-        "pg_constraint" => super::comments::of_part(catalog, relations::PG_CONSTRAINT, oid, 0)
+        "pg_constraint" => super::not_null::with(catalog, oid, |_, own| own.comment.cloned())
+            .or_else(|| super::comments::of_part(catalog, relations::PG_CONSTRAINT, oid, 0))
             .or_else(|| relations::element_comment(catalog, relations::PG_CONSTRAINT, oid)),
         _ if class.starts_with("pg_ts_") => super::text_search::comment(catalog, class, oid),
         _ => of_object(),
@@ -91,7 +92,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     }
     Ok(match name {
         "default_to_database_primary_region" => home_region(catalog, arg_text(args, 0))?,
-        "pg_get_keywords" => super::keywords::all(),
+        "pg_get_keywords" => super::keywords::all(catalog.postgres_version()),
         "aclexplode" => access_lists::explode(catalog, args)?,
         "makeaclitem" => access_lists::make_item(catalog, args)?,
         "pg_show_all_settings" => rows_of_view(catalog, name, "pg_settings"),
@@ -192,7 +193,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_stat_get_numscans"
         | "pg_stat_get_tuples_inserted" => Datum::Int8(0),
         "pg_tablespace_location" => Datum::text(""),
-        "pg_get_publication_tables" => super::publications::tables_of(catalog, arg_text(args, 0))?,
+        "pg_get_publication_tables" => super::publications::tables_of(catalog, args)?,
         "pg_relation_is_publishable" => match catalog.snapshot.table(first) {
             Some(table) => Datum::Bool(catalog.snapshot.is_publishable(&table.descriptor)),
             None => names::relation_name(catalog, first).map_or(Datum::Null, |_| Datum::Bool(false)),
@@ -216,9 +217,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
 
 /// The rows of a set-returning function that shows some columns of a view, as an array of records.
 fn rows_of_view(catalog: &SessionCatalog, function: &str, view: &str) -> Datum {
-    let (Some(view), [function]) =
-        (definition::find("pg_catalog", view), datum::table_functions::by_name(function))
-    else {
+    let (Some(view), [function]) = (
+        definition::find(catalog.postgres_version(), "pg_catalog", view),
+        datum::table_functions::by_name(function),
+    ) else {
         return Datum::Null;
     };
     let mut rows = Rows::new(view);
@@ -274,6 +276,9 @@ fn index_definition(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
     Datum::text(print::index_definition(catalog, &name, t, index, style))
 }
 fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Option<String> {
+    if let Some(of_not_null) = super::not_null::definition(catalog, oid) {
+        return Some(of_not_null);
+    }
     if let Some(of_domain) = super::user_types::constraint_definition(catalog, oid, Style::of(pretty)) {
         return Some(of_domain);
     }

@@ -186,7 +186,7 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, column_name: &c.name,
                 ordinal_position: i32::from(definition::attnum(c.id)), column_default: default,
-                is_nullable: yes(!c.not_null && value.is_none_or(|value| !value.not_null)), data_type: type_name(ty.id),
+                is_nullable: yes(!t.refuses_null(c) && value.is_none_or(|value| !value.not_null)), data_type: type_name(ty.id),
                 domain_catalog: value.map(|_| &catalog.database), domain_schema: domain_schema, domain_name: domain_name, character_maximum_length: f.characters,
                 character_octet_length: f.octets, numeric_precision: f.precision, numeric_precision_radix: f.radix,
                 numeric_scale: f.scale, datetime_precision: f.datetime, udt_catalog: &catalog.database,
@@ -263,10 +263,14 @@ pub fn sequences(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// Names of the constraints that stand for NOT NULL, as PostgreSQL makes them up.
-fn not_null_name(catalog: &SessionCatalog, t: &TableDescriptor, c: &ColumnDescriptor) -> String {
+/// The NOT NULL constraints of a table with their columns. PostgreSQL 15 makes up their names.
+fn not_nulls<'t>(catalog: &SessionCatalog, t: &'t TableDescriptor) -> Vec<(String, &'t ColumnDescriptor)> {
+    if catalog.postgres_version().is_18() {
+        return super::not_null::of_table(catalog, t).into_iter().map(|own| (own.name, own.column)).collect();
+    }
     let id = catalog.snapshot.relation(t.database_id, t.schema_id, &t.name).map_or(0, |e| e.id);
-    format!("{}_{id}_{}_not_null", t.schema_id, c.id)
+    let columns = t.visible_columns().filter(|c| c.not_null);
+    columns.map(|c| (format!("{}_{id}_{}_not_null", t.schema_id, c.id), c)).collect()
 }
 /// The standard knows no exclusion constraints.
 fn standard_keys(table: &TableDescriptor) -> impl Iterator<Item = &catalog::IndexDescriptor> {
@@ -280,13 +284,14 @@ pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             false => (i.name.clone(), "UNIQUE", Some(said(!i.nulls_not_distinct)), i.timing()),
         });
         let checks = t.declared_checks().map(|c| (c.name.clone(), "CHECK", None, Timing::NotDeferrable));
-        let not_null = t.visible_columns().filter(|c| c.not_null);
-        let not_null = not_null.map(|c| (not_null_name(catalog, t, c), "CHECK", None, Timing::NotDeferrable));
+        let not_null =
+            not_nulls(catalog, t).into_iter().map(|(name, _)| (name, "CHECK", None, Timing::NotDeferrable));
         for (name, kind, nulls_distinct, timing) in keys.chain(checks).chain(not_null) {
+            let is_enforced = !t.checks.iter().any(|check| check.not_enforced && check.name == name);
             row!(rows, {
                 constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: name,
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, constraint_type: kind,
-                is_deferrable: said(timing != Timing::NotDeferrable), enforced: YES,
+                is_deferrable: said(timing != Timing::NotDeferrable), enforced: said(is_enforced),
                 initially_deferred: said(timing == Timing::InitiallyDeferred), nulls_distinct: nulls_distinct,
             });
         }
@@ -296,11 +301,14 @@ pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(rows, catalog) {
         let checks = t.declared_checks().map(|c| {
             let text = print::table_check(catalog, t, c, planner::bind::Style::Plain);
-            let clause = text.trim_start_matches("CHECK ").trim_end_matches(" NOT VALID").to_owned();
+            let clause = text
+                .trim_start_matches("CHECK ")
+                .trim_end_matches(print::validity(c.not_valid, c.not_enforced))
+                .to_owned();
             (c.name.clone(), clause)
         });
-        let not_null = t.visible_columns().filter(|c| c.not_null);
-        let not_null = not_null.map(|c| (not_null_name(catalog, t, c), format!("{} IS NOT NULL", c.name)));
+        let not_null =
+            not_nulls(catalog, t).into_iter().map(|(name, c)| (name, format!("{} IS NOT NULL", c.name)));
         for (name, clause) in checks.chain(not_null) {
             row!(rows, {
                 constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: name,
@@ -330,7 +338,10 @@ pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             (&i.name, i.columns.iter().filter_map(|c| t.column(c.declared_column_id())).collect::<Vec<_>>())
         });
         let checks = t.declared_checks().map(|c| (&c.name, relations::check_columns(t, &c.check_sql)));
-        for (name, columns) in keys.chain(checks) {
+        let not_null = super::not_null::of_table(catalog, t);
+        for (name, columns) in
+            keys.chain(checks).chain(not_null.iter().map(|own| (&own.name, vec![own.column])))
+        {
             for c in columns {
                 row!(rows, {
                     table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, column_name: &c.name,

@@ -1,4 +1,4 @@
-//! Computed tables: pg_catalog and information_schema as PostgreSQL 15 has them, meridian_catalog over the cluster, and
+//! Computed tables: pg_catalog and information_schema as PostgreSQL 15 or 18 has them, meridian_catalog over the cluster, and
 //! the functions and reg* names over the catalog. Rows are made from the session's snapshot each time they are read, and only
 //! for the objects that the reader's keys lead to.
 //!
@@ -26,6 +26,7 @@
 //! hash_classes        the operator classes of hash and BRIN
 //! conversions         between encodings
 //! key_oids            the OIDs of constraints that have an index
+//! not_null            NOT NULL as a constraint
 //! user_types          domains, composite types and the row types of tables
 //! signatures          parameters of routines, pg_proc
 //! own_routines        the routines of users, in all catalogs and as SQL text
@@ -95,6 +96,7 @@ mod keys;
 mod layouts;
 mod locality;
 mod names;
+mod not_null;
 mod own_routines;
 mod partitions;
 mod placement;
@@ -150,7 +152,7 @@ pub use sources::{Source, need_searched, source_of};
 
 use async_trait::async_trait;
 use catalog::layout::{Detail, Layout};
-use datum::{Datum, DatumError};
+use datum::{Datum, DatumError, PostgresVersion};
 use definition::Rows;
 use planner::plan::Pinned;
 use planner::view::VirtualTable;
@@ -171,11 +173,18 @@ impl Virtuals {
 
 #[async_trait]
 impl VirtualCatalog for Virtuals {
-    fn find(&self, schema: &str, name: &str) -> Option<VirtualTable> {
-        definition::find(schema, name).map(|d| d.table.clone())
+    fn find(&self, version: PostgresVersion, schema: &str, name: &str) -> Option<VirtualTable> {
+        definition::find(version, schema, name).map(|d| d.table.clone())
     }
-    fn row_types(&self) -> datum::catalog_types::SystemRows {
-        |oid| Some(definition::by_oid(oid)?.table.row_type())
+    fn row_types(&self, version: PostgresVersion) -> datum::catalog_types::SystemRows {
+        match version {
+            PostgresVersion::V15 => {
+                |oid| Some(definition::by_oid(PostgresVersion::V15, oid)?.table.row_type())
+            }
+            PostgresVersion::V18 => {
+                |oid| Some(definition::by_oid(PostgresVersion::V18, oid)?.table.row_type())
+            }
+        }
     }
     async fn scan(
         &self,
@@ -187,7 +196,7 @@ impl VirtualCatalog for Virtuals {
         if schema == VirtualTable::SEQUENCES {
             return Ok(vec![sequences::as_table(&*self.cluster, catalog, name).await?]);
         }
-        let Some(definition) = definition::find(schema, name) else {
+        let Some(definition) = definition::find(catalog.postgres_version(), schema, name) else {
             return Err(QueryError::Internal(format!("no computed table {schema}.{name}")));
         };
         audience::may_read(catalog, catalog.user_id, definition).map_err(QueryError::Sql)?;
@@ -323,6 +332,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             relations::pg_constraint(rows, catalog);
             foreign_keys::pg_constraint(rows, catalog);
             triggers::pg_constraint(rows, catalog);
+            not_null::pg_constraint(rows, catalog);
         }
         "pg_inherits" => partitions::pg_inherits(rows, catalog),
         "pg_partitioned_table" => partitions::pg_partitioned_table(rows, catalog),
@@ -331,6 +341,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_depend" => {
             relations::pg_depend(rows, catalog);
             foreign_keys::pg_depend(rows, catalog);
+            not_null::pg_depend(rows, catalog);
             extensions::pg_depend(rows, catalog);
             gist::pg_depend(rows, catalog);
             views::pg_depend(rows, catalog);
@@ -344,6 +355,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_description" => {
             relations::pg_description(rows, catalog);
             triggers::pg_description(rows, catalog);
+            not_null::pg_description(rows, catalog);
             publications::pg_description(rows, catalog);
         }
         "pg_shdescription" => comments::pg_shdescription(rows, catalog),

@@ -32,7 +32,7 @@ pub fn role_name(snapshot: &CatalogSnapshot, id: u32) -> String {
 
 /// What stands in pg_class under an OID: the OID of its schema, its name.
 pub fn relation(catalog: &SessionCatalog, oid: u32) -> Option<(u32, String)> {
-    if let Some(d) = definition::by_oid(oid) {
+    if let Some(d) = definition::by_oid(catalog.postgres_version(), oid) {
         return Some((virtual_schema_oid(&d.table.schema), d.table.name.to_string()));
     }
     if let Some(ty) = super::user_types::of_relation(catalog, oid) {
@@ -52,7 +52,7 @@ pub fn relation(catalog: &SessionCatalog, oid: u32) -> Option<(u32, String)> {
 }
 fn relation_in(catalog: &SessionCatalog, schema: &str, name: &str) -> Option<u32> {
     if virtual_schema_oid(schema) != 0 {
-        return definition::find(schema, name).map(|d| d.table.oid);
+        return definition::find(catalog.postgres_version(), schema, name).map(|d| d.table.oid);
     }
     let (schema, _) = catalog.snapshot.schema(catalog.database_id, schema)?;
     if let Some(ty) = catalog.snapshot.enum_named(schema, name).map(T).filter(|ty| ty.is_composite()) {
@@ -143,7 +143,7 @@ fn routines_named(catalog: &SessionCatalog, text: &str) -> Result<Vec<(u32, Vec<
             .as_deref()
             .is_none_or(|schema| schema == "pg_catalog" || schema_oid(catalog, schema) == Some(home))
     };
-    let built_in = routines::by_name(&name).filter(is_found);
+    let built_in = routines::by_name(catalog.postgres_version(), &name).filter(is_found);
     found.extend(built_in.filter(|r| !hidden.contains(&r.args)).map(|r| (r.oid, r.args.clone())));
     Ok(found)
 }
@@ -369,7 +369,7 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
         T::REGPROC => routines::by_oid(oid).map(|r| {
             // An ambiguous name is told with its schema, as PostgreSQL does.
             let extension = extensions::of_routine(r.oid);
-            let is_alone = routines::by_name(r.name).nth(1).is_none()
+            let is_alone = routines::by_name(catalog.postgres_version(), r.name).nth(1).is_none()
                 && super::extensions::is_on_path(catalog, extension);
             if is_alone {
                 quote_ident(r.name)

@@ -195,6 +195,15 @@ pub fn row_expression(catalog: &SessionCatalog, table: &TableDescriptor, sql: &s
     print_stored(catalog, sql, StoredIn::Table(table), Style::Plain).or_else(|| whole_expression(sql))
 }
 
+/// The end of a constraint's definition.
+pub fn validity(not_valid: bool, not_enforced: bool) -> &'static str {
+    match (not_valid, not_enforced) {
+        (_, true) => " NOT ENFORCED",
+        (true, false) => " NOT VALID",
+        (false, false) => "",
+    }
+}
+
 /// `pg_get_constraintdef` of a table's check, with the names by which this session finds its types, functions and operators.
 pub fn table_check(
     catalog: &SessionCatalog,
@@ -261,7 +270,7 @@ fn parenthesized(sql: &str) -> bool {
 /// `pg_get_constraintdef` of a check; PostgreSQL puts the expression in another pair of parentheses unless `pretty`.
 pub fn check_constraint(check: &ConstraintDescriptor, pretty: bool) -> String {
     let bare = without_parentheses(&check.check_sql);
-    let valid = if check.not_valid { " NOT VALID" } else { "" };
+    let valid = validity(check.not_valid, check.not_enforced);
     let inherit = if check.not_inherited { " NO INHERIT" } else { "" };
     if pretty {
         format!("CHECK ({bare}){inherit}{valid}")

@@ -40,7 +40,7 @@ pub fn on_column(
     if catalog.is_foreign(oid) {
         return None;
     }
-    if let Some(definition) = super::definition::by_oid(oid) {
+    if let Some(definition) = super::definition::by_oid(catalog.postgres_version(), oid) {
         let readable = wanted.0 & privilege::SELECT != 0
             && !wanted.1
             && super::audience::may_read(catalog, role, definition).is_ok();
@@ -230,7 +230,7 @@ fn sequence(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumErro
 /// Whether a relation has a column with this number; those of PostgreSQL's system columns count.
 fn has_column(catalog: &SessionCatalog, oid: u32, number: i16) -> bool {
     let Ok(number) = u16::try_from(number) else { return number >= -6 };
-    match (super::definition::by_oid(oid), catalog.snapshot.table(oid)) {
+    match (super::definition::by_oid(catalog.postgres_version(), oid), catalog.snapshot.table(oid)) {
         (Some(d), _) => (1..=d.table.columns.len()).contains(&usize::from(number)),
         (None, Some(t)) => t.descriptor.column(u32::from(number)).is_some_and(|c| c.is_public()),
         (None, None) => number > 0,
@@ -250,11 +250,12 @@ fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError>
         return Ok(Datum::Null);
     }
     if let (Datum::Text(column), Some((_, table))) = (&args[1], names::relation(catalog, oid)) {
-        let known = match (super::definition::by_oid(oid), catalog.snapshot.table(oid)) {
-            (Some(d), _) => d.table.columns.iter().any(|(n, _)| *n == *column),
-            (None, Some(t)) => t.descriptor.column_by_name(column).is_some(),
-            (None, None) => true,
-        };
+        let known =
+            match (super::definition::by_oid(catalog.postgres_version(), oid), catalog.snapshot.table(oid)) {
+                (Some(d), _) => d.table.columns.iter().any(|(n, _)| *n == *column),
+                (None, Some(t)) => t.descriptor.column_by_name(column).is_some(),
+                (None, None) => true,
+            };
         if !known {
             let why = format!("column \"{column}\" of relation \"{table}\" does not exist");
             return Err(DatumError::UndefinedObject(why));

@@ -38,7 +38,7 @@ pub fn pg_publication(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             oid: own.oid, pubname: &own.name, pubowner: own.owner, puballtables: own.is_for_all_tables,
             pubinsert: own.publishes(Operation::Insert), pubupdate: own.publishes(Operation::Update),
             pubdelete: own.publishes(Operation::Delete), pubtruncate: own.publishes(Operation::Truncate),
-            pubviaroot: own.is_via_root,
+            pubviaroot: own.is_via_root, pubgencols: b'n',
         });
     }
 }
@@ -67,9 +67,7 @@ pub fn pg_publication_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let tables = catalog.snapshot.permanent_tables(catalog.database_id);
     for own in all(catalog) {
         for (id, table) in own.named_tables(&tables) {
-            let list = own.restriction(id, table).map_or(&[][..], |listed| &listed.column_ids[..]);
-            let columns =
-                table.visible_columns().filter(|column| list.is_empty() || list.contains(&column.id));
+            let columns = shown_columns(catalog, own, id, table);
             let names: Vec<Datum> = columns.map(|column| Datum::text(&column.name)).collect();
             row!(rows, {
                 pubname: &own.name, schemaname: catalog.snapshot.schema_name(table.schema_id), tablename: &table.name,
@@ -80,16 +78,47 @@ pub fn pg_publication_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// The rows of `pg_get_publication_tables`, as an array of records.
-pub fn tables_of(catalog: &SessionCatalog, name: &str) -> Result<Datum, DatumError> {
-    let missing = || DatumError::UndefinedObject(format!("publication \"{name}\" does not exist"));
-    let own = all(catalog).iter().find(|own| own.name == name).ok_or_else(missing)?;
+/// The columns of a table that `pg_publication_tables` lists. PostgreSQL 15 includes generated ones, which it does not publish either.
+fn shown_columns<'t>(
+    catalog: &SessionCatalog,
+    publication: &Publication,
+    id: u32,
+    table: &'t TableDescriptor,
+) -> impl Iterator<Item = &'t catalog::ColumnDescriptor> + use<'t> {
+    let list = publication.restriction(id, table).map(|listed| listed.column_ids.clone()).unwrap_or_default();
+    let shows_generated = !catalog.postgres_version().is_18();
+    table.visible_columns().filter(move |column| match list.is_empty() {
+        true => shows_generated || column.generated_sql.is_none(),
+        false => list.contains(&column.id),
+    })
+}
 
+/// The rows of `pg_get_publication_tables` for the named publications, as an array of records.
+pub fn tables_of(catalog: &SessionCatalog, names: &[Datum]) -> Result<Datum, DatumError> {
     let tables = catalog.snapshot.permanent_tables(catalog.database_id);
-    let records = own.named_tables(&tables).into_iter().map(|(id, table)| {
-        let columns = own.restriction(id, table).and_then(column_list);
-        let filter = effective_filter(catalog, own, id, table);
-        Datum::Record(vec![Datum::Oid(id), columns.into_datum(), filter.into_datum()].into())
+    let mut found = Vec::new();
+    for name in names.iter().map(|name| name.as_str().unwrap_or_default()) {
+        let missing = || DatumError::UndefinedObject(format!("publication \"{name}\" does not exist"));
+        let own = all(catalog).iter().find(|own| own.name == name).ok_or_else(missing)?;
+        found.extend(own.named_tables(&tables).into_iter().map(|(id, table)| (own, id, table)));
+    }
+
+    // A partition is left out if another of the publications names its changes by an ancestor.
+    let listed: std::collections::BTreeSet<u32> = found.iter().map(|(_, id, _)| *id).collect();
+    let parent_of = |id: &u32| catalog.snapshot.table(*id)?.descriptor.parent_id();
+    found.retain(|(_, id, _)| {
+        !std::iter::successors(parent_of(id), parent_of).any(|above| listed.contains(&above))
+    });
+
+    let records = found.into_iter().map(|(own, id, table)| {
+        let filter = effective_filter(catalog, own, id, table).into_datum();
+        let fields = if catalog.postgres_version().is_18() {
+            let numbers = shown_columns(catalog, own, id, table).map(|column| attnum(column.id));
+            vec![Datum::Oid(own.oid), Datum::Oid(id), int2_vector(numbers), filter]
+        } else {
+            vec![Datum::Oid(id), own.restriction(id, table).and_then(column_list).into_datum(), filter]
+        };
+        Datum::Record(fields.into())
     });
     Ok(Datum::array(TypeId::RECORD, records.collect()))
 }

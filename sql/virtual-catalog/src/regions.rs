@@ -31,6 +31,7 @@ pub fn databases(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             regions: texts(d.regions.iter().map(|r| r.name.clone())),
             survival_goal: has_goal.then(|| survival_goal(d.survival_goal())), placement: has_regions.then_some(placement),
             expires: d.expires_ns.map(super::time::time), is_backed_up: !d.is_excluded_from_backups,
+            postgres_version: d.postgres_version().major().cast_signed(),
         });
     }
 }

@@ -106,8 +106,13 @@ pub struct Attribute<'a> {
 }
 pub fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
     let (layout, ty) = (types::layout(ty.id), ty.declared());
+    // PostgreSQL 18 shows the default target as NULL, also for system columns.
+    let statistics_target = match rows.version().is_18() {
+        true => a.storage.statistics_target.filter(|_| a.number > 0),
+        false => a.storage.statistics_target.or(Some(-1)),
+    };
     row!(rows, {
-        attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: a.storage.statistics_target.unwrap_or(-1),
+        attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: statistics_target,
         attlen: layout.len, attnum: a.number,
         attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
         attalign: layout.align, attstorage: letter(&STRATEGIES, &a.storage.strategy).unwrap_or(layout.storage),
@@ -132,6 +137,15 @@ fn identity(column: &ColumnDescriptor) -> u8 {
         1 => b'a',
         2 => b'd',
         _ => 0,
+    }
+}
+
+/// `pg_attribute.attgenerated`. PostgreSQL 15 knows no virtual columns, and ours are stored anyway.
+pub fn generated(catalog: &SessionCatalog, column: &ColumnDescriptor) -> u8 {
+    match column.generated_sql {
+        None => 0,
+        Some(_) if column.is_virtual && catalog.postgres_version().is_18() => b'v',
+        Some(_) => b's',
     }
 }
 
@@ -185,11 +199,11 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 relation: id,
                 name: &c.name,
                 number: attnum(c.id),
-                not_null: c.not_null,
+                not_null: t.refuses_null(c),
                 has_default: has_default(c) || c.generated_sql.is_some(),
                 is_inherited: t.partition_of.is_some(),
                 identity: identity(c),
-                generated: if c.generated_sql.is_some() { b's' } else { 0 },
+                generated: generated(catalog, c),
                 collation: c.collation_id,
                 access_list: print::column_access_list(&catalog.snapshot, t, c.id),
                 storage: t.column_storage(c.id).cloned().unwrap_or_default(),
@@ -362,7 +376,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let parent = partitions::parent_element(catalog, t, index.oid).filter(is_constraint);
             row!(rows, {
                 oid: key_oids::of_index(index.oid), conname: &index.name, connamespace: t.schema_id,
-                contype: kind, convalidated: true, conrelid: id,
+                contype: kind, conenforced: true, convalidated: true, conrelid: id,
                 condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: parent.is_none(),
                 conparentid: parent.map_or(0, key_oids::of_index), coninhcount: i32::from(parent.is_some()),
@@ -375,7 +389,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let columns = check_columns(t, &check.check_sql);
             row!(rows, {
                 oid: check.oid, conname: &check.name, connamespace: t.schema_id, contype: b'c',
-                convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
+                conenforced: !check.not_enforced, convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
                 confmatchtype: b' ', conislocal: !is_inherited, coninhcount: i32::from(is_inherited),
                 conkey: int2s(columns.iter().map(|c| attnum(c.id))),
                 connoinherit: check.not_inherited, conbin: print::whole_expression(&check.check_sql).unwrap_or_else(|| check.check_sql.clone()),

@@ -67,7 +67,11 @@ pub fn pg_auth_members(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (member, r) in catalog.snapshot.roles() {
         for role in &r.member_of {
             let admin = r.admin_of.contains(role);
-            row!(rows, { roleid: *role, member: member, grantor: reserved::ROOT_ROLE_ID, admin_option: admin });
+            row!(rows, {
+                oid: role.rotate_left(16) ^ member, roleid: *role, member: member, grantor: reserved::ROOT_ROLE_ID,
+                admin_option: admin, inherit_option: rights::inherited(&*catalog.snapshot, member).contains(role),
+                set_option: true,
+            });
         }
     }
 }
@@ -121,7 +125,7 @@ pub fn pg_database(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             datistemplate: d.is_template,
             datallowconn: d.restoring_job_id == 0, datconnlimit: d.connection_limit.unwrap_or(-1), dattablespace: TABLESPACE_DEFAULT,
             datcollate: locale.lc_collate.as_deref().unwrap_or("C"), datctype: locale.lc_ctype.as_deref().unwrap_or("C"),
-            daticulocale: locale.icu_locale.as_ref(), datcollversion: locale.version.as_ref(),
+            daticulocale: locale.icu_locale.as_ref(), datlocale: locale.icu_locale.as_ref(), datcollversion: locale.version.as_ref(),
             datacl: print::access_list(&catalog.snapshot, rights::Object::database(d)),
         });
     }

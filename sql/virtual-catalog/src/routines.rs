@@ -151,6 +151,9 @@ pub fn by_oid(oid: u32) -> Option<&'static Routine> {
     static OIDS: OnceLock<HashMap<u32, &'static Routine>> = OnceLock::new();
     OIDS.get_or_init(|| all().iter().map(|r| (r.oid, r)).collect()).get(&oid).copied()
 }
-pub fn by_name(name: &str) -> impl Iterator<Item = &'static Routine> + use<'_> {
-    all().iter().filter(move |r| r.name == name)
+pub fn by_name(
+    version: datum::PostgresVersion,
+    name: &str,
+) -> impl Iterator<Item = &'static Routine> + use<'_> {
+    all().iter().filter(move |r| r.name == name && version.has(r.oid))
 }

@@ -109,6 +109,19 @@ impl Search<'_> {
             if *value == Sought::Oid(0) && keys::WITH_ZERO.contains(&self.column_name(*column)) {
                 return None;
             }
+            // No index has the OIDs and the default names of NOT NULL constraints.
+            let may_name_them = self.definition.version.is_18()
+                && matches!(self.column_name(*column), "conname" | "constraint_name");
+            match value {
+                Sought::Oid(oid) => {
+                    ids.extend(super::not_null::table_of(self.catalog, *oid).map(|table| table.id))
+                }
+                Sought::Name(name) if may_name_them && name.contains(catalog::not_null::SUFFIX) => {
+                    return None;
+                }
+                Sought::Prefix(_) if may_name_them => return None,
+                _ => {}
+            }
             ids.extend(self.of_value(self.lead(*column)?, value)?);
         }
         Some(ids)
@@ -162,8 +175,10 @@ impl Search<'_> {
     }
 
     fn called(&self, name: Name<'_>) -> Vec<u32> {
-        let computed =
-            definition::all().iter().filter(|own| name.admits(&own.table.name)).map(|own| own.table.oid);
+        let computed = definition::all(self.catalog.postgres_version())
+            .iter()
+            .filter(|own| name.admits(&own.table.name))
+            .map(|own| own.table.oid);
         computed.chain(self.catalog.snapshot.relations_called(self.catalog.database_id, name)).collect()
     }
 
@@ -213,13 +228,14 @@ impl Search<'_> {
         if snapshot.schema_by_id(id).is_some_and(|schema| schema.database_id == self.catalog.database_id) {
             return snapshot.in_schema(id).map(|entry| entry.id).collect();
         }
-        let computed =
-            definition::all().iter().filter(|own| names::virtual_schema_oid(&own.table.schema) == id);
+        let computed = definition::all(self.catalog.postgres_version())
+            .iter()
+            .filter(|own| names::virtual_schema_oid(&own.table.schema) == id);
         computed.map(|own| own.table.oid).collect()
     }
 
     fn schema_of(&self, id: u32) -> Option<u32> {
-        match definition::by_oid(id) {
+        match definition::by_oid(self.catalog.postgres_version(), id) {
             Some(computed) => Some(names::virtual_schema_oid(&computed.table.schema)),
             None => self.catalog.snapshot.entry(id)?.schema_id(),
         }

@@ -25,10 +25,13 @@ pub fn pg_cursors(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_prepared_statements(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let Some(session) = catalog.session() else { return };
     for s in session.statements() {
-        let types = s.parameters.iter().map(|ty| Datum::Oid(ty.id.0)).collect();
+        let types = |all: &[datum::SqlType]| {
+            Datum::array(TypeId::REGTYPE, all.iter().map(|ty| Datum::Oid(ty.id.0)).collect())
+        };
         row!(rows, {
             name: s.name, statement: &s.statement, prepare_time: Datum::Timestamptz(s.created_micros),
-            parameter_types: Datum::array(TypeId::REGTYPE, types), from_sql: s.from_sql,
+            parameter_types: types(&s.parameters), result_types: (!s.results.is_empty()).then(|| types(&s.results)),
+            from_sql: s.from_sql,
             generic_plans: s.executions - s.custom_plans, custom_plans: s.custom_plans,
         });
     }

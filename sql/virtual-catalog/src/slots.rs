@@ -20,6 +20,8 @@ pub(super) fn view(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog, al
                 restart_lsn: loss.is_none().then_some(Datum::PgLsn(slot.confirmed)),
                 confirmed_flush_lsn: Datum::PgLsn(slot.confirmed),
                 wal_status: if loss.is_some() { "lost" } else { "reserved" }, two_phase: false,
+                conflicting: loss.is_some(), invalidation_reason: loss.is_some().then_some("rows_removed"), failover: false,
+                synced: false,
             }),
             "replication_slots" => row!(rows, {
                 name: &slot.name, database: &database.name, plugin: &slot.plugin, region: &slot.region,

@@ -45,7 +45,9 @@ pub fn source_of(schema: &str, name: &str) -> Source {
 /// Looks up the relations that a scan needs beyond its `Source`.
 /// Only `pg_type` has any, which is a special case by name: here, in `search`, and in the planner's `rules::lookups`.
 pub fn need_searched(catalog: &SessionCatalog, name: &str, searches: &[Search], parameters: &[Datum]) {
-    if let Some(definition) = definition::find("pg_catalog", name).filter(|_| name == "pg_type") {
+    if let Some(definition) =
+        definition::find(catalog.postgres_version(), "pg_catalog", name).filter(|_| name == "pg_type")
+    {
         search::select(catalog, definition, &early_pins(searches, parameters)).need(catalog);
     }
 }

@@ -48,7 +48,8 @@ pub fn pg_statistic_ext(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let kinds = object.kinds.bytes().chain(expressions.is_some().then_some(OF_EXPRESSIONS));
         row!(rows, {
             oid: object.oid, stxrelid: id, stxname: &object.name, stxnamespace: table.schema_id, stxowner: table.owner,
-            stxstattarget: object.target, stxkeys: int2_vector(columns.iter().map(|key| attnum(key.column_id))),
+            stxstattarget: Some(object.target).filter(|target| *target >= 0 || !catalog.postgres_version().is_18()),
+            stxkeys: int2_vector(columns.iter().map(|key| attnum(key.column_id))),
             stxkind: Datum::array(TypeId::CHAR, kinds.map(Datum::Char).collect()), stxexprs: expressions,
         });
     }

@@ -75,11 +75,13 @@ pub async fn fill(
 }
 
 fn pg_subscription(rows: &mut Rows<'_>, database_id: u32, own: &Subscription, status: &SubscriptionStatus) {
+    let streaming = if rows.version().is_18() { Datum::Char(b'f') } else { Datum::Bool(false) };
     row!(rows, {
         oid: own.oid, subdbid: database_id, subskiplsn: Datum::PgLsn(status.skip_lsn.unwrap_or(0)), subname: &own.name,
         subowner: own.owner, subenabled: own.is_enabled(), subtwophasestate: b'd', subdisableonerr: true,
         subconninfo: &own.connection, subslotname: own.slot_name.as_ref(), subsynccommit: "on",
-        subpublications: texts(own.publications.clone()),
+        subpublications: texts(own.publications.clone()), substream: streaming, subpasswordrequired: true, subrunasowner: true,
+        suborigin: "any",
     });
 }
 
@@ -97,7 +99,7 @@ fn pg_stat_subscription(rows: &mut Rows<'_>, own: &Subscription, status: &Subscr
     row!(rows, {
         subid: own.oid, subname: &own.name, pid: status.pid, received_lsn: lsn.clone(),
         last_msg_send_time: time(status.source_micros), last_msg_receipt_time: time(status.applied_micros),
-        latest_end_lsn: lsn, latest_end_time: time(status.source_micros),
+        latest_end_lsn: lsn, latest_end_time: time(status.source_micros), worker_type: status.pid.map(|_| "apply"),
     });
 }
 

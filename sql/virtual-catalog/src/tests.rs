@@ -174,7 +174,7 @@ async fn scan(schema: &str, name: &str) -> Vec<Vec<Datum>> {
 }
 /// The values of some columns in the rows where `column` shows as `value`.
 async fn select(schema: &str, table: &str, (column, value): (&str, &str), shown: &[&str]) -> Vec<String> {
-    let columns = &definition::find(schema, table).unwrap().table.columns;
+    let columns = &definition::find(datum::PostgresVersion::V15, schema, table).unwrap().table.columns;
     let at = |name: &str| columns.iter().position(|c| *c.0 == *name).unwrap();
     let rows = scan(schema, table).await;
     let rows = rows.iter().filter(|r| show(&r[at(column)]) == value);
@@ -203,7 +203,7 @@ fn fits(d: &Datum, ty: T) -> bool {
 #[tokio::test]
 async fn every_table_yields_rows_of_its_columns() {
     let mut filled = 0;
-    for d in definition::all() {
+    for d in definition::all(datum::PostgresVersion::V15) {
         let (schema, name) = (&d.table.schema, &d.table.name);
         let rows = scan(schema, name).await;
         filled += usize::from(!rows.is_empty());
@@ -231,10 +231,11 @@ async fn a_job_is_shown_to_its_owner_and_to_superusers() {
 
 #[test]
 fn no_two_tables_share_an_oid() {
-    let mut oids: Vec<u32> = definition::all().iter().map(|d| d.table.oid).collect();
+    let mut oids: Vec<u32> =
+        definition::all(datum::PostgresVersion::V15).iter().map(|d| d.table.oid).collect();
     oids.sort_unstable();
     oids.dedup();
-    assert_eq!(oids.len(), definition::all().len());
+    assert_eq!(oids.len(), definition::all(datum::PostgresVersion::V15,).len());
 }
 
 #[tokio::test]
@@ -425,7 +426,7 @@ async fn a_search_makes_as_many_rows_among_2000_tables_as_among_20() {
 
     let (few, many, mut searches) = (with_copies(20), with_copies(2_000), 0);
     let own_oids = [TABLE, PRIMARY, CHECK, SEQUENCE, datum::TypeKind::TableRow.type_id(TABLE).0];
-    for table in definition::all().iter().map(|definition| &definition.table) {
+    for table in definition::all(datum::PostgresVersion::V15).iter().map(|definition| &definition.table) {
         for key in table.keys.iter().filter(|key| key.reach == Reach::Object) {
             let values = match table.columns[key.column].1.id {
                 // The users of a type are not listed.

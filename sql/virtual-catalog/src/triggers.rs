@@ -167,7 +167,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, table, trigger) in by_age(&rows.selected, catalog) {
         let Some(constraint) = &trigger.constraint else { continue };
         row!(rows, {
-            oid: constraint.oid, conname: &constraint.name, connamespace: table.schema_id, contype: b't',
+            oid: constraint.oid, conname: &constraint.name, connamespace: table.schema_id, contype: b't', conenforced: true,
             condeferrable: constraint.timing() != Timing::NotDeferrable,
             condeferred: constraint.timing() == Timing::InitiallyDeferred, convalidated: true, conrelid: id,
             confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: true, connoinherit: true,

@@ -287,7 +287,9 @@ pub fn pg_cast(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn pg_aggregate(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let installed = extensions::added().filter(|own| catalog.extension(own.name).is_some());
-    for a in aggregates::all().chain(installed.flat_map(|own| own.aggregates)) {
+    let version = rows.version();
+    for a in aggregates::all().filter(|a| version.has(a.oid)).chain(installed.flat_map(|own| own.aggregates))
+    {
         row!(rows, {
             aggfnoid: a.oid, aggkind: if a.direct_args.is_some() { b'o' } else { b'n' },
             aggnumdirectargs: i16::from(a.direct_args.unwrap_or(0)), aggfinalmodify: b'r', aggmfinalmodify: b'r',

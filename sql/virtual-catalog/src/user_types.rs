@@ -42,7 +42,9 @@ fn domains(catalog: &SessionCatalog) -> impl Iterator<Item = (Defined<'_>, &Colu
 
 /// The name, schema and owner of a type of the session's database.
 pub fn identity(catalog: &SessionCatalog, ty: T) -> Option<(String, u32, u32)> {
-    if let Some(system) = ty.table_id().and_then(super::definition::by_oid) {
+    if let Some(system) =
+        ty.table_id().and_then(|oid| super::definition::by_oid(catalog.postgres_version(), oid))
+    {
         let table = &system.table;
         return Some((
             table.name.to_string(),
@@ -163,7 +165,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for check in &definition.checks {
             row!(rows, {
                 oid: check.oid, conname: &check.name, connamespace: descriptor.schema_id, contype: b'c',
-                convalidated: !check.not_valid, contypid: id, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ',
+                conenforced: true, convalidated: !check.not_valid, contypid: id, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ',
                 conislocal: true, conbin: &check.check_sql,
             });
         }

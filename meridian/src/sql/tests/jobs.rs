@@ -44,7 +44,7 @@ fn spawn(url: &str, sql: &str) -> tokio::task::JoinHandle<Result<(), tokio_postg
 async fn jobs_need_a_router_where_the_rows_are() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Arc::new(LocalCluster::start(dir.path(), &local::tests::places(), None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let (address, _upkeep) = serve(&cluster, "eu-west", 1).await;
     let url = |database| format!("postgresql://root:secret@{address}/{database}?sslmode=require");
     let regions = r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#;

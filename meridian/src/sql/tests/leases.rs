@@ -8,7 +8,7 @@ use tokio_postgres::error::SqlState as Code;
 async fn a_router_without_a_relay_is_asked_by_mail() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Arc::new(LocalCluster::start(dir.path(), &local::tests::places(), None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let connect = async |router_id| {
         let (address, upkeep) = serve(&cluster, "eu-west", router_id).await;
         let url = format!("postgresql://root:secret@{address}/app?sslmode=require");

@@ -128,7 +128,7 @@ async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
     let dir = tempfile::tempdir().unwrap();
     let places = local::tests::places();
     let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places[..3], None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let connect = async |router_id| {
         let (router, address, _) = serve_router(&cluster, "eu-west", router_id).await;
         let url = format!("postgresql://root:secret@{address}/app?sslmode=require");

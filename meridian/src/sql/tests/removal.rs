@@ -31,7 +31,7 @@ async fn domiciles_go_when_no_database_needs_them() {
     let dir = tempfile::tempdir().unwrap();
     let cluster =
         Arc::new(local::LocalCluster::start(dir.path(), &local::tests::places(), None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let (address, _) = serve(&cluster, "eu-west", 1).await;
     let connect = async |database: &str| {
         let url = format!("postgresql://root:secret@{address}/{database}?sslmode=require");

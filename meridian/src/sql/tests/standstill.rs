@@ -99,7 +99,7 @@ async fn reads_that_are_left_waiting_for_a_lease_hold_nobody_up() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_suspended_portal_does_not_hold_up_its_transaction() {
     let (_dir, cluster) = start(3).await;
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let (address, _upkeep) = serve(&cluster, "eu-west", 1).await;
     let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
     let mut client = workload::postgres::connect(&url).await.unwrap();

@@ -40,7 +40,7 @@ async fn new_features_and_formats_wait_until_the_upgrade_is_finished() {
     let dir = tempfile::tempdir().unwrap();
     let places = local::tests::places();
     let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places[..3], None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let db = cluster.home();
     let forget = |txn: txn::Transaction| async move {
         txn.delete(reserved::descriptor_key(reserved::CLUSTER_ID)).await
@@ -76,7 +76,7 @@ async fn new_features_and_formats_wait_until_the_upgrade_is_finished() {
 async fn cluster_at(dir: &std::path::Path, version: ClusterVersion) -> Arc<local::LocalCluster> {
     let places = local::tests::places();
     let cluster = Arc::new(local::LocalCluster::start(dir, &places[..3], None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let lower = |txn: txn::Transaction| async move {
         txn.put(reserved::descriptor_key(reserved::CLUSTER_ID), version.descriptor().encode_to_vec()).await
     };
@@ -183,7 +183,7 @@ async fn an_interrupted_upgrade_is_finished_with_a_row_for_each_name() {
     const COPIES: std::ops::Range<u32> = 1_000_000..1_010_000;
     let (dir, places) = (tempfile::tempdir().unwrap(), local::tests::places());
     let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places[..3], None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
     let db = cluster.home();
 
     // The catalog of 0.3, in which the first key has the name of the second table.

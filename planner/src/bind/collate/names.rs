@@ -18,7 +18,9 @@ use datum::{CastContext, Datum, SqlType, TypeId, TypeKind};
 /// `UndefinedObject`, `InvalidSchemaName`.
 pub fn find_collation(view: &dyn CatalogView, name: &ObjectName) -> Result<u32> {
     let in_schema = |schema: &str| match schema {
-        "pg_catalog" => predefined::by_name(&name.name).map(|own| own.collation.oid),
+        "pg_catalog" => predefined::by_name(&name.name)
+            .map(|own| own.collation.oid)
+            .filter(|oid| view.postgres_version().has_collation(*oid)),
         _ => view.collation_named(schema, &name.name),
     };
     let found = match &name.schema {

@@ -20,15 +20,21 @@ impl Binder<'_> {
     /// The built-in scalar functions of a name, with those of `called_extensions`.
     pub(in crate::bind) fn functions_called(&self, name: &str) -> Vec<&'static Function> {
         let added = self.called_extensions(name).into_iter().flat_map(|extension| extension.functions);
-        datum::functions::by_name(name).iter().copied().chain(added.filter(|own| own.name == name)).collect()
+        self.view
+            .postgres_version()
+            .functions(name)
+            .into_iter()
+            .chain(added.filter(|own| own.name == name))
+            .collect()
     }
 
     /// As `functions_called`, for set-returning functions.
     pub(in crate::bind) fn table_functions_called(&self, name: &str) -> Vec<&'static TableFunction> {
         let added = self.called_extensions(name).into_iter().flat_map(|extension| extension.table_functions);
-        datum::table_functions::by_name(name)
-            .iter()
-            .copied()
+        self.view
+            .postgres_version()
+            .table_functions(name)
+            .into_iter()
             .chain(added.filter(|own| own.name == name))
             .collect()
     }
@@ -36,7 +42,12 @@ impl Binder<'_> {
     /// As `functions_called`, for aggregates.
     pub(in crate::bind) fn aggregates_called(&self, name: &str) -> Vec<&'static Aggregate> {
         let added = self.called_extensions(name).into_iter().flat_map(|extension| extension.aggregates);
-        datum::aggregates::by_name(name).iter().copied().chain(added.filter(|own| own.name == name)).collect()
+        self.view
+            .postgres_version()
+            .aggregates(name)
+            .into_iter()
+            .chain(added.filter(|own| own.name == name))
+            .collect()
     }
 
     /// Whether a name may mean a function of an extension.
@@ -61,8 +72,7 @@ impl Binder<'_> {
                 return Ok(true);
             }
         }
-        let is_shared =
-            !datum::functions::by_name(name).is_empty() || !datum::aggregates::by_name(name).is_empty();
+        let is_shared = self.view.postgres_version().has_function(name);
         if is_shared { Ok(false) } else { self.out_of_sight(first, schema, name, at) }
     }
 
@@ -104,6 +114,11 @@ impl Binder<'_> {
         match extensions::called(name).first() {
             Some(extension) if self.called_extensions(name).is_empty() => {
                 error.with_hint(self.extension_hint(extension))
+            }
+            None if !self.view.postgres_version().has_function(name)
+                && datum::PostgresVersion::V18.has_function(name) =>
+            {
+                error.with_hint("PostgreSQL 18 has added it. Run ALTER DATABASE ... POSTGRES_VERSION 18.")
             }
             _ => error,
         }

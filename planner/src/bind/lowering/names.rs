@@ -40,7 +40,12 @@ impl<'a> Copying<'a> {
     }
 
     pub fn copies(&self) -> RoutineCopies {
-        RoutineCopies { search_path: self.search_path.to_vec(), ..self.copies.borrow().clone() }
+        let stored_version = self.inner.postgres_version().stored();
+        RoutineCopies {
+            search_path: self.search_path.to_vec(),
+            stored_version,
+            ..self.copies.borrow().clone()
+        }
     }
 
     fn schemas<'s>(&'s self, schema: Option<&'s str>) -> Vec<&'s str> {
@@ -71,6 +76,9 @@ fn named(oid: u32, schema: &str, name: &str) -> NamedType {
 }
 
 impl CatalogView for Copying<'_> {
+    fn postgres_version(&self) -> datum::PostgresVersion {
+        self.inner.postgres_version()
+    }
     fn binds_copies(&self) -> bool {
         self.inner.binds_copies()
     }
@@ -227,6 +235,9 @@ fn find(list: &[NamedType], schema: &str, name: &str) -> Option<u32> {
 }
 
 impl CatalogView for Copied {
+    fn postgres_version(&self) -> datum::PostgresVersion {
+        datum::PostgresVersion::from_stored(self.copies.stored_version)
+    }
     fn binds_copies(&self) -> bool {
         true
     }

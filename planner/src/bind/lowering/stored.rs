@@ -120,7 +120,12 @@ impl<'a> Copier<'a> {
             earlier.iter().flat_map(|earlier| &earlier.routines).filter(|copy| !copy.is_unresolved);
         Copier {
             view,
-            copies: RoutineCopies { search_path, time_zone, ..Default::default() },
+            copies: RoutineCopies {
+                search_path,
+                time_zone,
+                stored_version: view.postgres_version().stored(),
+                ..Default::default()
+            },
             called_ids: Vec::new(),
             unresolved_ids: Vec::new(),
             resolved_ids: resolved.map(|copy| copy.id).collect(),

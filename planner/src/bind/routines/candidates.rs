@@ -72,11 +72,11 @@ fn of_scalar(function: &Function) -> Overload {
 }
 
 /// The built-in functions of all kinds that have this name.
-pub(super) fn built_in_overloads(name: &str) -> Vec<Overload> {
-    let scalar = datum::functions::by_name(name).iter().copied().map(of_scalar);
+pub(super) fn built_in_overloads(version: datum::PostgresVersion, name: &str) -> Vec<Overload> {
+    let scalar = version.functions(name).into_iter().map(of_scalar);
     scalar
-        .chain(datum::aggregates::by_name(name).iter().map(|f| fixed(f.args, 0, f.result)))
-        .chain(datum::table_functions::by_name(name).iter().map(|f| fixed(f.args, f.optional, f.result)))
+        .chain(version.aggregates(name).into_iter().map(|f| fixed(f.args, 0, f.result)))
+        .chain(version.table_functions(name).into_iter().map(|f| fixed(f.args, f.optional, f.result)))
         .chain(datum::window::by_name(name).map(|f| fixed(f.args, 0, f.result)))
         .collect()
 }

@@ -62,8 +62,10 @@ pub fn default_query(view: &dyn CatalogView, (expr, sql): &(Expr, String), ty: S
 }
 
 /// Whether a built-in function has this name, and these inputs if they are given.
-pub fn is_built_in(name: &str, inputs: Option<&[TypeId]>) -> bool {
-    built_in_overloads(name).iter().any(|overload| inputs.is_none_or(|inputs| overload.args == inputs))
+pub fn is_built_in(version: datum::PostgresVersion, name: &str, inputs: Option<&[TypeId]>) -> bool {
+    built_in_overloads(version, name)
+        .iter()
+        .any(|overload| inputs.is_none_or(|inputs| overload.args == inputs))
 }
 
 /// Whether the search path finds a routine before any other of its name and inputs.
@@ -75,8 +77,8 @@ pub fn is_visible(view: &dyn CatalogView, routine: &RoutineRef) -> bool {
         let first = view.search_path().into_iter().find(|schema| *schema == home || schema == "pg_catalog");
         first.is_some_and(|first| first != home)
     };
-    let is_in_pg_catalog =
-        datum::extensions::of_function(name).is_none() && is_built_in(name, Some(&signature));
+    let is_in_pg_catalog = datum::extensions::of_function(name).is_none()
+        && is_built_in(view.postgres_version(), name, Some(&signature));
     first.is_some_and(|first| first.id == routine.id) && !(is_in_pg_catalog && hides_it())
 }
 

@@ -102,7 +102,8 @@ impl Binder<'_> {
         // A stored expression must keep its meaning when an overload comes.
         let is_installed = |extension: &&Extension| self.view.extension_schema(extension.name).is_some();
         if is_kept
-            && (!built_in_overloads(name).is_empty() || extensions::called(name).iter().any(is_installed))
+            && (!built_in_overloads(self.view.postgres_version(), name).is_empty()
+                || extensions::called(name).iter().any(is_installed))
         {
             return Ok(Vec::new());
         }
@@ -171,9 +172,10 @@ impl Binder<'_> {
             (extension_overloads(extension, name), self.rank_of_extension(schema, extension))
         });
         let mut found = Vec::new();
-        for (overloads, rank) in
-            added.chain([(built_in_overloads(name), self.rank_of_built_ins(schema, name))])
-        {
+        for (overloads, rank) in added.chain([(
+            built_in_overloads(self.view.postgres_version(), name),
+            self.rank_of_built_ins(schema, name),
+        )]) {
             found.extend(overloads.into_iter().filter_map(|overload| Some((overload, rank?))));
         }
         found

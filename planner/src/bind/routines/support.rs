@@ -42,7 +42,7 @@ pub fn functions_named(view: &dyn CatalogView, name: &ObjectName) -> Vec<FoundSu
             datum::extensions::of_routine(function.oid).and_then(|own| view.extension_schema(own.name));
         home.is_some_and(|home| name.schema.as_ref().is_none_or(|schema| *schema == home))
     };
-    let listed = datum::functions::by_name(&name.name).iter().copied().filter(|_| is_in_sight);
+    let listed = view.postgres_version().functions(&name.name).into_iter().filter(|_| is_in_sight);
     let added = datum::extensions::functions(&name.name).filter(is_installed);
     let built_in = listed.chain(added).map(|function| FoundSupport {
         support: Support { oid: function.oid, built_in: Some(function.name.to_owned()) },

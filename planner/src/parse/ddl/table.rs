@@ -72,12 +72,14 @@ pub struct ColumnDef {
     pub at: usize,
 }
 
-/// GENERATED ALWAYS AS (...) STORED.
+/// GENERATED ALWAYS AS (...).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Generation {
     pub sql: String,
     /// The same, parsed.
     pub expr: Box<Expr>,
+    /// The clause does not say STORED.
+    pub is_virtual: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -121,11 +123,30 @@ pub enum TableConstraint {
         /** The same, parsed. */
         expr: Box<Expr>,
         not_valid: bool,
+        not_enforced: bool,
         not_inherited: bool,
         /** The columns that it names. */
         columns: Vec<String>,
     },
     ForeignKey(ForeignKeyDef),
+    /// Written as a constraint of the table, or with a name or NO INHERIT. A plain one is only `ColumnDef::not_null`.
+    NotNull(NotNullDef),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct NotNullDef {
+    pub name: Option<String>,
+    pub column: String,
+    pub not_valid: bool,
+    pub not_inherited: bool,
+}
+
+/// What ALTER CONSTRAINT changes.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ConstraintChange {
+    pub timing: Option<Timing>,
+    pub is_enforced: Option<bool>,
+    pub is_inherited: Option<bool>,
 }
 
 /// A foreign key as written; `catalog::ForeignKey` explains the fields.
@@ -142,6 +163,7 @@ pub struct ForeignKeyDef {
     pub delete_set_columns: Vec<String>,
     pub timing: Timing,
     pub not_valid: bool,
+    pub not_enforced: bool,
 }
 
 /// What SET CONSTRAINTS says.
@@ -203,6 +225,10 @@ pub enum AlterTable {
         column: String,
         if_exists: bool,
     },
+    SetExpression {
+        column: String,
+        generation: Generation,
+    },
     AddConstraint(TableConstraint),
     DropConstraint {
         name: String,
@@ -211,7 +237,7 @@ pub enum AlterTable {
     },
     AlterConstraint {
         name: String,
-        timing: Timing,
+        change: ConstraintChange,
     },
     ValidateConstraint {
         name: String,

@@ -86,6 +86,10 @@ impl Grafting<'_> {
     }
 
     fn check_shared(&self, selection: &Selection) -> SqlResult<()> {
+        let version = selection.database().postgres_version();
+        if version > self.database.postgres_version() {
+            return Err(self.mismatch(&format!("POSTGRES_VERSION {version}")));
+        }
         if let Some(own) =
             selection.database().extensions.iter().find(|own| self.database.extension(&own.name).is_none())
         {

@@ -6,8 +6,8 @@ use tables::names::split_idents;
 
 pub const PGOUTPUT: &str = "pgoutput";
 const TEST_DECODING: &str = "test_decoding";
-/// Versions 2 and 3 only add messages for streamed and prepared transactions, which are never sent.
-const PROTOCOL_VERSION_MAX: u32 = 3;
+/// Versions 2 to 4 only add messages for streamed and prepared transactions, which are never sent.
+const PROTOCOL_VERSION_MAX: u32 = 4;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Options {
@@ -90,7 +90,9 @@ fn of_pgoutput(options: &[(String, Option<String>)]) -> SqlResult<Options> {
             "publication_names" => publications = split_idents(value.unwrap_or_default()),
             "binary" => values = if boolean(name, value)? { ValueFormat::Binary } else { ValueFormat::Text },
             // These only permit further messages.
+            "streaming" if value.is_some_and(|mode| mode.eq_ignore_ascii_case("parallel")) => {}
             "messages" | "streaming" => _ = boolean(name, value)?,
+            "origin" => check_origin(value.unwrap_or_default())?,
             "two_phase" => refuse_if_on(name, value)?,
             _ => return Err(invalid(format!("unrecognized pgoutput option: {name}"))),
         }
@@ -105,6 +107,16 @@ fn of_pgoutput(options: &[(String, Option<String>)]) -> SqlResult<Options> {
         return Err(invalid("publication_names parameter missing"));
     }
     Ok(Options::Pgoutput { publications, values })
+}
+
+/// A stored version does not say whether a subscription has written it, so no stream can leave those out.
+fn check_origin(value: &str) -> SqlResult<()> {
+    match value.to_ascii_lowercase().as_str() {
+        "any" => Ok(()),
+        "none" => Err(SqlError::unsupported("origin = none is not supported")
+            .with_hint("Use origin = any, and do not replicate a table in both directions.")),
+        _ => Err(invalid(format!("unrecognized origin value: \"{value}\""))),
+    }
 }
 
 fn of_test_decoding(options: &[(String, Option<String>)]) -> SqlResult<Options> {
@@ -141,7 +153,10 @@ mod tests {
     fn publication_names_are_identifiers() {
         let publications = vec!["a".to_owned(), "B,c".to_owned()];
         assert_eq!(
-            parse(PGOUTPUT, "proto_version=3 streaming=on binary publication_names=A,\"B,c\""),
+            parse(
+                PGOUTPUT,
+                "proto_version=4 streaming=parallel origin=any binary publication_names=A,\"B,c\""
+            ),
             Ok(Options::Pgoutput { publications, values: ValueFormat::Binary })
         );
     }
@@ -151,11 +166,12 @@ mod tests {
         for (plugin, options, code) in [
             ("wal2json", "", "58P01"),
             (PGOUTPUT, "publication_names=p", "0A000"),
-            (PGOUTPUT, "proto_version=4 publication_names=p", "0A000"),
+            (PGOUTPUT, "proto_version=5 publication_names=p", "0A000"),
             (PGOUTPUT, "proto_version=1", "22023"),
             (PGOUTPUT, "proto_version=1 proto_version=1", "42601"),
             (PGOUTPUT, "proto_version=3 publication_names=p two_phase", "0A000"),
-            (PGOUTPUT, "proto_version=3 publication_names=p origin=none", "22023"),
+            (PGOUTPUT, "proto_version=3 publication_names=p origin=none", "0A000"),
+            (PGOUTPUT, "proto_version=3 publication_names=p origin=some", "22023"),
             (TEST_DECODING, "only-local=1", "0A000"),
             (TEST_DECODING, "include-xids=perhaps", "22023"),
         ] {

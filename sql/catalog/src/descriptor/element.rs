@@ -65,6 +65,9 @@ pub struct ColumnDescriptor {
     /// SQL text of GENERATED ALWAYS AS (...) STORED: every write computes the value from the row's other columns.
     #[prost(string, optional, tag = "12")]
     pub generated_sql: Option<String>,
+    /// The generated column was declared VIRTUAL. It is stored all the same, and only the catalog tells the difference.
+    #[prost(bool, tag = "1818")]
+    pub is_virtual: bool,
     #[prost(enumeration = "Direction", tag = "150")]
     pub direction: i32,
 }

@@ -1,7 +1,8 @@
 //! The descriptor of a table or a view.
 
 use super::{
-    ColumnDescriptor, Comment, Grant, IndexColumn, IndexDescriptor, Locality, TableWishes, UsedEnum,
+    ColumnDescriptor, Comment, Grant, IndexColumn, IndexDescriptor, Locality, NotNullOptions, TableWishes,
+    UsedEnum,
 };
 use crate::foreign_key::ForeignKey;
 use crate::policy::ResidencyChange;
@@ -26,6 +27,9 @@ pub struct ConstraintDescriptor {
     /// It says NO INHERIT, so its table cannot be partitioned.
     #[prost(bool, tag = "125")]
     pub not_inherited: bool,
+    /// NOT ENFORCED: writers ignore it. It implies `not_valid`.
+    #[prost(bool, tag = "1818")]
+    pub not_enforced: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -83,6 +87,9 @@ pub struct TableDescriptor {
     /// jobs, and goes by this. Release 0.8 drops it.
     #[prost(btree_map = "uint32, uint64", tag = "620")]
     pub unproven_not_null: BTreeMap<u32, u64>,
+    /// By column id; see `not_null`.
+    #[prost(btree_map = "uint32, message", tag = "1818")]
+    pub not_null_options: BTreeMap<u32, NotNullOptions>,
     /// Set while its rows are converted into another shape.
     #[prost(message, optional, boxed, tag = "50")]
     pub rewrite: Option<Box<crate::rewrite::Rewrite>>,

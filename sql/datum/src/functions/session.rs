@@ -11,10 +11,10 @@ use crate::function::Function;
 use crate::{Datum, DatumError, EvalContext, Numeric, SqlType, TypeId as T};
 
 /// What `version()` says; clients look for the number behind `PostgreSQL`.
-pub const SERVER_VERSION: &str = "15.8";
-
-fn version() -> String {
-    format!("PostgreSQL {SERVER_VERSION} (Meridian {})", env!("CARGO_PKG_VERSION"))
+fn version(ctx: &EvalContext) -> String {
+    let of_session = ctx.session.as_ref().and_then(|session| session.setting("server_version"));
+    let number = of_session.as_deref().unwrap_or(crate::PostgresVersion::V15.server_version().0);
+    format!("PostgreSQL {number} (Meridian {})", env!("CARGO_PKG_VERSION"))
 }
 
 /// Hands the call to the session.
@@ -145,7 +145,7 @@ pub static NAME_BYTE: Function = f(9936, "name_byte", &[T::NAME, T::INT4], T::CH
 pub static NEXT_IDENTITY: Function = fv(9935, "nextval", &[T::REGCLASS], T::INT8, catalog!("next_identity"));
 
 pub static FUNCTIONS: &[Function] = &[
-    fs(89, "version", &[], T::TEXT, pure!(|| version())),
+    fs(89, "version", &[], T::TEXT, |ctx, _| Ok(Datum::text(version(ctx)))),
     fs(861, "current_database", &[], T::NAME, eval!(ctx, || session(ctx).map(|s| s.current_database()))),
     fs(
         1402,
@@ -707,7 +707,7 @@ mod tests {
 
     #[test]
     fn the_version_names_both() {
-        assert!(version().starts_with("PostgreSQL 15.8 (Meridian "));
+        assert!(version(&EvalContext::default()).starts_with("PostgreSQL 15.8 (Meridian "));
     }
 
     #[test]

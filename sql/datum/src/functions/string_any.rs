@@ -126,6 +126,8 @@ static QUOTED_KEYWORDS: &[&str] = &[
     "some",
     "substring",
     "symmetric",
+    // Only PostgreSQL 18 reserves it, but a dump must restore there too.
+    "system_user",
     "table",
     "tablesample",
     "then",

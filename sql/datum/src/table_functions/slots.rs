@@ -65,5 +65,6 @@ impl TableFunction {
     /// Whether its last argument may repeat.
     pub fn is_variadic(&self) -> bool {
         [GET, GET_BINARY, PEEK, PEEK_BINARY].contains(&self.name)
+            || self.oid == super::PUBLICATION_TABLES_OF_18
     }
 }

@@ -316,8 +316,9 @@ impl Session {
                 format!("database \"{}\" does not exist any more", self.database),
             ));
         }
-        if past.is_none() {
+        if let (None, Some(database)) = (past, snapshot.database_by_id(self.database_id)) {
             self.shared.sequences.lock().follow(&snapshot);
+            self.shared.settings.lock().follow_version(database.postgres_version());
         }
         let (_, session_user) = identity::session_user(&self.shared.settings.lock(), &snapshot);
         (self.user_id, self.user) = identity::current_user(&self.shared.settings.lock(), &snapshot);

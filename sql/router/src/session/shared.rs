@@ -331,6 +331,7 @@ impl SessionInfo for SessionShared {
             lsn::CURRENT | lsn::DROP_SLOT | slots::CALL_NAME => {
                 self.others.lock().slot_calls.call(name, args)
             }
+            datum::table_functions::SEQUENCE_DATA => self.sequence_data(args),
             "pg_export_snapshot" => self.export_snapshot(),
             "meridian_commit_timestamp" => Ok(self.commit_timestamp()),
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),

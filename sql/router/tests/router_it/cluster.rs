@@ -334,7 +334,7 @@ struct NoVirtuals;
 
 #[async_trait]
 impl VirtualCatalog for NoVirtuals {
-    fn find(&self, _: &str, _: &str) -> Option<VirtualTable> {
+    fn find(&self, _: datum::PostgresVersion, _: &str, _: &str) -> Option<VirtualTable> {
         None
     }
     async fn scan(

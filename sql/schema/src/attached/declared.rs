@@ -99,6 +99,7 @@ pub async fn run_declared(edit: &mut Editor<'_>, effects: Effects) -> SqlResult<
         let table = own_table(edit, table_id)?.descriptor;
         let keys = foreign_key_oids.iter().filter_map(|oid| table.foreign_key(*oid));
         let keys = keys.filter(|key| !is_null_everywhere(edit, table_id, &table, key));
+        let keys = keys.filter(|key| !key.not_enforced && !is_still_proven(edit, table_id, key));
         foreign_keys.extend(keys.map(|key| FitRows { foreign_key_oids: vec![key.oid], ..none() }));
 
         for fit in passes.into_iter().filter(FitRows::reads_rows) {
@@ -232,7 +233,8 @@ fn online_scaffold(edit: &Editor<'_>, fit: &FitRows, own: &TableDescriptor) -> O
         // The checks of other writers do not see the rows that this transaction has written.
         let is_shared =
             [fit.table_id, key.parent_id].into_iter().all(|id| !has_written(edit, id) && !owns(edit, id));
-        let is_enforced = edit.schema.stored_table(fit.table_id)?.foreign_key(*oid).is_some();
+        let is_enforced =
+            edit.schema.stored_table(fit.table_id)?.foreign_key(*oid).is_some_and(|old| !old.not_enforced);
         if !(is_enforced || is_shared && (Versions { stored, own: &parent }).can_guard(key)) {
             return None;
         }
@@ -249,6 +251,27 @@ fn is_null_everywhere(edit: &Editor<'_>, id: u32, own: &TableDescriptor, key: &F
     };
     let is_null = |id: &u32| versions.added_column(*id).is_some_and(|column| column.missing_value.is_none());
     versions.share_rows() && !has_written(edit, id) && key.column_ids.iter().all(is_null)
+}
+
+/// Whether a key is validated for all other transactions, and this one has touched no row at either end. So a transaction may turn all
+/// keys NOT ENFORCED and back, and pays only for the tables that it has written meanwhile.
+fn is_still_proven(edit: &Editor<'_>, id: u32, key: &ForeignKey) -> bool {
+    let is_untouched = |table: planner::TableRef| {
+        let (own, stored) = (&table.descriptor, edit.schema.stored_table(table.id));
+        !edit.schema.has_made(table.id)
+            && !has_written(edit, table.id)
+            && stored
+                .is_none_or(|stored| stored.shape() == own.shape() && stored.partitioning == own.partitioning)
+    };
+    let is_validated =
+        |stored: &TableDescriptor| stored.foreign_key(key.oid).is_some_and(|old| !old.not_valid);
+    edit.schema.stored_table(id).is_some_and(is_validated)
+        && edit
+            .snapshot()
+            .table(id)
+            .into_iter()
+            .chain(edit.snapshot().subtree(key.parent_id))
+            .all(is_untouched)
 }
 
 fn has_written(edit: &Editor<'_>, id: u32) -> bool {

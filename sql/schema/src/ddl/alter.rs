@@ -3,9 +3,8 @@
 use super::defaults::{self, Dropped};
 use super::views::{self, Going};
 use super::{
-    add_column, alter_column, alter_constraint, distribution, foreign_key, in_steps, index, keys, locality,
-    moving, owner, policy_column, publication, references, row_security, storage, table as create_table,
-    triggers, wishes,
+    add_column, alter_column, alter_constraint, distribution, in_steps, index, keys, locality, moving, owner,
+    policy_column, publication, references, row_security, storage, table as create_table, triggers, wishes,
 };
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
@@ -47,6 +46,7 @@ fn check_no_job_conflicts(table: &TableDescriptor, action: &AlterTable) -> SqlRe
         AlterTable::AddColumn { column, .. } => column.generated.is_some(),
         AlterTable::DropColumn { .. }
         | AlterTable::AlterColumnType { .. }
+        | AlterTable::SetExpression { .. }
         | AlterTable::RenameColumn { .. }
         | AlterTable::SetResidency { monitor: false, .. }
         | AlterTable::DropResidency(_) => true,
@@ -84,6 +84,7 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
         A::SetDefault { column, sql } => alter_column::set_default(edit, id, table, column, sql).await,
         A::DropDefault { column } => alter_column::drop_default(edit, id, table, column).await,
         A::DropExpression { column, if_exists } => alter_column::drop_expression(edit, id, table, column, *if_exists).await,
+        A::SetExpression { column, generation } => alter_column::set_expression(edit, id, table, column, &generation.sql).await,
         A::SetNotNull { column } => alter_column::set_not_null(edit, id, table, column).await,
         A::DropNotNull { column } => alter_column::drop_not_null(edit, id, table, column).await,
         A::AddIdentity { column, identity } => alter_column::add_identity(edit, id, table, column, identity).await,
@@ -97,10 +98,7 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
             alter_constraint::drop_one(edit, id, table, name, *if_exists, Dependents::of(*cascade)).await,
         A::ValidateConstraint { name } => alter_constraint::validate(edit, id, table, name).await,
         A::RenameConstraint { from, to } => alter_constraint::rename(edit, id, table, from, to).await,
-        A::AlterConstraint { name, timing } => {
-            foreign_key::set_timing(&mut table, name, *timing)?;
-            edit.put_table(id, table).await
-        }
+        A::AlterConstraint { name, change } => alter_constraint::change(edit, id, table, name, *change).await,
 
         A::RenameTable { to } => rename_table(edit, id, table, to).await,
         A::SetSchema { to } => moving::move_table(edit, id, table, to).await,

@@ -80,6 +80,41 @@ pub async fn drop_expression(
     edit.put_table(id, table).await
 }
 
+/// SET EXPRESSION. `alter_statement` has made the table a draft, whose conversion computes the new values.
+pub async fn set_expression(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    column: &str,
+    sql: &str,
+) -> SqlResult<()> {
+    let at = position(&table, column)?;
+    let (column_id, it) =
+        (table.columns[at].id, format!("column \"{column}\" of relation \"{}\"", table.name));
+    if table.columns[at].generated_sql.is_none() {
+        let text = format!("{it} is not a generated column");
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+    }
+
+    // A rewrite leaves every row in its region.
+    let is_filled_by_policy = policy::uses(&table).any(|(filled, _)| filled.id == column_id);
+    let is_read_by_policy =
+        policy::all_uses(&table).any(|used| used.columns.iter().any(|read| read == column));
+    if is_filled_by_policy || is_read_by_policy || says_region(&table, column_id) {
+        return Err(SqlError::unsupported(format!(
+            "cannot set the expression of {it}, which decides where rows are stored"
+        ))
+        .with_hint("First run ALTER TABLE ... DROP RESIDENCY, or SET LOCALITY REGIONAL BY TABLE."));
+    }
+
+    table.columns[at].generated_sql = Some(sql.to_owned());
+    if let Some(rewrite) = &mut table.rewrite {
+        rewrite.changed_column_ids.push(column_id);
+    }
+    super::draft::fill_column(edit, &mut table, column_id)?;
+    edit.put_table(id, table).await
+}
+
 pub async fn set_not_null(
     edit: &mut Editor<'_>,
     id: u32,
@@ -131,6 +166,7 @@ pub async fn drop_not_null(
     }
 
     table.columns[at].not_null = false;
+    table.not_null_options.remove(&column_id);
     edit.put_table(id, table).await
 }
 

@@ -1,12 +1,12 @@
-//! ALTER TABLE ... ADD, DROP, VALIDATE and RENAME CONSTRAINT. Keys and foreign keys are made by their own modules.
+//! ALTER TABLE ... ADD, ALTER, DROP, VALIDATE and RENAME CONSTRAINT. Keys and foreign keys are made by their own modules.
 
 use super::foreign_key::{self, Occasion};
 use super::views::{self, Going};
-use super::{index, key_layout, keys, references, table as create_table};
+use super::{index, key_layout, keys, not_null, references, table as create_table};
 use crate::attached::{self, Need};
 use crate::editor::Editor;
 use catalog::{TableDescriptor, rights::Dependents};
-use planner::parse::ddl::TableConstraint;
+use planner::parse::ddl::{ConstraintChange, TableConstraint};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 pub async fn add(
@@ -43,6 +43,7 @@ pub async fn add(
             index::add(edit, id, table, index).await
         }
         TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,
+        TableConstraint::NotNull(def) => not_null::add(edit, id, table, def).await,
         other => {
             let check = create_table::check_constraint(edit, &table, other).await?;
             let need = (!check.not_valid).then_some(Need::Check(check.oid));
@@ -123,7 +124,16 @@ pub async fn validate(
     mut table: TableDescriptor,
     name: &str,
 ) -> SqlResult<()> {
-    match table.foreign_keys.iter().find(|key| key.name == name || key.has_derived(name)) {
+    let key = table.foreign_keys.iter().find(|key| key.name == name || key.has_derived(name));
+    let check = table.checks.iter().find(|check| check.name == name);
+    if key.is_some_and(|key| key.not_enforced) || check.is_some_and(|check| check.not_enforced) {
+        let text = "cannot validate NOT ENFORCED constraint";
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(
+            "ALTER CONSTRAINT ... ENFORCED validates a foreign key. Drop a check and add it again.",
+        ));
+    }
+
+    match key {
         Some(key) if key.not_valid => {
             return foreign_key::validate(edit, id, key.oid, Occasion::Validate).await;
         }
@@ -153,6 +163,10 @@ pub async fn rename(
     from: &str,
     to: &str,
 ) -> SqlResult<()> {
+    if let Some(column_id) = not_null::named(edit, &table, from).map(|own| own.column.id) {
+        not_null::rename(&mut table, column_id, to)?;
+        return edit.put_table(id, table).await;
+    }
     keys::check_rename(edit, &table, from, to)?;
 
     let names = table.checks.iter_mut().map(|c| &mut c.name);
@@ -168,6 +182,41 @@ pub async fn rename(
         None => return Err(no_constraint(&table, from)),
     }
     edit.put_table(id, table).await
+}
+
+/// ALTER CONSTRAINT. A foreign key can change its timing and its enforcement, and a NOT NULL constraint its inheritance.
+pub async fn change(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    name: &str,
+    change: ConstraintChange,
+) -> SqlResult<()> {
+    if change.is_inherited.is_some() && !edit.catalog.postgres_version().is_18() {
+        return Err(SqlError::unsupported("FOREIGN KEY constraints cannot be marked NO INHERIT"));
+    }
+    let is_of_key = change.timing.is_some() || change.is_enforced.is_some();
+    let column_id = not_null::named(edit, &table, name).map(|own| own.column.id);
+    if let (Some(column_id), false) = (column_id, is_of_key) {
+        table.not_null_options_mut(column_id).not_inherited = change.is_inherited == Some(false);
+        return edit.put_table(id, table).await;
+    }
+
+    if let Some(key) = table.foreign_keys.iter().find(|key| key.has_derived(name)) {
+        return Err(foreign_key::cannot_alter_derived((&table, name), (&table, &key.name)));
+    }
+    match table.foreign_keys.iter().position(|key| key.name == name) {
+        Some(at) if change.is_inherited.is_none() => foreign_key::alter(edit, id, table, at, change).await,
+        None if column_id.is_none() && table.constraints().all(|(own, _)| own != name) => {
+            Err(no_constraint(&table, name))
+        }
+        _ => {
+            let kind = if change.is_inherited.is_some() { "not-null" } else { "foreign key" };
+            let text =
+                format!("constraint \"{name}\" of relation \"{}\" is not a {kind} constraint", table.name);
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text))
+        }
+    }
 }
 
 fn no_constraint(table: &TableDescriptor, name: &str) -> SqlError {

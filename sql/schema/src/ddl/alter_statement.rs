@@ -18,6 +18,7 @@ enum Phase {
     Drop,
     ChangeType,
     AddColumn,
+    SetExpression,
     SetNotNull,
     AddKey,
     Rest,
@@ -59,6 +60,7 @@ pub async fn alter(
     };
     edit.covered(id)?;
     edit.let_jobs_end(id)?;
+    let actions = &super::not_null::resolve(edit, &table, actions)?;
     if table.is_in_partition_tree() {
         return Box::pin(super::partitions::alter_table(edit, id, name, actions)).await;
     }
@@ -199,7 +201,10 @@ fn phase(action: &AlterTable) -> Phase {
         | AlterTable::DropExpression { .. } => Phase::Drop,
         AlterTable::AlterColumnType { .. } => Phase::ChangeType,
         AlterTable::AddColumn { .. } => Phase::AddColumn,
-        AlterTable::SetNotNull { .. } => Phase::SetNotNull,
+        AlterTable::SetExpression { .. } => Phase::SetExpression,
+        AlterTable::SetNotNull { .. } | AlterTable::AddConstraint(TableConstraint::NotNull(_)) => {
+            Phase::SetNotNull
+        }
         AlterTable::AddConstraint(
             TableConstraint::PrimaryKey { .. }
             | TableConstraint::Unique { .. }
@@ -229,6 +234,7 @@ async fn needs_rewrite(
         AlterTable::AlterColumnType { .. } => {
             TypeChange::of(action).is_some_and(|change| change.rewrites(edit, table))
         }
+        AlterTable::SetExpression { .. } => true,
         AlterTable::Distribute(wanted) => distribution::rewrites(table, wanted),
         AlterTable::DropConstraint { name, .. } => keys().any(|key| key.name == *name),
         AlterTable::DropColumn { name, .. } => {

@@ -124,6 +124,11 @@ async fn on_constraint(
     let (id, table) = edit.owned_table(table)?;
 
     let mut edited = (*table).clone();
+    if let Some(constraint) = super::not_null::named(edit, &table, name) {
+        edited.not_null_options_mut(constraint.column.id).comment =
+            text.filter(|text| !text.is_empty()).map(str::to_owned);
+        return edit.put_table(id, edited).await;
+    }
     edited.constraint_comments.retain(|oid, _| table.constraints().any(|(_, own)| own == *oid));
     set(&mut edited.constraint_comments, super::keys::constraint_oid(&table, name)?, text);
     edit.put_table(id, edited).await

@@ -12,10 +12,11 @@ use planner::parse::ddl::RegionOptions;
 use planner::parse::ddl::backup::{Lifetime, Retention};
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// What CREATE DATABASE says about the text in a database.
+/// What CREATE DATABASE says about the text in a database, and about the version of its SQL.
 pub struct Text<'a> {
     pub encoding: Option<&'a str>,
     pub locale: Option<Box<catalog::collation::CollationDescriptor>>,
+    pub version: datum::PostgresVersion,
 }
 
 pub async fn create(
@@ -24,7 +25,7 @@ pub async fn create(
     name: &str,
     if_not_exists: bool,
     owner: Option<&str>,
-    Text { encoding, locale }: Text<'_>,
+    Text { encoding, locale, version }: Text<'_>,
     regions: &RegionOptions,
 ) -> SqlResult<()> {
     if edit.snapshot().database(name).is_some() {
@@ -54,6 +55,7 @@ pub async fn create(
         owner,
         grants: public_database(owner),
         locale,
+        stored_version: version.stored(),
         has_isolation_levels: edit.snapshot().cluster_version.allows(catalog::Feature::WeakIsolation),
         ..Default::default()
     };

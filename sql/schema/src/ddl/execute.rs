@@ -109,6 +109,8 @@ fn edits<'a>(
         }),
         Ddl::LimitConnections { database, limit } =>
             tagged("ALTER DATABASE", database::limit_connections(edit, database, database::checked_limit(*limit)?)),
+        Ddl::SetPostgresVersion { database, version } =>
+            tagged("ALTER DATABASE", super::postgres_version::set(edit, database, *version)),
         Ddl::MarkTemplate { database, is_template } =>
             tagged("ALTER DATABASE", database::mark_template(edit, database, *is_template)),
         Ddl::AlterRegions { database, change } => tagged("ALTER DATABASE", region::alter(edit, domiciles, database, change)),
@@ -238,7 +240,13 @@ async fn create_database(
         create.connection_limit.filter(|_| is_new).map(database::checked_limit).transpose()?.flatten();
     let locale = if is_new { collation::of_database(edit, &create.locale)? } else { None };
 
-    let text = database::Text { encoding: create.encoding.as_deref(), locale };
+    let version = create.postgres_version.unwrap_or_else(|| super::postgres_version::of_new_database(edit));
+    // Refused now, so that no domicile is made.
+    if is_new && version.is_18() {
+        edit.snapshot().cluster_version.require(catalog::Feature::POSTGRES_18)?;
+    }
+
+    let text = database::Text { encoding: create.encoding.as_deref(), locale, version };
     database::create(
         edit,
         domiciles,

@@ -4,12 +4,12 @@ use super::{in_steps, keys, referenced};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::descriptor::privilege;
-use catalog::foreign_key::{Action, Timing};
+use catalog::foreign_key::Action;
 use catalog::job::{JobDetails, ValidateForeignKey};
 use catalog::{ForeignKey, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use planner::bind::system_columns::SYSTEM_COLUMNS;
-use planner::parse::ddl::ForeignKeyDef;
+use planner::parse::ddl::{ConstraintChange, ForeignKeyDef};
 use std::sync::Arc;
 use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_table};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -36,20 +36,10 @@ pub async fn add(edit: &mut Editor<'_>, table_id: u32, def: &ForeignKeyDef) -> S
     let (oid, parent_id) = (key.oid, key.parent_id);
     table.foreign_keys.push(key);
     edit.put_table(table_id, table).await?;
-
-    // The parent is written even if it lists the child already, so that the commit waits until its writers know the constraint.
-    let mut parent = edit.table_to_edit(parent_id)?;
-    if !parent.referenced_by.contains(&table_id) {
-        parent.referenced_by.push(table_id);
+    announce(edit, table_id, parent_id).await?;
+    if def.not_enforced {
+        return Ok(());
     }
-    let is_partitioned = parent.is_partitioned();
-    edit.put_table(parent_id, parent).await?;
-    if is_partitioned {
-        referenced::mark(edit, parent_id).await?;
-        referenced::derive(edit, table_id).await?;
-        Box::pin(super::partitions::lock_subtree(edit, parent_id)).await?;
-    }
-    super::foreign_key_regions::check_confinement(edit)?;
 
     let (_, link) = prepare(edit, table_id, oid)?;
     advise_index(edit, &link);
@@ -61,6 +51,24 @@ pub async fn add(edit: &mut Editor<'_>, table_id: u32, def: &ForeignKeyDef) -> S
         edit.add_job(JobDetails::ValidateForeignKey(details)).await?;
     }
     Ok(())
+}
+
+/// Lists a child in its parent. The parent is written even if it lists the child already, so that the commit waits until its writers
+/// know the constraint.
+async fn announce(edit: &mut Editor<'_>, table_id: u32, parent_id: u32) -> SqlResult<()> {
+    let mut parent = edit.table_to_edit(parent_id)?;
+    if !parent.referenced_by.contains(&table_id) {
+        parent.referenced_by.push(table_id);
+    }
+    let is_partitioned = parent.is_partitioned();
+    edit.put_table(parent_id, parent).await?;
+
+    if is_partitioned {
+        referenced::mark(edit, parent_id).await?;
+        referenced::derive(edit, table_id).await?;
+        Box::pin(super::partitions::lock_subtree(edit, parent_id)).await?;
+    }
+    super::foreign_key_regions::check_confinement(edit)
 }
 
 async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef) -> SqlResult<ForeignKey> {
@@ -111,6 +119,7 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         delete_set_column_ids,
         timing: def.timing as i32,
         not_valid: true,
+        not_enforced: def.not_enforced,
         derived: Vec::new(),
     };
     check_types(&key, table, &parent)?;
@@ -332,23 +341,35 @@ pub async fn revalidate(edit: &mut Editor<'_>, table_id: u32, oid: u32) -> SqlRe
     verify_table(&scope, &link).await
 }
 
-/// ALTER CONSTRAINT.
+/// ALTER CONSTRAINT of the table's foreign key at position `at`. ENFORCED validates it.
 ///
 /// # Errors
-/// 42704, 42809.
-pub fn set_timing(table: &mut TableDescriptor, name: &str, timing: Timing) -> SqlResult<()> {
-    if let Some(key) = table.foreign_keys.iter_mut().find(|key| key.name == name) {
+/// 23503; 55000: one of the tables is being rewritten.
+pub async fn alter(
+    edit: &mut Editor<'_>,
+    table_id: u32,
+    mut table: TableDescriptor,
+    at: usize,
+    change: ConstraintChange,
+) -> SqlResult<()> {
+    let key = &mut table.foreign_keys[at];
+    if let Some(timing) = change.timing {
         key.set_timing(timing);
-        return Ok(());
     }
-    if let Some(key) = table.foreign_keys.iter().find(|key| key.has_derived(name)) {
-        return Err(cannot_alter_derived((table, name), (table, &key.name)));
+    let (oid, parent_id) = (key.oid, key.parent_id);
+    let begins = key.not_enforced && change.is_enforced == Some(true);
+    key.not_enforced = change.is_enforced.map_or(key.not_enforced, |is_enforced| !is_enforced);
+    if !begins {
+        return edit.put_table(table_id, table).await;
     }
-    let (state, why) = match table.constraints().any(|(n, _)| n == name) {
-        true => (SqlState::WRONG_OBJECT_TYPE, "is not a foreign key constraint"),
-        false => (SqlState::UNDEFINED_OBJECT, "does not exist"),
-    };
-    Err(SqlError::new(state, format!("constraint \"{name}\" of relation \"{}\" {why}", table.name)))
+
+    [&table, &edit.table_to_edit(parent_id)?]
+        .into_iter()
+        .filter(|t| !t.is_draft())
+        .try_for_each(rewrite_must_rest)?;
+    edit.put_table(table_id, table).await?;
+    announce(edit, table_id, parent_id).await?;
+    validate(edit, table_id, oid, Occasion::Validate).await
 }
 
 /// 55000 for ALTER CONSTRAINT of a constraint that is derived from another. Each comes with its table.

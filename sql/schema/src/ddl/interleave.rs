@@ -72,6 +72,7 @@ pub async fn join(edit: &mut Editor<'_>, id: u32, clause: &Interleave) -> SqlRes
         delete_set_columns: Vec::new(),
         timing: Timing::NotDeferrable,
         not_valid: false,
+        not_enforced: false,
     };
     foreign_key::add(edit, id, &key).await?;
 

@@ -109,6 +109,11 @@ pub async fn copy_columns<'a>(
             .filter(|comment| comment.column_id == old.id && like.includes(Included::Comments));
         table.comments.extend(comments.map(|comment| Comment { column_id: id, ..comment.clone() }));
     }
+    for constraint in source.not_nulls() {
+        if let Some(id) = column_ids.get(&constraint.column.id) {
+            super::not_null::copy(edit, &constraint, table, *id);
+        }
+    }
     Ok(Copied { like, source, column_ids })
 }
 

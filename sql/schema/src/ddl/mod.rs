@@ -3,6 +3,8 @@
 
 mod subscription;
 mod database;
+mod postgres_version;
+mod not_null;
 pub use alter::position as column_position;
 pub use database::{check_encoding, checked_limit, public_database, public_schema};
 pub use foreign_key_regions::check_key_confinement;

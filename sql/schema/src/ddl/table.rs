@@ -67,6 +67,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         }
         add_column(edit, id, &mut table, column, ElementState::Public).await?;
     }
+    super::not_null::declare(edit, &mut table, &create.constraints)?;
     let by_row = create.residency.is_some().then_some(LocalityClause::ByRow { column: None });
     // A partition follows its parent, also into the primary region.
     let at_router = locality::of_temporary(edit, schema_id)?.filter(|_| create.partitioning.of.is_none());
@@ -129,7 +130,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
                 let index = index::exclusion(edit, &mut table, written, *timing).await?;
                 table.indexes.push(index);
             }
-            TableConstraint::ForeignKey(_) => {}
+            TableConstraint::ForeignKey(_) | TableConstraint::NotNull(_) => {}
             other => {
                 let check = check_constraint(edit, &table, other).await?;
                 // A new table has no row that could violate it.
@@ -200,6 +201,7 @@ pub async fn add_column(
         not_null: def.not_null || def.serial || def.identity.is_some(),
         default_sql: def.default_sql.clone(),
         generated_sql: def.generated.as_ref().map(|g| g.sql.clone()),
+        is_virtual: def.generated.as_ref().is_some_and(|g| g.is_virtual),
         hidden: def.hidden,
         state: state as i32,
         ..Default::default()
@@ -262,7 +264,7 @@ pub async fn check_constraint(
     constraint: &TableConstraint,
 ) -> SqlResult<ConstraintDescriptor> {
     match constraint {
-        TableConstraint::Check { name, sql, not_valid, not_inherited, columns, .. } => {
+        TableConstraint::Check { name, sql, not_valid, not_enforced, not_inherited, columns, .. } => {
             let name = match name {
                 Some(n) => super::keys::must_be_free(table, n).map(|()| n.clone())?,
                 None => {
@@ -277,6 +279,7 @@ pub async fn check_constraint(
                 name,
                 check_sql: sql.clone(),
                 not_valid: *not_valid,
+                not_enforced: *not_enforced,
                 not_inherited: *not_inherited,
             })
         }
@@ -286,7 +289,8 @@ pub async fn check_constraint(
         TableConstraint::PrimaryKey { .. }
         | TableConstraint::Unique { .. }
         | TableConstraint::Exclude { .. }
-        | TableConstraint::ForeignKey(_) => Err(SqlError::internal("a key is not a check")),
+        | TableConstraint::NotNull(_)
+        | TableConstraint::ForeignKey(_) => Err(SqlError::internal("the constraint is not a check")),
     }
 }
 

@@ -13,6 +13,7 @@ mod edit;
 mod evaluate;
 mod routine_copies;
 mod paused_reshard;
+mod not_null_names;
 mod table;
 mod names;
 mod load;

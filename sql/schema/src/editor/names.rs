@@ -1,6 +1,7 @@
 //! Finds the objects that a statement names, and chooses names for new ones.
 
 use super::edit::Editor;
+use catalog::not_null::object_name;
 use catalog::{DatabaseDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 use planner::parse::ddl::ObjectName;
 use std::collections::BTreeSet;
@@ -136,17 +137,6 @@ impl Editor<'_> {
     pub fn role(&self, name: &str) -> SqlResult<(u32, Arc<catalog::RoleDescriptor>)> {
         self.catalog.role_named(name)
     }
-}
-
-/// Joins the parts of a name. Of the first two the longer one is shortened until the name fits.
-fn object_name(table: &str, columns: &str, suffix: &str) -> String {
-    const NAME_BYTES_MAX: usize = 63;
-    let room = NAME_BYTES_MAX - suffix.len() - if columns.is_empty() { 1 } else { 2 };
-    let of_columns = columns.len().min(room.saturating_sub(table.len()).max(room / 2));
-
-    let table = &table[..table.floor_char_boundary(room - of_columns)];
-    let columns = &columns[..columns.floor_char_boundary(of_columns)];
-    if columns.is_empty() { format!("{table}_{suffix}") } else { format!("{table}_{columns}_{suffix}") }
 }
 
 pub fn undefined_table(name: &ObjectName) -> SqlError {

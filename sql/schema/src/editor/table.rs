@@ -30,6 +30,10 @@ impl Editor<'_> {
                     "storage options are not kept until the cluster's upgrade is finished".to_owned(),
                 );
             }
+            // Whatever copies or creates an unenforced constraint, nothing may rely on it.
+            table.checks.iter_mut().for_each(|check| check.not_valid |= check.not_enforced);
+            table.foreign_keys.iter_mut().for_each(|key| key.not_valid |= key.not_enforced);
+            super::not_null_names::keep(self.snapshot(), id, &mut table)?;
             reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;
             // Domains call routines, and routines name types.

@@ -182,6 +182,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.indexes.retain(|index| old.indexes.iter().any(|was| was.id == index.id && was.is_public()));
         (table.checks, table.job_ids, table.next_index_id, table.next_column_id) = Default::default();
         table.unproven_not_null.clear();
+        table.not_null_options.clear();
         (table.foreign_keys, table.referenced_by, table.disabled_foreign_keys) = Default::default();
         table.triggers.clear();
         table.partition_of.iter_mut().for_each(|of| of.referenced_above.clear());

@@ -152,6 +152,7 @@ impl World {
             user: "root".to_owned(),
             verifier: VERIFIER.to_owned(),
             domicile: OPEN,
+            postgres_version: Default::default(),
         };
         assert!(schema::seed(&admin.db, &first).await.unwrap());
         let (tuning, routers, stores) = Default::default();

@@ -25,6 +25,8 @@ pub struct StatementRow {
     pub name: String,
     pub statement: Arc<str>,
     pub parameters: Vec<SqlType>,
+    /// The types of the columns that it returns.
+    pub results: Vec<SqlType>,
     /// PREPARE made it, and not a Parse message.
     pub from_sql: bool,
     pub created_micros: i64,

@@ -11,6 +11,10 @@ use std::sync::Arc;
 pub struct OneTable<'a>(pub &'a TableRef);
 
 impl CatalogView for OneTable<'_> {
+    /// The expressions name routines by id, so one that binds in 15 means the same in 18.
+    fn postgres_version(&self) -> datum::PostgresVersion {
+        datum::PostgresVersion::V18
+    }
     fn current_database(&self) -> &str {
         ""
     }

@@ -219,7 +219,7 @@ impl TableCodec {
             .enumerate()
             .filter(|(_, c)| {
                 c.element_state() != ElementState::DeleteOnly
-                    && (c.not_null
+                    && (d.refuses_null(c)
                         || key_ids.contains(&c.id)
                         || d.scaffolds.iter().any(|s| s.not_null_column_ids.contains(&c.id)))
                     && Some(c.id) != row_id

@@ -111,7 +111,10 @@ fn add_table_keys(keys: &mut Vec<Key>, table: &TableDescriptor) {
 }
 
 fn add_search_keys(keys: &mut Vec<Key>, id: u32, table: &TableDescriptor) {
-    keys.extend(table.constraints().map(|(name, _)| Key::Called(table.database_id, name.as_str().into())));
+    let of_not_nulls =
+        table.not_null_options.values().map(|options| &options.name).filter(|name| !name.is_empty());
+    let names = table.constraints().map(|(name, _)| name).chain(of_not_nulls);
+    keys.extend(names.map(|name| Key::Called(table.database_id, name.as_str().into())));
 
     let computed =
         table.columns.iter().filter(|column| column.default_sql.is_some() || column.generated_sql.is_some());

@@ -5,6 +5,7 @@ pub(super) mod backup;
 pub(super) mod check;
 pub(super) mod vacuum;
 pub(super) mod layouts;
+pub(super) mod sequence_data;
 pub(super) mod forecast;
 pub(super) mod distribute;
 mod split_targets;

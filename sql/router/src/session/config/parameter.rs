@@ -128,6 +128,7 @@ parameters! {
     "data_checksums" = "on", Kind::Fixed, false, "Shows whether data checksums are turned on for this cluster.";
     "data_directory_mode" = "0700", Kind::Fixed, false, "Shows the mode that pg_recvlogical gives its files.";
     "deadlock_timeout" = "1s", Kind::Fixed, false, "Sets the time to wait on a lock before checking for deadlock.";
+    "debug_parallel_query" = "off", Kind::Enum(&["off", "on", "regress"]), false, "Only in a database of PostgreSQL 18. Accepted; of no effect.";
     "default_statistics_target" = "100", Kind::Int { min: 1, max: 10_000, unit: Unit::None }, false, "Accepted; of no effect.";
     "default_table_access_method" = "heap", Kind::Text, false, "Accepted; of no effect.";
     "default_tablespace" = "", Kind::Text, false, "Accepted; of no effect.";
@@ -140,7 +141,9 @@ parameters! {
     "effective_cache_size" = "4GB", BLOCKS, false, "Accepted; of no effect.";
     "enable_async_append" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "enable_bitmapscan" = "on", Kind::Bool, false, "Accepted; of no effect.";
+    "enable_distinct_reordering" = "on", Kind::Bool, false, "Only in a database of PostgreSQL 18. Accepted; of no effect.";
     "enable_gathermerge" = "on", Kind::Bool, false, "Accepted; of no effect.";
+    "enable_group_by_reordering" = "on", Kind::Bool, false, "Only in a database of PostgreSQL 18. Accepted; of no effect.";
     "enable_hashagg" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "enable_hashjoin" = "on", Kind::Bool, false, "Lets the planner choose hash joins.";
     "enable_incremental_sort" = "on", Kind::Bool, false, "Accepted; of no effect.";
@@ -155,6 +158,8 @@ parameters! {
     "enable_partition_pruning" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "enable_partitionwise_aggregate" = "off", Kind::Bool, false, "Accepted; of no effect.";
     "enable_partitionwise_join" = "off", Kind::Bool, false, "Accepted; of no effect.";
+    "enable_presorted_aggregate" = "on", Kind::Bool, false, "Only in a database of PostgreSQL 18. Accepted; of no effect.";
+    "enable_self_join_elimination" = "on", Kind::Bool, false, "Only in a database of PostgreSQL 18. Accepted; of no effect.";
     "enable_seqscan" = "on", Kind::Bool, false, "Lets the planner choose scans of whole tables.";
     "enable_sort" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "enable_tidscan" = "on", Kind::Bool, false, "Accepted; of no effect.";
@@ -169,6 +174,7 @@ parameters! {
     "gin_fuzzy_search_limit" = "0", Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::None }, false, "Accepted; of no effect.";
     "gin_pending_list_limit" = "4MB", KIB, false, "Accepted; of no effect.";
     "hash_mem_multiplier" = "2", COST, false, "Accepted; of no effect.";
+    "icu_validation_level" = "warning", Kind::Text, false, "Only in a database of PostgreSQL 18. Accepted; of no effect.";
     "idle_in_transaction_session_timeout" = "0", MS, false, "Sets the maximum allowed idle time between queries, when in a transaction.";
     "idle_session_timeout" = "0", MS, false, "Sets the maximum allowed idle time between queries, when not in a transaction.";
     "in_hot_standby" = "off", Kind::Fixed, true, "Shows whether hot standby is currently active.";
@@ -231,9 +237,11 @@ parameters! {
     "plpgsql.variable_conflict" = "error", Kind::Enum(&["error", "use_variable", "use_column"]), false, "Says what a name means that is both a variable and a column.";
     "quote_all_identifiers" = "off", Kind::Bool, false, "When generating SQL fragments, quote all identifiers.";
     "random_page_cost" = "4", COST, false, "Accepted; of no effect.";
+    "reserved_connections" = "0", Kind::Fixed, false, "Only in a database of PostgreSQL 18. Shows the connection slots that are reserved for other roles than superusers.";
     "restrict_nonsystem_relation_kind" = "", Kind::Several(&["view", "foreign-table"]), false, "Prohibits access to non-system relations of specified kinds.";
     "role" = "none", Kind::Text, false, "Sets the current role.";
     "row_security" = "on", Kind::Bool, false, "Enable row security.";
+    "scram_iterations" = "4096", Kind::Fixed, true, "Only in a database of PostgreSQL 18. Shows the iterations with which passwords are hashed.";
     "search_path" = "\"$user\", public", Kind::Path, false, "Sets the schema search order for names that are not schema-qualified.";
     "seq_page_cost" = "1", COST, false, "Accepted; of no effect.";
     "server_encoding" = "UTF8", Kind::Fixed, true, "Shows the server (database) character set encoding.";
@@ -268,6 +276,18 @@ parameters! {
     "xmlbinary" = "base64", Kind::Text, false, "Accepted; of no effect.";
     "xmloption" = "content", Kind::Enum(&["content", "document"]), false, "Sets whether xml values must be documents, or may be content fragments.";
 }
+
+/// The parameters that a database of PostgreSQL 15 lacks.
+pub const OF_18: &[&str] = &[
+    "debug_parallel_query",
+    "enable_distinct_reordering",
+    "enable_group_by_reordering",
+    "enable_presorted_aggregate",
+    "enable_self_join_elimination",
+    "icu_validation_level",
+    "reserved_connections",
+    "scram_iterations",
+];
 
 /// Finds a parameter by its name in any case.
 pub fn find(name: &str) -> Option<&'static Parameter> {

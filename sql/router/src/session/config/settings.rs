@@ -84,6 +84,8 @@ impl BackendType {
 /// See the module.
 pub struct Settings {
     pub backend_type: BackendType,
+    /// That of the session's database.
+    pub(crate) postgres_version: datum::PostgresVersion,
     session: Layer,
     local: Layer,
     /// What RESET goes back to: given at start-up.
@@ -126,6 +128,7 @@ impl Settings {
         let empty = Layer::default();
         let mut out = Settings {
             backend_type: BackendType::Client,
+            postgres_version: Default::default(),
             session: empty.clone(),
             local: empty.clone(),
             reset: empty,
@@ -149,6 +152,21 @@ impl Settings {
     pub fn set_initial(&mut self, name: &str, value: String) {
         Arc::make_mut(&mut self.reset).insert(name.to_ascii_lowercase(), value);
         self.refresh(name);
+    }
+    /// Takes on the version of the session's database, at log-in and after ALTER DATABASE.
+    pub(crate) fn follow_version(&mut self, version: datum::PostgresVersion) {
+        if std::mem::replace(&mut self.postgres_version, version) != version {
+            let (text, number) = version.server_version();
+            self.set_initial("server_version", text.to_owned());
+            self.set_initial("server_version_num", number.to_owned());
+        }
+    }
+    fn has(&self, p: &Parameter) -> bool {
+        self.postgres_version.is_18() || !parameter::OF_18.contains(&p.name)
+    }
+    /// Whether the client is told of the parameter's changes.
+    fn reports(&self, p: &Parameter) -> bool {
+        if p.name == "search_path" { self.postgres_version.is_18() } else { p.reported && self.has(p) }
     }
     /// A start-up option from the client.
     ///
@@ -197,7 +215,7 @@ impl Settings {
     /// The value as SHOW prints it; `None`: no such parameter.
     pub fn get(&self, name: &str) -> Option<String> {
         match parameter::find(name) {
-            Some(p) => Some(self.value_of(p).to_owned()),
+            Some(p) => self.has(p).then(|| self.value_of(p).to_owned()),
             None => self.lookup(&name.to_ascii_lowercase()).cloned(),
         }
     }
@@ -258,7 +276,7 @@ impl Settings {
         if key == isolation::CURRENT {
             return self.keep_isolation(values);
         }
-        let value = match (parameter::find(name), values) {
+        let value = match (parameter::find(name).filter(|p| self.has(p)), values) {
             (Some(p), Some(v)) => Some(p.check(v, self.value_of(p))?),
             (Some(p), None) => {
                 if matches!(p.kind, Kind::Fixed) {
@@ -374,7 +392,7 @@ impl Settings {
     }
     /// All that a client is told at start.
     pub fn reported(&self) -> Vec<(&'static str, String)> {
-        PARAMETERS.iter().filter(|p| p.reported).map(|p| (p.name, self.value_of(p).to_owned())).collect()
+        PARAMETERS.iter().filter(|p| self.reports(p)).map(|p| (p.name, self.value_of(p).to_owned())).collect()
     }
     pub fn rows(&self, database: Option<&catalog::DatabaseDescriptor>) -> Vec<SettingRow> {
         let row = |p: &Parameter| {
@@ -396,7 +414,7 @@ impl Settings {
                 source,
             )
         };
-        PARAMETERS.iter().map(row).collect()
+        PARAMETERS.iter().filter(|p| self.has(p)).map(row).collect()
     }
     /// The settings that bear on plans and are not at their defaults, each as `name = 'value'`.
     fn changed_for_plans(&self) -> Vec<String> {
@@ -413,7 +431,8 @@ impl Settings {
 
     fn refresh(&mut self, name: &str) {
         self.renumber();
-        if let Some(p) = parameter::find(name).filter(|p| p.reported && !self.changed.contains(&p.name)) {
+        if let Some(p) = parameter::find(name).filter(|p| self.reports(p) && !self.changed.contains(&p.name))
+        {
             self.changed.push(p.name);
         }
         self.derive();
@@ -422,7 +441,7 @@ impl Settings {
         self.renumber();
         self.changed = PARAMETERS
             .iter()
-            .filter(|p| p.reported && !matches!(p.kind, Kind::Fixed | Kind::Only))
+            .filter(|p| self.reports(p) && !matches!(p.kind, Kind::Fixed | Kind::Only))
             .map(|p| p.name)
             // Clients cannot set these two as other parameters, but they follow the role.
             .chain(["is_superuser", "session_authorization"])

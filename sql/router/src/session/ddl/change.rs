@@ -3,6 +3,7 @@
 use super::editing::Editing;
 use super::force_drop::evict_sessions;
 use super::materialize;
+use super::postgres_version::refuse_other_sessions;
 use crate::session::Session;
 use crate::session::cursors::in_use::check_truncate;
 use crate::session::execution::run::{Bound, Mode};
@@ -104,6 +105,13 @@ impl Session {
                 self.stand_alone("ALTER SYSTEM")?;
                 Box::pin(schema::statistics::turn::set_switch(&self.services.db, *is_on)).await?;
                 Ok("ALTER SYSTEM".to_owned())
+            }
+            Ddl::SetPostgresVersion { database, version } => {
+                catalog.allow_change(ddl)?;
+                self.stand_alone("ALTER DATABASE ... POSTGRES_VERSION")?;
+                let pid = self.shared.pid;
+                Box::pin(refuse_other_sessions(&self.services, catalog, pid, database, *version)).await?;
+                Ok(Box::pin(self.ddl(catalog, text, ddl)).await?.0)
             }
             Ddl::CreateSchemaWith { name, owner, elements } => {
                 let schema = (name.as_str(), owner.as_deref());

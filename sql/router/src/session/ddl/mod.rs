@@ -2,6 +2,7 @@
 
 pub(super) mod copies;
 mod force_drop;
+mod postgres_version;
 mod editing;
 mod truncate;
 pub(super) mod change;

@@ -257,6 +257,7 @@ impl Session {
                     name: name.clone(),
                     statement: bound.prepared.statement.text.clone(),
                     parameters: planned.plan.parameters.clone(),
+                    results: planned.plan.columns.iter().map(|column| column.ty).collect(),
                     from_sql: true,
                     ..Default::default()
                 };

@@ -6,6 +6,7 @@ use super::source::Source;
 use super::subqueries;
 use crate::session::Session;
 use crate::session::admin::layouts::read_shown_layouts;
+use crate::session::admin::sequence_data::read_sequence_data;
 use crate::session::config::identity;
 use crate::session::plans::prepared::Prepared;
 use datum::{Datum, EvalContext};
@@ -176,6 +177,7 @@ impl Session {
             Box::pin(self.read_shown_statistics(plan, catalog)).await?;
             Box::pin(self.read_shown_prepared(plan)).await?;
             Box::pin(read_shown_layouts(&self.services, &self.shared, plan)).await?;
+            Box::pin(read_sequence_data(&self.shared, catalog, plan)).await?;
         }
         Ok(())
     }

@@ -30,6 +30,8 @@ pub struct Others {
     survey: Option<Arc<Survey>>,
     /// Likewise.
     pub(crate) layouts: BTreeMap<Detail, Arc<dyn Layout>>,
+    /// The answers of `pg_get_sequence_data`, by the ids of the sequences.
+    pub(crate) sequence_data: Option<BTreeMap<u32, [datum::Datum; 2]>>,
     /// Signals on their way to other routers, by process id and signal: a statement sends each once.
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
     /// The calls of `pg_stat_statements_reset` that other routers have not heard of.
@@ -49,6 +51,7 @@ impl Others {
         self.survey = None;
         self.reports.clear();
         self.layouts.clear();
+        self.sequence_data = None;
         self.slot_calls = CallLog::default();
     }
 }

@@ -74,7 +74,7 @@ fn is_same_relation(old: &Option<Relation>, new: &Option<Relation>) -> bool {
         (Some(Sequence { descriptor: old, .. }), Some(Sequence { descriptor: new, .. })) => {
             Arc::ptr_eq(old, new)
         }
-        (Some(Virtual(old)), Some(Virtual(new))) => old.oid == new.oid,
+        (Some(Virtual(old)), Some(Virtual(new))) => old.oid == new.oid && old.columns == new.columns,
         (None, None) => true,
         _ => false,
     }
@@ -94,6 +94,10 @@ fn is_same_result<T: PartialEq>(old: &Result<T, DatumError>, new: &Result<T, Dat
 }
 
 impl CatalogView for Recorder<'_> {
+    fn postgres_version(&self) -> datum::PostgresVersion {
+        self.ask(("postgres_version", None, ""), |c, _, _| c.postgres_version(), PartialEq::eq)
+    }
+
     fn current_database(&self) -> &str {
         self.catalog.current_database()
     }

@@ -73,24 +73,31 @@ impl Session {
         };
 
         self.traces.note_statements([&prepared.statement]);
-        let parameters = self.check_at_parse(&prepared).await?;
+        let (parameters, results) = self.check_at_parse(&prepared).await?;
         let statement = prepared.statement.text.clone();
-        self.keep_prepared(StatementRow { name, statement, parameters, ..Default::default() }, prepared)?;
+        self.keep_prepared(
+            StatementRow { name, statement, parameters, results, ..Default::default() },
+            prepared,
+        )?;
         backend::parse_complete(&mut wire.out);
         Ok(())
     }
 
-    /// Reports what is wrong with a query or a write, and gives the types of its parameters. As in PostgreSQL, other statements may
-    /// name what does not exist yet.
-    async fn check_at_parse(&mut self, prepared: &Arc<Prepared>) -> SqlResult<Vec<SqlType>> {
+    /// Reports what is wrong with a query or a write, and gives the types of its parameters and results. As in PostgreSQL, other
+    /// statements may name what does not exist yet.
+    async fn check_at_parse(&mut self, prepared: &Arc<Prepared>) -> SqlResult<(Vec<SqlType>, Vec<SqlType>)> {
         match &prepared.statement.kind {
-            StatementKind::Empty => Ok(Vec::new()),
+            StatementKind::Empty => Ok(Default::default()),
             StatementKind::Ddl(_) | StatementKind::Session(_) | StatementKind::Copy(_)
                 if !self.txn.failed =>
             {
-                Ok(prepared.declared.iter().flatten().copied().collect())
+                Ok((prepared.declared.iter().flatten().copied().collect(), Vec::new()))
             }
-            _ => Ok(prepared.parameters(&self.plan(prepared).await?.plan).to_vec()),
+            _ => {
+                let planned = self.plan(prepared).await?;
+                let results = planned.plan.columns.iter().map(|column| column.ty).collect();
+                Ok((prepared.parameters(&planned.plan).to_vec(), results))
+            }
         }
     }
 

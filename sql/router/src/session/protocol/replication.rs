@@ -43,11 +43,10 @@ impl SessionShared {
     pub(in crate::session) fn check_initial_copy(&self, args: &[Datum]) -> Result<(), DatumError> {
         let is_sender = self.settings.lock().backend_type == BackendType::Sender;
         let commands = self.services.upgrade().and_then(|services| services.options.replication.clone());
-        let (true, Some(commands), [Datum::Text(publication)]) = (is_sender, commands, args) else {
-            return Ok(());
-        };
+        let (true, Some(commands)) = (is_sender, commands) else { return Ok(()) };
 
-        commands.check_initial_copy(&self.catalog(), publication).map_err(|error| {
+        let (catalog, mut publications) = (self.catalog(), args.iter().filter_map(Datum::as_str));
+        publications.try_for_each(|name| commands.check_initial_copy(&catalog, name)).map_err(|error| {
             let (message, detail, hint) = (error.0.message, error.0.detail, error.0.hint);
             DatumError::Raised(Box::new(Raised {
                 code: *b"42501",

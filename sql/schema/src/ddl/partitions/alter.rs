@@ -148,7 +148,7 @@ fn of_partition(
         AlterTable::DropColumn { name, .. } | AlterTable::RenameColumn { from: name, .. } => {
             has_column(name).then_some(())?
         }
-        AlterTable::DropExpression { column, .. } => {
+        AlterTable::DropExpression { column, .. } | AlterTable::SetExpression { column, .. } => {
             parent.column_by_name(column)?.generated_sql.as_ref().map(drop)?
         }
         AlterTable::DropConstraint { name, if_exists, .. } => {
@@ -158,7 +158,10 @@ fn of_partition(
         AlterTable::AlterConstraint { name, .. } => *name = own_name(name)?,
         AlterTable::Triggers(switch) => switch.is_inherited = true,
         AlterTable::Columnar(wish) => wish.is_inherited = true,
-        AlterTable::RenameConstraint { from, .. } => is_check(from).then_some(())?,
+        AlterTable::RenameConstraint { from, .. } => {
+            let is_not_null = [parent, child].iter().all(|table| table.not_null_named(from).is_some());
+            (is_check(from) || is_not_null).then_some(())?
+        }
         AlterTable::Storage(StorageAction::Column(
             _,
             ColumnOption::Statistics(_) | ColumnOption::Strategy(_),

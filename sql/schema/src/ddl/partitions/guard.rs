@@ -4,7 +4,7 @@ use super::{invalid_table, table, wrong_type};
 use crate::ddl::foreign_key::cannot_alter_derived;
 use crate::editor::Editor;
 use catalog::{IndexColumn, IndexDescriptor, LocalityKind, TableDescriptor};
-use planner::parse::ddl::{AlterTable, LocalityClause, TableConstraint};
+use planner::parse::ddl::{AlterTable, LocalityClause, NotNullDef, TableConstraint};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 fn for_partitions(what: &str, table: &TableDescriptor) -> SqlError {
@@ -30,6 +30,9 @@ pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
     }
     if table.columns.iter().any(|column| column.hidden && Some(column.id) != table.row_id()) {
         return Err(for_partitions("a column that is NOT VISIBLE", table));
+    }
+    if table.not_null_options.values().any(|options| options.not_inherited) {
+        return Err(SqlError::unsupported("not-null constraints on partitioned tables cannot be NO INHERIT"));
     }
     if table.checks.iter().any(|check| check.not_inherited) {
         let text = format!("cannot add NO INHERIT constraint to partitioned table \"{}\"", table.name);
@@ -136,7 +139,8 @@ pub fn check_on_partitioned(table: &TableDescriptor, action: &AlterTable) -> Sql
 pub fn check_only(edit: &Editor<'_>, parent: &TableDescriptor, action: &AlterTable) -> SqlResult<()> {
     let is_check = |name: &str| parent.declared_checks().any(|check| check.name == name);
     let text = match action {
-        AlterTable::SetNotNull { column } => {
+        AlterTable::SetNotNull { column }
+        | AlterTable::AddConstraint(TableConstraint::NotNull(NotNullDef { column, .. })) => {
             return check_not_null_below(edit, parent, std::slice::from_ref(column));
         }
         AlterTable::AddConstraint(TableConstraint::PrimaryKey { columns, .. }) => {
@@ -154,6 +158,7 @@ pub fn check_only(edit: &Editor<'_>, parent: &TableDescriptor, action: &AlterTab
             ));
         }
         AlterTable::AddColumn { .. } => "column must be added to child tables too".to_owned(),
+        AlterTable::SetExpression { .. } => "expression must be set in child tables too".to_owned(),
         AlterTable::AddConstraint(TableConstraint::Check { .. }) => {
             "constraint must be added to child tables too".to_owned()
         }
@@ -232,7 +237,13 @@ pub fn check_on_partition(
         AlterTable::DropExpression { column, .. } if above(column).is_some() => {
             "cannot drop generation expression from inherited column".to_owned()
         }
-        AlterTable::DropNotNull { column } if above(column).is_some_and(|column| column.not_null) => {
+        AlterTable::SetExpression { column, .. } if above(column).is_some() => {
+            return Err(SqlError::unsupported("a partition cannot have a generation expression of its own")
+                .with_hint("Set the expression of the partitioned table."));
+        }
+        AlterTable::DropNotNull { column }
+            if above(column).is_some_and(|column| parent.refuses_null(column)) =>
+        {
             format!("column \"{column}\" is marked NOT NULL in parent table")
         }
         AlterTable::DropConstraint { name, .. } if is_check(name) || inherited_from(name).is_some() => {

@@ -52,6 +52,16 @@ pub async fn take_over(
         }
     }
 
+    for column in
+        parent.visible_columns().filter(|column| !column.not_null && parent.guards_new_rows(column.id))
+    {
+        let mut own = edit.table_to_edit(id)?;
+        if let Some(column_id) = own.shared_column(column).filter(|c| !own.refuses_null(c)).map(|c| c.id) {
+            own.not_null_options_mut(column_id).guards_new_rows = true;
+            edit.put_table(id, own).await?;
+        }
+    }
+
     for wanted in parent.declared_checks().filter(|check| !before.checks.contains(check)) {
         add_check(edit, wanted, id).await?;
     }
@@ -152,6 +162,13 @@ async fn add_check(edit: &mut Editor<'_>, wanted: &ConstraintDescriptor, id: u32
     let alike = own.checks.iter().position(|check| {
         check.name == *name && is_same_check(&edit.catalog, &own, &check.check_sql, &wanted.check_sql)
     });
+    if alike.is_some_and(|at| own.checks[at].not_enforced && !wanted.not_enforced) {
+        let text = format!(
+            "constraint \"{name}\" conflicts with NOT ENFORCED constraint on relation \"{}\"",
+            own.name
+        );
+        return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, text));
+    }
     let oid = match alike {
         Some(at) if wanted.not_valid || !own.checks[at].not_valid => return Ok(()),
         Some(at) => {
@@ -195,8 +212,12 @@ async fn add_foreign_key(
     };
     let (column_ids, delete_set_column_ids) =
         (shared(&wanted.column_ids)?, shared(&wanted.delete_set_column_ids)?);
-    let mut key =
-        ForeignKey { column_ids, delete_set_column_ids, not_valid: false, ..wanted.without_derived() };
+    let mut key = ForeignKey {
+        column_ids,
+        delete_set_column_ids,
+        not_valid: wanted.not_enforced,
+        ..wanted.without_derived()
+    };
 
     let is_free = |other: &&ForeignKey| {
         own.inherited_from(other.oid).is_none_or(|oid| parent.foreign_key(oid).is_none())

@@ -29,6 +29,11 @@ pub fn apply(
         match name.as_str() {
             "publish" => publication.operations = operations(text()?)?,
             "publish_via_partition_root" => publication.is_via_root = flag()?,
+            "publish_generated_columns" if text()?.eq_ignore_ascii_case("none") => {}
+            "publish_generated_columns" => {
+                return Err(SqlError::unsupported("generated columns cannot be published")
+                    .with_hint("Define them as generated columns at the subscriber too."));
+            }
             "region" => publication.region = region(text()?, database)?,
             "may_export" => publication.may_export = flag()?,
             _ => {

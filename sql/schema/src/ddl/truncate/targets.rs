@@ -58,8 +58,9 @@ fn with_children(
     let mut next = 0;
     while let Some(parent) = tables.get(next).cloned() {
         next += 1;
-        for (child, _) in session.catalog.snapshot.references_to_rows(parent.id) {
-            if tables.iter().any(|table| table.id == child.id) {
+        for (child, key) in session.catalog.snapshot.references_to_rows(parent.id) {
+            let is_ignored = key.not_enforced && children == Dependents::Restrict;
+            if is_ignored || tables.iter().any(|table| table.id == child.id) {
                 continue;
             }
             let name = &child.descriptor.name;

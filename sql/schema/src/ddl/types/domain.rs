@@ -126,6 +126,9 @@ async fn change(
     let position = |name: &str| definition.checks.iter().position(|check| check.name == name);
     let missing = |name: &str| format!("constraint \"{name}\" of domain \"{}\" does not exist", ty.name);
     let undefined = |text: String| SqlError::new(SqlState::UNDEFINED_OBJECT, text);
+    let shows_not_null = definition.columns[0].not_null && edit.catalog.postgres_version().is_18();
+    let not_null_name = catalog::not_null::object_name(&ty.name, "", catalog::not_null::SUFFIX);
+    let is_not_null = |name: &str| shows_not_null && name == not_null_name && position(name).is_none();
     match action {
         AlterTable::SetDefault { sql, .. } => {
             definition.columns[0].default_sql = Some(sql.clone()).filter(|sql| !is_null(sql));
@@ -148,6 +151,9 @@ async fn change(
             let at = position(name).ok_or_else(|| undefined(missing(name)))?;
             definition.checks[at].not_valid = false;
             return Ok(Some(New::Check(definition.checks[at].check_sql.clone())));
+        }
+        AlterTable::DropConstraint { name, .. } if is_not_null(name) => {
+            definition.columns[0].not_null = false
         }
         AlterTable::DropConstraint { name, if_exists, .. } => match position(name) {
             Some(at) => drop(definition.checks.remove(at)),

@@ -33,7 +33,9 @@ pub struct Shape {
 }
 
 impl Shape {
-    fn new(table: &TableRef, descriptor: TableDescriptor, ctx: EvalContext) -> SqlResult<Shape> {
+    fn new(table: &TableRef, mut descriptor: TableDescriptor, ctx: EvalContext) -> SqlResult<Shape> {
+        // Stored rows may violate a NOT NULL constraint that is NOT VALID.
+        descriptor.not_null_options.clear();
         let table = TableRef { descriptor: Arc::new(descriptor), ..*table };
         let (insert, positions) = bound_insert(&table)?;
         let is_valid =

@@ -1,0 +1,75 @@
+//! `pg_get_sequence_data`, by which pg_dump 18 reads the positions of all sequences in one query.
+//!
+//! A function cannot wait for a cell, so the session reads the sequences before the statement runs.
+
+use crate::session::shared::SessionShared;
+use catalog::descriptor::privilege::SELECT;
+use datum::table_functions::SEQUENCE_DATA;
+use datum::{Datum, DatumError, TypeId};
+use planner::{Plan, VirtualTable};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::snapshot::Object;
+use tables::{SessionCatalog, SqlResult};
+
+/// Sequences that are read at the same time.
+const READS_MAX: usize = 32;
+
+/// Keeps the positions that a plan may ask for: of the sequences that it names, or of all if it computes an argument.
+///
+/// # Errors
+/// A sequence cannot be read.
+pub(crate) async fn read_sequence_data(
+    shared: &SessionShared,
+    catalog: &Arc<SessionCatalog>,
+    plan: &Plan,
+) -> SqlResult<()> {
+    if plan.lookups.views.iter().all(|(_, name)| name != SEQUENCE_DATA) {
+        return Ok(());
+    }
+
+    let resolve = |name: &String| {
+        name.parse().ok().or_else(|| catalog.virtuals.reg_in(catalog, TypeId::REGCLASS.0, name).ok()?)
+    };
+    let named: Vec<u32> = plan.lookups.names.iter().filter_map(resolve).collect();
+    let ids: Vec<u32> = catalog
+        .snapshot
+        .in_database(catalog.database_id)
+        .filter(|entry| matches!(entry.object, Object::Sequence(_)))
+        .map(|entry| entry.id)
+        .filter(|id| plan.lookups.by_rows || named.contains(id))
+        .filter(|id| catalog.allow_sequence(*id, SELECT).is_ok())
+        .collect();
+
+    let mut positions = BTreeMap::new();
+    for some in ids.chunks(READS_MAX) {
+        let reads: Vec<_> = some.iter().map(|id| position(catalog, *id)).collect();
+        positions.extend(some.iter().copied().zip(futures::future::try_join_all(reads).await?));
+    }
+    shared.others.lock().sequence_data = Some(positions);
+    Ok(())
+}
+
+/// `last_value` and `is_called`.
+async fn position(catalog: &Arc<SessionCatalog>, id: u32) -> SqlResult<[Datum; 2]> {
+    let (name, pinned) = (id.to_string(), planner::plan::Pinned::default());
+    let rows = catalog.virtuals.scan(VirtualTable::SEQUENCES, &name, &pinned, catalog).await?;
+    Ok(match rows.first().map(Vec::as_slice) {
+        Some([last_value, _, is_called]) => [last_value.clone(), is_called.clone()],
+        _ => [Datum::Null, Datum::Null],
+    })
+}
+
+impl SessionShared {
+    /// The function's one row, as an array of records. It holds NULLs unless the argument is a sequence that the role may read.
+    pub(crate) fn sequence_data(&self, args: &[Datum]) -> Result<Datum, DatumError> {
+        let others = self.others.lock();
+        let (Some(positions), [Datum::Oid(id)]) = (&others.sequence_data, args) else {
+            return Err(DatumError::FeatureNotSupported(format!(
+                "{SEQUENCE_DATA} can only be called in a query"
+            )));
+        };
+        let fields = positions.get(id).cloned().unwrap_or([Datum::Null, Datum::Null]);
+        Ok(Datum::array(TypeId::RECORD, vec![Datum::Record(fields.into())]))
+    }
+}
