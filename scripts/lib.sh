@@ -6,6 +6,7 @@
 #   MERIDIAN    the binary (bin/meridian). No script builds it
 #   BASE_PORT   the first of 100 ports; without it, the script reserves a free block
 #   CELL_ARGS   more options for each cell
+#   POSTGRES_VERSION   18: the cells' databases have this version, and start_both takes PostgreSQL 18 with its clients
 scripts=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 MERIDIAN=$(realpath -m "${MERIDIAN:-$scripts/../bin/meridian}")
 export MERIDIAN
@@ -217,6 +218,10 @@ start_postgres() {
 
 # start_both KIND [OPTION...]: starts three cells and PostgreSQL. Sets $meridian_url too, which leaves TLS to the client.
 start_both() {
+  if [ -n "${POSTGRES_VERSION:-}" ]; then
+    POSTGRES_BIN=${POSTGRES_BIN:-$("$scripts/postgres-programs.sh" "$POSTGRES_VERSION")}
+    export POSTGRES_BIN PATH=$POSTGRES_BIN:$PATH
+  fi
   ROUTER=none start_cells
   meridian_url=${url%\?*}
   start_postgres "$@"

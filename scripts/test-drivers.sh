@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # test-drivers.sh [SUITE...]: runs the test suites of drivers and ORMs against three cells and against PostgreSQL 15, and prints
 # which share of PostgreSQL's passes Meridian passes. Suites: psycopg2 asyncpg sqlalchemy pgx django. --help lists the options.
-# lib.sh lists the settings. Ends only what it started.
+# POSTGRES_VERSION=18 runs both at that version. lib.sh lists the other settings. Ends only what it started.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh

@@ -1,13 +1,18 @@
 #!/usr/bin/env bash
 # test-regress.sh [SCRIPT...]: runs PostgreSQL 15's regression scripts against three cells and against PostgreSQL, and prints how many
 # statements of each are answered alike. The default is all in regress-scripts.txt; meridian/tests/sql/measure.py has the rules.
-# PG_SOURCE: a folder with PostgreSQL 15's source, in place of the one that apt gets. lib.sh lists the settings.
+# PG_SOURCE: a folder with PostgreSQL 15's source, in place of the one that apt gets. POSTGRES_VERSION=18 needs that of 18.
+# lib.sh lists the other settings.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-case " $* " in *" --help "*) sed -n '2,4s/^# //p' scripts/test-regress.sh && exit ;; esac
+case " $* " in *" --help "*) sed -n '2,5s/^# //p' scripts/test-regress.sh && exit ;; esac
 . scripts/lib.sh
 scripts/packages.sh python3=python3 /usr/lib/postgresql/15/bin/postgres=postgresql-15
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/meridian-regress
+if [ "${POSTGRES_VERSION:-15}" != 15 ]; then
+  : "${PG_SOURCE:?name a folder with the source of PostgreSQL $POSTGRES_VERSION}"
+  cache+=-$POSTGRES_VERSION
+fi
 source=${PG_SOURCE:-$cache/source}
 
 # Gets the source package from where this machine's apt gets the server, and leaves apt's own lists as they are.

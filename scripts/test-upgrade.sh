@@ -88,6 +88,8 @@ after_0_9=(
   "alter role keeper set temp_file_limit = '1GB'"
   "create extension ltree; create table paths (path ltree primary key)"
   "create database cloned template postgres"
+  "create database newer postgres_version 18"
+  "create table unchecked (a int check (a > 0) not enforced)"
   "create publication news for table parents"
   "select pg_create_logical_replication_slot('news', 'pgoutput', true)"
   "create subscription later connection 'host=127.0.0.1 user=nobody' publication news with (connect = false, slot_name = none)"

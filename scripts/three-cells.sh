@@ -73,7 +73,7 @@ start() {
   if [ ! -e "$dir/initialized" ]; then
     for i in "${numbers[@]}"; do until_ready "cell$i" $((base + 10 + i)) "ready"; done
     [ -e "$password_file" ] || (umask 077 && head -c 18 /dev/urandom | base64 | tr '+/' 'xy' >"$password_file")
-    "$bin" init --join "$cells" --certs "$dir/certs/admin" --password-file "$password_file"
+    "$bin" init --join "$cells" --certs "$dir/certs/admin" --password-file "$password_file" ${POSTGRES_VERSION:+--postgres-version "$POSTGRES_VERSION"}
     touch "$dir/initialized"
   fi
   [ "${ROUTER:-}" = none ] || launch router router --join "$cells" --certs "$dir/certs/router" --listen-sql "127.0.0.1:$((base + 20))" \

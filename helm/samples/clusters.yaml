@@ -48,6 +48,7 @@ spec:
   databases:
     - name: app
       owner: app
+      postgresVersion: 18
       secretName: shop-app-password
       primaryRegion: eu-west
       survive: Zone

@@ -4,6 +4,8 @@ kind: Database
 metadata:
   name: shop
 spec:
+  databases:
+    - { name: app, owner: app, postgresVersion: 18 }
   regions:
     - name: local
       cells: 3

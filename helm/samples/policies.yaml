@@ -33,6 +33,7 @@ spec:
   databases:
     - name: app
       owner: app
+      postgresVersion: 18
       primaryRegion: eu-west
       placement: Restricted
       tables:

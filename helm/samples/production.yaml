@@ -5,6 +5,8 @@ kind: Database
 metadata:
   name: shop
 spec:
+  databases:
+    - { name: app, owner: app, postgresVersion: 18 }
   regions:
     - name: eu-west
       cells: 3

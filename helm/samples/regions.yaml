@@ -20,6 +20,6 @@ spec:
     - { name: ap-south, cells: 3, zones: [ap-south-a, ap-south-b, ap-south-c] }
   routers: { replicas: 3 }
   databases:
-    - { name: app, owner: app }
+    - { name: app, owner: app, postgresVersion: 18 }
   schema:
     - configMapName: shop-schema

@@ -29,6 +29,7 @@ spec:
   databases:
     - name: app
       owner: app
+      postgresVersion: 18
       tables:
         - name: orders
           shardBy: { module: spread, columns: [tenant], reversibleFor: 1h }

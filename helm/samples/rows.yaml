@@ -22,6 +22,7 @@ spec:
   databases:
     - name: app
       owner: app
+      postgresVersion: 18
       primaryRegion: eu-west
       survive: Zone
       placement: Restricted

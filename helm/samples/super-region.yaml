@@ -13,6 +13,7 @@ spec:
   databases:
     - name: app
       owner: app
+      postgresVersion: 18
       primaryRegion: frankfurt
       placement: Restricted
       superRegions:

@@ -104,6 +104,7 @@ LONG = {
     "work": 'scripts/test-work.sh "$@"',
     "backup": '[ $# != 0 ] || scripts/test-backup-repair.sh; scripts/test-backup.sh "$@"',
     "logical": 'scripts/test-replication.sh "$@"',
+    "postgres18": "scripts/test-postgres18.sh",
     "reshard": 'scripts/test-reshard.sh "$@"',
     "super-regions": 'scripts/test-super-regions.sh "$@"',
     "copies": "scripts/test-copies.sh",

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Writes the .slt files beside it: the statements of source/*.sql with the answers of PostgreSQL 15.
+"""Writes the .slt files beside it: the statements of source/*.sql with the answers of PostgreSQL.
 
 Usage: generate.py PSQL_ARGUMENT...   (for example -h SOCKET_DIRECTORY -U postgres; the cluster's collation must be C)
 
 A source file holds one statement or comment a line. A query whose text has no ORDER BY is compared with its rows sorted.
 Lines named in differences.md (`- file: statement`) are left out, until the difference is gone.
 SLT=joins,views writes only these files.
+A file NAME.pg18.sql is for PostgreSQL 18, and runs in a database of that version. Only the files of the server's version are written.
 """
 import os, pathlib, re, subprocess, sys
 
@@ -27,13 +28,17 @@ def run(database, sql):
     return None, head.count("\x1f") + 1, [[v or "(empty)" for v in r.split("\x1f")] for r in rows]
 
 
+version = run("postgres", "SHOW server_version_num")[2][0][0][:2]
 for source in sorted((here / "source").glob("*.sql")):
     if source.stem not in os.environ.get("SLT", source.stem).split(","):
         continue
-    database = "slt_" + source.stem
+    if version != (source.stem.partition(".pg")[2] or "15"):
+        print(f"{source.name} is for another version than PostgreSQL {version}, and is skipped", file=sys.stderr)
+        continue
+    database = "slt_" + source.stem.replace(".", "_")
     run("postgres", f"DROP DATABASE IF EXISTS {database}")
     run("postgres", f"CREATE DATABASE {database}")
-    text = f"# Written by generate.py from source/{source.name}: the answers are PostgreSQL 15's.\n"
+    text = f"# Written by generate.py from source/{source.name}: the answers are PostgreSQL {version}'s.\n"
     for line in source.read_text().splitlines():
         if not line.strip() or line.startswith("--"):
             continue
