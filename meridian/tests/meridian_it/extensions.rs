@@ -1,6 +1,8 @@
 //! What `tests/sql/extensions.slt` and `creation.slt` cannot show: other routers, COPY, and what PostgreSQL answers otherwise.
 
 use crate::backends::session;
+use crate::backups::{add_site, job};
+use crate::cut_off::until;
 use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
 use futures::SinkExt;
@@ -71,4 +73,56 @@ async fn copy_skips_the_rows_that_fail_its_condition_and_a_commit_empties_a_temp
     assert_eq!(sink.as_mut().finish().await.unwrap(), 2);
     assert_eq!(rows(&client, "select id from t order by id").await, "3\n4");
     assert_eq!(rows(&client, "commit; select count(*) from t").await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn values_of_extensions_reach_regions_copies_streams_and_backups() {
+    const ALL: &str = "select path, tags, area, embedding from things order by path";
+    const NEAREST: &str = "select path from things order by embedding <=> '[1,2]' limit 1";
+    let (demo, vault) = (Demo::start(), tempfile::tempdir().unwrap());
+    let admin = session(&demo, 0, "app").await.0;
+    run(&admin, r#"create database shop primary region "eu-west" regions "us-east""#).await;
+    let shop = session(&demo, 0, "shop").await.0;
+    for statement in [
+        "create extension ltree; create extension hstore; create extension cube; create extension vector",
+        "create table things (path ltree primary key, tags hstore, area cube unique, embedding vector(2))
+             locality regional by row",
+        "create index on things using gin (tags)",
+        "alter table things set columnar replica 1",
+        "create publication news for table things",
+        "select pg_create_logical_replication_slot('news', 'pgoutput')",
+        "insert into things (meridian_region, path, tags, area, embedding) values
+             ('eu-west', 'a.b', 'k=>1', '(2),(1)', '[-0,1]'), ('us-east', 'a', 'l=>NULL', '(3)', '[2,4]')",
+    ] {
+        run(&shop, statement).await;
+    }
+    let stored = "a|\"l\"=>NULL|(3)|[2,4]\na.b|\"k\"=>\"1\"|(2),(1)|[-0,1]";
+    let twin = "insert into things (meridian_region, path, area) values ('us-east', 'c', '(1),(2)')";
+    refused(&shop, twin, "23505", "things_area_key").await;
+
+    until(&shop, "select bool_and(available) from meridian_catalog.columnar_replicas", "t").await;
+    for store in ["columns", "rows"] {
+        run(&shop, &format!("set meridian.read_from = '{store}'")).await;
+        assert_eq!(rows(&shop, ALL).await, stored, "{store}");
+        assert_eq!(rows(&shop, NEAREST).await, "a", "{store}");
+        assert_eq!(rows(&shop, "select path from things where area = '(1),(2)'").await, "a.b", "{store}");
+    }
+
+    // A subscriber finds a type that is not built in by its name, which a message `Y` gives.
+    let types =
+        "select count(*) from pg_logical_slot_peek_binary_changes('news', null, null, 'proto_version', '1',
+             'publication_names', 'news') where get_byte(data, 0) = ascii('Y') and position('ltree' in data) > 0";
+    until(&shop, types, "1").await;
+
+    add_site(&admin, "", vault.path()).await;
+    job(&admin, "backup database shop into location vault").await;
+    job(&admin, "restore database shop from location vault with new_db_name = 'again'").await;
+    let again = session(&demo, 1, "again").await.0;
+    assert_eq!(rows(&again, ALL).await, stored);
+    assert_eq!(rows(&again, "select path from things where tags ? 'k'").await, "a.b");
+
+    run(&shop, "create table many as select i, array[i, 1]::vector v from generate_series(1, 20000) i").await;
+    run(&shop, "analyze many").await;
+    let plan = rows(&shop, "explain (distsql) select i from many order by v <=> '[1,2]' limit 3").await;
+    assert!(plan.contains("Sent by Cells: first rows"), "{plan}");
 }
