@@ -3,6 +3,7 @@
 
 pub mod calls;
 pub(crate) mod incomparable;
+pub mod window;
 
 use crate::pure::Pure;
 use crate::scalar::{RowComparison, Scalar};
@@ -447,4 +448,26 @@ pub fn compare_keys(keys: &[(TypeId, bool, bool)], a: &[Datum], b: &[Datum]) -> 
         })
         .find(|o| *o != Ordering::Equal)
         .unwrap_or(Ordering::Equal)
+}
+
+/// A stable sort that asks the statement's budget in between. It sorts short runs, and then ever longer ones, in which the library
+/// finds the sorted runs and merges them.
+///
+/// # Errors
+/// The budget has ended the statement.
+pub fn sort_by<T>(items: &mut [T], order: impl Fn(&T, &T) -> Ordering) -> Result<()> {
+    const FIRST_RUN_ITEMS: usize = 1 << 14;
+    const RUNS_MERGED: usize = 4;
+
+    let mut run_items = FIRST_RUN_ITEMS;
+    loop {
+        for run in items.chunks_mut(run_items) {
+            budget::spend(run.len() * FIRST_RUN_ITEMS.ilog2() as usize)?;
+            run.sort_by(&order);
+        }
+        if run_items >= items.len() {
+            return Ok(());
+        }
+        run_items *= RUNS_MERGED;
+    }
 }

@@ -137,25 +137,3 @@ pub(crate) fn value_key(value: &Datum, target: TypeId) -> Vec<u8> {
     key::encode(&mut out, target, &convert(target, value.clone()));
     out
 }
-
-/// A stable sort that asks the statement's budget in between. It sorts short runs, and then ever longer ones, in which the library
-/// finds the sorted runs and merges them.
-pub(crate) fn sort_by<T>(
-    items: &mut [T],
-    order: impl Fn(&T, &T) -> std::cmp::Ordering,
-) -> Result<(), datum::DatumError> {
-    const FIRST_RUN_ITEMS: usize = 1 << 14;
-    const RUNS_MERGED: usize = 4;
-
-    let mut run_items = FIRST_RUN_ITEMS;
-    loop {
-        for run in items.chunks_mut(run_items) {
-            datum::budget::spend(run.len() * FIRST_RUN_ITEMS.ilog2() as usize)?;
-            run.sort_by(&order);
-        }
-        if run_items >= items.len() {
-            return Ok(());
-        }
-        run_items *= RUNS_MERGED;
-    }
-}

@@ -1,11 +1,12 @@
 //! The states of one call for all groups, and those that run datum's accumulators.
 
 use crate::ExecError;
-use crate::key::{compare, sort_by};
+use crate::key::compare;
 use crate::rows::{Row, row_size};
 use crate::vector::Vector;
 use datum::function::Accumulator;
 use datum::{Datum, EvalContext, TypeId, value_format};
+use planner::eval::sort_by;
 use planner::plan::{AggregateCall, AggregateFunction};
 use std::ops::Range;
 
