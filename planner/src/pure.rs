@@ -5,7 +5,7 @@
 use datum::function::{Accumulator, Volatility};
 use datum::record::RowType;
 use datum::{Datum, DatumError, EvalContext, SqlType};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// What a body reads, from the least to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,6 +77,14 @@ impl Pure {
     fn skips(&self, args: &[Datum]) -> bool {
         self.is_strict && args.iter().any(Datum::is_null)
     }
+}
+
+/// A routine whose body is still being bound, and which a recursive call in that body will run.
+pub struct OpenRoutine {
+    pub id: u32,
+    pub parameter_types: Vec<SqlType>,
+    /// Weak, because the finished routine owns the call.
+    pub finished: OnceLock<Weak<Pure>>,
 }
 
 /// An aggregate of CREATE AGGREGATE, with the types of one call.

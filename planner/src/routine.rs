@@ -181,9 +181,25 @@ pub trait Program: Send + Sync {
     /// The body needs a session.
     fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure>;
 
+    /// As `expressions`, for a host that also runs the body's statements and its loops over queries, and takes its notices.
+    ///
+    /// # Errors
+    /// The body needs more than that, or `prepare` refuses one of its statements.
+    fn expressions_with_queries(
+        &self,
+        catalog: &dyn CatalogView,
+        prepare: Prepare<'_>,
+    ) -> Result<Vec<Scalar>, Impure>;
+
+    /// Gives an error the form in which a machine takes it as an answer.
+    fn failure(&self, error: PlanError) -> Failure;
+
     /// `None`: the body uses OLD or NEW as a whole, other than by returning it, or returns another row.
     fn trigger_fields(&self) -> Option<TriggerFields>;
 }
+
+/// Plans a statement of a body, and returns its columns.
+pub type Prepare<'a> = &'a mut dyn FnMut(&Sql) -> Result<Arc<RowType>, Impure>;
 
 /// The fields of OLD and NEW that a trigger's function uses. It returns all others unchanged, without looking at them.
 #[derive(Default)]

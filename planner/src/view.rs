@@ -4,6 +4,7 @@
 pub use crate::callee::RoutineRef;
 use crate::distribute::Summary;
 use crate::plan::{Access, Store, VirtualKey};
+use crate::pure::OpenRoutine;
 use crate::statistics::TableStatistics;
 use catalog::routine_copies::RoutineCopies;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
@@ -140,6 +141,10 @@ pub struct Enclosing {
     pub used: RefCell<Vec<RoutineRef>>,
     /// Set if a routine that the innermost calls names an object that does not exist. The text says which.
     pub missing: Cell<Option<String>>,
+    /// The bodies are bound for the extended evaluator.
+    pub is_extended: bool,
+    /// With the extended evaluator: the same routines as `routine_ids`, for the calls that lead back to them.
+    pub open: Vec<Arc<OpenRoutine>>,
 }
 
 /// The catalog as one session sees it. Names are as stored (already folded to lower case).

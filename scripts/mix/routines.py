@@ -3,6 +3,8 @@
 Triggers write into tables of their own, and what they leave there does not depend on the order of the rows.
 """
 
+from collections.abc import Sequence
+
 from .changes import change, create_index
 from .datatypes import BIGINT
 from .draw import Draw, need
@@ -17,7 +19,15 @@ TRIGGERED_ROWS_MAX = 3_000
 MAY_EXPORT = ours("set meridian.may_export = on")
 
 
-def pure_function(draw: Draw) -> tuple[str, list[str]]:
+# Only indexes and generated columns run these without a session.
+EXTENDED_BODIES = [
+    "language plpgsql as $$ begin return (select sum(v) from unnest(array[n, n, n, 1]) v); end $$",
+    "language plpgsql as $$ begin return case when n < 0 then 2 - SELF(-n) else n * 3 + 1 end; end $$",
+    "language sql as 'with recursive r (k) as (select 0 union all select k + 1 from r where k < 3) select max(k) * n + 1 from r'",
+]
+
+
+def pure_function(draw: Draw, more_bodies: Sequence[str] = ()) -> tuple[str, list[str]]:
     """The name of a function that keeps numbers apart, and the definitions of it and of the functions that it calls."""
     name = f"public.{draw.unordered_name('f')}"
     body = draw.one(
@@ -25,8 +35,9 @@ def pure_function(draw: Draw) -> tuple[str, list[str]]:
             "language sql as 'select n * 3 + 1'",
             "language sql return n * 3 + 1",
             "language plpgsql as $$ declare sum bigint := 1; begin for i in 1..3 loop sum := sum + n; end loop; return sum; end $$",
+            *more_bodies,
         ]
-    )
+    ).replace("SELF", name)
     create = f"create function {name}(n bigint) returns bigint immutable{draw.maybe(' strict')} {body}"
     wrapping = Wrapping("public", "immutable", definitions=[create])
     if draw.chance(0.6):
@@ -42,7 +53,7 @@ def function_of_row_type(draw: Draw, table: Table) -> list[str]:
 
 @change(1)
 def index_by_function(draw: Draw, table: Table) -> list[str]:
-    name, create = pure_function(draw)
+    name, create = pure_function(draw, EXTENDED_BODIES)
     return [*create, *create_index(table, Index(draw.name("i"), ["id"], f"{name}({{v}})"), f"({name}(id))")]
 
 
@@ -55,7 +66,7 @@ def check_by_function(draw: Draw, table: Table) -> list[str]:
 
 @change(0.7)
 def generated_by_function(draw: Draw, table: Table) -> list[str]:
-    name, create = pure_function(draw)
+    name, create = pure_function(draw, EXTENDED_BODIES)
     table.columns.append(column := Column(draw.name("g"), BIGINT, f"generated always as ({name}(id)) stored", is_written=False))
     return [*create, f"alter table {table.name} add {column.definition.removeprefix(', ')}"]
 

@@ -95,8 +95,8 @@ async fn only_what_is_immutable_is_stored(client: &Client) {
          create index on days (n) where is_sad(m)",
     )
     .await;
-    refused(client, "create index on days (counted(n))", "42P17", "IMMUTABLE").await;
-    refused(client, "create index on days (aged(day))", "42P17", "IMMUTABLE").await;
+    refused(client, "create unique index on days (counted(n))", "42P17", "IMMUTABLE").await;
+    refused(client, "create unique index on days (aged(day))", "42P17", "IMMUTABLE").await;
     refused(
         client,
         "alter table days add c bigint generated always as (counted(n)) stored",

@@ -303,6 +303,14 @@ impl Binder<'_> {
     }
 
     pub(super) fn relation(&mut self, name: &ObjectName) -> Result<Relation> {
+        let relation = self.stored_relation(name)?;
+        if let Relation::Table(table) = &relation {
+            self.lowering.note_indexes(&table.descriptor);
+        }
+        Ok(relation)
+    }
+
+    fn stored_relation(&mut self, name: &ObjectName) -> Result<Relation> {
         if self.views.is_inside() {
             return self.relation_of_view(name).map(|relation| super::partitions::as_named(relation, name));
         }

@@ -20,6 +20,7 @@ use crate::view::CatalogView;
 use catalog::index::IndexExpression;
 use catalog::reserved::FIRST_USER_ID;
 use catalog::{ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use datum::function::Volatility;
 use datum::functions::string_any::quote_ident;
 use datum::{EvalContext, TypeId, collation, extensions};
 
@@ -73,6 +74,11 @@ impl BoundIndex {
         table: &TableDescriptor,
         index: &IndexDescriptor,
     ) -> Result<BoundIndex> {
+        if index.is_invalid() {
+            let keys = index.columns.iter().map(|key| Scalar::null(key.sql_type(table))).collect();
+            return Ok(BoundIndex { keys, predicate: Some(Scalar::bool(false)) });
+        }
+
         let folded = |expression: &IndexExpression, place| -> Result<Scalar> {
             let mut bound =
                 super::collate::index::held(bind_kept(view, table, expression, place)?.1, expression)?;
@@ -106,6 +112,22 @@ pub fn define(
     place: Place,
     ctx: &EvalContext,
 ) -> Result<IndexExpression> {
+    let (expression, refusal) = define_even_if_mutable(view, table, written, place, ctx)?;
+    refusal.map_or(Ok(expression), Err)
+}
+
+/// As `define`, but also accepts functions that are wrongly declared IMMUTABLE. It then marks the expression as mutable, and
+/// returns the refusal beside it.
+///
+/// # Errors
+/// For the client.
+pub fn define_even_if_mutable(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    written: &WrittenExpr,
+    place: Place,
+    ctx: &EvalContext,
+) -> Result<(IndexExpression, Option<PlanError>)> {
     let name = |c: &ColumnDescriptor| {
         // A generated column that is not public has yet to be computed.
         let is_there = c.is_public() || !c.is_leaving() && c.generated_sql.is_none();
@@ -146,8 +168,39 @@ pub fn define(
     if place != Place::Statistics {
         copy_routines(view, table, &mut expression, ctx)?;
     }
+    let Err(refusal) = check(view, table, &mut expression, place) else { return Ok((expression, None)) };
+
+    expression.is_mutable = true;
+    if !is_declared_immutable(view, table, &expression, place) {
+        return Err(refusal);
+    }
     check(view, table, &mut expression, place)?;
-    Ok(expression)
+    Ok((expression, Some(refusal)))
+}
+
+/// Whether PostgreSQL, which trusts the declarations of functions, would call the expression immutable.
+fn is_declared_immutable(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    expression: &IndexExpression,
+    place: Place,
+) -> bool {
+    let binder = Binder::keeping_calls(view).with_copies(expression.routines.as_deref());
+    let Ok((_, mut bound)) = bind_text(binder, table, &expression.sql, place) else { return false };
+
+    // COALESCE stands in for an immutable function with the same arguments and result type.
+    bound.transform(&mut |part| {
+        if let Scalar::Routine { callee, args, ty } = part
+            && callee.descriptor().volatility() == Volatility::Immutable
+        {
+            *part = Scalar::Coalesce { args: std::mem::take(args), ty: *ty };
+        }
+    });
+    !may_change(&bound)
+}
+
+fn may_change(bound: &Scalar) -> bool {
+    !is_immutable(bound) || bound.any(&mut |part| goes_by_changing_text(part))
 }
 
 /// Gives a stored expression copies of the routines that it calls, as they are now.
@@ -218,14 +271,16 @@ pub fn check(
         error
     })?;
 
-    let may_change = !is_immutable(&bound) || bound.any(&mut |part| goes_by_changing_text(part));
+    // The bound of a partition repeats the key as a check, which jobs run by the basic evaluator.
+    let is_extended = expression.routines.as_ref().is_some_and(|copies| copies.is_extended);
+    let may_change = may_change(&bound) || is_extended && place == Place::PartitionKey;
     if place == Place::RowFilter && (may_change || !is_built_in(table, expression, &bound)) {
         let text = format!("invalid {}", place.name());
         return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)).with_detail(
             "A row filter can use visible columns, and built-in types, collations and immutable functions.",
         ));
     }
-    if may_change && place != Place::Statistics {
+    if may_change && !expression.is_mutable && place != Place::Statistics {
         let text = format!("functions in {} must be marked IMMUTABLE", place.name());
         return Err(binder.with_reason(PlanErrorKind::InvalidObjectDefinition(text).into(), &bound));
     }

@@ -85,6 +85,9 @@ pub struct IndexExpression {
     /// The routines that it calls, as they were when its entries were made.
     #[prost(message, optional, boxed, tag = "545")]
     pub routines: Option<Box<crate::routine_copies::RoutineCopies>>,
+    /// Its functions are declared IMMUTABLE, but their bodies may give other results later. Nothing evaluates it.
+    #[prost(bool, tag = "790")]
+    pub is_mutable: bool,
 }
 
 impl IndexExpression {
@@ -143,7 +146,12 @@ impl IndexDescriptor {
 
     /// Whether each row has exactly one entry.
     pub fn is_total(&self) -> bool {
-        self.predicate.is_none() && !self.is_inverted()
+        self.predicate.is_none() && !self.is_inverted() && !self.is_invalid()
+    }
+
+    /// Whether it exists only as a definition, because its entries could come to disagree with the rows. It has none.
+    pub fn is_invalid(&self) -> bool {
+        self.expressions().any(|expression| expression.is_mutable)
     }
 
     pub fn is_deferrable(&self) -> bool {

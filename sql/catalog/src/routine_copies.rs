@@ -82,6 +82,9 @@ pub struct RoutineCopies {
     /// The version of PostgreSQL whose built-in functions the bodies have found (`PostgresVersion::stored`).
     #[prost(uint32, tag = "1818")]
     pub stored_version: u32,
+    /// A key or a generated column needs the extended evaluator (`planner::bind::lowering`), which release 0.9 lacks.
+    #[prost(bool, tag = "790")]
+    pub is_extended: bool,
 }
 
 impl RoutineCopies {
@@ -95,6 +98,18 @@ impl RoutineCopies {
 
     pub fn unresolved_ids(&self) -> Vec<u32> {
         self.routines.iter().filter(|copy| copy.is_unresolved).map(|copy| copy.id).collect()
+    }
+
+    /// The text search configuration that the routines use where they name none. It is the search object without a name.
+    pub fn default_configuration(&self) -> Option<u32> {
+        self.search_objects.iter().find(|named| named.name.is_empty()).map(|named| named.oid)
+    }
+
+    /// Notes that the routines need the extended evaluator, which runs them with this default configuration.
+    pub fn set_extended(&mut self, default_configuration: Option<u32>) {
+        self.is_extended = true;
+        self.search_objects
+            .extend(default_configuration.map(|oid| NamedType { oid, ..NamedType::default() }));
     }
 
     /// Marks exactly these routines as unresolved.
@@ -125,6 +140,7 @@ impl RoutineCopies {
 
     /// Adds what only `other` has.
     pub fn merge(&mut self, other: &RoutineCopies) {
+        self.is_extended |= other.is_extended;
         other.routines.iter().for_each(|copy| self.add_routine(copy.id, &copy.schema, &copy.routine));
         other.types.iter().for_each(|named| add_once(&mut self.types, named.clone()));
         other.extensions.iter().for_each(|named| add_once(&mut self.extensions, named.clone()));

@@ -349,6 +349,12 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     {
         used.push(Feature::Of0_10("NOT ENFORCED"));
     }
+    if table.all_routine_copies().any(|copies| copies.is_extended) {
+        used.push(Feature::Of0_10("this function in a key or a generated column"));
+    }
+    used.extend(
+        table.indexes.iter().any(|index| index.is_invalid()).then_some(Feature::Of0_10("invalid indexes")),
+    );
     if table.has_unresolved_routines() {
         used.push(Feature::Of0_10("a function that names a missing object in a key or a generated column"));
     }

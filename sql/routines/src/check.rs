@@ -1,15 +1,16 @@
 //! Looks at a whole body without running it: for CREATE, and to learn whether it needs a session.
 
 use crate::bind::{Bindings, Bound, Cast, Conversion, Evaluation, Layout, Shape, Surroundings, Typed};
-use crate::code::{Code, Item, Op, Source};
+use crate::code::{Code, Instruction, Item, Op, Source, VariableId};
 use crate::error::{Error, FEATURE_NOT_SUPPORTED, INVALID_FUNCTION_DEFINITION, Result};
 use crate::machine::{Compiled, refusal_in_sql, sql_result};
 use datum::record::RowType;
 use datum::{SqlType, TypeId};
 use planner::bind::variables::fields_of;
 use planner::parse::ast::StatementKind;
-use planner::routine::{Cause, Definition, Failure, Impure, Kind, Level};
+use planner::routine::{Cause, Definition, Failure, Impure, Kind, Level, Prepare};
 use planner::{CatalogView, Scalar};
+use std::sync::Arc;
 
 /// The epoch in which a body runs without a session.
 const WITHOUT_SESSION: u64 = 0;
@@ -88,6 +89,20 @@ fn session_use(op: &Op) -> Option<&'static str> {
     })
 }
 
+/// Whether a host without a session can serve the instruction, if it runs queries and takes notices.
+fn is_served_with_queries(op: &Op) -> bool {
+    matches!(op, Op::EnterQuery(Source::Site(_)) | Op::Raise(_))
+}
+
+/// The variable of type `record` that takes a whole row of the last query, if the instruction has one.
+fn record_target(op: &Op, layout: &Layout) -> Option<VariableId> {
+    let (Op::Into { targets, .. } | Op::NextRow { targets, .. }) = op else { return None };
+    let [only] = targets[..] else { return None };
+    let target = &layout.targets[only];
+    (target.field.is_none() && layout.is_row(target.variable) && layout.is_open(target.variable))
+        .then_some(target.variable)
+}
+
 fn unbound(failure: &Failure) -> Impure {
     let text = format!("Its body does not bind: {}.", failure.report.message);
     match &failure.cause {
@@ -96,8 +111,12 @@ fn unbound(failure: &Failure) -> Impure {
     }
 }
 
-/// See `Program::expressions`.
-pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure> {
+/// See `Program::expressions`. With `prepare` it is `Program::expressions_with_queries`.
+pub fn expressions(
+    program: &Compiled,
+    catalog: &dyn CatalogView,
+    mut prepare: Option<Prepare<'_>>,
+) -> Result<Vec<Scalar>, Impure> {
     let Compiled { code, cache, describe } = program;
     if code.definition.kind == Kind::Trigger {
         return Err("It is the function of a trigger.".into());
@@ -107,15 +126,22 @@ pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<
     let layout = bindings.layout();
 
     let (mut shapes, mut all) = (layout.shapes.clone(), Vec::<Scalar>::new());
-    for instruction in &code.instructions {
-        if let Some(what) = session_use(&instruction.op) {
+    let (has_queries, mut last_columns) = (prepare.is_some(), None::<Arc<RowType>>);
+    for Instruction { op, .. } in &code.instructions {
+        if let Some(what) = session_use(op).filter(|_| !(has_queries && is_served_with_queries(op))) {
             return Err(format!("Its body {what}.").into());
         }
-        let site = match instruction.op {
-            Op::Evaluate(site) | Op::Assign(_, site) | Op::Run(Source::Site(site), _) => site,
+        if has_queries && let Some((variable, columns)) = record_target(op, layout).zip(last_columns.clone())
+        {
+            shapes[variable] = Shape::of_row(columns);
+        }
+        let site = match *op {
+            Op::Evaluate(site) | Op::Assign(_, site) => site,
+            Op::Run(Source::Site(site), _) | Op::EnterQuery(Source::Site(site)) => site,
             // The operand of CASE has just been evaluated.
             Op::Set(variable) if layout.shapes[variable].ty.id == TypeId::UNKNOWN => {
-                shapes[variable] = Shape::plain(all.last().map_or(TypeId::TEXT.plain(), Scalar::ty));
+                let ty = last_columns.as_ref().and_then(|columns| columns.types.last().copied());
+                shapes[variable] = Shape::plain(ty.unwrap_or(TypeId::TEXT.plain()));
                 continue;
             }
             _ => continue,
@@ -123,17 +149,23 @@ pub fn expressions(program: &Compiled, catalog: &dyn CatalogView) -> Result<Vec<
 
         let around = Surroundings { shapes: &shapes, trigger: None };
         let typed = bindings.typed(code, site, around);
-        if typed.open_variables().any(|variable| layout.is_row(variable)) {
+        if typed.open_variables().any(|variable| layout.is_row(variable) && shapes[variable].row.is_none()) {
             return Err("Its body reads a variable of type record.".into());
         }
         let evaluation =
             Evaluation::of(&typed, catalog).map_err(|error| unbound(&error.described(*describe)))?;
-        let Evaluation::Simple { values, .. } = &evaluation else {
-            return Err(
-                format!("Its body needs a session for \"{}\".", code.sites[site].statement.text).into()
-            );
-        };
-        all.extend(values.iter().cloned());
+        last_columns = Some(match (&evaluation, prepare.as_mut()) {
+            // A loop always asks its host for the rows.
+            (Evaluation::Simple { columns, values }, _) if !matches!(op, Op::EnterQuery(_)) => {
+                all.extend(values.iter().cloned());
+                columns.clone()
+            }
+            (_, Some(prepare)) => prepare(&typed.sql)?,
+            (_, None) => {
+                let text = &code.sites[site].statement.text;
+                return Err(format!("Its body needs a session for \"{text}\".").into());
+            }
+        });
         bindings.of_sites[site].find_or_add(|_| false, || Ok::<_, String>(Bound { typed, evaluation }))?;
     }
 

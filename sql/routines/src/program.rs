@@ -7,9 +7,10 @@ use crate::machine::{Compiled, Running};
 use crate::parse::{Options, Strictness, parse};
 use crate::trigger_fields::trigger_fields;
 use planner::routine::{
-    Definition, Failure, Impure, Invocation, Language, Languages, Machine, Program, Report, TriggerFields,
+    Definition, Failure, Impure, Invocation, Language, Languages, Machine, Prepare, Program, Report,
+    TriggerFields,
 };
-use planner::{CatalogView, Scalar};
+use planner::{CatalogView, PlanError, Scalar};
 use std::sync::Arc;
 
 pub struct Interpreter {
@@ -58,7 +59,19 @@ impl Program for Compiled {
     }
 
     fn expressions(&self, catalog: &dyn CatalogView) -> Result<Vec<Scalar>, Impure> {
-        expressions(self, catalog)
+        expressions(self, catalog, None)
+    }
+
+    fn expressions_with_queries(
+        &self,
+        catalog: &dyn CatalogView,
+        prepare: Prepare<'_>,
+    ) -> Result<Vec<Scalar>, Impure> {
+        expressions(self, catalog, Some(prepare))
+    }
+
+    fn failure(&self, error: PlanError) -> Failure {
+        (self.describe)(error)
     }
 
     fn trigger_fields(&self) -> Option<TriggerFields> {

@@ -341,7 +341,8 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 indisprimary: primary, indisexclusion: index.is_exclusion,
                 indisclustered: storage::is_clustered(t, index), indisreplident: storage::is_identity(t, index),
                 indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
-                indimmediate: !index.is_deferrable(), indisvalid: index.is_public() && catalog.snapshot.is_on_all_partitions(t, index),
+                indimmediate: !index.is_deferrable(), indisvalid: index.is_public() && !index.is_invalid()
+                    && catalog.snapshot.is_on_all_partitions(t, index),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
                 indcollation: oid_vector(index.columns.iter().map(|key| super::collations::of_key(catalog, t, key))),

@@ -1,7 +1,7 @@
 //! Gives the calls of one statement their forms.
 
 use super::inline::inlined;
-use super::lower::{Lowered, lower};
+use super::lower::{Evaluator, Lowered, lower};
 use super::names::Copied;
 use super::purity::Purity;
 use super::sql::Bound;
@@ -13,11 +13,13 @@ use crate::plan::AccessObject;
 use crate::pure::{Body, Pure, Reads};
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, RoutineRef};
+use catalog::TableDescriptor;
 use catalog::descriptor::privilege::EXECUTE;
 use catalog::routine::RoutineKind;
-use catalog::routine_copies::{RoutineCopies, add_once};
+use catalog::routine_copies::{RoutineCopies, add_once, marked};
 use datum::function::Volatility;
 use datum::{Datum, DatumError, EvalContext, SqlType};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 /// What the binder knows about the calls of a statement.
@@ -31,6 +33,12 @@ pub struct Lowering {
     pub allows_unresolved: bool,
     /// The immutable functions that name such objects.
     pub(super) unresolved_ids: Vec<u32>,
+    /// The expression at hand cannot run in a session, so its functions may take the extended evaluator.
+    must_be_pure: bool,
+    /// One of them has taken it.
+    pub(super) is_extended: bool,
+    /// The routines that the statement's indexes run by the extended evaluator, each with the copies of its index.
+    indexed: Vec<(u32, Arc<RoutineCopies>)>,
     /// Those of the index or the generated column at hand.
     copies: Option<Arc<RoutineCopies>>,
     /// By the routine's id and its types.
@@ -50,8 +58,34 @@ pub struct Lowering {
 }
 
 impl Lowering {
+    pub(super) fn for_pure() -> Lowering {
+        Lowering { must_be_pure: true, ..Lowering::default() }
+    }
+
     pub(super) fn has_hosted_calls(&self) -> bool {
         !self.reasons.is_empty() || self.has_sets
+    }
+
+    /// Lets the statement evaluate functions as the indexes of its table do, so that its expressions match their keys.
+    pub fn note_indexes(&mut self, table: &TableDescriptor) {
+        for key in
+            table.indexes.iter().filter(|index| !index.is_invalid()).flat_map(|index| index.expressions())
+        {
+            if let Some(copies) = key.routines.as_deref().filter(|copies| copies.is_extended) {
+                let copies = Arc::new(copies.clone());
+                self.indexed.extend(marked(&key.sql).map(|id| (id, copies.clone())));
+            }
+        }
+    }
+
+    fn copies_of_index(&self, routine_id: u32) -> Option<&Arc<RoutineCopies>> {
+        self.indexed.iter().find(|(id, _)| *id == routine_id).map(|(_, copies)| copies)
+    }
+
+    fn may_extend(&self, callee: &Callee) -> bool {
+        let needs_pure = self.must_be_pure || self.allows_unresolved || self.copies.is_some();
+        callee.descriptor().volatility() == Volatility::Immutable
+            && (needs_pure || self.copies_of_index(callee.routine.id).is_some())
     }
 
     /// For the binder of a domain's constraint.
@@ -126,7 +160,7 @@ impl<'a> Binder<'a> {
         bind: impl FnOnce(&mut Binder<'_>) -> Result<[Scalar; N]>,
     ) -> Result<([Box<dyn Body>; N], Reads)> {
         let keeps_calls = self.lowering.keeps_calls || self.views.is_describing();
-        let lowering = Lowering { keeps_calls, ..self.lowering.for_domain() };
+        let lowering = Lowering { keeps_calls, must_be_pure: true, ..self.lowering.for_domain() };
         let mut binder = Binder { lowering, ..Binder::new(self.view, Vec::new()) };
         let values = bind(&mut binder)?;
 
@@ -190,7 +224,9 @@ impl<'a> Binder<'a> {
                 }
                 value.relabeled(ty)
             }
-            (None, Ok(routine)) => Scalar::Pure { routine: self.as_stored(routine), args, ty },
+            (None, Ok(routine)) => {
+                Scalar::Pure { routine: self.as_stored(id, routine, lowered.evaluator), args, ty }
+            }
             (None, Err(_)) => {
                 add_once(&mut self.lowering.reasons, (id, reason.unwrap_or_default()));
                 return Ok(Scalar::Routine { callee, args, ty });
@@ -228,27 +264,57 @@ impl<'a> Binder<'a> {
             return Ok(known.clone());
         }
 
-        let lowered = Arc::new(match self.copies_of(id) {
-            Some(copied) => lower(callee, &copied, self.view.enclosing())?,
-            None => lower(callee, self.view, self.view.enclosing())?,
-        });
+        let (copied, outer) = (self.copies_of(id), self.view.enclosing());
+        let view: &dyn CatalogView = match &copied {
+            Some(copied) => copied,
+            None => self.view,
+        };
+        let is_inherited = outer.is_some_and(|outer| outer.is_extended);
+        let mut lowered =
+            lower(callee, view, outer, if is_inherited { Evaluator::Extended } else { Evaluator::Basic })?;
+
+        // The basic evaluator comes first, so that the keys of earlier releases keep their form.
+        let needs_session = lowered.pure.is_err() && lowered.simple.is_none() && lowered.missing.is_none();
+        if needs_session && !is_inherited && self.lowering.may_extend(callee) {
+            lowered = lower(callee, view, outer, Evaluator::Extended)?;
+            self.lowering.is_extended |= lowered.pure.is_ok() || lowered.missing.is_some();
+        }
+
+        let lowered = Arc::new(lowered);
         self.lowering.known.push((id, types.clone(), lowered.clone()));
         Ok(lowered)
     }
 
-    /// What an index or a generated column stores must not depend on the settings of its writer.
-    fn as_stored(&self, routine: &Arc<Pure>) -> Arc<Pure> {
-        let Some(copies) = self
-            .lowering
-            .copies
-            .as_ref()
-            .filter(|_| routine.reads == Reads::Arguments && !routine.body.is_batched())
+    /// What an index or a generated column stores must not depend on the settings of its writer. A query takes the settings of
+    /// an index with the extended evaluator, and so gets the same rows with and without that index.
+    fn as_stored(&self, id: u32, routine: &Arc<Pure>, evaluator: Evaluator) -> Arc<Pure> {
+        let is_extended = evaluator == Evaluator::Extended;
+        let copies =
+            self.lowering.copies.as_ref().or(self.lowering.copies_of_index(id).filter(|_| is_extended));
+        let Some(copies) = copies.filter(|_| routine.reads == Reads::Arguments && !routine.body.is_batched())
         else {
             return routine.clone();
         };
-        let ctx = EvalContext { time_zone: copies.time_zone.as_str().into(), ..EvalContext::default() };
+        let ctx = EvalContext {
+            time_zone: copies.time_zone.as_str().into(),
+            search_configuration: copies.default_configuration(),
+            ..EvalContext::default()
+        };
+
+        let mut fingerprint = routine.fingerprint;
+        if is_extended {
+            let mut hasher = DefaultHasher::new();
+            (fingerprint, &ctx.time_zone, ctx.search_configuration).hash(&mut hasher);
+            fingerprint = hasher.finish();
+        }
         let body = Box::new(Settled { routine: routine.clone(), ctx });
-        Arc::new(Pure { name: routine.name.clone(), fields: routine.fields.clone(), body, ..**routine })
+        Arc::new(Pure {
+            name: routine.name.clone(),
+            fields: routine.fields.clone(),
+            fingerprint,
+            body,
+            ..**routine
+        })
     }
 
     /// Adds to the refusal of an expression which of its routines is at fault, and why.

@@ -4,12 +4,13 @@ use super::inline;
 use super::machine::MachineBody;
 use super::names::Copying;
 use super::purity::Purity;
+use super::recursion::RecursiveCall;
 use super::sql::Bound;
 use crate::bind::literals::is_doubtful_date;
 use crate::callee::Callee;
 use crate::error::Result;
 use crate::plan::OpenLiteral;
-use crate::pure::{Body, Pure, Reads, WasmFunction};
+use crate::pure::{Body, OpenRoutine, Pure, Reads, WasmFunction};
 use crate::routine::Impure;
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, Enclosing, RoutineRef};
@@ -19,7 +20,7 @@ use datum::SqlType;
 use datum::functions::string_any::quote_ident;
 use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Bodies that are bound within one another, and all that are bound for one call. Routines beyond that run in the session.
 const DEPTH_MAX: usize = 16;
@@ -35,40 +36,56 @@ pub struct Lowered {
     pub used: Vec<RoutineRef>,
     /// Set if its body, or one that it calls, names an object that does not exist. The text says which.
     pub missing: Option<String>,
+    pub evaluator: Evaluator,
+}
+
+/// See the parent module.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Evaluator {
+    Basic,
+    Extended,
+}
+
+impl Lowered {
+    /// For a routine whose body has not been bound.
+    fn without_body(pure: Result<Arc<Pure>, Impure>, evaluator: Evaluator) -> Lowered {
+        Lowered { simple: None, literals: Vec::new(), pure, used: Vec::new(), missing: None, evaluator }
+    }
 }
 
 /// `view` has the names of the body. `outer`: of the body in which the call stands.
 ///
 /// # Errors
 /// A module of WebAssembly does not load. Other bodies are left to the session, which says what is wrong when they run.
-pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>) -> Result<Lowered> {
+pub fn lower(
+    callee: &Callee,
+    view: &dyn CatalogView,
+    outer: Option<&Enclosing>,
+    evaluator: Evaluator,
+) -> Result<Lowered> {
     let routine = callee.descriptor();
+    let without_body = |body: Box<dyn Body>, purity: Purity| {
+        let pure = pure(callee, body, purity, &Copying::new(view, &[], Enclosing::default()));
+        Lowered::without_body(Ok(pure), evaluator)
+    };
     if routine.language() == Language::Wasm {
-        let purity = Purity { reads: Reads::Arguments, calls_wasm: true };
-        let pure = pure(callee, load_wasm(callee)?, purity, &Copying::new(view, &[], Enclosing::default()));
-        return Ok(Lowered {
-            simple: None,
-            literals: Vec::new(),
-            pure: Ok(pure),
-            used: Vec::new(),
-            missing: None,
-        });
+        return Ok(without_body(load_wasm(callee)?, Purity { calls_wasm: true, ..Purity::OF_ARGUMENTS }));
+    }
+
+    // The enclosing call adds up what all bodies of the recursion read.
+    let mut open = outer.iter().flat_map(|outer| &outer.open);
+    if let Some(open) =
+        open.find(|own| own.id == callee.routine.id && own.parameter_types == callee.parameter_types)
+    {
+        return Ok(without_body(Box::new(RecursiveCall(open.clone())), Purity::OF_ARGUMENTS));
     }
 
     let definer = routine.is_security_definer.then(|| view.role_name(routine.owner)).flatten();
-    let prepared = enclosing(callee.routine.id, outer)
+    let prepared = enclosing(callee, outer, evaluator)
         .and_then(|own| Ok((own, search_path(routine, definer.as_deref(), view)?)));
     let (enclosing, path) = match prepared {
         Ok(prepared) => prepared,
-        Err(why) => {
-            return Ok(Lowered {
-                simple: None,
-                literals: Vec::new(),
-                pure: Err(why),
-                used: Vec::new(),
-                missing: None,
-            });
-        }
+        Err(why) => return Ok(Lowered::without_body(Err(why), evaluator)),
     };
     let mut inner = Copying::new(view, &path, enclosing);
     (inner.definer_id, inner.set_path) = (definer.map(|_| routine.owner), set_path(routine));
@@ -77,7 +94,8 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
     let body = match routine.language() {
         _ if routine.returns_set => Err("It returns a set.".into()),
         Language::Sql => Bound::of(callee, &inner).and_then(|(mut bound, open)| {
-            if let Bound::Expression(value) = &bound {
+            // An extended body must keep its routine, which has its settings and is the target of its recursive calls.
+            if let (Bound::Expression(value), Evaluator::Basic) = (&bound, evaluator) {
                 simple = inline::is_simple(routine, value).then(|| value.clone());
             }
 
@@ -85,7 +103,7 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
             if !view.binds_copies() {
                 literals = open.into_iter().map(|literal| OpenLiteral { at: None, ..literal }).collect();
             }
-            let purity = bound.purity()?;
+            let purity = bound.purity(&inner)?;
             let checked =
                 literals.iter().filter(|literal| is_doubtful_date(literal, view)).cloned().collect();
             let context = format!("SQL function \"{}\" statement 1", routine.name);
@@ -116,7 +134,10 @@ pub fn lower(callee: &Callee, view: &dyn CatalogView, outer: Option<&Enclosing>)
         }
         Ok(pure(callee, body, purity, &inner))
     });
-    Ok(Lowered { simple, literals, pure, used: inner.enclosing.used.take(), missing })
+    if let (Some(open), Ok(pure)) = (inner.enclosing.open.last(), &pure) {
+        open.finished.get_or_init(|| Arc::downgrade(pure));
+    }
+    Ok(Lowered { simple, literals, pure, used: inner.enclosing.used.take(), missing, evaluator })
 }
 
 /// # Errors
@@ -127,7 +148,8 @@ pub fn load_wasm(callee: &Callee) -> Result<Box<dyn Body>> {
     Ok(WasmFunction { name, code, symbol, arguments: &arguments, result: callee.result }.load()?)
 }
 
-fn enclosing(id: u32, outer: Option<&Enclosing>) -> Result<Enclosing, Impure> {
+fn enclosing(callee: &Callee, outer: Option<&Enclosing>, evaluator: Evaluator) -> Result<Enclosing, Impure> {
+    let id = callee.routine.id;
     let mut routine_ids = outer.map_or_else(Vec::new, |outer| outer.routine_ids.clone());
     let bodies = outer.map_or(0, |outer| outer.bodies.get()) + 1;
     if routine_ids.contains(&id) {
@@ -137,7 +159,14 @@ fn enclosing(id: u32, outer: Option<&Enclosing>) -> Result<Enclosing, Impure> {
         return Err("It is reached through too many other routines.".into());
     }
     routine_ids.push(id);
-    Ok(Enclosing { routine_ids, bodies: Cell::new(bodies), ..Enclosing::default() })
+
+    let is_extended = evaluator == Evaluator::Extended;
+    let mut open = outer.map_or_else(Vec::new, |outer| outer.open.clone());
+    if is_extended {
+        let parameter_types = callee.parameter_types.clone();
+        open.push(Arc::new(OpenRoutine { id, parameter_types, finished: OnceLock::new() }));
+    }
+    Ok(Enclosing { routine_ids, bodies: Cell::new(bodies), is_extended, open, ..Enclosing::default() })
 }
 
 /// The schemas of a routine's `SET search_path`.

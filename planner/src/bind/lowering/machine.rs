@@ -1,12 +1,13 @@
-//! The body of a PL/pgSQL function that wants nothing of its host.
+//! The body of a PL/pgSQL function that needs no session.
 
+use super::host::{QueryHost, prepare};
 use super::names::{Copied, Copying};
 use super::purity::Purity;
 use crate::callee::Callee;
 use crate::error::PlanErrorKind;
 use crate::pure::Body;
 use crate::routine::{
-    Answer, Cause, Definition, Failure, Host, Impure, Invocation, Program, Report, Returned, Step, Want,
+    Answer, Cause, Definition, Failure, Host, Impure, Invocation, Program, Report, Returned, Sql, Step, Want,
     languages,
 };
 use crate::view::{CatalogView, Enclosing};
@@ -18,6 +19,7 @@ use std::sync::Arc;
 pub struct MachineBody {
     program: Arc<dyn Program>,
     catalog: Copied,
+    is_extended: bool,
 }
 
 impl MachineBody {
@@ -32,31 +34,45 @@ impl MachineBody {
         let program =
             compiled.map_err(|failure| format!("Its body has an error: {}.", failure.report.message))?;
 
-        let mut purity = Purity::OF_ARGUMENTS;
-        program.expressions(view)?.iter().try_for_each(|expression| purity.add(expression))?;
+        let mut purity = Purity::within(view);
+        let expressions = if purity.is_extended {
+            let mut columns = |sql: &Sql| prepare(sql, view, &mut purity).map(|own| own.columns.clone());
+            program.expressions_with_queries(view, &mut columns)?
+        } else {
+            program.expressions(view)?
+        };
+        expressions.iter().try_for_each(|expression| purity.add(expression))?;
+
         let catalog = Copied { copies: Arc::new(view.copies()), enums: view.enums() };
-        Ok((MachineBody { program, catalog }, purity))
+        Ok((MachineBody { program, catalog, is_extended: purity.is_extended }, purity))
     }
 }
 
 impl Body for MachineBody {
     fn call(&self, args: &[Datum], ctx: &EvalContext) -> Result<Datum, DatumError> {
-        let catalog = Copying::new(&self.catalog, &self.catalog.copies.search_path, Enclosing::default());
+        let enclosing = Enclosing { is_extended: self.is_extended, ..Enclosing::default() };
+        let catalog = Copying::new(&self.catalog, &self.catalog.copies.search_path, enclosing);
         let host =
             Host { catalog: &catalog, epoch: 0, has_answered: &|| true, eval: ctx, callers: &Vec::new };
 
         let mut machine =
             self.program.clone().start(Invocation { arguments: args.to_vec(), ..Invocation::default() });
+        let (mut queries, mut answer) = (QueryHost::new(&catalog, ctx), Answer::Done);
         loop {
-            match machine.step(Answer::Done, host) {
+            answer = match machine.step(answer, host) {
                 Step::Done(Returned::Value(value)) => return Ok(value),
-                Step::Want(Want::Pause) => datum::budget::check(0)?,
+                Step::Want(Want::Pause) => datum::budget::check(0).map(|()| Answer::Done)?,
+                Step::Want(want) if self.is_extended => match queries.serve(want) {
+                    Ok(answer) => answer,
+                    Err(error) if error.is_of_budget() => return Err(error),
+                    Err(error) => Answer::Failed(self.program.failure(error.into())),
+                },
                 Step::Failed(failure) => return Err(error_of(failure)),
                 Step::Want(_) | Step::Done(Returned::Set(_)) => {
                     let name = &self.program.definition().name;
                     return Err(DatumError::Internal(format!("the pure routine {name} needs a session")));
                 }
-            }
+            };
         }
     }
 }

@@ -8,13 +8,19 @@
 //!
 //! The first two rest on what the body is found to do, and not on what its routine declares.
 //!
+//! Indexes, generated columns and aggregates cannot fall back on a session. For them, the *extended evaluator* runs more bodies
+//! of functions that are declared IMMUTABLE: queries in PL/pgSQL, WITH, windows, recursion, notices, and text search without a
+//! constant configuration. Other calls of such functions stay in the session, which sends their notices and knows all names.
+//!
 //! ```text
 //! names     the catalog as such a body sees it
 //! purity    what its expressions read
 //! rows      runs a query without tables
 //! sql       a body in SQL
+//! host      runs the queries of a body in PL/pgSQL
 //! machine   a body in PL/pgSQL
 //! inline    puts a body in the place of a call
+//! recursion a call of a routine within itself
 //! lower     chooses among the forms
 //! unresolved  stands in for a body that names a missing object
 //! calls     gives the calls of a statement their forms
@@ -26,8 +32,10 @@ mod names;
 mod purity;
 mod rows;
 mod sql;
+mod host;
 mod machine;
 mod inline;
+mod recursion;
 mod lower;
 mod unresolved;
 mod calls;

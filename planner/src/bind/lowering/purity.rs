@@ -4,18 +4,28 @@ use crate::checked::Rules;
 use crate::pure::{OF_CHANCE, OF_SESSION, Reads};
 use crate::routine::Impure;
 use crate::scalar::Scalar;
+use crate::view::CatalogView;
 use datum::Function;
 use datum::function::Volatility;
+use datum::search::reads_default_configuration;
 
 /// What has been found in a body so far.
 #[derive(Clone, Copy)]
 pub struct Purity {
     pub reads: Reads,
     pub calls_wasm: bool,
+    /// The body is judged for the extended evaluator.
+    pub is_extended: bool,
 }
 
 impl Purity {
-    pub const OF_ARGUMENTS: Purity = Purity { reads: Reads::Arguments, calls_wasm: false };
+    pub const OF_ARGUMENTS: Purity =
+        Purity { reads: Reads::Arguments, calls_wasm: false, is_extended: false };
+
+    /// The purity of an empty body that is bound by this view.
+    pub fn within(view: &dyn CatalogView) -> Purity {
+        Purity { is_extended: view.enclosing().is_some_and(|own| own.is_extended), ..Purity::OF_ARGUMENTS }
+    }
 
     pub fn add(&mut self, scalar: &Scalar) -> Result<(), Impure> {
         let reads = match scalar {
@@ -27,8 +37,13 @@ impl Purity {
             {
                 Reads::Arguments
             }
-            _ if scalar.ty().id.innermost().is_reg() => {
+            _ if scalar.ty().id.innermost().is_reg()
+                && !(self.is_extended && scalar.ty().id.names_search_object()) =>
+            {
                 return Err("It looks up a name in the catalog.".into());
+            }
+            Scalar::Call { function, .. } if self.is_extended && reads_default_configuration(function) => {
+                Reads::Arguments
             }
             Scalar::Call { function, .. } => reads_of(function)?,
             Scalar::Pure { routine, .. } => {

@@ -2,11 +2,11 @@
 //! its reader, who may have had enough.
 
 use super::purity::Purity;
-use crate::eval::{Env, compare_keys, eval_in, holds};
+use crate::eval::{Env, compare_keys, eval_in, holds, window};
 use crate::partitions::AppendOrder;
 use crate::plan::{
-    AggregateCall, AggregateFunction, AggregateRel, Apply, ApplyKind, Column, Join, JoinKind, Plan,
-    ProjectItem, Rel, RelKind, SetCall, SetFunction, SetOpKind, SlotKind, SortKey,
+    AggregateCall, AggregateFunction, AggregateRel, Apply, ApplyKind, Column, Cte, Join, JoinKind, Plan,
+    ProjectItem, Rel, RelKind, SetCall, SetFunction, SetOpKind, SlotKind, SortKey, WindowFunction,
 };
 use crate::pure::Reads;
 use crate::routine::Impure;
@@ -15,6 +15,8 @@ use crate::scalar::Scalar;
 use datum::function::Volatility;
 use datum::table_functions::Rows;
 use datum::{Datum, DatumError, EvalContext, Record, SqlType, TypeId, budget};
+use std::cell::OnceCell;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 type Row = Vec<Datum>;
@@ -24,8 +26,33 @@ type Sink<'s> = &'s mut dyn FnMut(Row) -> Result<bool>;
 /// Types, and whether each is descending and has NULLs first.
 type Order = Vec<(TypeId, bool, bool)>;
 
-/// Says whether all operators of a tree can run here, and adds what they read.
-pub fn check(rel: &mut Rel, purity: &mut Purity) -> std::result::Result<(), Impure> {
+/// What an operator sees beside its input.
+#[derive(Clone, Copy)]
+struct Frame<'a> {
+    env: Env<'a>,
+    ctes: &'a [Cte],
+    /// The rows of each of `ctes`, once a scan has read all of them.
+    cte_rows: &'a [OnceCell<Vec<Row>>],
+    /// The last round of each enclosing recursion, by its number.
+    working: &'a [(usize, &'a [Row])],
+}
+
+impl<'a> std::ops::Deref for Frame<'a> {
+    type Target = Env<'a>;
+
+    fn deref(&self) -> &Env<'a> {
+        &self.env
+    }
+}
+
+/// Says whether a query can run here, and adds what it reads.
+pub fn check_plan(plan: &mut Plan, purity: &mut Purity) -> std::result::Result<(), Impure> {
+    let Plan { kind, slots, ctes, .. } = plan;
+    let held = slots.iter_mut().map(|slot| &mut slot.rel).chain(ctes.iter_mut().map(|cte| &mut cte.rel));
+    held.chain(kind.source_mut()).try_for_each(|rel| check(rel, purity))
+}
+
+fn check(rel: &mut Rel, purity: &mut Purity) -> std::result::Result<(), Impure> {
     let is_plain = |call: &SetCall| match call.function {
         SetFunction::Table(function) => {
             !function.name.starts_with("pg_") && function.volatility != Volatility::Volatile
@@ -55,11 +82,22 @@ pub fn check(rel: &mut Rel, purity: &mut Purity) -> std::result::Result<(), Impu
             aggregate.sets.is_none()
                 && !aggregate.calls.iter().any(|call| matches!(call.function, AggregateFunction::Grouping(_)))
         }
-        _ => false,
+        RelKind::Window(window) => {
+            for call in &window.calls {
+                if let WindowFunction::Own(own) = &call.function {
+                    purity.reads = purity.reads.max(own.reads);
+                }
+            }
+            purity.is_extended
+        }
+        RelKind::CteScan { .. } | RelKind::Recursive { .. } | RelKind::WorkingTable { .. } => {
+            purity.is_extended
+        }
+        RelKind::Scan(_) | RelKind::VirtualScan(_) => false,
     };
     if !can_run {
         return Err(
-            "Its query has a part that only a session can run, such as a window or a recursion.".into()
+            "Its query has a part that only a session can run, such as a full join or grouping sets.".into(),
         );
     }
 
@@ -67,25 +105,29 @@ pub fn check(rel: &mut Rel, purity: &mut Purity) -> std::result::Result<(), Impu
     rel.inputs_mut().into_iter().try_for_each(|input| check(input, purity))
 }
 
-/// The first value of the first row, or NULL.
-pub fn first_value(plan: &Plan, params: &[Datum], ctx: &EvalContext) -> Result<Datum> {
+/// Gives the rows of a query to the sink, for as long as it wants more.
+pub fn each_row(plan: &Plan, params: &[Datum], ctx: &EvalContext, sink: Sink<'_>) -> Result<()> {
     if let Some(failure) = &plan.failure {
         return Err(failure.clone());
     }
+    let cte_rows = vec![OnceCell::new(); plan.ctes.len()];
+    let env = Env { params, slots: &[], outer: &[], answers: None, ctx };
+    let frame = Frame { env, ctes: &plan.ctes, cte_rows: &cte_rows, working: &[] };
+
     let mut slots = Vec::with_capacity(plan.slots.len());
     for slot in &plan.slots {
-        let value = value_of(
-            &slot.rel,
-            slot.kind,
-            slot.ty,
-            &Env { params, slots: &slots, outer: &[], answers: None, ctx },
-        )?;
+        let value =
+            value_of(&slot.rel, slot.kind, slot.ty, &Frame { env: Env { slots: &slots, ..env }, ..frame })?;
         slots.push(value);
     }
-
-    let mut first = Datum::Null;
     let rel = plan.kind.source().ok_or_else(|| internal("a body is no query"))?;
-    run(rel, &Env { params, slots: &slots, outer: &[], answers: None, ctx }, &mut |mut row| {
+    run(rel, &Frame { env: Env { slots: &slots, ..env }, ..frame }, sink).map(drop)
+}
+
+/// The first value of the first row, or NULL.
+pub fn first_value(plan: &Plan, params: &[Datum], ctx: &EvalContext) -> Result<Datum> {
+    let mut first = Datum::Null;
+    each_row(plan, params, ctx, &mut |mut row| {
         first = row.swap_remove(0);
         Ok(false)
     })?;
@@ -97,7 +139,7 @@ fn internal(what: &str) -> DatumError {
 }
 
 /// Returns whether the sink wants more.
-fn run(rel: &Rel, env: &Env<'_>, sink: Sink<'_>) -> Result<bool> {
+fn run(rel: &Rel, env: &Frame<'_>, sink: Sink<'_>) -> Result<bool> {
     match &rel.kind {
         RelKind::Values(rows) => feed(rows.iter().map(|row| values(row, &[], env)), sink),
         RelKind::TableFunction { calls, ordinality } => {
@@ -157,7 +199,74 @@ fn run(rel: &Rel, env: &Env<'_>, sink: Sink<'_>) -> Result<bool> {
             let kept = groups(&rows, &order_of(&rel.columns)).into_iter().flat_map(copies);
             feed(kept.map(|at| Ok(rows[at].clone())), sink)
         }
-        _ => Err(internal("a pure body has an operator that needs a session")),
+        RelKind::Window(own) => {
+            feed(window::compute(own, env, &all(&own.input, env)?)?.into_iter().map(Ok), sink)
+        }
+        RelKind::CteScan { cte, fetch } => {
+            scan_cte(*cte, env, &mut |row| sink(fetch.iter().map(|at| row[*at].clone()).collect()))
+        }
+        RelKind::Recursive { number, initial, step, all: keeps_all } => {
+            recursive(*number, initial, step, (!keeps_all).then_some(&rel.columns[..]), env, sink)
+        }
+        RelKind::WorkingTable { number } => {
+            let round = env.working.iter().rfind(|(own, _)| own == number);
+            let (_, rows) = round.ok_or_else(|| internal("a working table outside of its recursion"))?;
+            feed(rows.iter().cloned().map(Ok), sink)
+        }
+        RelKind::Scan(_) | RelKind::VirtualScan(_) => Err(internal("a pure body reads a table")),
+    }
+}
+
+/// Computes only the rows that the sink wants, because a recursion may have no end. Later scans reuse a complete result.
+fn scan_cte(cte: usize, env: &Frame<'_>, sink: Sink<'_>) -> Result<bool> {
+    if let Some(rows) = env.cte_rows[cte].get() {
+        return feed(rows.iter().cloned().map(Ok), sink);
+    }
+    let mut rows = Vec::new();
+    let is_complete = run(&env.ctes[cte].rel, env, &mut |row| {
+        rows.push(row.clone());
+        sink(row)
+    })?;
+    if is_complete {
+        env.cte_rows[cte].get_or_init(|| rows);
+    }
+    Ok(is_complete)
+}
+
+/// WITH RECURSIVE. `distinct` has the columns of a UNION without ALL.
+fn recursive(
+    number: usize,
+    initial: &Rel,
+    step: &Rel,
+    distinct: Option<&[Column]>,
+    env: &Frame<'_>,
+    sink: Sink<'_>,
+) -> Result<bool> {
+    let mut seen = HashSet::new();
+    let mut is_new = |row: &Row| {
+        distinct.is_none_or(|columns| {
+            let mut key = Vec::new();
+            row.iter()
+                .zip(columns)
+                .for_each(|(value, column)| datum::key::encode(&mut key, column.ty.id, value));
+            seen.insert(key)
+        })
+    };
+
+    let (mut source, mut last) = (initial, Vec::new());
+    loop {
+        let (working, mut next) = ([env.working, &[(number, &last[..])]].concat(), Vec::new());
+        let wants = run(source, &Frame { working: &working, ..*env }, &mut |row| {
+            if !is_new(&row) {
+                return Ok(true);
+            }
+            next.push(row.clone());
+            sink(row)
+        })?;
+        if !wants || next.is_empty() {
+            return Ok(wants);
+        }
+        (source, last) = (step, next);
     }
 }
 
@@ -171,7 +280,7 @@ fn feed(rows: impl Iterator<Item = Result<Row>>, sink: Sink<'_>) -> Result<bool>
     Ok(true)
 }
 
-fn all(rel: &Rel, env: &Env<'_>) -> Result<Vec<Row>> {
+fn all(rel: &Rel, env: &Frame<'_>) -> Result<Vec<Row>> {
     let mut rows = Vec::new();
     run(rel, env, &mut |row| {
         rows.push(row);
@@ -180,12 +289,12 @@ fn all(rel: &Rel, env: &Env<'_>) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-fn values<'s>(scalars: impl IntoIterator<Item = &'s Scalar>, row: &[Datum], env: &Env<'_>) -> Result<Row> {
+fn values<'s>(scalars: impl IntoIterator<Item = &'s Scalar>, row: &[Datum], env: &Frame<'_>) -> Result<Row> {
     scalars.into_iter().map(|scalar| eval_in(scalar, row, env)).collect()
 }
 
 /// Unlike AND itself, a filter stops at a part that is NULL.
-fn passes(condition: Option<&Scalar>, row: &[Datum], env: &Env<'_>) -> Result<bool> {
+fn passes(condition: Option<&Scalar>, row: &[Datum], env: &Frame<'_>) -> Result<bool> {
     match condition {
         Some(Scalar::And(parts)) => {
             parts.iter().try_fold(true, |all, part| Ok(all && passes(Some(part), row, env)?))
@@ -195,7 +304,7 @@ fn passes(condition: Option<&Scalar>, row: &[Datum], env: &Env<'_>) -> Result<bo
     }
 }
 
-fn count(scalar: Option<&Scalar>, clause: &str, env: &Env<'_>) -> Result<Option<usize>> {
+fn count(scalar: Option<&Scalar>, clause: &str, env: &Frame<'_>) -> Result<Option<usize>> {
     let count = scalar.map(|scalar| eval_in(scalar, &[], env)).transpose()?.and_then(|count| count.as_i64());
     let code = if clause == "LIMIT" { *b"2201W" } else { *b"2201X" };
     let negative = |_| DatumError::raised(code, format!("{clause} must not be negative"));
@@ -206,7 +315,7 @@ fn limited(
     input: &Rel,
     limit: Option<&Scalar>,
     offset: Option<&Scalar>,
-    env: &Env<'_>,
+    env: &Frame<'_>,
     sink: Sink<'_>,
 ) -> Result<bool> {
     let mut skipped = count(offset, "OFFSET", env)?.unwrap_or(0);
@@ -236,7 +345,7 @@ impl Rows for Single {
     }
 }
 
-fn open(call: &SetCall, row: &[Datum], env: &Env<'_>) -> Result<Box<dyn Rows>> {
+fn open(call: &SetCall, row: &[Datum], env: &Frame<'_>) -> Result<Box<dyn Rows>> {
     let mut args = values(&call.args, row, env)?;
     Ok(match (call.function, call.types.len()) {
         (SetFunction::Table(function), _) if function.strict && args.iter().any(Datum::is_null) => {
@@ -260,7 +369,7 @@ fn open(call: &SetCall, row: &[Datum], env: &Env<'_>) -> Result<Box<dyn Rows>> {
 fn side_by_side<'c>(
     calls: impl Iterator<Item = &'c SetCall>,
     row: &[Datum],
-    env: &Env<'_>,
+    env: &Frame<'_>,
     each: &mut dyn FnMut(Vec<Option<Row>>) -> Result<bool>,
 ) -> Result<bool> {
     let mut sources = calls.map(|call| open(call, row, env)).collect::<Result<Vec<_>>>()?;
@@ -279,7 +388,7 @@ fn side_by_side<'c>(
     }
 }
 
-fn project_set(items: &[ProjectItem], row: &[Datum], env: &Env<'_>, sink: Sink<'_>) -> Result<bool> {
+fn project_set(items: &[ProjectItem], row: &[Datum], env: &Frame<'_>, sink: Sink<'_>) -> Result<bool> {
     side_by_side(set_calls(items), row, env, &mut |results| {
         let mut results = results.into_iter();
         let value = |item: &ProjectItem| match item {
@@ -304,7 +413,7 @@ fn ascending<'s>(scalars: impl IntoIterator<Item = &'s Scalar>) -> Order {
     scalars.into_iter().map(|scalar| (scalar.ty().id, false, false)).collect()
 }
 
-fn sorted(rows: Vec<Row>, keys: &[SortKey], env: &Env<'_>) -> Result<Vec<Row>> {
+fn sorted(rows: Vec<Row>, keys: &[SortKey], env: &Frame<'_>) -> Result<Vec<Row>> {
     let order: Order = keys.iter().map(|key| (key.expr.ty().id, key.descending, key.nulls_first)).collect();
     let keyed = |row: Row| Ok((values(keys.iter().map(|key| &key.expr), &row, env)?, row));
     let mut rows = rows.into_iter().map(keyed).collect::<Result<Vec<_>>>()?;
@@ -325,12 +434,12 @@ fn groups(rows: &[Row], order: &Order) -> Vec<Vec<usize>> {
 }
 
 /// As `groups`, by keys, and with their values.
-fn groups_by(rows: &[Row], keys: &[Scalar], env: &Env<'_>) -> Result<Vec<(Row, Vec<usize>)>> {
+fn groups_by(rows: &[Row], keys: &[Scalar], env: &Frame<'_>) -> Result<Vec<(Row, Vec<usize>)>> {
     let keyed = rows.iter().map(|row| values(keys, row, env)).collect::<Result<Vec<_>>>()?;
     Ok(groups(&keyed, &ascending(keys)).into_iter().map(|group| (keyed[group[0]].clone(), group)).collect())
 }
 
-fn aggregate(own: &AggregateRel, env: &Env<'_>, sink: Sink<'_>) -> Result<bool> {
+fn aggregate(own: &AggregateRel, env: &Frame<'_>, sink: Sink<'_>) -> Result<bool> {
     let rows = all(&own.input, env)?;
     let groups = match own.groups.is_empty() {
         true => vec![(Vec::new(), (0..rows.len()).collect())],
@@ -345,7 +454,11 @@ fn aggregate(own: &AggregateRel, env: &Env<'_>, sink: Sink<'_>) -> Result<bool> 
     feed(groups.into_iter().map(finished), sink)
 }
 
-fn aggregated<'r>(call: &AggregateCall, rows: impl Iterator<Item = &'r Row>, env: &Env<'_>) -> Result<Datum> {
+fn aggregated<'r>(
+    call: &AggregateCall,
+    rows: impl Iterator<Item = &'r Row>,
+    env: &Frame<'_>,
+) -> Result<Datum> {
     let mut taken = Vec::new();
     for row in rows {
         if passes(call.filter.as_ref(), row, env)? {
@@ -375,7 +488,7 @@ fn aggregated<'r>(call: &AggregateCall, rows: impl Iterator<Item = &'r Row>, env
 }
 
 /// Holds one side, sorted by the keys that have one type on both sides, and searches it for each row of the other.
-fn join(own: &Join, env: &Env<'_>, sink: Sink<'_>) -> Result<bool> {
+fn join(own: &Join, env: &Frame<'_>, sink: Sink<'_>) -> Result<bool> {
     let streams_right = own.streamed_side() == Some(1);
     let (streamed, held) = if streams_right { (&own.right, &own.left) } else { (&own.left, &own.right) };
     let searched = own.on.iter().filter(|key| !own.null_aware && key.left.ty().id == key.right.ty().id);
@@ -421,7 +534,7 @@ fn join(own: &Join, env: &Env<'_>, sink: Sink<'_>) -> Result<bool> {
 }
 
 /// For NOT IN, a NULL matches everything.
-fn keys_match(own: &Join, left: &[Datum], right: &[Datum], env: &Env<'_>) -> Result<bool> {
+fn keys_match(own: &Join, left: &[Datum], right: &[Datum], env: &Frame<'_>) -> Result<bool> {
     for key in &own.on {
         let pair = [eval_in(&key.left, left, env)?, eval_in(&key.right, right, env)?];
         let is_equal = match pair.iter().any(Datum::is_null) {
@@ -435,14 +548,14 @@ fn keys_match(own: &Join, left: &[Datum], right: &[Datum], env: &Env<'_>) -> Res
     Ok(true)
 }
 
-fn rest_matches(own: &Join, both: &[Datum], env: &Env<'_>) -> Result<bool> {
+fn rest_matches(own: &Join, both: &[Datum], env: &Frame<'_>) -> Result<bool> {
     match own.residual.as_ref().filter(|_| own.null_aware) {
         Some(residual) => Ok(eval_in(residual, both, env)?.as_bool() != Some(false)),
         None => passes(own.residual.as_ref(), both, env),
     }
 }
 
-fn apply(own: &Apply, columns: &[Column], row: Row, env: &Env<'_>, sink: Sink<'_>) -> Result<bool> {
+fn apply(own: &Apply, columns: &[Column], row: Row, env: &Frame<'_>, sink: Sink<'_>) -> Result<bool> {
     let followed = |rest: &[Datum]| [row.as_slice(), rest].concat();
     let padded = || followed(&vec![Datum::Null; columns.len() - row.len()]);
     if !own.guard.as_ref().map_or(Ok(true), |guard| holds(guard, &row, env))? {
@@ -450,8 +563,8 @@ fn apply(own: &Apply, columns: &[Column], row: Row, env: &Env<'_>, sink: Sink<'_
     }
 
     let outer: Vec<&[Datum]> = std::iter::once(row.as_slice()).chain(env.outer.iter().copied()).collect();
-    let (inner, ty) =
-        (&Env { outer: &outer, ..*env }, columns.last().map_or(TypeId::UNKNOWN.plain(), |c| c.ty));
+    let inner = &Frame { env: Env { outer: &outer, ..env.env }, ..*env };
+    let ty = columns.last().map_or(TypeId::UNKNOWN.plain(), |c| c.ty);
     let value = match &own.kind {
         ApplyKind::Lateral { left, on } => {
             let mut has_match = false;
@@ -482,7 +595,7 @@ fn apply(own: &Apply, columns: &[Column], row: Row, env: &Env<'_>, sink: Sink<'_
 }
 
 /// The value of a subquery.
-fn value_of(rel: &Rel, kind: SlotKind, ty: SqlType, env: &Env<'_>) -> Result<Datum> {
+fn value_of(rel: &Rel, kind: SlotKind, ty: SqlType, env: &Frame<'_>) -> Result<Datum> {
     let rows_max = match kind {
         SlotKind::Exists => 1,
         SlotKind::Scalar => 2,

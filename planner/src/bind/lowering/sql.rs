@@ -174,16 +174,11 @@ impl Bound {
     }
 
     /// Says whether it can run within the evaluator.
-    pub fn purity(&mut self) -> Result<Purity, Impure> {
-        let mut purity = Purity::OF_ARGUMENTS;
+    pub fn purity(&mut self, view: &dyn CatalogView) -> Result<Purity, Impure> {
+        let mut purity = Purity::within(view);
         match self {
             Bound::Expression(value) => purity.add(value)?,
-            Bound::Plan(plan, _) => {
-                let Plan { kind, slots, ctes, .. } = &mut **plan;
-                let held =
-                    slots.iter_mut().map(|slot| &mut slot.rel).chain(ctes.iter_mut().map(|cte| &mut cte.rel));
-                held.chain(kind.source_mut()).try_for_each(|rel| rows::check(rel, &mut purity))?;
-            }
+            Bound::Plan(plan, _) => rows::check_plan(plan, &mut purity)?,
         }
         Ok(purity)
     }

@@ -1,5 +1,6 @@
 //! Calls in the expressions of tables and domains: their marks, and the copies of their routines (`catalog::routine_copies`).
 
+use super::calls::Lowering;
 use super::names::Copying;
 use crate::bind::Binder;
 use crate::bind::deparse::{Style, deparse};
@@ -96,6 +97,9 @@ pub struct Copier<'a> {
     unresolved_ids: Vec<u32>,
     /// Stored values may depend on these routines of the earlier copies, so they never become unresolved.
     resolved_ids: Vec<u32>,
+    is_extended: bool,
+    /// Has the default configuration of text search: that of the earlier copies, or else the session's.
+    ctx: EvalContext,
 }
 
 impl<'a> Copier<'a> {
@@ -129,21 +133,26 @@ impl<'a> Copier<'a> {
             called_ids: Vec::new(),
             unresolved_ids: Vec::new(),
             resolved_ids: resolved.map(|copy| copy.id).collect(),
+            is_extended: false,
+            ctx: EvalContext {
+                search_configuration: earlier.and_then(RoutineCopies::default_configuration),
+                ..ctx.clone()
+            },
         }
     }
 
     pub fn add(&mut self, sql: &str, site: Site<'_>) {
-        self.copy(sql, site);
+        self.copy(sql, site, Lowering::default());
     }
 
     /// As `add`, for a key or a generated column.
     fn add_computed(&mut self, sql: &str, site: Site<'_>) {
-        let unresolved = self.copy(sql, site);
+        let unresolved = self.copy(sql, site, Lowering::for_pure());
         self.unresolved_ids.extend(unresolved.into_iter().filter(|id| !self.resolved_ids.contains(id)));
     }
 
     /// Returns the ids of the immutable functions that name a missing object.
-    fn copy(&mut self, sql: &str, site: Site<'_>) -> Vec<u32> {
+    fn copy(&mut self, sql: &str, site: Site<'_>, lowering: Lowering) -> Vec<u32> {
         if marked(sql).next().is_none() {
             return Vec::new();
         }
@@ -152,8 +161,9 @@ impl<'a> Copier<'a> {
         copying.is_for_table = true;
 
         // A text that does not bind now does not bind by the copies either, and whoever uses it says why.
-        let mut binder = Binder::new(&copying, Vec::new());
+        let mut binder = Binder { lowering, ..Binder::new(&copying, Vec::new()) };
         binder.bind_at(sql, site).ok();
+        self.is_extended |= binder.lowering.is_extended;
         marked(sql).for_each(|id| drop(copying.routine_by_id(id)));
         self.copies.merge(&copying.copies());
         self.called_ids.extend(
@@ -212,7 +222,10 @@ impl<'a> Copier<'a> {
     }
 
     /// `None`: no routine is called.
-    pub fn finish(self) -> Option<Box<RoutineCopies>> {
+    pub fn finish(mut self) -> Option<Box<RoutineCopies>> {
+        if self.is_extended {
+            self.copies.set_extended(datum::search::default_configuration(&self.ctx).ok());
+        }
         (!self.copies.routines.is_empty())
             .then(|| Box::new(self.copies.with_unresolved(&self.unresolved_ids)))
     }

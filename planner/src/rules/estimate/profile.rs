@@ -67,8 +67,8 @@ impl TableFacts {
         let rows = statistics.as_ref().map_or_else(of_partitions, |known| known.rows);
 
         // An index does not bind while a statement renames a label that it names. It is of no use then.
-        let computed =
-            table.descriptor.indexes.iter().filter(|index| index.is_public() && index.is_computed());
+        let usable = table.descriptor.indexes.iter().filter(|index| index.is_public() && !index.is_invalid());
+        let computed = usable.filter(|index| index.is_computed());
         let computed_indexes = computed.filter_map(|index| {
             let bound = BoundIndex::new(view, &table.descriptor, index).ok()?;
             Some(Arc::new(ComputedIndex { id: index.id, bound }))

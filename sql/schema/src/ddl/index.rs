@@ -1,5 +1,6 @@
 //! Indexes: makes, drops and renames them.
 
+use super::index_keys::Keys;
 use super::keys::NewKey;
 use super::storage_parameters::{Holder, checked};
 use super::{distribution, in_steps, index_keys, key_layout, locality, references};
@@ -7,7 +8,7 @@ use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::exclusion::Comparison;
 use catalog::foreign_key::Timing;
-use catalog::index::{KeyForm, Method};
+use catalog::index::{IndexExpression, KeyForm, Method};
 use catalog::rights::Dependents;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
 use futures::future::try_join_all;
@@ -163,7 +164,15 @@ pub fn renew_key_form(edit: &Editor<'_>, index: &mut IndexDescriptor) {
     set_timing(edit, index, timing);
 }
 
-/// Gives an index that is about to be built the routines of today.
+/// The warning about an index that exists only as a definition.
+pub fn invalid_index(name: &str) -> SqlError {
+    let text =
+        format!("index \"{name}\" is invalid and will not be used, because its function is not immutable");
+    SqlError::warning(SqlState::WARNING, text)
+        .with_hint("Make the function depend only on its arguments, and then run REINDEX.")
+}
+
+/// Gives an index that is about to be built the routines of today. An invalid index becomes valid if these are immutable.
 pub fn renew_routines(edit: &Editor<'_>, table: &mut TableDescriptor, index_id: u32) -> SqlResult<()> {
     use planner::bind::index::{Place, check, copy_routines};
 
@@ -172,7 +181,11 @@ pub fn renew_routines(edit: &Editor<'_>, table: &mut TableDescriptor, index_id: 
     for key in chosen.flat_map(IndexDescriptor::expressions_mut).filter(|key| key.routines.is_some()) {
         copy_routines(&edit.catalog, &old, key, &edit.session.eval)?;
         // Its type stays, and may be that of sort keys.
-        check(&edit.catalog, &old, &mut key.clone(), Place::Key)?;
+        let mut valid = IndexExpression { is_mutable: false, ..key.clone() };
+        match check(&edit.catalog, &old, &mut valid, Place::Key) {
+            Err(refusal) if !key.is_mutable => return Err(refusal.into()),
+            checked => key.is_mutable = checked.is_err(),
+        }
     }
     Ok(())
 }
@@ -295,8 +308,9 @@ pub async fn exclusion(
     timing: Timing,
 ) -> SqlResult<IndexDescriptor> {
     edit.snapshot().cluster_version.require(catalog::Feature::ComputedIndexes)?;
-    let (mut key, predicate) =
+    let Keys { columns: mut key, predicate, refusal } =
         index_keys::of_statement(edit, table, written, |name| key_column_id(table, name))?;
+    refusal.map_or(Ok(()), Err)?;
     let stored = written.include.iter().map(|c| key_column_id(table, c)).collect::<SqlResult<_>>()?;
     let columns = index_keys::names(table, &mut key, &written.include).join("_");
     let name = constraint_name(edit, table, written.name.as_deref(), &columns, "excl")?;
@@ -319,8 +333,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     let (table_id, old) = edit.owned_table(&create.table)?;
     edit.let_jobs_end(table_id)?;
     let mut table = (*old).clone();
-    let (mut key, predicate) =
+    let Keys { columns: mut key, predicate, mut refusal } =
         index_keys::of_statement(edit, &table, create, |name| column_id(&table, name))?;
+    refusal.take_if(|_| create.unique).map_or(Ok(()), Err)?;
     let stored = create.include.iter().map(|c| column_id(&table, c)).collect::<SqlResult<_>>()?;
 
     let column_names = index_keys::names(&table, &mut key, &create.include);
@@ -335,6 +350,12 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         Some(n) => n.clone(),
         None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
     };
+
+    if let Some(refusal) = refusal {
+        let mut warning = invalid_index(&name);
+        warning.0.detail.clone_from(&refusal.0.detail);
+        edit.outcome.notices.push(warning);
+    }
 
     let mut index = IndexDescriptor {
         predicate: predicate.map(Box::new),

@@ -7,11 +7,18 @@ use catalog::index::{IndexExpression, Method};
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::TypeId;
 use planner::bind::collate::index::{Serves, collation_of, stored};
-use planner::bind::index::{Place, check, define};
+use planner::bind::index::{Place, check, define_even_if_mutable};
 use planner::bind::system_columns;
 use planner::parse::ddl::{CreateIndex, IndexKey};
 use planner::parse::stored::column_names;
 use tables::error::{SqlError, SqlResult, SqlState};
+
+pub struct Keys {
+    pub columns: Vec<IndexColumn>,
+    pub predicate: Option<IndexExpression>,
+    /// Present if the index would be invalid. It is the error for an index that must enforce a constraint.
+    pub refusal: Option<SqlError>,
+}
 
 /// The keys of CREATE INDEX, and its predicate. `column_id` finds a column by its name.
 ///
@@ -22,11 +29,16 @@ pub fn of_statement(
     table: &TableDescriptor,
     create: &CreateIndex,
     column_id: impl Fn(&str) -> SqlResult<u32>,
-) -> SqlResult<(Vec<IndexColumn>, Option<IndexExpression>)> {
+) -> SqlResult<Keys> {
     check_method(create)?;
     check_system_columns(table, create)?;
     let (version, ctx) = (edit.session.catalog.snapshot.cluster_version, &edit.session.eval);
-    let defined = |written, place| define(&edit.catalog, table, written, place, ctx);
+    let mut refusal = None;
+    let mut defined = |written, place| -> SqlResult<IndexExpression> {
+        let (expression, own) = define_even_if_mutable(&edit.catalog, table, written, place, ctx)?;
+        refusal = refusal.take().or(own);
+        Ok(expression)
+    };
     let predicate =
         create.predicate.as_ref().map(|written| defined(written, Place::Predicate)).transpose()?;
 
@@ -58,7 +70,8 @@ pub fn of_statement(
         }
         keys.push(key);
     }
-    Ok((keys, predicate))
+    let hint = "Store the function's result in a column, for example by a trigger, and index that column.";
+    Ok(Keys { columns: keys, predicate, refusal: refusal.map(|refusal| refusal.with_hint(hint).into()) })
 }
 
 /// A unique index orders its keys by their bytes unless it names a collation: that is enough for equality, and cheaper.

@@ -56,6 +56,12 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<()
 
         let rebuilt = indexes.iter().filter_map(|id| table.index(*id)).filter(|_| statement.verbose);
         rebuilt.for_each(|index| edit.notice(format!("index \"{}\" was reindexed", index.name)));
+
+        let renewed = edit.table_to_edit(id)?;
+        for old in indexes.iter().filter_map(|id| table.index(*id)) {
+            let is_invalid = renewed.indexes.iter().any(|index| index.oid == old.oid && index.is_invalid());
+            edit.outcome.notices.extend(is_invalid.then(|| index::invalid_index(&old.name)));
+        }
     }
     Ok(())
 }

@@ -23,7 +23,12 @@ pub(super) fn reads_setting(function: &Function) -> bool {
     function.volatility == Volatility::Stable && all.any(|own| own.oid == function.oid)
 }
 
-/// The same of an operator.
+/// Whether it is a function of text search that reads `default_text_search_config`.
+pub fn reads_default_configuration(function: &Function) -> bool {
+    function.volatility == Volatility::Stable && texts::FUNCTIONS.iter().any(|own| own.oid == function.oid)
+}
+
+/// As `reads_setting`, for an operator.
 pub fn operator_reads_setting(operator: &Operator) -> bool {
     let mut all = texts::OPERATORS.iter().chain(crate::extensions::pg_trgm::OPERATORS);
     operator.volatility == Volatility::Stable && all.any(|own| own.oid == operator.oid)
