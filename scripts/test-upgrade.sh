@@ -87,6 +87,7 @@ after_0_9=(
   "create extension if not exists citext; create view found as select public.strpos('A'::citext, 'a')"
   "alter role keeper set temp_file_limit = '1GB'"
   "create extension ltree; create table paths (path ltree primary key)"
+  "create view versions as select id, xmin as version from parents"
   "create database cloned template postgres"
   "create database newer postgres_version 18"
   "create table unchecked (a int check (a > 0) not enforced)"

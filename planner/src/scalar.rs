@@ -610,6 +610,13 @@ impl Scalar {
         f(self) || self.any_child(|child| child.any(f))
     }
 
+    /// The columns of which the expression is the system column `xmin`.
+    pub fn columns_of_xmin(&self) -> Option<&[Scalar]> {
+        let Scalar::Call { function, args, .. } = self else { return None };
+        let [Scalar::WholeRow { fields, .. }] = &args[..] else { return None };
+        std::ptr::eq(*function, &datum::functions::xmin::OF_ROW).then_some(&fields[..])
+    }
+
     /// Whether the expression names one of these columns of its input row.
     pub fn reads_any(&self, columns: &[usize]) -> bool {
         self.any(&mut |part| matches!(part, Scalar::Column { index, .. } if columns.contains(index)))

@@ -231,6 +231,15 @@ def update(draw: Draw, target: Target) -> list[str]:
     return finish(draw, target, window, f"update {target.name} t set {set_list(values)} where {condition}")
 
 
+@write(1)
+def update_by_xmin(draw: Draw, target: Target) -> list[str]:
+    """Naming xmin makes the statement store a stamp in each row, which everything else must pass over."""
+    need(not target.is_view)
+    window, condition = chosen_rows(draw, target)
+    values = set_list(assignment.draw(draw, target, window))
+    return finish(draw, target, window, f"update {target.name} t set {values} where ({condition}) and t.xmin is not null")
+
+
 @write(2)
 def delete(draw: Draw, target: Target) -> list[str]:
     window, condition = chosen_rows(draw, target)

@@ -1,6 +1,6 @@
 //! The condition of COPY FROM ... WHERE.
 
-use super::ctid::key_of_ctid;
+use super::scope::system_column;
 use super::{Binder, error};
 use crate::error::{PlanErrorKind, Result};
 use crate::parse::ast::Expr;
@@ -28,7 +28,7 @@ impl Binder<'_> {
             let what = "cannot use subquery in COPY FROM WHERE condition".to_owned();
             return error(PlanErrorKind::FeatureNotSupported(what), filter.at);
         }
-        if condition.any(&mut |s| key_of_ctid(s).is_some()) {
+        if condition.any(&mut |s| system_column(s).is_some()) {
             let what = "system columns are not supported in COPY FROM WHERE conditions".to_owned();
             return error(PlanErrorKind::InvalidColumnReference(what), filter.at);
         }

@@ -87,15 +87,20 @@ fn key_column_names(table: &TableDescriptor) -> Vec<Option<&str>> {
 }
 
 impl Binder<'_> {
-    /// The table in scope whose system column a bare `ctid` means. `None`: the name is that of an ordinary column, or of nothing.
-    pub(super) fn owner_of_ctid(&self, at: usize) -> Result<Option<ScopeTable>> {
+    /// The table in scope whose system column of type `ty` a bare name means. `None`: it means an ordinary column, or nothing.
+    pub(super) fn owner_of_system_column(
+        &self,
+        name: &str,
+        ty: TypeId,
+        at: usize,
+    ) -> Result<Option<ScopeTable>> {
         let scopes = || self.scopes.iter().rev().filter(|scope| !scope.blocked);
-        let is_named = |column: &ScopeColumn| &*column.column.name == CTID;
+        let is_named = |column: &ScopeColumn| &*column.column.name == name;
 
         // Unlike PostgreSQL's, a table may have a column of its own with this name. Statements about it keep their meaning.
         let has_own =
             |table: &ScopeTable| table.columns.iter().any(is_named) && self.stored_table(table).is_some();
-        let has_other_type = |column: &ScopeColumn| is_named(column) && column.column.ty.id != TypeId::TID;
+        let has_other_type = |column: &ScopeColumn| is_named(column) && column.column.ty.id != ty;
         if scopes().any(|scope| scope.tables.iter().any(has_own) || scope.columns.iter().any(has_other_type))
         {
             return Ok(None);
@@ -110,7 +115,7 @@ impl Binder<'_> {
                 ([], false) => {}
                 ([], true) => break,
                 ([only], false) => return Ok(Some((*only).clone())),
-                _ => return error(PlanErrorKind::AmbiguousColumn(CTID.into()), at),
+                _ => return error(PlanErrorKind::AmbiguousColumn(name.into()), at),
             }
         }
         Ok(None)
@@ -177,7 +182,7 @@ impl Binder<'_> {
     }
 
     /// The table behind a name in scope, if its rows there are stored ones.
-    fn keyed_table(&self, table: &ScopeTable) -> Option<TableRef> {
+    pub(super) fn keyed_table(&self, table: &ScopeTable) -> Option<TableRef> {
         self.stored_table(table).filter(|_| !self.is_stored && &*table.alias != "excluded")
     }
 

@@ -307,7 +307,7 @@ impl Binder<'_> {
         if let Relation::Table(table) = &relation {
             self.lowering.note_indexes(&table.descriptor);
         }
-        Ok(relation)
+        Ok(self.stamps.add_to(relation))
     }
 
     fn stored_relation(&mut self, name: &ObjectName) -> Result<Relation> {

@@ -232,6 +232,7 @@ pub(super) fn retain_changed(
         // A column on its way in may still be empty.
         assigned.contains(&g.column)
             || !columns[g.column].is_public()
+            || columns[g.column].id == catalog::row::XMIN_STAMP_ID
             || g.value.any(&mut |s| matches!(s, Scalar::Column { index, .. } if assigned.contains(index)))
     });
 }

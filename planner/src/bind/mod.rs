@@ -61,6 +61,7 @@ mod types;
 pub mod variables;
 pub mod views;
 mod whole_row;
+mod xmin;
 
 pub use deparse::Style;
 pub(crate) use expr::number;
@@ -118,6 +119,7 @@ pub struct Binder<'a> {
     direct_arguments: HashMap<usize, (Scalar, usize)>,
     rules: domains::BoundRules,
     markers: whole_row::Markers,
+    stamps: xmin::Stamps,
     lowering: lowering::Lowering,
     views: views::Views,
     collations: collate::Collations,
@@ -171,6 +173,7 @@ impl<'a> Binder<'a> {
             direct_arguments: HashMap::new(),
             rules: domains::BoundRules::default(),
             markers: whole_row::Markers::Off,
+            stamps: xmin::Stamps::default(),
             lowering: lowering::Lowering::default(),
             views: views::Views::default(),
             collations: collate::Collations::new(view),

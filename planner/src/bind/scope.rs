@@ -10,6 +10,15 @@ use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{Datum, TypeId};
 use std::sync::Arc;
 
+const XMIN: &str = "xmin";
+/// The system columns that are computed from a row's other columns.
+const COMPUTED_COLUMNS: [(&str, TypeId); 2] = [(CTID, TypeId::TID), (XMIN, TypeId::XID)];
+
+/// The name of the system column that an expression computes, and the columns that it reads.
+pub fn system_column(value: &Scalar) -> Option<(&'static str, &[Scalar])> {
+    key_of_ctid(value).map(|key| (CTID, key)).or_else(|| value.columns_of_xmin().map(|row| (XMIN, row)))
+}
+
 /// A column that may be named.
 #[derive(Clone)]
 pub struct ScopeColumn {
@@ -136,17 +145,17 @@ impl Binder<'_> {
                 return error(PlanErrorKind::FeatureNotSupported(what), at);
             }
         };
-        if key_of_ctid(&found).is_none() {
+        if system_column(&found).is_none() {
             self.views.note_read(&found);
         }
         Ok(found)
     }
     fn unqualified(&mut self, name: &str, at: usize) -> Result<Scalar> {
-        if name == CTID
-            && let Some(owner) = self.owner_of_ctid(at)?
-            && let Some(ctid) = self.ctid(&owner, at)?
+        if let Some((_, ty)) = COMPUTED_COLUMNS.iter().find(|(own, _)| *own == name)
+            && let Some(owner) = self.owner_of_system_column(name, *ty, at)?
+            && let Some(value) = self.computed_column(&owner, name, at)?
         {
-            return Ok(ctid);
+            return Ok(value);
         }
         for scope in self.scopes.iter().rev().filter(|s| !s.blocked) {
             let mut hits = scope.columns.iter().filter(|c| *c.column.name == *name);
@@ -183,6 +192,14 @@ impl Binder<'_> {
         }
         Err(e)
     }
+    /// The value of one of `COMPUTED_COLUMNS`, if the name is one and the table has it.
+    fn computed_column(&mut self, table: &ScopeTable, name: &str, at: usize) -> Result<Option<Scalar>> {
+        match name {
+            CTID => self.ctid(table, at),
+            XMIN => self.xmin(table, at),
+            _ => Ok(None),
+        }
+    }
     fn qualified(&mut self, schema: Option<&str>, table: &str, name: &str, at: usize) -> Result<Scalar> {
         let t = self.scope_table(schema, table, at)?;
         let mut hits = t.columns.iter().filter(|c| *c.column.name == *name);
@@ -197,10 +214,8 @@ impl Binder<'_> {
         if name == "tableoid" && t.oid != 0 {
             return Ok(Scalar::constant(Datum::Oid(t.oid), TypeId::OID));
         }
-        if name == CTID
-            && let Some(ctid) = self.ctid(&t, at)?
-        {
-            return Ok(ctid);
+        if let Some(value) = self.computed_column(&t, name, at)? {
+            return Ok(value);
         }
         // Kept text must not turn into a call when its column is dropped.
         let is_kept = self.is_stored || self.views.is_inside() || self.views.binds_definition();

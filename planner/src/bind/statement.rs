@@ -61,8 +61,10 @@ pub(crate) fn unfinished<'a>(
     };
     let mut b = binder();
     let mut kind = bind_kind(&mut b)?;
-    if b.markers == Markers::Missed {
-        b = Binder { markers: Markers::On, ..binder() };
+    let stamps = b.stamps.for_second_pass();
+    if b.markers == Markers::Missed || stamps.is_some() {
+        let markers = if b.markers == Markers::Missed { Markers::On } else { Markers::Off };
+        b = Binder { markers, stamps: stamps.unwrap_or_default(), ..binder() };
         kind = bind_kind(&mut b)?;
     }
     Ok((b, kind))

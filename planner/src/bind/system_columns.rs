@@ -1,5 +1,5 @@
-//! PostgreSQL's system columns. `tableoid` means the same here, and so does `xmax` in RETURNING of an INSERT. `ctid` has a module of
-//! its own. The others tell of transaction numbers that rows do not carry, and are refused.
+//! PostgreSQL's system columns. `tableoid` means the same here, and so does `xmax` in RETURNING of an INSERT. `ctid` and `xmin` have
+//! modules of their own. The others tell of transaction numbers that rows do not carry, and are refused.
 
 use super::Binder;
 use super::scope::{Scope, ScopeColumn, ScopeTable};

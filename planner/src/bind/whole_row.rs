@@ -75,19 +75,24 @@ impl Binder<'_> {
         table.columns.iter().map(|c| &c.column).find(|c| c.source == Some((table.oid, key))).cloned()
     }
 
-    pub(super) fn whole_row(&mut self, table: &ScopeTable) -> Scalar {
-        if let Some(value) = table.columns.iter().find(|c| stands_for_value(c)) {
-            return value.scalar();
-        }
-
-        let witness = match &table.presence {
+    /// The witness for a value of the table's whole row.
+    pub(super) fn witness(&mut self, table: &ScopeTable) -> Option<Box<Scalar>> {
+        match &table.presence {
             Presence::Always => None,
             Presence::Witness(column) => Some(Box::new(Scalar::column(column.id, column.ty))),
             Presence::Unmarked => {
                 self.markers = Markers::Missed;
                 None
             }
-        };
+        }
+    }
+
+    pub(super) fn whole_row(&mut self, table: &ScopeTable) -> Scalar {
+        if let Some(value) = table.columns.iter().find(|c| stands_for_value(c)) {
+            return value.scalar();
+        }
+
+        let witness = self.witness(table);
 
         // In a view, it has the columns that the table has now (`as_defined`).
         let is_dropped = |c: &ScopeColumn| table.oid != 0 && c.expr.is_some() && c.column.source.is_none();

@@ -30,6 +30,16 @@ pub(crate) fn reads_ctid(sql: &str) -> bool {
     super::view::parse_query(sql).is_ok_and(|query| Node::Query(&query).any(names_ctid))
 }
 
+/// Whether a stored query names `xmin`.
+pub(crate) fn reads_xmin(sql: &str) -> bool {
+    super::view::parse_query(sql).is_ok_and(|query| Node::Query(&query).any(names_xmin))
+}
+
+fn names_xmin(node: Node<'_>) -> bool {
+    let Node::Expr(Expr { kind: ExprKind::Column(parts), .. }) = node else { return false };
+    parts.last().is_some_and(|name| name == "xmin")
+}
+
 /// Visits every expression of a stored expression or query, in subqueries too. A text that is neither has none.
 pub fn visit_expressions(sql: &str, visit: &mut dyn FnMut(&Expr)) {
     let visit = std::cell::RefCell::new(visit);
@@ -99,6 +109,7 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
     let is_of_0_9 = anywhere(|node| super::since::of_node(node) == Release::V0_9);
     used.extend(is_of_0_9.then_some(Feature::Of0_9("this expression in a definition")));
     let is_of_0_10 = anywhere(|node| super::since::of_node(node) == Release::V0_10)
+        || in_queries(names_xmin)
         || super::release_0_9::has_unknown_call(kind)
             && !before.is_some_and(super::release_0_9::has_unknown_call);
     used.extend(is_of_0_10.then_some(Feature::Of0_10("this expression in a definition")));

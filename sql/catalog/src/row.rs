@@ -46,6 +46,8 @@ use std::{ops::Range, sync::Arc};
 
 /// Format of row values that this build writes.
 const ROW_FORMAT: u8 = 1;
+/// The id of a column that no descriptor has. Only a statement that names `xmin` stores it (`planner::bind::xmin`).
+pub const XMIN_STAMP_ID: u32 = 1 << 30;
 /// Longest key of an index entry in bytes, as PostgreSQL bounds btree rows, but larger.
 pub const INDEX_KEY_BYTES_MAX: usize = 16_000;
 

@@ -90,6 +90,7 @@ pub fn describe_policy(
     catalog: &dyn CatalogView,
 ) -> Result<Described> {
     describe(catalog, |binder| {
+        binder.stamps.is_refused = true;
         let (_, scope) =
             binder.table_list(&[TableExpr::Table { name: table.clone(), alias: None, at: table.at }])?;
         binder.scopes.push(scope);

@@ -63,6 +63,7 @@ pub fn describe_condition(
         at: name.at,
     };
     let mut described = describe(catalog, |binder| {
+        binder.stamps.is_refused = true;
         let (_, scope) = binder.table_list(&ROWS.map(row))?;
         binder.scopes.push(scope);
         binder.trigger_condition(condition).map(|_| Vec::new())

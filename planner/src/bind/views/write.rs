@@ -479,7 +479,10 @@ impl Binder<'_> {
 
             let view = layer.view.descriptor.view.as_deref();
             let ids = below.descriptor.columns.iter().map(|column| column.id);
-            let read = ids.filter(|id| view.is_some_and(|view| view.reads_column(below.id, *id)));
+            let reads_all = view.is_some_and(|view| crate::parse::stored::reads_xmin(&view.sql));
+            let is_read_column =
+                |id: u32| reads_all || view.is_some_and(|view| view.reads_column(below.id, id));
+            let read = ids.filter(|id| *id != catalog::row::XMIN_STAMP_ID && is_read_column(*id));
             let key = view.map(|view| self.read_by_ctid(&view.sql, &below.descriptor)).unwrap_or_default();
             self.need_columns(role, below, privilege::SELECT, read.chain(key));
         }

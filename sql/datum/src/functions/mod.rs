@@ -11,6 +11,7 @@ pub mod array_syntax;
 pub mod bits;
 pub mod cluster;
 pub mod ctid;
+pub mod xmin;
 pub mod datetime;
 pub mod defined_row;
 pub(crate) mod encode;

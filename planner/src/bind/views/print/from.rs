@@ -6,8 +6,7 @@ use super::query::Output;
 use super::text::{Parentheses, Text, line, names, unused};
 use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
-use crate::bind::ctid::{CTID, key_of_ctid};
-use crate::bind::scope::Scope;
+use crate::bind::scope::{Scope, system_column};
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{Expr, ExprKind, FunctionItem, JoinConstraint, JoinType, TableExpr};
 use crate::parse::ddl::ObjectName;
@@ -271,12 +270,12 @@ impl Printer<'_> {
         Ok(format!("{left}{}     {words} {right}{condition}", line(self.indent - QUERY_INDENT)))
     }
 
-    /// What the binder has made of a name: a column, `ctid` or a whole row.
+    /// What the binder has made of a name: a column, a system column or a whole row.
     pub(super) fn named(&self, bound: &Scalar) -> Result<Text> {
         let unknown = || PlanError::internal("a column without a label");
-        if let Some([Scalar::Column { index, .. }, ..]) = key_of_ctid(bound) {
+        if let Some((name, [Scalar::Column { index, .. }, ..])) = system_column(bound) {
             let table = &self.labels.get(index).ok_or_else(unknown)?.table;
-            let sql = if self.is_bare() { CTID.to_owned() } else { format!("{}.{CTID}", quote_ident(table)) };
+            let sql = if self.is_bare() { name.to_owned() } else { format!("{}.{name}", quote_ident(table)) };
             return Ok(Text::closed(sql));
         }
         Ok(Text::closed(match bound {

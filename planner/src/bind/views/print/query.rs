@@ -5,8 +5,8 @@ use super::from::Labels;
 use super::text::{line, names};
 use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
-use crate::bind::ctid::{CTID, key_of_ctid};
 use crate::bind::query::{Target, named_target, output_scope};
+use crate::bind::scope::system_column;
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{
     CommonTable, Distinct, Expr, ExprKind, GroupItem, Query, Select, SelectItem, SetExpr, SetOperator, With,
@@ -344,7 +344,9 @@ impl Printer<'_> {
                 Scalar::Column { index, .. } if is_column => {
                     self.labels.get(index).map(|label| label.column.as_str())
                 }
-                bound if is_column && key_of_ctid(bound).is_some() => Some(CTID),
+                bound if is_column && system_column(bound).is_some() => {
+                    system_column(bound).map(|(name, _)| name)
+                }
                 _ => (!output.is_named).then_some("?column?"),
             };
             if own != Some(name.as_str()) {
