@@ -4,6 +4,11 @@
 //! Only the binary depends on this crate, so an edit here rebuilds neither `datum` nor the planner. Stored data holds the OIDs of
 //! types and operator classes, the bytes of values, and their sort keys and terms, so none of these may change.
 
+mod boolean_query;
+mod function_operator;
+mod held_text;
+mod strict_array;
+
 mod amcheck;
 mod cube;
 mod earthdistance;
