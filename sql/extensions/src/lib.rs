@@ -7,6 +7,7 @@
 mod boolean_query;
 mod function_operator;
 mod held_text;
+mod members;
 mod strict_array;
 
 mod amcheck;
