@@ -269,7 +269,11 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             let copied = table.likes.iter().map(|like| Read(&like.source));
             let interleaved = table.layout.interleave.iter().map(|clause| Own(Relation(&clause.parent)));
             let partitioned = table.partitioning.of.iter().map(|clause| Own(Relation(&clause.parent)));
-            and(Create(&table.name), partitioned.chain(copied).chain(referred).chain(interleaved))
+            let inherited = table.inherits.iter().map(|parent| Own(Relation(parent)));
+            and(
+                Create(&table.name),
+                partitioned.chain(inherited).chain(copied).chain(referred).chain(interleaved),
+            )
         }
         Ddl::AlterPartition(alter) => {
             let attaches = matches!(alter.action, PartitionAction::Attach(_) | PartitionAction::AttachIndex);
@@ -491,6 +495,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         AlterTable::CellClass(_) => vec![Superuser("choose the class of a table's cells")],
         AlterTable::Copies(_) => vec![Superuser("choose the number of a table's copies")],
         AlterTable::Owner { to } => vec![GiveTo(table, to)],
+        AlterTable::Inherit { parent } => vec![Own(Relation(parent))],
         AlterTable::Distribute(Distribution::ByColumn { colocation: Colocation::With(other), .. }) => {
             vec![Own(Relation(other))]
         }
@@ -515,6 +520,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::SetResidency { .. }
         | AlterTable::DropResidency(_)
         | AlterTable::Columnar(_)
+        | AlterTable::NoInherit { .. }
         | AlterTable::Storage(_) => vec![],
     }
 }

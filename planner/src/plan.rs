@@ -720,9 +720,9 @@ impl Plan {
         self.steps.kinds().chain([&self.kind])
     }
 
-    /// `None`: the statement writes no partitioned table with this id.
-    pub fn written_partitions(&self, table_id: u32) -> Option<&Arc<crate::partitions::Tree>> {
-        self.partitions.iter().find(|tree| tree.levels[0].table.id == table_id)
+    /// `None`: a write to this table of the statement reaches no partitions or children.
+    pub fn written_partitions(&self, table: &TableRef) -> Option<&Arc<crate::partitions::Tree>> {
+        self.partitions.iter().find(|tree| tree.is_of(table))
     }
 
     pub fn road(&self) -> Road {

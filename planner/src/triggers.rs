@@ -42,10 +42,10 @@ pub fn precede_statement(part: &PlanKind) -> bool {
 
 fn any(part: &PlanKind, partitions: &[Arc<Tree>], counts: impl Fn(&Trigger) -> bool) -> bool {
     let Some((named, operations)) = part.operations() else { return false };
-    let tree = partitions.iter().find(|tree| tree.levels[0].table.id == named.id);
+    let tree = partitions.iter().find(|tree| tree.is_of(named));
 
     // An update that moves a row to another partition deletes and inserts it.
-    let may_move = tree.is_some() && operations == [Operation::Update];
+    let may_move = tree.is_some_and(|tree| !tree.levels.is_empty()) && operations == [Operation::Update];
     let tables = tree.into_iter().flat_map(|tree| tree.tables()).chain([named]);
     tables.flat_map(|table| &table.descriptor.triggers).any(|trigger| {
         trigger.enabled() != Enabled::Never

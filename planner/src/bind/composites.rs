@@ -78,17 +78,35 @@ impl Binder<'_> {
         Ok(Scalar::WholeRow { row_type, fields, witness })
     }
 
-    /// Whether `from` is the row type of a table that was created OF the type `to`.
+    /// Whether `from` is the row type of a table that was created OF the type `to`, or that inherits from the table of `to`.
     pub(super) fn is_typed_by(&self, from: TypeId, to: TypeId) -> bool {
         let table = from.table_id().filter(|_| to.is_composite()).and_then(|id| self.view.table_by_id(id));
-        table.is_some_and(|table| table.descriptor.of_type == to.0)
+        table.is_some_and(|table| table.descriptor.of_type == to.0 || self.ancestor_types(from).contains(&to))
     }
 
-    /// The row of a typed table as a value of the table's type. The two may number their fields differently.
+    /// The row types of the tables from which that of a row type inherits, the nearest first.
+    pub(super) fn ancestor_types(&self, ty: TypeId) -> Vec<TypeId> {
+        let (mut ids, mut next) = (Vec::from_iter(ty.table_id()), 0);
+        while let Some(id) = ids.get(next) {
+            let parent_ids = self.view.table_by_id(*id).map(|table| table.descriptor.inherits_from.clone());
+            for parent_id in parent_ids.unwrap_or_default() {
+                if !ids.contains(&parent_id) {
+                    ids.push(parent_id);
+                }
+            }
+            next += 1;
+        }
+        ids.into_iter().skip(1).map(|id| datum::TypeKind::TableRow.type_id(id)).collect()
+    }
+
+    /// Converts a row to a type for which `is_typed_by` holds. The fields correspond by name.
     pub(super) fn cast_typed_row(&self, row: Scalar, to: TypeId) -> Result<Scalar> {
         let (row_type, operand) = (self.composite(to)?, Box::new(Scalar::Operand { ty: row.ty() }));
-        let field =
-            |(index, ty): (usize, &datum::SqlType)| Scalar::Field { arg: operand.clone(), index, ty: *ty };
+        let own = self.composite(row.ty().id)?;
+        let field = |(at, ty): (usize, &datum::SqlType)| {
+            let index = own.names.iter().position(|name| *name == row_type.names[at]).unwrap_or(at);
+            Scalar::Field { arg: operand.clone(), index, ty: *ty }
+        };
         let fields = row_type.types.iter().enumerate().map(field).collect();
         let body = Scalar::WholeRow { row_type, fields, witness: Some(operand) };
         Ok(Scalar::Let { value: Box::new(row), body: Box::new(body) })

@@ -50,7 +50,8 @@ impl Binder<'_> {
                         self.check_copy_to(&table, columns)?;
                     }
 
-                    let from = vec![ast::TableExpr::Table { name: name.clone(), alias: None, at: name.at }];
+                    let only = crate::parse::ddl::ObjectName { only: true, ..name.clone() };
+                    let from = vec![ast::TableExpr::Table { name: only, alias: None, at: name.at }];
                     let select = ast::Select { items, from, ..ast::Select::empty(s.at) };
                     let q = ast::Query {
                         with: None,

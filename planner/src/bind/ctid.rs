@@ -5,10 +5,11 @@ use super::same::same;
 use super::scope::{ScopeColumn, ScopeTable};
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::partitions::{REGION_TAG_ID, TABLEOID_ID, below};
+use crate::partitions::{CTID_ID, REGION_TAG_ID, TABLEOID_ID, below, holders};
 use crate::scalar::Scalar;
 use crate::view::TableRef;
-use catalog::TableDescriptor;
+use catalog::descriptor::privilege;
+use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::functions::ctid::OF_KEY;
 use datum::{Datum, TypeId};
 
@@ -79,6 +80,16 @@ fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
     ids
 }
 
+/// The `ctid` of a row of a table that is no partition. `value` gives the row's columns.
+pub fn of_row(table: &TableDescriptor, value: impl FnMut(&ColumnDescriptor) -> Scalar) -> Scalar {
+    of_key(key_column_ids(table).into_iter().filter_map(|id| table.column(id)).map(value).collect())
+}
+
+/// The column in which the rows of a parent and its children carry their `ctid`.
+pub(super) fn carried_ctid(table: &ScopeTable) -> Option<&ScopeColumn> {
+    table.columns.iter().find(|c| c.column.source == Some((table.oid, CTID_ID)))
+}
+
 /// The same columns in terms that partitions share. `None` stands for the row id.
 fn key_column_names(table: &TableDescriptor) -> Vec<Option<&str>> {
     let name =
@@ -124,6 +135,11 @@ impl Binder<'_> {
     /// The `ctid` of a table in scope; `None` if it has none. It shows the key, so it takes the right to read that.
     pub(super) fn ctid(&mut self, table: &ScopeTable, at: usize) -> Result<Option<Scalar>> {
         let Some(stored) = self.keyed_table(table) else { return Ok(None) };
+        if let Some(carried) = carried_ctid(table) {
+            self.need_keys_below(&stored);
+            return Ok(Some(carried.scalar()));
+        }
+
         let descriptor = &*stored.descriptor;
         self.require_same_key_below(&stored).map_err(|error| error.at(at))?;
         let mut ids = key_column_ids(descriptor);
@@ -184,6 +200,22 @@ impl Binder<'_> {
     /// The table behind a name in scope, if its rows there are stored ones.
     pub(super) fn keyed_table(&self, table: &ScopeTable) -> Option<TableRef> {
         self.stored_table(table).filter(|_| !self.is_stored && &*table.alias != "excluded")
+    }
+
+    /// The right to read a parent does not cover the key columns that only a child has.
+    fn need_keys_below(&mut self, parent: &TableRef) {
+        for holder in holders(parent, self.view) {
+            let own = &*holder.descriptor;
+            for key in
+                key_column_ids(own).into_iter().filter_map(|id| own.column(id)).filter(|key| !key.hidden)
+            {
+                let (table, id) = parent
+                    .descriptor
+                    .shared_column(key)
+                    .map_or((&holder, key.id), |above| (parent, above.id));
+                self.need_columns(self.views.role(), table, privilege::SELECT, [id]);
+            }
+        }
     }
 
     /// Otherwise the parent's columns would not tell the rows of a partition apart, or give them a second `ctid`.

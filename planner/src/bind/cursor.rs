@@ -8,13 +8,16 @@ use crate::cursor::TableKey;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{OperatorName, Query, Select, SetExpr, Statement, StatementKind, TableExpr};
 use crate::parse::cursor::CurrentOf;
-use crate::partitions::TABLEOID_ID;
+use crate::partitions::{CTID_ID, TABLEOID_ID, spans_children, widened};
 use crate::plan::{PlanKind, Rel};
 use crate::scalar::Scalar;
 use catalog::TableDescriptor;
 
 /// The columns that tell the rows of a table apart.
 fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
+    if spans_children(table) {
+        return vec![TABLEOID_ID, CTID_ID];
+    }
     if table.is_partitioned() && table.has_hidden_primary() {
         return Vec::new();
     }
@@ -61,7 +64,8 @@ impl Binder<'_> {
             else {
                 continue;
             };
-            let column_ids = key_column_ids(&stored.descriptor);
+            let named = if super::ctid::carried_ctid(table).is_some() { widened(&stored) } else { stored };
+            let column_ids = key_column_ids(&named.descriptor);
             let value = |id: &u32| {
                 let column = table.columns.iter().find(|c| c.column.source == Some((table.oid, *id)))?;
                 Some(Target { expr: column.scalar(), name: "key".to_owned(), at: 0, group: None })

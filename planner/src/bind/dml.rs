@@ -39,7 +39,7 @@ impl Binder<'_> {
         match self.relation(name)? {
             Relation::Table(t) if t.descriptor.view.is_none() => {
                 self.uses(t.id, t.version);
-                Ok(t)
+                Ok(self.as_written(t, verb))
             }
             Relation::Table(_) => error(
                 PlanErrorKind::WrongObjectType(format!("cannot change materialized view \"{}\"", name.name)),

@@ -333,6 +333,7 @@ impl Binder<'_> {
         alias: &str,
         lock: Option<RowLock>,
     ) -> (Rel, Vec<ScopeColumn>) {
+        self.uses_children(table);
         let readable: Vec<_> = table.descriptor.columns.iter().filter(|c| c.is_public()).cloned().collect();
         let mut columns = Vec::new();
         let mut scope = Vec::new();

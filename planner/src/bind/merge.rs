@@ -10,6 +10,7 @@ use super::{Binder, CteEntry};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{self, Expr, OperatorName};
 use crate::parse::merge::{Merge, MergeAction};
+use crate::partitions::{TABLEOID_ID, spans_children};
 use crate::plan::{AccessObject, Column, Delete, JoinKind, PlanKind, Rel, RelKind, Update};
 use crate::row_check::RowCheck;
 use crate::scalar::Scalar;
@@ -131,7 +132,12 @@ impl Binder<'_> {
 
     /// Declares the pairs, with the number of their action as the last column. Gives the number of their entry in `ctes`.
     fn number_matches(&mut self, s: &Merge, joined: Rel, matches: &Matches) -> Result<usize> {
-        let key = matches.table.descriptor.primary.columns.last().map(|key| key.column_id);
+        let table = &*matches.table.descriptor;
+        let key = if spans_children(table) {
+            Some(TABLEOID_ID)
+        } else {
+            table.primary.columns.last().map(|key| key.column_id)
+        };
         let key = matches.columns.iter().zip(&matches.row).find(|(column, _)| Some(column.id) == key);
         let (_, key) = key.ok_or_else(|| PlanError::internal("a table without a key"))?;
         let ty = TypeId::INT8.plain();

@@ -82,6 +82,9 @@ impl Settler<'_> {
         let mut columns: Vec<ColumnDescriptor> =
             create.columns.iter().map(|own| column(&own.name, own.ty)).collect();
         columns.extend(copied.map(|copy| column(&copy.name, copy.ty)));
+        let mut inherited = super::partitions::inherited_columns(self.view, create);
+        inherited.retain(|above| columns.iter().all(|own| own.name != above.name));
+        columns.extend(inherited.iter().map(|above| column(&above.name, above.sql_type())));
 
         for def in &mut create.columns {
             self.new_column(&create.name.name, &columns, def)?;

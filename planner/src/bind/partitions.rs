@@ -1,4 +1,4 @@
-//! Partitioned tables in the binder: what their names stand for, and the expressions in their definitions.
+//! Partitioned tables and parents in the binder: what their names stand for, and the expressions in their definitions.
 
 use super::Binder;
 use super::index::{Place, bind_stored, define, with_aliases};
@@ -6,13 +6,13 @@ use super::resolve::can_coerce;
 use super::same::same;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
-use crate::parse::ddl::{ObjectName, WrittenExpr};
-use crate::partitions::{Tree, widened};
+use crate::parse::ddl::{CreateTable, ObjectName, WrittenExpr};
+use crate::partitions::{Tree, holders, is_widened, spans_children, widened};
 use crate::plan::PlanKind;
 use crate::scalar::Scalar;
-use crate::view::{CatalogView, Relation};
-use catalog::TableDescriptor;
+use crate::view::{CatalogView, Relation, TableRef};
 use catalog::index::IndexExpression;
+use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::record::RowType;
 use datum::{CastContext, Datum, DatumError, EvalContext, SqlType, TypeId};
@@ -31,8 +31,43 @@ pub(super) fn as_named(relation: Relation, name: &ObjectName) -> Relation {
             }
             Relation::Table(table)
         }
+        Relation::Table(table) if table.descriptor.has_children() && !name.only => {
+            Relation::Table(widened(&table))
+        }
         other => other,
     }
+}
+
+/// The columns that a new table gets from its parents and does not declare itself.
+pub(super) fn inherited_columns(view: &dyn CatalogView, create: &CreateTable) -> Vec<ColumnDescriptor> {
+    let mut columns: Vec<ColumnDescriptor> = Vec::new();
+    for name in &create.inherits {
+        let Some(Relation::Table(parent) | Relation::View(parent)) =
+            view.relation(name.schema.as_deref(), &name.name)
+        else {
+            continue;
+        };
+        for column in parent.descriptor.visible_columns() {
+            if create.columns.iter().all(|own| own.name != column.name)
+                && columns.iter().all(|own| own.name != column.name)
+            {
+                columns.push(column.clone());
+            }
+        }
+    }
+    columns
+}
+
+/// The conjuncts of a table's checks that no stored row makes false. They name columns by their positions.
+pub(crate) fn proven_checks(view: &dyn CatalogView, table: &TableDescriptor) -> Vec<Scalar> {
+    let proven = table.declared_checks().filter(|check| !check.not_valid && !check.not_enforced);
+    let bound = proven.filter_map(|check| {
+        let mut bound =
+            bind_stored(view, table, &with_aliases(table, &check.check_sql).ok()?, Place::Predicate).ok()?;
+        crate::rules::fold(&mut bound);
+        Some(bound)
+    });
+    bound.flat_map(Scalar::conjuncts).filter(crate::rules::is_immutable).collect()
 }
 
 impl Binder<'_> {
@@ -78,6 +113,21 @@ impl Binder<'_> {
         args.push(Scalar::WholeRow { row_type: Arc::new(row_type), fields, witness: None });
     }
 
+    /// The table that a statement writes. New rows go to a parent itself. `verb`: as for `write_target`.
+    pub(super) fn as_written(&self, table: TableRef, verb: &str) -> TableRef {
+        let is_narrowed = spans_children(&table.descriptor) && matches!(verb, "insert into" | "copy to");
+        is_narrowed.then(|| self.view.table_by_id(table.id)).flatten().unwrap_or(table)
+    }
+
+    /// A plan depends on the excluded children too, since they may lose their checks.
+    pub(super) fn uses_children(&mut self, table: &TableRef) {
+        if spans_children(&table.descriptor) {
+            self.versions.extend(holders(table, self.view).iter().map(|holder| (holder.id, holder.version)));
+            self.versions.sort_unstable();
+            self.versions.dedup();
+        }
+    }
+
     pub(crate) fn uses_tree(&mut self, tree: &Tree) {
         self.versions.extend(tree.tables().map(|table| (table.id, table.version)));
         self.versions.sort_unstable();
@@ -93,12 +143,9 @@ impl Binder<'_> {
         for part in parts {
             let table =
                 if let PlanKind::CopyFrom(copy) = part { Some(&copy.table) } else { part.written_table() };
-            let Some(id) = table.filter(|table| table.descriptor.is_partitioned()).map(|table| table.id)
-            else {
-                continue;
-            };
+            let Some(named) = table.filter(|table| is_widened(&table.descriptor)) else { continue };
             if let Some(root) =
-                self.view.table_by_id(id).filter(|_| trees.iter().all(|tree| tree.levels[0].table.id != id))
+                self.view.table_by_id(named.id).filter(|_| !trees.iter().any(|tree| tree.is_of(named)))
             {
                 let tree = Tree::whole(&root, self.view)?;
                 self.uses_tree(&tree);

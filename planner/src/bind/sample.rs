@@ -5,6 +5,7 @@ use super::scope::Scope;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, Sample, TableExpr};
+use crate::partitions::{CTID_ID, spans_children};
 use crate::plan::Rel;
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
@@ -30,7 +31,10 @@ impl Binder<'_> {
         let args = self.sample_arguments(sample);
         self.scopes.pop();
 
-        let is_key = |id: u32| stored.descriptor.primary.columns.iter().any(|key| key.column_id == id);
+        let is_key = |id: u32| match spans_children(&stored.descriptor) {
+            true => id == CTID_ID,
+            false => stored.descriptor.primary.columns.iter().any(|key| key.column_id == id),
+        };
         let key = rel.columns.iter().filter(|column| column.source.is_some_and(|(_, id)| is_key(id)));
         let args = args?.into_iter().chain(key.map(|column| Scalar::column(column.id, column.ty))).collect();
         Ok((filter(rel, call(&IS_TAKEN, args)), scope))

@@ -214,7 +214,9 @@ impl Binder<'_> {
                             // Asking loads them. They are no uses of the plan, which would wait in spite of NOWAIT.
                             match self.relation(name)? {
                                 Relation::View(view) => drop(super::views::locked_below(&view, self.view)),
-                                Relation::Table(table) => drop(crate::partitions::below(&table, self.view)),
+                                Relation::Table(table) => {
+                                    drop(crate::partitions::descendants(&table, self.view))
+                                }
                                 _ => {}
                             }
                         }
@@ -255,6 +257,12 @@ impl Binder<'_> {
             Ddl::CreateTable(t) => {
                 let mut columns: Vec<NamedColumn> = t.columns.iter().map(NamedColumn::from).collect();
                 columns.extend(t.likes.iter().flat_map(|like| self.columns_like(like)));
+                for parent in &t.inherits {
+                    self.relation(parent)?;
+                }
+                let mut inherited = super::partitions::inherited_columns(self.view, t);
+                inherited.retain(|above| columns.iter().all(|own| own.name != above.name));
+                columns.extend(inherited.iter().map(NamedColumn::from));
                 t.columns.iter().try_for_each(|c| self.check_column(&t.name.name, &columns, c))?;
                 for option in t.partitioning.of.iter().flat_map(|of| &of.options) {
                     option

@@ -71,7 +71,10 @@ impl Binder<'_> {
     }
 
     fn key_column(&self, table: &ScopeTable) -> Option<Column> {
-        let key = self.view.table_by_id(table.oid)?.descriptor.primary.columns.last()?.column_id;
+        let key = match super::ctid::carried_ctid(table) {
+            Some(_) => crate::partitions::TABLEOID_ID,
+            None => self.view.table_by_id(table.oid)?.descriptor.primary.columns.last()?.column_id,
+        };
         table.columns.iter().map(|c| &c.column).find(|c| c.source == Some((table.oid, key))).cloned()
     }
 

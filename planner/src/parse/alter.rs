@@ -259,10 +259,13 @@ impl Parser<'_> {
         if let Some(action) = self.table_storage_action()? {
             return Ok(AlterTable::Storage(action));
         }
-        if self.is_at(0, "no") && self.is_at(1, "inherit") {
-            return Err(PlanError::not_supported("ALTER TABLE ... NO INHERIT").at(at));
+        if self.eat("inherit") {
+            return Ok(AlterTable::Inherit { parent: self.object_name()? });
         }
-        if self.is_any(&["enable", "disable", "force", "inherit", "set", "reset", "no", "of", "split"]) {
+        if self.eat_all(&["no", "inherit"]) {
+            return Ok(AlterTable::NoInherit { parent: self.object_name()? });
+        }
+        if self.is_any(&["enable", "disable", "force", "set", "reset", "no", "of", "split"]) {
             return Err(PlanError::not_supported(format!(
                 "ALTER TABLE ... {}",
                 self.word().unwrap_or("").to_uppercase()

@@ -69,6 +69,7 @@ impl Parser<'_> {
             if_not_exists,
             columns: vec![],
             likes: vec![],
+            inherits: vec![],
             of_type,
             constraints: vec![],
             storage_parameters: vec![],
@@ -105,10 +106,15 @@ impl Parser<'_> {
             self.trailing_primary_key(&mut table)?;
         }
         super::redundant_keys::merge(&mut table.constraints);
-        table.partitioning.by = self.partition_by()?;
-        if self.is("inherits") {
-            return Err(PlanError::not_supported("CREATE TABLE ... INHERITS").at(self.at()));
+        if !is_partition && table.of_type.is_none() && self.eat("inherits") {
+            self.expect_punct('(')?;
+            table.inherits.push(self.object_name()?);
+            while self.eat_punct(',') {
+                table.inherits.push(self.object_name()?);
+            }
+            self.expect_punct(')')?;
         }
+        table.partitioning.by = self.partition_by()?;
         (table.storage_parameters, table.on_commit) = self.storage_clauses(&table.name)?;
         loop {
             if table.shard_by.is_none() && self.eat_all(&["shard", "by"]) {

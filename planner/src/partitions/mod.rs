@@ -3,18 +3,22 @@
 //! ```text
 //! bounds    the partitions of one table, searched by keys
 //! tree      the levels and leaves below a table
+//! exclusion the children by INHERITS whose checks a filter admits
 //! prune     conditions on keys, and the leaves that they admit
 //! sql       bounds and constraints as text
 //! ```
 
 mod bounds;
 mod tree;
+mod exclusion;
 mod prune;
 pub mod sql;
 
 pub use bounds::Bounds;
-pub use prune::{Append, AppendOrder, Pruning};
+pub use exclusion::Exclusion;
+pub use prune::{Append, AppendOrder, BoundPruning, Pruning};
 pub(crate) use prune::{Condition, Operand};
 pub use tree::{
-    Child, Leaf, Level, OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree, below, compared_keys, widened,
+    CTID_ID, Child, Leaf, Level, OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree, below, compared_keys,
+    descendants, holders, is_of_other_session, is_widened, spans_children, widened,
 };

@@ -2,6 +2,7 @@
 //! parameters, subqueries and outer rows whenever it runs. The filter stays, so admitting too many is never wrong.
 
 use super::bounds::{Bounds, Interval, Side};
+use super::exclusion::Exclusion;
 use super::tree::{Child, Tree};
 use crate::plan::{Rel, SortKey};
 use crate::scalar::Scalar;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 pub struct Append {
     /// One for each leaf of `pruning`.
     pub inputs: Vec<Rel>,
-    /// `None`: the inputs are branches of a UNION ALL, and all are read.
+    /// `None`: all inputs are read, as the branches of a UNION ALL are.
     pub pruning: Option<Arc<Pruning>>,
     /// What the keys are compared with, as far as it is not constant. They name no column of the inputs.
     pub operands: Vec<Scalar>,
@@ -58,15 +59,35 @@ pub(crate) enum Condition {
     },
 }
 
-/// The partitions that planning has left, and a condition for each of their levels.
-pub struct Pruning {
-    pub(crate) tree: Tree,
-    pub(crate) conditions: Vec<Condition>,
+/// How each execution chooses among the tables that planning has left.
+pub enum Pruning {
+    ByBounds(BoundPruning),
+    ByChecks(Exclusion),
 }
 
 impl Pruning {
     /// The leaves to read, in their order. `operands`: `None` where the value cannot be computed beforehand.
     pub fn leaves(&self, operands: &[Option<Datum>]) -> Vec<usize> {
+        match self {
+            Pruning::ByBounds(bounds) => bounds.leaves(operands),
+            Pruning::ByChecks(exclusion) => exclusion.admitted(operands),
+        }
+    }
+
+    /// The ids of the columns by which each leaf's rows sort after those of the leaves before it. `None`: there are no such columns.
+    pub(crate) fn ranged_columns(&self) -> Option<Vec<u32>> {
+        if let Pruning::ByBounds(bounds) = self { bounds.ranged_columns() } else { None }
+    }
+}
+
+/// The partitions that planning has left, and a condition for each of their levels.
+pub struct BoundPruning {
+    pub(crate) tree: Tree,
+    pub(crate) conditions: Vec<Condition>,
+}
+
+impl BoundPruning {
+    fn leaves(&self, operands: &[Option<Datum>]) -> Vec<usize> {
         let (mut leaves, mut pending) = (Vec::new(), vec![Child::Level(0)]);
         while let Some(child) = pending.pop() {
             match child {
@@ -81,8 +102,7 @@ impl Pruning {
         leaves
     }
 
-    /// The ids of the columns by which each leaf's rows sort after those of the leaves before it. `None`: there are no such columns.
-    pub(crate) fn ranged_columns(&self) -> Option<Vec<u32>> {
+    fn ranged_columns(&self) -> Option<Vec<u32>> {
         let [level] = &self.tree.levels[..] else { return None };
         if !level.bounds.are_ranges_of_values(|member| level.children[member].is_some()) {
             return None;

@@ -1,18 +1,23 @@
 //! The partitions below a table: *levels* are partitioned tables, the named one first, and *leaves* hold the rows.
+//!
+//! The tree of a parent by INHERITS has no levels. Its leaves are the parent itself and all its descendants.
 
 use super::bounds::Bounds;
 use crate::bind::collate::index::with_sort_keys;
 use crate::bind::index::BoundIndex;
 use crate::error::{PlanError, Result};
+use crate::parse::ddl::TEMPORARY_SCHEMA;
 use crate::scalar::Scalar;
-use crate::view::{CatalogView, TableRef};
-use catalog::descriptor::ElementState;
+use crate::view::{CatalogView, Relation, TableRef};
+use catalog::descriptor::{ElementState, TemporarySession};
 use catalog::partitioning::LEVELS_MAX;
-use catalog::{ColumnDescriptor, IndexDescriptor};
+use catalog::{ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use datum::TypeId;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The ids of the columns that `widened` adds.
+pub const CTID_ID: u32 = 32_764;
 pub const REGION_TAG_ID: u32 = 32_765;
 pub const TABLEOID_ID: u32 = 32_766;
 pub const OWN_COLUMNS_ID: u32 = 32_767;
@@ -20,6 +25,9 @@ pub const OWN_COLUMNS_ID: u32 = 32_767;
 /// A partitioned table as statements see it. Each row says in `tableoid` which leaf holds it. A row that is written also carries
 /// a record of the columns that only its leaf has (`TableDescriptor::columns_beyond`), which no statement can name.
 /// Without a primary key, the `ctid` of a row also needs the tag of its region (`bind::ctid::region_tag`).
+///
+/// A parent by INHERITS is widened too. Its children have keys of their own, so its rows carry their `ctid`. They may also lack
+/// its NOT NULL constraints.
 pub fn widened(table: &TableRef) -> TableRef {
     let column = |id, name: &str, ty: TypeId, state: ElementState| ColumnDescriptor {
         id,
@@ -31,12 +39,57 @@ pub fn widened(table: &TableRef) -> TableRef {
         ..Default::default()
     };
     let mut descriptor = (*table.descriptor).clone();
-    if descriptor.has_hidden_primary() {
+    if descriptor.has_children() {
+        descriptor.columns.iter_mut().for_each(|column| column.not_null = false);
+        descriptor.columns.push(column(CTID_ID, "carried ctid", TypeId::TID, ElementState::Public));
+    } else if descriptor.has_hidden_primary() {
         descriptor.columns.push(column(REGION_TAG_ID, "ctid region tag", TypeId::TID, ElementState::Public));
     }
     descriptor.columns.push(column(TABLEOID_ID, "tableoid", TypeId::OID, ElementState::Public));
     descriptor.columns.push(column(OWN_COLUMNS_ID, "own columns", TypeId::RECORD, ElementState::WriteOnly));
     TableRef { descriptor: Arc::new(descriptor), ..*table }
+}
+
+/// Whether a table of a statement stands for the rows of its partitions or children too.
+pub fn is_widened(table: &TableDescriptor) -> bool {
+    table.is_partitioned() || spans_children(table)
+}
+
+/// Whether it is a parent by INHERITS that the statement names without ONLY.
+pub fn spans_children(table: &TableDescriptor) -> bool {
+    table.has_children() && table.columns.last().is_some_and(|column| column.id == OWN_COLUMNS_ID)
+}
+
+/// Whether it is a temporary table that this session cannot read.
+pub fn is_of_other_session(table: &TableDescriptor, id: u32, view: &dyn CatalogView) -> bool {
+    let is_temporary =
+        view.schema_name(table.schema_id).is_some_and(|name| TemporarySession::named(&name).is_some());
+    is_temporary
+        && !matches!(view.relation(Some(TEMPORARY_SCHEMA), &table.name), Some(Relation::Table(own)) if own.id == id)
+}
+
+/// The partitions or children of a table at all levels, breadth first, without the temporary children of other sessions.
+pub fn descendants(table: &TableRef, view: &dyn CatalogView) -> Vec<TableRef> {
+    let mut seen = BTreeSet::new();
+    let mut children = |table: &TableRef| -> Vec<TableRef> {
+        let found = table
+            .descriptor
+            .all_child_ids()
+            .filter(|id| seen.insert(*id))
+            .filter_map(|id| view.table_by_id(id));
+        found.filter(|child| !is_of_other_session(&child.descriptor, child.id, view)).collect()
+    };
+    let (mut found, mut next) = (children(table), 0);
+    while let Some(more) = found.get(next).map(&mut children) {
+        found.extend(more);
+        next += 1;
+    }
+    found
+}
+
+/// A table as it is stored, and its descendants. For a parent by INHERITS, these hold its rows.
+pub fn holders(parent: &TableRef, view: &dyn CatalogView) -> Vec<TableRef> {
+    view.table_by_id(parent.id).into_iter().chain(descendants(parent, view)).collect()
 }
 
 /// The partitions of a table at all levels, each after its parent.
@@ -90,6 +143,10 @@ impl Tree {
     /// # Errors
     /// A partition is not loaded, or a descriptor is malformed.
     pub fn whole(root: &TableRef, view: &dyn CatalogView) -> Result<Tree> {
+        if root.descriptor.has_children() {
+            let leaves = holders(root, view).into_iter().map(|table| Leaf { table, above: 0 }).collect();
+            return Ok(Tree { levels: Vec::new(), leaves });
+        }
         Tree::chosen(root, view, &mut |level| (0..level.children.len()).collect())
     }
 
@@ -140,6 +197,11 @@ impl Tree {
         outcome
     }
 
+    /// Whether it is the tree that a statement writes by naming this table.
+    pub fn is_of(&self, named: &TableRef) -> bool {
+        is_widened(&named.descriptor) && self.tables().next().is_some_and(|root| root.id == named.id)
+    }
+
     /// A level and those above it.
     pub fn path(&self, level: Option<usize>) -> impl Iterator<Item = &Level> {
         let level_at = |at: Option<usize>| self.levels.get(at?);
@@ -155,7 +217,7 @@ impl Tree {
 ///
 /// # Errors
 /// A key does not bind.
-pub fn compared_keys(own: &catalog::TableDescriptor, view: &dyn CatalogView) -> Result<Vec<Scalar>> {
+pub fn compared_keys(own: &TableDescriptor, view: &dyn CatalogView) -> Result<Vec<Scalar>> {
     let as_index = IndexDescriptor { columns: own.partition_keys().to_vec(), ..Default::default() };
     let mut keys = BoundIndex::new(view, own, &as_index)?.keys;
     for (at, key) in keys.iter_mut().enumerate() {

@@ -1,11 +1,15 @@
-//! Puts the scans of partitions in the place of that of their parent. It runs when conditions have reached the scans and joins are
+//! Puts the scans of partitions or children in the place of that of their parent. It runs when conditions have reached the scans and joins are
 //! ordered, so a join sees one table however many partitions there are, and each partition still gets an index of its own choice.
 
 use super::Rules;
+use super::exclude_children::Admitted;
 use super::key_conditions::KeyConditions;
-use crate::bind::ctid::{region_tag, tagged_region_column};
+use crate::bind::ctid::{self, region_tag, tagged_region_column};
 use crate::error::{PlanError, Result};
-use crate::partitions::{Append, AppendOrder, OWN_COLUMNS_ID, Pruning, REGION_TAG_ID, TABLEOID_ID, Tree};
+use crate::partitions::{
+    Append, AppendOrder, BoundPruning, CTID_ID, OWN_COLUMNS_ID, Pruning, REGION_TAG_ID, TABLEOID_ID, Tree,
+    is_widened,
+};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
@@ -16,12 +20,12 @@ use std::sync::Arc;
 impl Rules<'_, '_> {
     pub(super) fn expand_partitions(&mut self, rel: &mut Rel) -> Result<()> {
         match &mut rel.kind {
-            RelKind::Scan(scan) if scan.table.descriptor.is_partitioned() => {
+            RelKind::Scan(scan) if is_widened(&scan.table.descriptor) => {
                 *rel = self.appended(rel.clone())?;
                 return Ok(());
             }
             RelKind::Join(join) if join.strategy == JoinStrategy::Lookup => {
-                if matches!(&join.right.kind, RelKind::Scan(scan) if scan.table.descriptor.is_partitioned()) {
+                if matches!(&join.right.kind, RelKind::Scan(scan) if is_widened(&scan.table.descriptor)) {
                     self.look_up_in_partitions(join);
                 }
             }
@@ -30,11 +34,33 @@ impl Rules<'_, '_> {
         rel.inputs_mut().into_iter().try_for_each(|input| self.expand_partitions(input))
     }
 
-    /// The rows of the partitions that a scan's filter admits.
+    /// The rows of the tables that a scan's filter admits.
     fn appended(&mut self, parent: Rel) -> Result<Rel> {
         let RelKind::Scan(scan) = &parent.kind else {
             return Err(PlanError::internal("partitions of no scan"));
         };
+        let has_children = scan.table.descriptor.has_children();
+        let Admitted { tables, operands, pruning } =
+            if has_children { self.admitted_children(scan)? } else { self.admitted_partitions(scan)? };
+
+        let mut inputs = Vec::with_capacity(tables.len());
+        for table in &tables {
+            let mut rows = self.leaf_rows(scan, &parent.columns, table)?;
+            if has_children && scan.fetch.contains(&CTID_ID) {
+                self.look_up_ctids(&mut rows);
+            }
+            inputs.push(self.order_joins(rows).0);
+        }
+        let (columns, rows) = match &inputs[..] {
+            [] => return Ok(Rel { rows: 1.0, ..Rel::new(RelKind::Values(Vec::new()), parent.columns) }),
+            [_] => return Ok(inputs.remove(0)),
+            [first, ..] => (first.columns.clone(), inputs.iter().map(|input| input.rows).sum()),
+        };
+        let append = Append { inputs, operands, pruning: pruning.map(Arc::new), order: AppendOrder::Forward };
+        Ok(Rel { rows, ..Rel::new(RelKind::Append(Box::new(append)), columns) })
+    }
+
+    fn admitted_partitions(&mut self, scan: &Scan) -> Result<Admitted> {
         let (view, mut conditions) = (self.binder.view, Vec::new());
         let mut of_keys = KeyConditions { binder: self.binder, scan, operands: Vec::new() };
         let tree = Tree::chosen(&scan.table, view, &mut |level| {
@@ -46,23 +72,12 @@ impl Rules<'_, '_> {
         let operands = of_keys.operands;
         self.binder.uses_tree(&tree);
 
-        let mut inputs = Vec::with_capacity(tree.leaves.len());
-        for leaf in &tree.leaves {
-            let rows = self.leaf_rows(scan, &parent.columns, &leaf.table)?;
-            inputs.push(self.order_joins(rows).0);
-        }
-        let (columns, rows) = match &inputs[..] {
-            [] => return Ok(Rel { rows: 1.0, ..Rel::new(RelKind::Values(Vec::new()), parent.columns) }),
-            [_] => return Ok(inputs.remove(0)),
-            [first, ..] => (first.columns.clone(), inputs.iter().map(|input| input.rows).sum()),
-        };
-        let pruning = Some(Arc::new(Pruning { tree, conditions }));
-        let append = Append { inputs, operands, pruning, order: AppendOrder::Forward };
-        Ok(Rel { rows, ..Rel::new(RelKind::Append(Box::new(append)), columns) })
+        let tables = tree.leaves.iter().map(|leaf| leaf.table.clone()).collect();
+        Ok(Admitted { tables, operands, pruning: Some(Pruning::ByBounds(BoundPruning { tree, conditions })) })
     }
 
     /// The rows of one leaf as `columns` of the parent, which keep their identities.
-    fn leaf_rows(&mut self, parent: &Scan, columns: &[Column], leaf: &TableRef) -> Result<Rel> {
+    pub(super) fn leaf_rows(&mut self, parent: &Scan, columns: &[Column], leaf: &TableRef) -> Result<Rel> {
         let (above, own) = (&*parent.table.descriptor, &*leaf.descriptor);
         let mut fetched: Vec<(u32, Column)> = Vec::new();
         let mut fetch = |column: &catalog::ColumnDescriptor, id: usize| {
@@ -75,6 +90,10 @@ impl Rules<'_, '_> {
             Scalar::column(found.map_or(id, |(_, first)| first.id), ty)
         };
 
+        let identity = |column: &catalog::ColumnDescriptor| {
+            let shared = above.shared_column(column).filter(|other| own.shared_column(other).is_some())?;
+            parent.fetch.iter().position(|id| *id == shared.id).map(|at| parent.fetch_ids[at])
+        };
         let mut values: HashMap<usize, Scalar> = HashMap::new();
         for (&column_id, &id) in parent.fetch.iter().zip(&parent.fetch_ids) {
             let value = match column_id {
@@ -83,6 +102,9 @@ impl Rules<'_, '_> {
                     Some(region) => region_tag(fetch(region, self.binder.fresh())),
                     None => Scalar::null(TypeId::TID.plain()),
                 },
+                CTID_ID => ctid::of_row(own, |column| {
+                    fetch(column, identity(column).unwrap_or_else(|| self.binder.fresh()))
+                }),
                 OWN_COLUMNS_ID => Scalar::Row(
                     own.columns_beyond(above).map(|column| fetch(column, self.binder.fresh())).collect(),
                 ),
@@ -94,14 +116,20 @@ impl Rules<'_, '_> {
                     }
                 }
                 _ => {
-                    let shared = above.column(column_id).and_then(|column| own.shared_column(column));
                     let lacking = || {
                         PlanError::internal(format!(
-                            "partition {} lacks column {column_id} of its parent",
+                            "table {} lacks column {column_id} of its parent",
                             leaf.id
                         ))
                     };
-                    fetch(shared.ok_or_else(lacking)?, id)
+                    let wanted = above.column(column_id).ok_or_else(lacking)?;
+                    match own.shared_column(wanted) {
+                        Some(column) => fetch(column, id),
+                        None if above.has_children() && (wanted.hidden || !wanted.is_public()) => {
+                            Scalar::null(wanted.sql_type())
+                        }
+                        None => return Err(lacking()),
+                    }
                 }
             };
             values.insert(id, value);

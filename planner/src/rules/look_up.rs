@@ -6,6 +6,7 @@ use super::joins::equality;
 use super::spans::unguarded;
 use super::split_or::conjuncts;
 use super::{Rules, is_volatile, used_by};
+use crate::partitions::{holders, spans_children};
 use crate::plan::{Join, JoinKey, JoinStrategy, RelKind, Scan, Store};
 use crate::scalar::Scalar;
 use std::collections::HashSet;
@@ -40,13 +41,38 @@ impl Rules<'_, '_> {
         let by_all = self.searched(scan, &conditions).map(|scan| LookUp { scan, taken });
 
         // Of equal ones the first counts.
-        let facts = self.facts(&scan.table);
-        let entries = |found: &LookUp| Access::of(&found.scan, &facts).rows;
-        by_keys.into_iter().chain(by_all).min_by(|a, b| entries(a).total_cmp(&entries(b)))
+        let mut entries = |found: &LookUp| Access::of(&found.scan, &self.facts(&found.scan.table)).rows;
+        let all = by_keys.into_iter().chain(by_all).map(|found| (entries(&found), found));
+        all.min_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, found)| found)
+    }
+
+    /// A search in the largest table below a parent, if all can be searched. Parents without statistics are taken to be empty.
+    fn searched_in_children(&mut self, parent: &Scan, conditions: &[Scalar]) -> Option<Scan> {
+        let mut largest: Option<(f64, Scan)> = None;
+        for table in holders(&parent.table, self.binder.view) {
+            let facts = self.facts(&table);
+            if table.descriptor.has_children() && facts.statistics.is_none() {
+                continue;
+            }
+
+            let RelKind::Project { input, .. } = self.leaf_rows(parent, &[], &table).ok()?.kind else {
+                return None;
+            };
+            let RelKind::Scan(scan) = &input.kind else { return None };
+            let found = self.searched(scan, conditions)?;
+            if largest.as_ref().is_none_or(|(rows, _)| facts.rows > *rows) {
+                largest = Some((facts.rows, found));
+            }
+        }
+        largest.map(|(_, scan)| scan)
     }
 
     /// The scan with further conditions, if its spans name a column of the left side.
     fn searched(&mut self, scan: &Scan, conditions: &[Scalar]) -> Option<Scan> {
+        if spans_children(&scan.table.descriptor) {
+            return self.searched_in_children(scan, conditions);
+        }
+
         let outer: HashSet<usize> = conditions.iter().flat_map(used_by).collect();
         if outer.is_empty() || self.methods.read_from == Some(Store::Columns) && self.may_read_columns(scan) {
             return None;

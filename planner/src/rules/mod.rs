@@ -12,6 +12,7 @@ mod copies;
 pub mod effects;
 mod equal_keys;
 mod estimate;
+mod exclude_children;
 mod expand_partitions;
 mod fence_summaries;
 mod fold;

@@ -33,6 +33,7 @@ pub mod statistics_object;
 pub mod storage;
 pub mod partitioning;
 mod partition_order;
+pub mod inheritance;
 pub mod publication;
 pub mod group;
 mod reshard_shapes;

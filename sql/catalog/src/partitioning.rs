@@ -284,11 +284,19 @@ impl TableDescriptor {
         self.checks.iter().filter(|check| !is_bound_check(&check.name))
     }
 
-    /// Its written column that answers to one of another table in the same partition tree. Hidden columns are each table's own.
+    /// Its written column that answers to one of a table above or below it. A row id and the key of SHARD BY are each table's own.
     pub fn shared_column(&self, other: &ColumnDescriptor) -> Option<&ColumnDescriptor> {
-        let is_shared =
-            |column: &ColumnDescriptor| !column.hidden && column.element_state() != ElementState::DeleteOnly;
-        self.columns.iter().find(|own| own.name == other.name && is_shared(own) && is_shared(other))
+        let is_written = |column: &ColumnDescriptor| column.element_state() != ElementState::DeleteOnly;
+        let is_alike = |own: &ColumnDescriptor| match (own.hidden, other.hidden) {
+            (true, true) => {
+                let is_internal = Some(own.id) == self.row_id() || own.id == self.primary.policy_column_id();
+                !is_internal && !own.name.is_empty() && own.sql_type() == other.sql_type()
+            }
+            (a, b) => a == b,
+        };
+        self.columns
+            .iter()
+            .find(|own| own.name == other.name && is_written(own) && is_written(other) && is_alike(own))
     }
 
     /// The position of `shared_column`.
@@ -303,6 +311,8 @@ impl TableDescriptor {
         above: &'t TableDescriptor,
     ) -> impl Iterator<Item = &'t ColumnDescriptor> {
         let written = self.columns.iter().filter(|column| column.element_state() != ElementState::DeleteOnly);
-        written.filter(|column| above.shared_column(column).is_none())
+        written.filter(move |column| {
+            above.shared_column(column).and_then(|other| self.shared_column(other)).is_none()
+        })
     }
 }

@@ -424,6 +424,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.all_indexes().chain(table.other_indexes()).any(is_arranged) {
         used.push(Feature::TablesTogether);
     }
+    used.extend(table.is_in_inheritance_tree().then_some(Feature::Of0_10("table inheritance")));
     if table.is_in_partition_tree() {
         used.push(Feature::Partitions);
     }

@@ -204,7 +204,31 @@ async fn drop_schemas(
     let mut going = rows::read_named(&txn, &spans).await?;
     let users = routines_needing(&txn, schemas, &going).await?;
     going.extend(users);
-    Ok(going.into_iter().map(change).collect())
+    let parents = without_children(&txn, &going).await?;
+    Ok(going.into_iter().map(change).chain(parents).collect())
+}
+
+/// Takes temporary children off the lists of the parents that stay.
+async fn without_children(txn: &Transaction, going: &[Descriptor]) -> SqlResult<Vec<DescriptorChange>> {
+    let going_ids: BTreeSet<u32> = going.iter().map(|descriptor| descriptor.id).collect();
+    let named: BTreeSet<u32> = going
+        .iter()
+        .filter_map(|own| own.table())
+        .flat_map(|table| table.inherits_from.iter().copied())
+        .collect();
+    let parent_ids: Vec<u32> = named.difference(&going_ids).copied().collect();
+    if parent_ids.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let change = |before: Descriptor| {
+        let mut after = Descriptor { version: before.version + 1, ..before.clone() };
+        if let Some(DescriptorKind::Table(parent)) = &mut after.kind {
+            parent.inherited_by.retain(|id| !going_ids.contains(id));
+        }
+        DescriptorChange { id: before.id, before: Some(before), after: Some(after) }
+    };
+    Ok(rows::read(txn, &parent_ids).await?.into_iter().flatten().map(change).collect())
 }
 
 /// The routines of other schemas with a temporary type in their signature. Nothing that stays may call them.

@@ -167,7 +167,7 @@ pub fn sources_of_view(
         let Some(table) = catalog.table(id).filter(|_| seen.insert(id)).map(|table| table.descriptor) else {
             continue;
         };
-        pending.extend(table.members().iter().map(|member| member.table_id));
+        pending.extend(table.all_child_ids());
         if table.is_plain_view() {
             pending.extend(read_by(&table)?);
         } else if let Some(rule) = rule_against_table(database, &table, region) {

@@ -92,7 +92,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
                 .map(|text| format!("ALTER TABLE {name} ADD CONSTRAINT {} {text}", quote_ident(&key.name))),
         );
     }
-    out.extend(super::partitions::attach_statement(catalog, &name, table));
+    out.extend(super::partitions::attach_statements(catalog, &name, table));
     out.extend(super::row_security::statements(catalog, table, &name));
     out.extend(super::triggers::statements(catalog, table, &name));
     for comment in &table.comments {

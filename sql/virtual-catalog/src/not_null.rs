@@ -89,16 +89,16 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 
     for (id, table) in rows.selected.tables(catalog) {
-        let parent =
-            table.parent_id().and_then(|id| catalog.snapshot.table(id)).map(|parent| parent.descriptor);
         for own in of_table(catalog, table) {
-            let is_inherited = parent.as_ref().is_some_and(|parent| {
-                parent.column_by_name(&own.column.name).is_some_and(|above| parent.refuses_null(above))
-            });
+            let origin = super::partitions::origin(
+                catalog,
+                table,
+                catalog::inheritance::Part::NotNull(&own.column.name),
+            );
             row!(rows, {
                 oid: oid_of(id, own.column.id), conname: &own.name, connamespace: table.schema_id, contype: b'n',
                 conenforced: true, convalidated: own.column.not_null, conrelid: id, confupdtype: b' ', confdeltype: b' ',
-                confmatchtype: b' ', conislocal: !is_inherited, coninhcount: i32::from(is_inherited),
+                confmatchtype: b' ', conislocal: !origin.is_only_inherited, coninhcount: origin.count,
                 connoinherit: own.not_inherited, conkey: int2s([attnum(own.column.id)]),
             });
         }

@@ -6,6 +6,7 @@ use super::collations;
 use super::definition::{Rows, attnum, count, int2_vector, oid_vector, row};
 use super::print;
 use super::print::{shown, shown_key};
+use catalog::inheritance::{Part, inheritance_count};
 use catalog::partitioning::{LEVELS_MAX, Strategy};
 use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::partitions::SATISFIES_HASH;
@@ -52,19 +53,21 @@ pub fn clause(catalog: &SessionCatalog, table: &TableDescriptor) -> String {
     key_definition(catalog, table).map_or_else(String::new, |keys| format!(" PARTITION BY {keys}"))
 }
 
-/// The statement that makes the table `name` a partition.
-pub fn attach_statement(catalog: &SessionCatalog, name: &str, table: &TableDescriptor) -> Option<String> {
-    let parent = catalog.snapshot.table(table.parent_id()?)?.descriptor;
-    let id = catalog.snapshot.relation(table.database_id, table.schema_id, &table.name)?.id;
-    let schema = match catalog.snapshot.is_temporary(parent.schema_id) {
-        true => planner::parse::ddl::TEMPORARY_SCHEMA.to_owned(),
-        false => catalog.snapshot.schema_name(parent.schema_id)?,
+/// The statements that make the table `name` a partition or a child.
+pub fn attach_statements(catalog: &SessionCatalog, name: &str, table: &TableDescriptor) -> Vec<String> {
+    let statement = |parent: &TableDescriptor| {
+        let schema = match catalog.snapshot.is_temporary(parent.schema_id) {
+            true => planner::parse::ddl::TEMPORARY_SCHEMA.to_owned(),
+            false => catalog.snapshot.schema_name(parent.schema_id)?,
+        };
+        let parent = print::qualified(&schema, &parent.name);
+        if table.partition_of.is_none() {
+            return Some(format!("ALTER TABLE {name} INHERIT {parent}"));
+        }
+        let id = catalog.snapshot.relation(table.database_id, table.schema_id, &table.name)?.id;
+        Some(format!("ALTER TABLE {parent} ATTACH PARTITION {name} {}", bound(catalog, id, table)?))
     };
-    Some(format!(
-        "ALTER TABLE {} ATTACH PARTITION {name} {}",
-        print::qualified(&schema, &parent.name),
-        bound(catalog, id, table)?
-    ))
+    catalog.snapshot.parents_of(table).iter().filter_map(|parent| statement(parent)).collect()
 }
 
 /// The index or foreign key of a partition's parent for which the one with this OID stands.
@@ -75,10 +78,21 @@ pub fn parent_element(catalog: &SessionCatalog, table: &TableDescriptor, oid: u3
         .then_some(above)
 }
 
-/// Whether a partition has a check because its parent does.
-pub fn inherits_check(catalog: &SessionCatalog, table: &TableDescriptor, name: &str) -> bool {
-    let parent = table.parent_id().and_then(|id| catalog.snapshot.table(id));
-    parent.is_some_and(|parent| parent.descriptor.declared_checks().any(|check| check.name == name))
+/// Where a column or a constraint comes from.
+#[derive(Clone, Copy, Default)]
+pub struct Origin {
+    /// The table has not declared it itself.
+    pub is_only_inherited: bool,
+    /// The parents that pass it on.
+    pub count: i32,
+}
+
+pub fn origin(catalog: &SessionCatalog, table: &TableDescriptor, part: Part<'_>) -> Origin {
+    let parents = catalog.snapshot.parents_of(table);
+    Origin {
+        is_only_inherited: !table.is_local(part, &parents),
+        count: i32::from(count(inheritance_count(part, &parents))),
+    }
 }
 
 /// Whether a partition has an index that stands for the one with this OID.
@@ -112,7 +126,10 @@ pub fn pg_inherits(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in rows.selected.tables(catalog) {
         let indexes =
             t.all_indexes().filter_map(|index| Some((index.oid, parent_element(catalog, t, index.oid)?)));
-        for (own, parent) in t.parent_id().map(|parent| (id, parent)).into_iter().chain(indexes) {
+        for (number, parent) in (1i32..).zip(t.all_parent_ids()) {
+            row!(rows, { inhrelid: id, inhparent: parent, inhseqno: number });
+        }
+        for (own, parent) in indexes {
             row!(rows, { inhrelid: own, inhparent: parent, inhseqno: 1 });
         }
     }

@@ -6,6 +6,7 @@ use super::statistics::Shown;
 use super::{defaults, hash_classes, key_oids, names, partitions, print, storage, types, views};
 use catalog::descriptor::ElementState;
 use catalog::foreign_key::Timing;
+use catalog::inheritance::Part;
 use catalog::rights;
 use catalog::storage::{COMPRESSIONS, ColumnStorage, STRATEGIES, letter};
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
@@ -49,7 +50,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             reltype: datum::TypeKind::TableRow.type_id(id), reloftype: t.of_type,
             relam: if has_rows { AM_HEAP } else { 0 }, relfilenode: if has_rows { id } else { 0 },
             relispartition: t.partition_of.is_some(), relpartbound: partitions::bound(catalog, id, t),
-            relhassubclass: !t.members().is_empty(),
+            relhassubclass: t.all_child_ids().next().is_some(),
 
             relpages: pages, reltuples: tuples.clone(), relhasindex: shown_indexes(t).next().is_some(),
             relpersistence: if temporary { b't' } else { b'p' },
@@ -98,7 +99,7 @@ pub struct Attribute<'a> {
     pub has_default: bool,
     pub identity: u8,
     pub generated: u8,
-    pub is_inherited: bool,
+    pub origin: partitions::Origin,
     /// 0: that of its type.
     pub collation: u32,
     pub access_list: Option<Datum>,
@@ -117,7 +118,7 @@ pub fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
         attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
         attalign: layout.align, attstorage: letter(&STRATEGIES, &a.storage.strategy).unwrap_or(layout.storage),
         attcompression: letter(&COMPRESSIONS, &a.storage.compression).unwrap_or(0), attnotnull: a.not_null, atthasdef: a.has_default,
-        attidentity: a.identity, attgenerated: a.generated, attislocal: !a.is_inherited, attinhcount: i32::from(a.is_inherited),
+        attidentity: a.identity, attgenerated: a.generated, attislocal: !a.origin.is_only_inherited, attinhcount: a.origin.count,
         attcollation: if a.collation == 0 { layout.collation } else { a.collation }, attacl: a.access_list.clone(),
         attoptions: storage::options(&a.storage.parameters),
     });
@@ -201,7 +202,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 number: attnum(c.id),
                 not_null: t.refuses_null(c),
                 has_default: has_default(c) || c.generated_sql.is_some(),
-                is_inherited: t.partition_of.is_some(),
+                origin: partitions::origin(catalog, t, Part::Column(&c.name)),
                 identity: identity(c),
                 generated: generated(catalog, c),
                 collation: c.collation_id,
@@ -386,12 +387,12 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             });
         }
         for check in t.declared_checks() {
-            let is_inherited = partitions::inherits_check(catalog, t, &check.name);
+            let origin = partitions::origin(catalog, t, Part::Check(&check.name));
             let columns = check_columns(t, &check.check_sql);
             row!(rows, {
                 oid: check.oid, conname: &check.name, connamespace: t.schema_id, contype: b'c',
                 conenforced: !check.not_enforced, convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
-                confmatchtype: b' ', conislocal: !is_inherited, coninhcount: i32::from(is_inherited),
+                confmatchtype: b' ', conislocal: !origin.is_only_inherited, coninhcount: origin.count,
                 conkey: int2s(columns.iter().map(|c| attnum(c.id))),
                 connoinherit: check.not_inherited, conbin: print::whole_expression(&check.check_sql).unwrap_or_else(|| check.check_sql.clone()),
             });
@@ -437,6 +438,9 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in rows.selected.tables_and_views(catalog) {
         if let Some(parent_id) = t.parent_id() {
             row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_CLASS, refobjid: parent_id, deptype: b'a' });
+        }
+        for &parent_id in &t.inherits_from {
+            row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_CLASS, refobjid: parent_id, deptype: b'n' });
         }
         for column in t.visible_columns().filter(|column| t.is_partitioned_by(column.id)) {
             row!(rows, {

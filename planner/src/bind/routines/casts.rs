@@ -97,6 +97,11 @@ impl Binder<'_> {
         let written: Vec<SqlType> = args.iter().map(Scalar::ty).collect();
         let (mut tried, mut all_cast) = (Vec::new(), written.clone());
         for (place, ty) in written.iter().enumerate() {
+            for ancestor in self.ancestor_types(ty.id) {
+                let mut types = written.clone();
+                types[place] = ancestor.plain();
+                tried.push(types);
+            }
             for cast in self
                 .casts_from(ty.id, CastContext::Implicit)
                 .iter()

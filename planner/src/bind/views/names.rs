@@ -9,6 +9,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Alias, Expr, Query, TableExpr, TypeName};
 use crate::parse::ddl::ObjectName;
 use crate::parse::view::parse_query;
+use crate::partitions::{CTID_ID, TABLEOID_ID};
 use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation, TableRef};
@@ -396,7 +397,11 @@ impl<'a> Binder<'a> {
             columns.push(column);
         }
         for mut added in present.into_iter().filter(|column| column_id(column) != 0) {
-            let name = if added.hidden { UNWRITABLE_NAME } else { "" };
+            let name = match added.hidden {
+                true if column_id(&added) == TABLEOID_ID => "tableoid",
+                true => UNWRITABLE_NAME,
+                false => "",
+            };
             (added.column.name, added.hidden) = (name.into(), true);
             columns.push(added);
         }
@@ -427,6 +432,9 @@ impl<'a> Binder<'a> {
                 (*id, self.view.schema_name(descriptor.schema_id), None)
             }
         };
+        // A parent has the columns from this one on only while it has children.
+        let carried = scan.columns.iter().position(|column| column.source == Some((id, CTID_ID)));
+        let columns = &scan.columns[..carried.unwrap_or(scan.columns.len())];
         let describe = |column: &Column| {
             let id = column.source.map_or(0, |(_, id)| id);
             let hidden = table.and_then(|table| table.column(id)).is_some_and(|column| column.hidden);
@@ -443,11 +451,11 @@ impl<'a> Binder<'a> {
                 name: name.name.clone(),
                 schema: schema.unwrap_or_default(),
                 is_system: matches!(relation, Relation::Virtual(_)),
-                columns: scan.columns.iter().map(describe).collect(),
+                columns: columns.iter().map(describe).collect(),
                 needs_primary_key: false,
             });
         }
-        notes.columns.extend(scan.columns.iter().enumerate().map(|(n, column)| (column.id, (at, n))));
+        notes.columns.extend(columns.iter().enumerate().map(|(n, column)| (column.id, (at, n))));
         Ok(())
     }
 }

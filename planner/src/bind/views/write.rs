@@ -229,7 +229,7 @@ impl Binder<'_> {
             below = next;
         }
         self.uses(below.id, below.version);
-        let mut target = WriteTarget { layers, ..WriteTarget::of_table(below) };
+        let mut target = WriteTarget { layers, ..WriteTarget::of_table(self.as_written(below, verb)) };
 
         // The default of an outer view goes before that of an inner one. As in PostgreSQL, UPDATE knows only those of the named view.
         let mut table = (*target.table.descriptor).clone();

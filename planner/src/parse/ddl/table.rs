@@ -18,6 +18,8 @@ pub struct CreateTable {
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDef>,
     pub likes: Vec<Like>,
+    /// The parents in INHERITS.
+    pub inherits: Vec<ObjectName>,
     /// OF: the composite type. Until the binder has run, `columns` holds only the options of some attributes.
     pub of_type: Option<ObjectName>,
     /// Constraints of columns and of the table alike, in order of appearance.
@@ -273,6 +275,12 @@ pub enum AlterTable {
     },
     Storage(StorageAction),
     Columnar(ColumnarReplicas),
+    Inherit {
+        parent: ObjectName,
+    },
+    NoInherit {
+        parent: ObjectName,
+    },
     /// SET CELL CLASS; `None`: DEFAULT.
     CellClass(Option<String>),
     /// SET COPIES; `None`: DEFAULT.

@@ -189,11 +189,16 @@ pub fn subplans_are_cheaper(rows: f64, table_rows: f64) -> bool {
         < table_rows.max(SCANNED_ROWS_MIN) * (SCANNED_ROW_NS + BUILD_ROW_NS)
 }
 
-/// The tables of a statement, by id.
-pub type Tables = HashMap<u32, TableFacts>;
+/// The tables of a statement, by `key_of`.
+pub type Tables = HashMap<(u32, bool), TableFacts>;
+
+/// A parent with its children is estimated apart from its own rows.
+pub fn key_of(table: &crate::view::TableRef) -> (u32, bool) {
+    (table.id, crate::partitions::spans_children(&table.descriptor))
+}
 
 fn width(columns: &[Column], tables: &Tables) -> f64 {
-    let known = |(table, column)| tables.get(&table)?.width_bytes(column);
+    let known = |(table, column)| tables.get(&(table, false))?.width_bytes(column);
     columns
         .iter()
         .map(|column| column.source.and_then(known).unwrap_or_else(|| width_bytes(column.ty)))
@@ -202,7 +207,7 @@ fn width(columns: &[Column], tables: &Tables) -> f64 {
 
 pub fn access(rel: &Rel, tables: &Tables) -> Option<Access> {
     let RelKind::Scan(scan) = &rel.kind else { return None };
-    Some(Access::of(scan, tables.get(&scan.table.id)?))
+    Some(Access::of(scan, tables.get(&key_of(&scan.table))?))
 }
 
 /// The access of a lookup join for one left row, if its right side is a single scan.

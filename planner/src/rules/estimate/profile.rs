@@ -3,6 +3,7 @@
 use super::values::Values;
 use super::visible::visible_statistics;
 use crate::bind::index::BoundIndex;
+use crate::partitions::{below, holders, spans_children};
 use crate::plan::Scan;
 use crate::scalar::Scalar;
 use crate::statistics::TableStatistics;
@@ -58,9 +59,11 @@ impl TableFacts {
         used: &[(u32, u64)],
         round_trip_ms: Option<u32>,
     ) -> TableFacts {
-        let statistics = visible_statistics(view, table, used).filter(|known| known.rows >= 1.0);
+        let has_children = spans_children(&table.descriptor);
+        let statistics =
+            visible_statistics(view, table, used).filter(|known| known.rows >= 1.0 && !has_children);
         let of_partitions = || {
-            let partitions = crate::partitions::below(table, view);
+            let partitions = if has_children { holders(table, view) } else { below(table, view) };
             let rows: f64 = partitions.iter().filter_map(|leaf| Some(view.statistics(leaf.id)?.rows)).sum();
             if rows >= 1.0 { rows } else { TABLE_ROWS }
         };
@@ -134,7 +137,11 @@ fn unique_keys(table: &TableDescriptor) -> impl Iterator<Item = &[catalog::Index
         .indexes
         .iter()
         .filter(|index| index.is_always_unique() && index.is_public() && !index.is_computed());
-    std::iter::once(&table.primary).chain(unique).map(|index| &index.columns[..])
+    let covers_all_rows = !spans_children(table);
+    std::iter::once(&table.primary)
+        .chain(unique)
+        .filter(move |_| covers_all_rows)
+        .map(|index| &index.columns[..])
 }
 
 pub fn width_bytes(ty: SqlType) -> f64 {

@@ -35,7 +35,7 @@ fn hides_rows(view: &dyn CatalogView, table: &TableRef, used: &[(u32, u64)]) -> 
             roles.extend((!definition.options.security_invoker()).then_some(Some(descriptor.owner)));
         }
 
-        let above = descriptor.used_by_views.iter().copied().chain(descriptor.parent_id());
+        let above = descriptor.used_by_views.iter().copied().chain(descriptor.all_parent_ids());
         pending
             .extend(above.filter(|id| is_used(id) && seen.insert(*id)).filter_map(|id| view.table_by_id(id)));
         if descriptor.secures_rows() {

@@ -159,7 +159,10 @@ impl Rules<'_, '_> {
         let conditions = keys.iter().map(|key| key.right).chain(residual.iter().copied());
         *plans.lookups.entry((set, conditions.map(std::ptr::from_ref).collect())).or_insert_with(|| {
             let found = self.look_up(scan, &keys.iter().map(Key::owned).collect::<Vec<_>>(), residual)?;
-            let access = Access::of(&found.scan, &self.facts(&scan.table));
+            let mut access = Access::of(&found.scan, &self.facts(&found.scan.table));
+            if crate::partitions::spans_children(&scan.table.descriptor) {
+                access.seeks *= (1 + scan.table.descriptor.inherited_by.len()) as f64;
+            }
             Some(Access { is_exact: access.is_exact && found.taken.len() == residual.len(), ..access })
         })
     }

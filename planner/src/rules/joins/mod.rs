@@ -99,7 +99,7 @@ impl Rules<'_, '_> {
 
     pub(super) fn facts(&mut self, table: &TableRef) -> TableFacts {
         self.tables
-            .entry(table.id)
+            .entry(super::estimate::cost::key_of(table))
             .or_insert_with(|| {
                 TableFacts::of(table, self.binder.view, &self.binder.versions, self.round_trip_ms)
             })

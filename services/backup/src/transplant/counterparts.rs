@@ -101,7 +101,7 @@ impl Matching<'_> {
         }
     }
 
-    /// A table that is restored brings its own partitions and sequences, whatever has their names now.
+    /// A table that is restored brings its own partitions, children and sequences, whatever has their names now.
     fn exclude(&mut self, mut pending: Vec<u32>) {
         pending.extend(settle::tables(self.old).map(|(id, _)| id).filter(|id| !self.found.contains_key(id)));
         let mut restored = BTreeSet::new();
@@ -109,7 +109,7 @@ impl Matching<'_> {
             if restored.insert(id)
                 && let Some(table) = settle::table(self.old, id)
             {
-                pending.extend(table.members().iter().map(|member| member.table_id));
+                pending.extend(table.all_child_ids());
             }
         }
 

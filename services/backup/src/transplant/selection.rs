@@ -365,6 +365,7 @@ fn without_links(object: &DescriptorKind) -> DescriptorKind {
         DescriptorKind::Table(table) => {
             (table.foreign_keys, table.referenced_by, table.partition_of) = Default::default();
             (table.used_by_views, table.used_by_row_policies, table.used_by_triggers) = Default::default();
+            table.inherits_from.clear();
             table.primary.together = None;
             table.view.iter_mut().for_each(|view| view.filled_from = None);
         }

@@ -167,6 +167,9 @@ pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
     let detached =
         tables(objects).filter(|(_, own)| own.parent_id().is_some_and(|id| !objects.contains_key(&id)));
     notes.extend(listing("partitions are restored detached", detached.map(|(_, own)| &own.name)));
+    let orphans =
+        tables(objects).filter(|(_, own)| own.inherits_from.iter().any(|id| !objects.contains_key(id)));
+    notes.extend(listing("children are restored without a parent", orphans.map(|(_, own)| &own.name)));
 
     let ids: BTreeSet<u32> = objects.keys().copied().collect();
     let columns: BTreeSet<(u32, u32)> = tables(objects)
@@ -208,7 +211,9 @@ pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
 
 fn unlink(table: &mut TableDescriptor, ids: &BTreeSet<u32>, referenced: &BTreeSet<u32>) {
     let users = [&mut table.used_by_views, &mut table.used_by_row_policies, &mut table.used_by_triggers];
-    for users in users.into_iter().chain([&mut table.referenced_by]) {
+    for users in
+        users.into_iter().chain([&mut table.referenced_by, &mut table.inherits_from, &mut table.inherited_by])
+    {
         users.retain(|id| ids.contains(id));
     }
     if let Some(of) = &mut table.partition_of {

@@ -160,6 +160,10 @@ impl Walk<'_> {
         self.objects(&mut table.used_by_views);
         self.objects(&mut table.used_by_row_policies);
         self.objects(&mut table.used_by_triggers);
+        self.objects(&mut table.inherits_from);
+        self.objects(&mut table.inherited_by);
+        table.inherited_by.sort_unstable();
+        self.objects(&mut table.inherited_check_oids);
 
         if let Some(by) = &mut table.partitioning {
             self.keys(&mut by.keys);

@@ -156,6 +156,21 @@ pub struct TableDescriptor {
     /// Set in a partition.
     #[prost(message, optional, boxed, tag = "451")]
     pub partition_of: Option<Box<crate::partitioning::PartitionOf>>,
+    /// Its parents by INHERITS, in the order in which they were named (`crate::inheritance`).
+    #[prost(uint32, repeated, tag = "1300")]
+    pub inherits_from: Vec<u32>,
+    /// The tables that inherit from it directly. Sorted.
+    #[prost(uint32, repeated, tag = "1301")]
+    pub inherited_by: Vec<u32>,
+    /// The columns that it has only because a parent has them.
+    #[prost(uint32, repeated, tag = "1302")]
+    pub inherited_column_ids: Vec<u32>,
+    /// The same for checks.
+    #[prost(uint32, repeated, tag = "1303")]
+    pub inherited_check_oids: Vec<u32>,
+    /// The same for NOT NULL constraints, by the ids of their columns.
+    #[prost(uint32, repeated, tag = "1304")]
+    pub inherited_not_null_ids: Vec<u32>,
     /// Set in a view and in a materialised view.
     #[prost(message, optional, boxed, tag = "350")]
     pub view: Option<Box<ViewDefinition>>,

@@ -108,7 +108,8 @@ pub async fn add(
         other => other?,
     };
 
-    let column_id = create_table::add_column(edit, id, &mut table, def, ElementState::Public).await?;
+    let column_id = table.take_column_id();
+    create_table::add_column(edit, id, &mut table, (column_id, def), ElementState::Public).await?;
     if table.is_draft() {
         draft::fill_column(edit, &mut table, column_id)?;
         return edit.put_table(id, table).await;

@@ -1,6 +1,7 @@
 //! The actions of ALTER TABLE. Each edits the descriptor, and declares what it needs of the stored rows.
 
 use super::defaults::{self, Dropped};
+use super::inheritance::links;
 use super::views::{self, Going};
 use super::{
     add_column, alter_column, alter_constraint, distribution, in_steps, index, keys, locality, moving, owner,
@@ -101,6 +102,9 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
         A::AlterConstraint { name, change } => alter_constraint::change(edit, id, table, name, *change).await,
 
         A::RenameTable { to } => rename_table(edit, id, table, to).await,
+        A::Inherit { parent } => links::add(edit, id, table, parent).await,
+        A::NoInherit { parent } => links::remove(edit, id, table, parent).await,
+
         A::SetSchema { to } => moving::move_table(edit, id, table, to).await,
         A::Owner { to } => owner::set_by_id(edit, id, to).await,
         A::RowSecurity(switch) => {

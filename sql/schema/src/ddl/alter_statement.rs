@@ -1,5 +1,7 @@
 //! ALTER TABLE as a whole: finds the table, decides whether the statement rewrites it, and runs its actions in order.
 
+pub mod children;
+
 use super::add_column::Filling;
 use super::alter::{self, position};
 use super::column_type::{self, TypeChange};
@@ -63,6 +65,9 @@ pub async fn alter(
     let actions = &super::not_null::resolve(edit, &table, actions)?;
     if table.is_in_partition_tree() {
         return Box::pin(super::partitions::alter_table(edit, id, name, actions)).await;
+    }
+    if table.is_in_inheritance_tree() {
+        return Box::pin(children::alter_table(edit, id, name, actions)).await;
     }
     change(edit, id, actions).await
 }
@@ -281,7 +286,12 @@ async fn needs_rewrite(
         }
         AlterTable::AddColumn { column, .. } => match Filling::of(edit, column)? {
             Filling::Constant | Filling::Numbered => false,
-            Filling::Generated => all.len() > 1 || !attached::is_lone(edit) || table.is_in_partition_tree(),
+            Filling::Generated => {
+                all.len() > 1
+                    || !attached::is_lone(edit)
+                    || table.is_in_partition_tree()
+                    || table.is_in_inheritance_tree()
+            }
             Filling::Volatile => true,
         },
         _ => false,

@@ -69,7 +69,9 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
     }
 
     let asks_module = match ddl {
-        Ddl::CreateTable(create) => create.residency.is_some() || create.shard_by.is_some(),
+        Ddl::CreateTable(create) => {
+            create.residency.is_some() || create.shard_by.is_some() || !create.inherits.is_empty()
+        }
         Ddl::AlterTable { actions, .. } => actions.iter().any(|action| {
             matches!(action, AlterTable::SetResidency { .. } | AlterTable::RenameColumn { .. })
         }),

@@ -2,6 +2,7 @@
 //!
 //! The new table lives where its own statement says. So the hidden columns of the source, and the places of its indexes, stay behind.
 
+use super::inheritance::merge::Inherited;
 use super::{index, index_keys, keys, locality, sequence};
 use crate::editor::{Editor, undefined_table};
 use catalog::descriptor::Comment;
@@ -64,6 +65,7 @@ pub async fn copy_columns<'a>(
     table_id: u32,
     table: &mut TableDescriptor,
     like: &'a Like,
+    parents: &Inherited,
 ) -> SqlResult<Copied<'a>> {
     let source = source(edit, like)?;
     let mut column_ids = BTreeMap::new();
@@ -73,7 +75,7 @@ pub async fn copy_columns<'a>(
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text));
         }
 
-        let id = table.take_column_id();
+        let id = parents.column_id(table, &old.name);
         column_ids.insert(old.id, id);
 
         // The copy owns no sequence, so its default must name the schema.

@@ -23,6 +23,7 @@ mod storage_parameters;
 mod storage;
 mod statistics_object;
 mod sequence_home;
+mod inheritance;
 mod like;
 mod index_keys;
 mod table;

@@ -83,6 +83,7 @@ pub fn declare(edit: &Editor<'_>, table: &mut TableDescriptor, all: &[TableConst
         let TableConstraint::NotNull(def) = constraint else { continue };
         let at = position(table, &def.column)?;
         table.columns[at].not_null = true;
+        table.mark_local(catalog::inheritance::Part::NotNull(&def.column));
         if !edit.catalog.postgres_version().is_18() {
             continue;
         }

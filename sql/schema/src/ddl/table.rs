@@ -1,6 +1,7 @@
 //! CREATE TABLE and DROP TABLE.
 
 use super::defaults::{self, Dropped};
+use super::inheritance::{links, merge::Inherited};
 use super::keys::NewKey;
 use super::references;
 use super::storage_parameters::Holder;
@@ -50,10 +51,11 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     let holder = if create.partitioning.by.is_some() { Holder::PartitionedTable } else { Holder::Table };
     super::storage::set_parameters(edit, &mut table, holder, &create.storage_parameters)?;
     edit.schema.created.insert(id);
+    let parents = Inherited::of(edit, create, &mut table)?;
     let mut copied = Vec::new();
     for position in 0..=create.columns.len() {
         for clause in create.likes.iter().filter(|clause| clause.position == position) {
-            copied.push(like::copy_columns(edit, id, &mut table, clause).await?);
+            copied.push(like::copy_columns(edit, id, &mut table, clause, &parents).await?);
             check_width(table.columns.len() + create.columns.len() - position)?;
         }
 
@@ -65,13 +67,18 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             )
             .with_position(column.at));
         }
-        add_column(edit, id, &mut table, column, ElementState::Public).await?;
+        let column_id = parents.column_id(&mut table, &column.name);
+        add_column(edit, id, &mut table, (column_id, column), ElementState::Public).await?;
     }
+    parents.merge_columns(edit, &mut table)?;
+    check_width(table.visible_columns().count())?;
     super::not_null::declare(edit, &mut table, &create.constraints)?;
-    let by_row = create.residency.is_some().then_some(LocalityClause::ByRow { column: None });
+    let placement = parents.placement(edit)?;
+    let residency = create.residency.as_ref().or(placement.residency.as_ref());
+    let by_row = residency.is_some().then_some(LocalityClause::ByRow { column: None });
     // A partition follows its parent, also into the primary region.
     let at_router = locality::of_temporary(edit, schema_id)?.filter(|_| create.partitioning.of.is_none());
-    let inherited = interleave::locality(edit, create)?.or(at_router);
+    let inherited = interleave::locality(edit, create)?.or(placement.locality.clone()).or(at_router);
     if let Some(clause) = create.locality.as_ref().or(by_row.as_ref()).or(inherited.as_ref()) {
         let database = edit.database()?;
         table.locality = {
@@ -80,7 +87,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         };
         Box::pin(super::sequence_home::place_new(edit, id, &table)).await?;
     }
-    if let Some(call) = &create.residency {
+    if let Some(call) = residency {
         policy_column::residency(edit, &mut table, call)?;
     }
     // The primary key first: other indexes name its columns.
@@ -141,7 +148,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     for copied in &copied {
         copied.add_rest(edit, &mut table).await?;
     }
+    parents.merge_checks(edit, &mut table).await?;
     edit.put_table(id, table).await?;
+    parents.link(edit, id).await?;
     if let Some(clause) = &create.layout.interleave {
         interleave::join(edit, id, clause).await?;
     }
@@ -187,10 +196,9 @@ pub async fn add_column(
     edit: &mut Editor<'_>,
     table_id: u32,
     table: &mut TableDescriptor,
-    def: &ColumnDef,
+    (id, def): (u32, &ColumnDef),
     state: ElementState,
-) -> SqlResult<u32> {
-    let id = table.take_column_id();
+) -> SqlResult<()> {
     let mut column = ColumnDescriptor {
         id,
         name: def.name.clone(),
@@ -224,7 +232,7 @@ pub async fn add_column(
         column.default_sql = Some(sequence::default_sql(edit, table.schema_id, &name));
     }
     table.columns.push(column);
-    Ok(id)
+    Ok(())
 }
 
 /// The primary index over a hidden row id, for a table without a primary key.
@@ -345,6 +353,7 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
             Box::pin(super::triggers::store::follow_drop(edit, id, &t)).await?;
             edit.put_table(id, TableDescriptor { dropped: true, ..edit.table_to_edit(id)? }).await?;
             Box::pin(super::policy::follow_drop(edit, &t)).await?;
+            Box::pin(links::forget(edit, id, &t)).await?;
             if t.is_in_partition_tree() {
                 Box::pin(super::partitions::forget(edit, id, t)).await
             } else {

@@ -40,17 +40,20 @@ pub(super) fn keep(snapshot: &CatalogSnapshot, id: u32, table: &mut TableDescrip
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
     }
 
-    if let Some(parent) = table.parent_id().and_then(|parent_id| snapshot.table(parent_id)) {
-        inherit(&parent.descriptor, table);
+    for parent in snapshot.parents_of(table) {
+        inherit(&parent, table);
     }
     table.settle_not_null_options();
     Ok(())
 }
 
-/// Gives the new constraints of a partition the names that they have in its parent.
+/// Gives the new constraints of a partition or a child the names that they have in its parent.
 fn inherit(parent: &TableDescriptor, partition: &mut TableDescriptor) {
     for above in parent.not_nulls() {
         let Some(column_id) = partition.shared_column(above.column).map(|column| column.id) else { continue };
+        if partition.partition_of.is_none() && !partition.inherited_not_null_ids.contains(&column_id) {
+            continue;
+        }
         let is_free = partition.not_null_options.values().all(|options| options.name != above.name);
         let options = partition.not_null_options_mut(column_id);
         if is_free && options.name.is_empty() {

@@ -15,6 +15,8 @@ pub enum Access {
     ReadAll = 2,
     /// It locks rows of a table that it does not write. Only LOCK TABLE asks for this use.
     LockRows = 3,
+    /// It relies on the list of the tables that inherit from this one. A transaction that only inserts into a parent does not.
+    Children = 4,
 }
 
 /// One use of an object.
@@ -39,6 +41,10 @@ impl Use {
         Use { id: database_id, access: Access::ReadAll.into() }
     }
 
+    pub fn read_children(id: u32) -> Use {
+        Use { id, access: Access::Children.into() }
+    }
+
     pub fn lock_rows(id: u32) -> Use {
         Use { id, access: Access::LockRows.into() }
     }
@@ -46,7 +52,7 @@ impl Use {
     /// The lock that PostgreSQL would take on a table for it.
     pub fn mode(&self) -> Option<LockMode> {
         match self.access() {
-            Access::Read => Some(LockMode::AccessShare),
+            Access::Read | Access::Children => Some(LockMode::AccessShare),
             Access::LockRows => Some(LockMode::RowShare),
             Access::Write => Some(LockMode::RowExclusive),
             Access::ReadAll => None,

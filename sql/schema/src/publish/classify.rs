@@ -81,6 +81,11 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
             Conflict::All => uses.extend([Use::read(change.id), Use::read_all(database_id)]),
         }
         if let (Kind::Table(old), Some(Kind::Table(new))) = (before, after) {
+            if old.has_children() && old.inherited_by != new.inherited_by {
+                uses.extend([Use::read_children(change.id), Use::read_all(database_id)]);
+                needs_answers = true;
+            }
+
             // The writers of a parent enforce a foreign key too, and its descriptor may stay as it is.
             let is_kept =
                 |key: &&ForeignKey| old.foreign_keys.contains(key) && new.foreign_keys.contains(key);
@@ -171,9 +176,21 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
         table.enums.retain(|used| used.definition.is_some());
         table.lends_row_type = false;
+        (table.inherited_column_ids, table.inherited_check_oids, table.inherited_not_null_ids) =
+            Default::default();
+        // `impact` sees to further children. The users of a table without any have not said whether they would read them.
+        if old.has_children() {
+            table.inherited_by.clear();
+        }
     }
     if both[0] == both[1] {
         return Conflict::None;
+    }
+
+    // Readers of a parent skip the tables whose checks contradict their conditions.
+    let mut proven = old.checks.iter().filter(|check| !check.not_valid);
+    if old.is_in_inheritance_tree() && proven.any(|check| new.checks.iter().all(|own| own.oid != check.oid)) {
+        return Conflict::All;
     }
 
     // A reader of the old version needs only what was public in it.

@@ -117,9 +117,13 @@ pub fn truncated(
     let mut tables = Vec::new();
     while let Some(id) = pending.pop() {
         let Some(table) = catalog.snapshot.table(id).filter(|_| seen.insert(id)) else { continue };
-        // The right on a table stands for its partitions.
-        let partitions: Vec<u32> =
-            planner::partitions::below(&table, catalog).iter().map(|partition| partition.id).collect();
+        // The right on a table stands for its partitions, and that on the named one for its children.
+        let below = if tables.is_empty() && !name.only {
+            planner::partitions::descendants(&table, catalog)
+        } else {
+            planner::partitions::below(&table, catalog)
+        };
+        let partitions: Vec<u32> = below.iter().map(|partition| partition.id).collect();
         seen.extend(&partitions);
         for id in partitions.into_iter().chain([id]).filter(|_| children == Dependents::Cascade) {
             pending.extend(catalog.snapshot.references_to_rows(id).iter().map(|(child, _)| child.id));

@@ -124,7 +124,7 @@ fn add_search_keys(keys: &mut Vec<Key>, id: u32, table: &TableDescriptor) {
     keys.extend(table.triggers.iter().map(|trigger| Key::HasPart(trigger.oid)));
     keys.extend(table.statistics_objects().map(|object| Key::HasPart(object.oid)));
 
-    keys.extend(table.parent_id().map(Key::Uses));
+    keys.extend(table.all_parent_ids().map(Key::Uses));
     keys.extend(table.triggers.iter().flat_map(|trigger| trigger.other_relation_ids()).map(Key::Uses));
     keys.extend(
         table.columns.iter().map(|column| column.owned_sequence).filter(|id| *id != 0).map(Key::Uses),

@@ -3,6 +3,7 @@
 use super::CatalogSnapshot;
 use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
 use planner::TableRef;
+use std::sync::Arc;
 
 impl CatalogSnapshot {
     /// A table and its partitions at all levels: depth first, in the order of their bounds.
@@ -14,6 +15,11 @@ impl CatalogSnapshot {
             found.push(table);
         }
         found
+    }
+
+    /// The table of which it is a partition, or those from which it inherits.
+    pub fn parents_of(&self, table: &TableDescriptor) -> Vec<Arc<TableDescriptor>> {
+        table.all_parent_ids().filter_map(|id| self.table(id)).map(|parent| parent.descriptor).collect()
     }
 
     /// Whether every partition, at all levels, has an index that stands for this one.

@@ -48,7 +48,7 @@ impl CatalogSnapshot {
             if self.publications(table.descriptor.database_id).is_empty() {
                 break;
             }
-            match plan.written_partitions(table.id) {
+            match plan.written_partitions(table) {
                 Some(tree) => tree
                     .leaves
                     .iter()

@@ -280,21 +280,24 @@ impl<'a> Applier<'a> {
 
     /// As in PostgreSQL, the source's CASCADE does not extend to further local tables.
     async fn truncate(&mut self, relations: &[u32], identity: &str) -> SqlResult<()> {
-        let mut names = Vec::new();
+        let mut tables = Vec::new();
         for relation in relations {
-            names.extend(self.mapping(*relation).await?.map(|table| table.name.clone()));
+            tables.extend(
+                self.mapping(*relation).await?.map(|table| (table.name.clone(), table.own_rows.clone())),
+            );
         }
+        let (names, targets): (Vec<String>, Vec<String>) = tables.into_iter().unzip();
         self.write_fold().await?;
 
         // A table that was copied later keeps its rows, and its foreign keys would forbid truncating the others.
         if names.len() == relations.len() {
-            let sql = format!("TRUNCATE {} {identity} IDENTITY", names.join(", "));
+            let sql = format!("TRUNCATE {} {identity} IDENTITY", targets.join(", "));
             let truncated = self.feed.during(self.target.try_truncate(&sql)).await?;
             if truncated.inspect_err(|_| self.batch.failed_table = Some(names.join(", ")))? {
                 return Ok(());
             }
         }
-        for name in &names {
+        for name in &targets {
             let sql = format!("DELETE FROM {name}");
             let written = self.feed.during(self.target.write(&sql, &[])).await?;
             written.inspect_err(|_| self.batch.failed_table = Some(names.join(", ")))?;

@@ -198,7 +198,7 @@ impl TableCopy {
             ));
         }
 
-        let name = self.table.qualified();
+        let name = self.table.own_rows();
         if !target.try_truncate(&format!("TRUNCATE {name}")).await? {
             target.write(&format!("DELETE FROM {name}"), &[]).await?;
         }
@@ -207,7 +207,7 @@ impl TableCopy {
     }
 
     async fn has_rows(&self, target: &mut Target) -> SqlResult<bool> {
-        Ok(!target.query(&format!("SELECT 1 FROM {} LIMIT 1", self.table.qualified()), &[]).await?.is_empty())
+        Ok(!target.query(&format!("SELECT 1 FROM {} LIMIT 1", self.table.own_rows()), &[]).await?.is_empty())
     }
 
     /// Whether another subscription writes to the table, its partitions or its parents.

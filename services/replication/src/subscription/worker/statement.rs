@@ -88,7 +88,7 @@ pub fn modify(step: &Step, joins: Joins) -> (String, Vec<Option<Bytes>>) {
         }
     }
 
-    let name = &table.name;
+    let name = &table.own_rows;
     let head = match first.kind {
         Kind::Delete => format!("DELETE FROM {name} t{}", parameters.source(" USING")),
         _ if assignments.is_empty() => format!("SELECT FROM {name} t{}", parameters.source(",")),
@@ -118,7 +118,11 @@ fn row_conditions(step: &Step, joins: Joins, parameters: &mut Parameters<'_>) ->
     if table.lookup != Lookup::WholeRow {
         return conditions;
     }
-    vec![format!("t.ctid = (SELECT o.ctid FROM {} o WHERE true{} LIMIT 1)", table.name, conditions.concat())]
+    vec![format!(
+        "t.ctid = (SELECT o.ctid FROM {} o WHERE true{} LIMIT 1)",
+        table.own_rows,
+        conditions.concat()
+    )]
 }
 
 /// The parameters of a statement: plain values for one change, and arrays for several.

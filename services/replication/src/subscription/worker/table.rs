@@ -16,7 +16,7 @@ pub const ENABLE: &str = "ALTER SUBSCRIPTION ... ENABLE";
 const TABLE: &str = "
     SELECT n.nspname, c.relname, EXISTS (
         SELECT FROM pg_trigger g WHERE g.tgenabled IN ('R', 'A')
-        AND (g.tgrelid = $1::oid OR g.tgrelid IN (SELECT relid::oid FROM pg_partition_tree($1::oid))))
+        AND (g.tgrelid = $1::oid OR g.tgrelid IN (SELECT relid::oid FROM pg_partition_tree($1::oid)))), c.relkind = 'p'
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = $1::oid AND c.relkind IN ('r', 'p')";
 
 const COLUMNS: &str = "
@@ -63,6 +63,7 @@ pub struct Table {
     pub columns: Vec<Column>,
     /// The table or one of its partitions has a trigger that fires for replicated rows.
     pub has_triggers: bool,
+    pub is_partitioned: bool,
 }
 
 impl Table {
@@ -98,6 +99,7 @@ impl Table {
         Ok(Some(Table {
             id,
             schema: field(&table, 0)?,
+            is_partitioned: table.is_true(3),
             name: field(&table, 1)?,
             columns,
             has_triggers: table.is_true(2),
@@ -113,6 +115,11 @@ impl Table {
 
     pub fn qualified(&self) -> String {
         qualified(&self.schema, &self.name)
+    }
+
+    /// Names the table without its children, which are replicated as tables of their own. Partitions hold its own rows.
+    pub fn own_rows(&self) -> String {
+        format!("{}{}", if self.is_partitioned { "" } else { "ONLY " }, self.qualified())
     }
 
     fn column(&self, name: &str) -> Option<&Column> {
@@ -206,6 +213,8 @@ pub struct Mapping {
     pub table_id: u32,
     /// Qualified and quoted.
     pub name: String,
+    /// See `Table::own_rows`.
+    pub own_rows: String,
     /// In the order of the tuples.
     pub columns: Vec<Column>,
     /// The positions of the columns that `lookup` compares.
@@ -244,6 +253,7 @@ impl Mapping {
         Ok(Mapping {
             table_id: table.id,
             name: table.qualified(),
+            own_rows: table.own_rows(),
             columns,
             key,
             lookup,

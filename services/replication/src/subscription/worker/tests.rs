@@ -16,6 +16,7 @@ fn mapping(table_id: u32, lookup: Lookup, order: Order) -> Arc<Mapping> {
     Arc::new(Mapping {
         table_id,
         name: "x".into(),
+        own_rows: "x".into(),
         columns,
         key: vec![0],
         lookup,

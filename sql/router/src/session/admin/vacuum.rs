@@ -94,7 +94,7 @@ fn targets(
         catalog.use_schema_of(name)?;
         match catalog.relation(name.schema.as_deref(), &name.name) {
             Some(Relation::Table(table)) => {
-                let partitions = planner::partitions::below(&table, catalog);
+                let partitions = planner::partitions::descendants(&table, catalog);
                 named.extend([table].into_iter().chain(partitions).map(|table| (table, &columns[..])));
             }
             Some(Relation::Virtual(_)) => {}

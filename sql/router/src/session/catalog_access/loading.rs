@@ -214,6 +214,8 @@ pub(crate) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
 
     let names_relation = |ty: TypeId| matches!(ty, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY);
     snapshot.need_neighbours(plan.steps.kinds().filter_map(|step| Some(step.written_table()?.id)));
+    let of_parents = plan.partitions.iter().filter(|tree| tree.levels.is_empty());
+    snapshot.need_neighbours(of_parents.flat_map(|tree| tree.tables()).map(|table| table.id));
     let mut needs_all = plan.lookups.by_rows || plan.parameters.iter().any(|ty| names_relation(ty.id));
     match &plan.kind {
         PlanKind::Insert(insert) => snapshot.need_neighbours([insert.table.id]),

@@ -118,6 +118,7 @@ pub(crate) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
         AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id) => id,
     });
     let mut uses: Vec<_> = plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
+    uses.extend(read_parents(plan, snapshot).map(Use::read_children));
     if !plan.read_only {
         let reach = reach(plan, snapshot);
         uses.extend(row_locked(plan).filter(|id| !reach.written.contains(id)).map(Use::lock_rows));
@@ -125,6 +126,24 @@ pub(crate) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
         uses.extend(reach.written.into_iter().map(Use::write));
     }
     uses
+}
+
+/// The parents whose children a plan may read. It reads none of a parent that it only inserts into, so a trigger can create
+/// the next child while other transactions insert.
+fn read_parents<'a>(plan: &'a Plan, snapshot: &'a CatalogSnapshot) -> impl Iterator<Item = u32> + 'a {
+    plan.versions.iter().map(|(id, _)| *id).filter(move |id| {
+        let Some(Object::Table(table)) = snapshot.loaded(*id).map(|entry| &entry.object) else {
+            return false;
+        };
+        let inserts = |part: &PlanKind| match part {
+            PlanKind::Insert(insert) => insert.table.id == *id,
+            PlanKind::CopyFrom(copy) => copy.table.id == *id,
+            _ => false,
+        };
+        let names_child =
+            || plan.versions.iter().any(|(used, _)| table.inherited_by.binary_search(used).is_ok());
+        table.has_children() && (!plan.parts().any(inserts) || names_child())
+    })
 }
 
 /// The tables of FOR UPDATE and its weaker forms, and the parents of new rows.

@@ -62,7 +62,22 @@ impl Session {
         };
         let cursor = clause.cursor.clone();
         let key = self.current_key(&cursor, table)?;
-        let may_rekey = assigns_any(&plan.kind, &key.iter().map(|(id, _)| *id).collect::<Vec<_>>());
+        let mut key_ids: Vec<u32> = key.iter().map(|(id, _)| *id).collect();
+        for leaf in plan
+            .written_partitions(table)
+            .into_iter()
+            .filter(|tree| tree.levels.is_empty())
+            .flat_map(|tree| &tree.leaves)
+        {
+            let own = &*leaf.table.descriptor;
+            let shared = own
+                .primary
+                .columns
+                .iter()
+                .filter_map(|key| table.descriptor.shared_column(own.column(key.column_id)?));
+            key_ids.extend(shared.map(|column| column.id));
+        }
+        let may_rekey = assigns_any(&plan.kind, &key_ids);
         statement.kind.set_current_of(CurrentOf { cursor: cursor.clone(), key });
 
         let prepared =

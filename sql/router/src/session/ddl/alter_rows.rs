@@ -14,6 +14,7 @@ use datum::functions::string_any::quote_ident;
 use planner::calls::Calls;
 use planner::parse::Statement;
 use planner::parse::ddl::{AlterTable, ColumnDef, Ddl, ObjectName, TableConstraint};
+use planner::{CatalogView, Relation};
 use schema::CheckedBy;
 use std::sync::Arc;
 use tables::compiled::stored::violated_by_some_row;
@@ -128,6 +129,7 @@ impl Session {
         text: &Arc<str>,
     ) -> SqlResult<bool> {
         let (name, sql, not_null) = (column.name.clone(), column.default_sql.clone(), column.not_null);
+        self.refuse_merged_column(table, &name).await?;
         let column = ColumnDef { default_sql: None, not_null: false, ..column };
         let bare = AlterTable::AddColumn { column, if_not_exists, constraints: Vec::new() };
         if !self.alter_once(table, bare, CheckedBy::Editor, text).await? {
@@ -149,6 +151,27 @@ impl Session {
         Ok(true)
     }
 
+    /// Filling the new column would overwrite the values in a child that has a column of that name.
+    async fn refuse_merged_column(&mut self, table: &ObjectName, name: &str) -> SqlResult<()> {
+        let has_it = |table: &planner::TableRef| table.descriptor.column_by_name(name).is_some();
+        let (_, child) = self
+            .look_up(None, |catalog| match catalog.relation(table.schema.as_deref(), &table.name) {
+                Some(Relation::Table(parent)) if !has_it(&parent) => {
+                    planner::partitions::descendants(&parent, &**catalog).into_iter().find(has_it)
+                }
+                _ => None,
+            })
+            .await?;
+        let Some(child) = child else { return Ok(()) };
+
+        let text = format!(
+            "cannot compute new column \"{name}\" with a routine, because child \"{}\" has it already",
+            child.descriptor.name
+        );
+        Err(SqlError::unsupported(text)
+            .with_hint("Add the column without a default, and set the default afterwards."))
+    }
+
     async fn add_checked(
         &mut self,
         wire: &mut Wire,
@@ -157,7 +180,10 @@ impl Session {
         text: &Arc<str>,
     ) -> SqlResult<()> {
         let sql = computed_by(&action).unwrap_or_default();
-        let violators = format!("SELECT FROM {} WHERE NOT ({sql}\n) LIMIT 1", in_from(table));
+        let is_own =
+            matches!(action, AlterTable::AddConstraint(TableConstraint::Check { not_inherited: true, .. }));
+        let checked = ObjectName { only: table.only || is_own, ..table.clone() };
+        let violators = format!("SELECT FROM {} WHERE NOT ({sql}\n) LIMIT 1", in_from(&checked));
         self.alter_once(table, action, CheckedBy::Session, text).await?;
         if self.on_all_rows(wire, &violators).await? == 0 {
             return Ok(());

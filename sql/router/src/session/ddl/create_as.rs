@@ -148,6 +148,7 @@ impl Session {
             if_not_exists: create.if_not_exists,
             columns,
             likes: Vec::new(),
+            inherits: Vec::new(),
             constraints: Vec::new(),
             storage_parameters: create.storage_parameters.clone(),
             on_commit: create.on_commit,

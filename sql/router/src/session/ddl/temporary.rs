@@ -84,7 +84,7 @@ impl Session {
             schema: Some(TEMPORARY_SCHEMA.to_owned()),
             name: table.descriptor.name.clone(),
             at: 1,
-            only: false,
+            only: table.descriptor.has_children(),
         };
         let (mut catalog, ddl) = self
             .look_up(None, |catalog| {

@@ -130,7 +130,7 @@ fn reached_ids(catalog: &SessionCatalog, ddl: &Ddl) -> (BTreeSet<u32>, BTreeSet<
         if emptied.insert(id) {
             found.extend(catalog.snapshot.references_to_rows(id).iter().map(|(child, _)| child.id));
             if let Some(table) = catalog.snapshot.table(id) {
-                found.extend(table.descriptor.members().iter().map(|member| member.table_id));
+                found.extend(table.descriptor.all_child_ids());
                 above.extend(table.descriptor.referenced_above());
             }
         }

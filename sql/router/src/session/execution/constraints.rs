@@ -28,7 +28,7 @@ impl Session {
         table: &TableRef,
         ctx: &EvalContext,
     ) -> SqlResult<(Option<Scope>, Changes)> {
-        if table.descriptor.is_partitioned() {
+        if planner::partitions::is_widened(&table.descriptor) {
             let scope = self.scope(catalog, ctx.clone());
             let mut changes = Changes::of_partitions(&scope.links);
             if self.shared.settings.lock().is_replica() {
@@ -194,7 +194,7 @@ impl Session {
             return Ok(());
         }
         let (verb, tables) = reshaped(catalog, ddl);
-        let mut tables = tables.iter().flat_map(|table| catalog.snapshot.subtree(table.id));
+        let mut tables = tables.iter().flat_map(|table| planner::partitions::holders(table, catalog));
         let Some(table) = tables.find(|table| self.txn.deferred.is_pending_on(table.id)) else {
             return Ok(());
         };

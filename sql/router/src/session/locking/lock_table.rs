@@ -45,7 +45,7 @@ impl Session {
                 }
                 Some(Relation::Table(table)) if name.only => (table, Vec::new()),
                 Some(Relation::Table(table)) => {
-                    let below = planner::partitions::below(&table, catalog)
+                    let below = planner::partitions::descendants(&table, catalog)
                         .into_iter()
                         .map(|partition| (None, partition))
                         .collect();

@@ -138,7 +138,7 @@ impl Session {
         let (command, tables) = reshaped(catalog, ddl);
         let is_used =
             |id: u32| self.active_plans().any(|plan| plan.versions.iter().any(|(used, _)| *used == id));
-        let mut all = tables.iter().flat_map(|table| catalog.snapshot.subtree(table.id));
+        let mut all = tables.iter().flat_map(|table| planner::partitions::holders(table, catalog));
         all.find(|table| is_used(table.id))
             .map_or(Ok(()), |table| Err(in_use(command, &table.descriptor.name)))
     }
@@ -168,7 +168,10 @@ impl Session {
         let (_, changed) = self
             .look_up(None, |after| {
                 tables.iter().find(|old| {
-                    after.snapshot.table(old.id).is_none_or(|new| new.descriptor != old.descriptor)
+                    after
+                        .snapshot
+                        .table(old.id)
+                        .is_none_or(|new| !new.descriptor.is_same_apart_from_children(&old.descriptor))
                 })
             })
             .await?;

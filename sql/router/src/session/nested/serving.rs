@@ -35,7 +35,7 @@ fn changed_indexes(plan: &Plan) -> Vec<(u32, u32)> {
         |part: &&PlanKind| !matches!(part, PlanKind::Insert(insert) if insert.on_conflict.is_none());
     let named = plan.parts().filter(changes).filter_map(PlanKind::written_table);
     let tables = named.flat_map(|table| {
-        let leaves = plan.written_partitions(table.id).into_iter().flat_map(|tree| &tree.leaves);
+        let leaves = plan.written_partitions(table).into_iter().flat_map(|tree| &tree.leaves);
         leaves.map(|leaf| &leaf.table).chain([table])
     });
     tables.map(|table| (table.id, table.descriptor.primary.id)).collect()

@@ -45,7 +45,7 @@ pub async fn alter_table(
         let Some(own) = below.get_mut(partition) else { continue };
         let stored = table(edit, *partition)?.descriptor;
         let early = own.extract_if(.., |action| drops_column_or_check(&stored, action)).collect();
-        run(edit, *partition, early).await?;
+        run_share(edit, *partition, early).await?;
     }
     alter_statement::change(edit, id, actions).await?;
     let after = edit.table_to_edit(id)?;
@@ -54,7 +54,7 @@ pub async fn alter_table(
     for partition in &ids[1..] {
         let mut own = below.remove(partition).unwrap_or_default();
         own.iter_mut().for_each(|action| share_sequence(edit, &after, action));
-        run(edit, *partition, own).await?;
+        run_share(edit, *partition, own).await?;
     }
     if !name.only && actions.iter().any(may_add) {
         Box::pin(inherit::pass_down(edit, id, before)).await?;
@@ -70,8 +70,8 @@ fn drops_column_or_check(table: &TableDescriptor, action: &AlterTable) -> bool {
     }
 }
 
-/// Runs the share of a partition. The client has heard all there is to say from the named table.
-async fn run(edit: &mut Editor<'_>, id: u32, actions: Vec<AlterTable>) -> SqlResult<()> {
+/// Runs the share of a partition or a child. The client has heard all there is to say from the named table.
+pub async fn run_share(edit: &mut Editor<'_>, id: u32, actions: Vec<AlterTable>) -> SqlResult<()> {
     if actions.is_empty() {
         return Ok(());
     }
@@ -177,8 +177,8 @@ fn of_partition(
     Some(passed)
 }
 
-/// A new serial column of a partition draws from the sequence that the named table has got.
-fn share_sequence(edit: &Editor<'_>, named: &TableDescriptor, action: &mut AlterTable) {
+/// A new serial column of a partition or a child draws from the sequence that the named table has got.
+pub fn share_sequence(edit: &Editor<'_>, named: &TableDescriptor, action: &mut AlterTable) {
     if let AlterTable::AddColumn { column, .. } = action
         && std::mem::take(&mut column.serial)
     {

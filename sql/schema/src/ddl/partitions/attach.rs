@@ -3,6 +3,7 @@
 use super::bound::{self, Rows};
 use super::{inherit, invalid_object, lock_subtree, member_ids, mismatch, subtree, table, wrong_type};
 use crate::ddl::defaults::{self, Dropped};
+use crate::ddl::inheritance::compatible;
 use crate::ddl::{index, referenced, triggers, views};
 use crate::editor::{Editor, undefined_table};
 use catalog::partitioning::{
@@ -10,7 +11,6 @@ use catalog::partitioning::{
 };
 use catalog::rights::Dependents;
 use catalog::{ConstraintDescriptor, TableDescriptor};
-use planner::bind::partitions::is_same_check;
 use planner::parse::ddl::ObjectName;
 use planner::parse::partitions::{AlterPartition, PartitionAction, WrittenBound};
 use std::sync::Arc;
@@ -73,6 +73,10 @@ async fn attach(edit: &mut Editor<'_>, parent_id: u32, id: u32, written: &Writte
     if own.partition_of.is_some() {
         return Err(wrong_type(format!("\"{}\" is already a partition", own.name)));
     }
+    if own.is_in_inheritance_tree() {
+        let role = if own.inherits_from.is_empty() { "parent" } else { "child" };
+        return Err(wrong_type(format!("cannot attach inheritance {role} as partition")));
+    }
     if subtree(edit, id)?.contains(&parent_id) {
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, "circular inheritance not allowed")
             .with_detail(format!("\"{}\" is already a child of \"{}\".", parent.name, own.name)));
@@ -121,48 +125,7 @@ fn check_definition(edit: &Editor<'_>, parent: &TableDescriptor, own: &TableDesc
         );
     }
 
-    let is_same = |a: &str, b: &str| is_same_check(&edit.catalog, own, a, b);
-    for wanted in parent.visible_columns() {
-        let name = &wanted.name;
-        let column = own
-            .shared_column(wanted)
-            .ok_or_else(|| mismatch(format!("child table is missing column \"{name}\"")))?;
-        let generated = [wanted, column]
-            .map(|column| column.generated_sql.as_ref().map(|sql| format!("({sql}) IS NULL")));
-        return Err(mismatch(match generated {
-            _ if column.sql_type() != wanted.sql_type() => {
-                format!("child table \"{}\" has different type for column \"{name}\"", own.name)
-            }
-            _ if column.collation_oid() != wanted.collation_oid() => {
-                let text =
-                    format!("child table \"{}\" has different collation for column \"{name}\"", own.name);
-                return Err(SqlError::new(SqlState::COLLATION_MISMATCH, text));
-            }
-            _ if wanted.not_null && !column.not_null => {
-                format!("column \"{name}\" in child table must be marked NOT NULL")
-            }
-            [Some(_), None] => format!("column \"{name}\" in child table must be a generated column"),
-            // Rows are routed before it is computed.
-            [None, Some(_)] => format!("column \"{name}\" in child table must not be a generated column"),
-            [Some(a), Some(b)] if !is_same(&a, &b) => {
-                format!("column \"{name}\" in child table has a conflicting generation expression")
-            }
-            _ => continue,
-        }));
-    }
-
-    for ConstraintDescriptor { name, check_sql, .. } in parent.declared_checks() {
-        let Some(check) = own.checks.iter().find(|check| check.name == *name) else {
-            return Err(mismatch(format!("child table is missing constraint \"{name}\"")));
-        };
-        if !is_same(&check.check_sql, check_sql) {
-            return Err(mismatch(format!(
-                "child table \"{}\" has different definition for check constraint \"{name}\"",
-                own.name
-            )));
-        }
-    }
-    Ok(())
+    compatible::check_definition(edit, parent, own)
 }
 
 fn default_partition(parent: &TableDescriptor) -> Option<u32> {

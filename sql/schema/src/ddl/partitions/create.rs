@@ -1,17 +1,16 @@
 //! CREATE TABLE with PARTITION BY or PARTITION OF: makes an ordinary table, and then gives it its keys or attaches it.
 
 use super::{attach, bound, guard, inherit, invalid_object, invalid_table};
+use crate::ddl::inheritance::placement::Placement;
 use crate::ddl::{index_keys, operator_class, table as create_table};
 use crate::editor::{Editor, undefined_table};
 use catalog::index::Method;
 use catalog::partitioning::{Partitioning, Strategy};
-use catalog::{Feature, IndexColumn, LocalityKind, TableDescriptor};
+use catalog::{Feature, IndexColumn, TableDescriptor};
 use planner::bind::collate::index::{Serves, stored};
 use planner::bind::partitions::key_expression;
 use planner::bind::system_columns::SYSTEM_COLUMNS;
-use planner::parse::ddl::{
-    ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause, TableConstraint,
-};
+use planner::parse::ddl::{ColumnDef, CreateTable, IndexColumnDef, IndexKey, TableConstraint};
 use planner::parse::partitions::PartitionBy;
 use planner::parse::stored::column_names;
 use std::collections::BTreeMap;
@@ -47,7 +46,7 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
         complete.constraints.splice(..0, inherit::primary_key(&parent));
         complete.layout.primary.descending.extend(inherit::descending_in_key(&parent));
         if complete.locality.is_none() && complete.residency.is_none() {
-            complete.locality = locality(&parent);
+            complete.locality = Placement::of_table(edit, &parent).locality;
         }
     }
     create_table::create(edit, &complete).await?;
@@ -66,14 +65,6 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
 
     let Some((parent_id, bound)) = joins else { return Ok(()) };
     Box::pin(attach::join(edit, parent_id, id, &bound)).await
-}
-
-/// Where a partition lives that says nothing itself.
-fn locality(parent: &TableDescriptor) -> Option<LocalityClause> {
-    match (parent.locality.kind(), &parent.locality.region) {
-        (LocalityKind::Global, _) => Some(LocalityClause::Global),
-        (_, region) => (!region.is_empty()).then(|| LocalityClause::ByTable { region: Some(region.clone()) }),
-    }
 }
 
 fn set_options(table: &mut TableDescriptor, options: &[ColumnDef]) -> SqlResult<()> {

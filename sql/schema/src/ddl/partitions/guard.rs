@@ -1,5 +1,6 @@
 //! What a partitioned table or a partition may not do, since the others in its tree would no longer fit it.
 
+use crate::ddl::inheritance::compatible;
 use super::{invalid_table, table, wrong_type};
 use crate::ddl::foreign_key::cannot_alter_derived;
 use crate::editor::Editor;
@@ -152,16 +153,7 @@ pub fn check_only(edit: &Editor<'_>, parent: &TableDescriptor, action: &AlterTab
                 parent.name, key.parent.name
             )));
         }
-        AlterTable::DropExpression { .. } => {
-            return Err(SqlError::unsupported(
-                "ALTER TABLE / DROP EXPRESSION must be applied to child tables too",
-            ));
-        }
-        AlterTable::AddColumn { .. } => "column must be added to child tables too".to_owned(),
         AlterTable::SetExpression { .. } => "expression must be set in child tables too".to_owned(),
-        AlterTable::AddConstraint(TableConstraint::Check { .. }) => {
-            "constraint must be added to child tables too".to_owned()
-        }
         AlterTable::DropColumn { .. } => {
             "cannot drop column from only the partitioned table when partitions exist".to_owned()
         }
@@ -169,21 +161,8 @@ pub fn check_only(edit: &Editor<'_>, parent: &TableDescriptor, action: &AlterTab
         AlterTable::DropConstraint { .. } | AlterTable::DropNotNull { .. } => {
             "cannot remove constraint from only the partitioned table when partitions exist".to_owned()
         }
-        AlterTable::AlterColumnType { name, .. } => {
-            format!("type of inherited column \"{name}\" must be changed in child tables too")
-        }
-        AlterTable::RenameColumn { from, .. } => {
-            format!("inherited column \"{from}\" must be renamed in child tables too")
-        }
-        AlterTable::RenameConstraint { from, .. } if is_check(from) => {
-            format!("inherited constraint \"{from}\" must be renamed in child tables too")
-        }
-        AlterTable::ValidateConstraint { name }
-            if parent.checks.iter().any(|check| check.name == *name && check.not_valid) =>
-        {
-            "constraint must be validated on child tables too".to_owned()
-        }
-        _ => return Ok(()),
+        _ => return compatible::check_only(parent, action),
+,
     };
     Err(invalid_table(text))
 }
@@ -212,7 +191,6 @@ pub fn check_on_partition(
     action: &AlterTable,
 ) -> SqlResult<()> {
     let above = |name: &str| parent.column_by_name(name).filter(|column| !column.hidden);
-    let is_check = |name: &str| parent.declared_checks().any(|check| check.name == name);
     let inherited_from = |name: &str| {
         let (_, oid) = own.constraints().find(|(own, _)| *own == name)?;
         let oid = own.inherited_from(oid)?;
@@ -225,18 +203,6 @@ pub fn check_on_partition(
             let refusal = |above: String| cannot_alter_derived((own, name), (parent, &above));
             return inherited_from(name).map(refusal).map_or(Ok(()), Err);
         }
-        AlterTable::DropColumn { name, .. } if above(name).is_some() => {
-            format!("cannot drop inherited column \"{name}\"")
-        }
-        AlterTable::AlterColumnType { name, .. } if above(name).is_some() => {
-            format!("cannot alter inherited column \"{name}\"")
-        }
-        AlterTable::RenameColumn { from, .. } if above(from).is_some() => {
-            format!("cannot rename inherited column \"{from}\"")
-        }
-        AlterTable::DropExpression { column, .. } if above(column).is_some() => {
-            "cannot drop generation expression from inherited column".to_owned()
-        }
         AlterTable::SetExpression { column, .. } if above(column).is_some() => {
             return Err(SqlError::unsupported("a partition cannot have a generation expression of its own")
                 .with_hint("Set the expression of the partitioned table."));
@@ -246,12 +212,8 @@ pub fn check_on_partition(
         {
             format!("column \"{column}\" is marked NOT NULL in parent table")
         }
-        AlterTable::DropConstraint { name, .. } if is_check(name) || inherited_from(name).is_some() => {
-            format!("cannot drop inherited constraint \"{name}\" of relation \"{}\"", own.name)
-        }
-        AlterTable::RenameConstraint { from, .. } if is_check(from) => {
-            format!("cannot rename inherited constraint \"{from}\"")
-        }
-        _ => return Ok(()),
+        AlterTable::DropConstraint { name, .. } if inherited_from(name).is_some() => { return Err(compatible::inherited_constraint(own, name)); }
+_ => return compatible::check_on_child(own, parent, action),
+,
     }))
 }

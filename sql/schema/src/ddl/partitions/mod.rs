@@ -17,16 +17,17 @@ mod attach;
 mod create;
 mod alter;
 
-pub use alter::{alter_table, create_index};
+pub use alter::{alter_table, create_index, run_share, share_sequence};
 pub use attach::{alter_partition, forget, with_partitions};
 pub use create::create_table;
 pub use guard::{check_dropped_column, check_dropped_index};
 pub use inherit::drop_index_below;
 
+use super::inheritance::{invalid_object, invalid_table, mismatch, wrong_type};
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use planner::TableRef;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 
 fn table(edit: &Editor<'_>, id: u32) -> SqlResult<TableRef> {
     edit.snapshot().table(id).ok_or_else(|| SqlError::internal(format!("table {id} is gone")))
@@ -49,20 +50,4 @@ pub async fn lock_subtree(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     let ids = subtree(edit, id)?;
     ids.iter().try_for_each(|id| edit.let_jobs_end(*id))?;
     if ids.len() > 1 { edit.lock(&ids).await } else { Ok(()) }
-}
-
-fn invalid_table(text: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
-}
-
-fn invalid_object(text: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, text)
-}
-
-fn wrong_type(text: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::WRONG_OBJECT_TYPE, text)
-}
-
-fn mismatch(text: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::DATATYPE_MISMATCH, text)
 }

@@ -46,6 +46,13 @@ pub async fn add(edit: &mut Editor<'_>, publication: &mut Publication, objects: 
 
     let mut with_columns = Vec::new();
     for (id, written) in find_tables(edit, &objects.tables)? {
+        if let Some(child) =
+            edit.snapshot().table(id).filter(|table| !table.descriptor.inherits_from.is_empty())
+        {
+            edit.catalog
+                .may(catalog::rights::Need::Own(catalog::rights::Object::table(&child.descriptor)))?;
+            edit.cascade_to(id);
+        }
         edit.covered(id)?;
         let table = edit.snapshot().table(id).map(|table| table.descriptor);
         let table = table
@@ -163,7 +170,19 @@ fn find_tables<'w>(
             return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
         }
     }
-    Ok(found)
+
+    // A table that is named itself keeps its own column list and filter.
+    for (id, written) in found.clone() {
+        let parent =
+            edit.snapshot().table(id).filter(|table| table.descriptor.has_children() && !written.name.only);
+        for child in parent.iter().flat_map(|parent| planner::partitions::descendants(parent, &edit.catalog))
+        {
+            if !edit.snapshot().is_temporary(child.descriptor.schema_id) {
+                found.entry(child.id).or_insert(written);
+            }
+        }
+    }
+    edit.check_answered().map(|()| found)
 }
 
 fn find_schemas(edit: &Editor<'_>, names: &[Option<String>]) -> SqlResult<BTreeMap<u32, String>> {

@@ -69,6 +69,11 @@ fn check_relation(table: &TableDescriptor, create: &CreateTrigger) -> SqlResult<
     if is_instead {
         return Err(wrong_kind(table, "table", "Tables cannot have INSTEAD OF triggers."));
     }
+    if !table.inherits_from.is_empty() && is_for_rows && has_transitions {
+        return Err(SqlError::unsupported(
+            "ROW triggers with transition tables are not supported on inheritance children",
+        ));
+    }
     if table.is_partitioned() && is_for_rows && has_transitions {
         return Err(SqlError::unsupported(format!("\"{}\" is a partitioned table", table.name))
             .with_detail("ROW triggers with transition tables are not supported on partitioned tables."));

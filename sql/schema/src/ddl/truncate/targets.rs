@@ -37,7 +37,14 @@ pub fn tables_of(
 ) -> SqlResult<Vec<TableRef>> {
     let Ddl::Truncate { names, cascade, .. } = statement else { return Ok(Vec::new()) };
     let allowed = session.catalog.allow_change(statement)?;
-    let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
+    let (mut named, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
+    for name in names {
+        let table = table(session, name)?;
+        let has_children = table.descriptor.has_children() && !name.only;
+        let reached =
+            if has_children { planner::partitions::holders(&table, &*session.catalog) } else { vec![table] };
+        named.extend(reached.into_iter().filter(|table| seen.insert(table.id)));
+    }
     let tables = with_children(session, named, Dependents::of(*cascade), notices)?;
     tables.iter().try_for_each(|table| allowed.covers(&session.catalog.snapshot, table.id))?;
     Ok(tables)

@@ -106,7 +106,10 @@ pub async fn alter(
         edit.cascade_to(table_id);
         edit.let_jobs_end(table_id)?;
         crate::ddl::views::check_new_types(edit, table_id, &table, &actions)?;
+        let recursion =
+            Box::pin(alter_statement::children::Recursion::begin(edit, table_id, &actions, false)).await?;
         Box::pin(alter_statement::run_together(edit, table_id, &actions)).await?;
+        Box::pin(recursion.finish(edit)).await?;
     }
     Ok(())
 }

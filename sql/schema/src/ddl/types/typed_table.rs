@@ -59,6 +59,9 @@ pub async fn set(
             format!("\"{}\" is not a {kind}", table.name),
         ));
     }
+    if of_type != 0 && !table.inherits_from.is_empty() {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "typed tables cannot inherit"));
+    }
     if of_type != 0 {
         check_columns(edit, &table, TypeId(of_type))?;
     }

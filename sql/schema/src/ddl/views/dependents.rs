@@ -1,8 +1,8 @@
-//! The views and routines that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
+//! The views, children and routines that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
 
 use super::going::{Going, described};
 use super::row_policies::{self, Kind};
-use crate::ddl::{row_security, table, triggers};
+use crate::ddl::{defaults, references, row_security, table, triggers};
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use catalog::rights::Dependents;
@@ -50,7 +50,9 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
                 .extend(table.columns.iter().flat_map(|column| needing_object(edit, column.owned_sequence)));
             let of_rows =
                 table.lends_row_type.then(|| naming_type(edit, datum::TypeKind::TableRow.type_id(id)));
-            views_of(edit, id).iter().map(|view| view.id).chain(of_rows.into_iter().flatten()).collect()
+            let views =
+                views_of(edit, id).into_iter().map(|view| view.id).chain(of_rows.into_iter().flatten());
+            table.inherited_by.iter().copied().chain(views).collect()
         }
         // A sequence lists no views. Its lock keeps new ones away.
         Some(Object::Sequence(_)) => {
@@ -214,6 +216,13 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
         }
     }
     release_parts(edit, &views, dependents).await?;
+    let is_table = |id: &u32| edit.snapshot().table(*id).is_some_and(|own| own.descriptor.view.is_none());
+    let children: Vec<u32> = views.iter().copied().filter(is_table).collect();
+    if !children.is_empty() {
+        children.iter().for_each(|id| edit.cascade_to(*id));
+        Box::pin(references::release_tables(edit, &children, dependents)).await?;
+        Box::pin(defaults::release(edit, defaults::Dropped::Relations(&children), dependents)).await?;
+    }
     for (view, _) in found {
         edit.cascade_to(view);
         table::forget(edit, view).await?;

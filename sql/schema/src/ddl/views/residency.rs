@@ -47,8 +47,8 @@ pub fn check_copies(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
             continue;
         };
         pending.extend(views_of(edit, id).iter().map(|view| view.id));
-        // A view of a partitioned table reads all its partitions.
-        pending.extend(table.parent_id());
+        // A view of a parent reads all its partitions or children.
+        pending.extend(table.all_parent_ids());
 
         let has_rows = table.view.as_ref().is_some_and(|view| view.is_populated);
         let Some(database) = with_regions(table.database_id).filter(|_| has_rows) else { continue };

@@ -12,8 +12,8 @@ use catalog::partitioning::is_bound_check;
 use catalog::trigger::{Moment, Operation};
 use datum::functions::ctid::OF_KEY;
 use datum::{Datum, EvalContext, TypeId};
-use planner::bind::ctid::tagged_region_column;
-use planner::partitions::{OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree};
+use planner::bind::ctid::{self, tagged_region_column};
+use planner::partitions::{CTID_ID, OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree};
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, PlanKind, RelKind, Update};
 use planner::{Scalar, TableRef};
 
@@ -131,7 +131,14 @@ impl Leaf {
             let fields = (0..beyond.len()).map(|at| if at == changed { value.clone() } else { field(at) });
             Some(Generated { column: carried.own, value: Scalar::Row(fields.collect()) })
         };
-        let generated: Vec<Generated> = bound.generated.iter().filter_map(generate).collect();
+        let mut generated: Vec<Generated> = bound.generated.iter().filter_map(generate).collect();
+        if let Some(column) = columns.iter().position(|id| *id == CTID_ID) {
+            let value = ctid::of_row(&own, |key| {
+                let shared = place(key.id).map(|at| Scalar::column(at, key.sql_type()));
+                shared.or(field_of(key.id).map(field)).unwrap_or(Scalar::null(key.sql_type()))
+            });
+            generated.push(Generated { column, value });
+        }
 
         // A row that was routed here meets the bound.
         let check = |check: &Check| Check { condition: over_row(check.condition.clone()), ..check.clone() };
@@ -182,6 +189,22 @@ impl Leaf {
             }
             PlanKind::Update(update) => {
                 let mut changed: Vec<usize> = update.assignments.iter().map(|(at, _)| *at).collect();
+                let mut unshared = changed
+                    .iter()
+                    .filter(|at| shared_ids[**at].is_none())
+                    .filter_map(|at| above.column(columns[*at]));
+                if let Some(lacking) =
+                    unshared.find(|column| column.hidden && column.is_public() && above.has_children())
+                {
+                    let text = format!(
+                        "child table \"{}\" does not have the hidden column \"{}\"",
+                        own.name, lacking.name
+                    );
+                    return Err(
+                        SqlError::unsupported(text).with_hint("Update the tables one by one, with ONLY.")
+                    );
+                }
+
                 // A column on its way in may still be empty.
                 changed.extend(own.filling_column().map(|_| carried.own));
                 let is_due = |generated: &&Generated| {

@@ -49,7 +49,7 @@ impl Write {
     /// # Errors
     /// A descriptor is malformed.
     pub fn routed(mut self, plan: &Plan, statement: &PlanKind) -> SqlResult<Write> {
-        if let Some(tree) = plan.written_partitions(self.codec.table.id) {
+        if let Some(tree) = plan.written_partitions(&self.codec.table) {
             self.routes = Some(Box::new(Routes::new(tree.clone(), statement.clone())?));
         }
         self.is_preceded =
@@ -100,7 +100,10 @@ impl Routes {
         keys.iter_mut().flatten().try_for_each(|key| number_scalar(key, &ids))?;
 
         let mut moving = Vec::new();
-        if let PlanKind::Update(update) = &mut statement {
+        // No row moves between children by INHERITS, whose tree has no levels.
+        if let PlanKind::Update(update) = &mut statement
+            && !tree.levels.is_empty()
+        {
             let assigned: Vec<usize> = update.assignments.iter().map(|(at, _)| *at).collect();
             let mut leaves = tree.leaves.iter().map(|leaf| &leaf.table.descriptor);
             if decides_partition(&keys, bound.as_ref(), &assigned)

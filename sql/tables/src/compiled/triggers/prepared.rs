@@ -76,7 +76,11 @@ impl Triggers {
             return Ok(known.clone());
         }
 
-        let prepared = TableTriggers::new(table, &self.catalog);
+        // A parent's row triggers see its rows as they are stored.
+        let stored = planner::partitions::spans_children(&table.descriptor)
+            .then(|| self.catalog.snapshot.table(table.id))
+            .flatten();
+        let prepared = TableTriggers::new(stored.as_ref().unwrap_or(table), &self.catalog);
         self.catalog.snapshot.check_answered()?;
         let prepared = Arc::new(prepared?);
         self.tables.lock().insert(table.id, prepared.clone());
