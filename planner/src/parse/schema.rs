@@ -196,7 +196,15 @@ impl Parser<'_> {
                     Tok::Ident { name, quoted: false } => Some(format!(" {}", name.to_uppercase())),
                     _ => None,
                 });
-                PlanError::not_supported(format!("{verb}{}", words.collect::<String>())).at(at)
+                let statement = format!("{verb}{}", words.collect::<String>());
+                let hint = if statement.ends_with(" RULE") {
+                    Some("Use a trigger. On a view, an INSTEAD OF trigger does the work of an INSTEAD rule.")
+                } else {
+                    matches!(w, "foreign" | "server").then_some(
+                        "To read another PostgreSQL server's tables, copy them with CREATE SUBSCRIPTION. Load files with COPY.",
+                    )
+                };
+                hint.into_iter().fold(PlanError::not_supported(statement).at(at), PlanError::with_hint)
             }
             _ => self.unexpected_at(self.pos),
         }

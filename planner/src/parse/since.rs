@@ -60,6 +60,9 @@ pub(super) fn of_node(node: Node<'_>) -> Release {
 }
 
 fn of_type(name: &TypeName) -> Release {
+    if name.schema.as_deref() == Some("information_schema") {
+        return Release::V0_10;
+    }
     super::types::resolve_type(name).map_or(Release::Earlier, |ty| ty.id.since())
 }
 

@@ -123,6 +123,19 @@ pub fn replace_label(sql: &str, at: usize, from: &str, to: &str) -> Option<Strin
     Some(format!("{}'{}'{}", &sql[..token.start], new.replace('\'', "''"), &sql[token.end..]))
 }
 
+/// The base type of a domain of `information_schema`. The columns of its views have these types too.
+fn information_schema_domain(name: &str) -> Option<SqlType> {
+    Some(match name {
+        "cardinal_number" => TypeId::INT4.plain(),
+        "character_data" => TypeId::VARCHAR.plain(),
+        "sql_identifier" => TypeId::NAME.plain(),
+        "time_stamp" => SqlType::new(TypeId::TIMESTAMPTZ, 2),
+        // The modifier of varchar(3).
+        "yes_or_no" => SqlType::new(TypeId::VARCHAR, 7),
+        _ => return None,
+    })
+}
+
 fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
     let undefined = || {
         let full = match &name.schema {
@@ -136,6 +149,9 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
     }
     if let Some(id) = TypeId::from_any_mark(&name.name).filter(|id| id.is_of_extension()) {
         return Ok(SqlType::new(id, typmod(id, name)?));
+    }
+    if name.schema.as_deref() == Some("information_schema") && name.modifiers.is_empty() {
+        return information_schema_domain(&name.name).ok_or_else(undefined);
     }
     if name.schema.as_deref().is_some_and(|s| s != "pg_catalog") {
         return Err(undefined());

@@ -203,6 +203,14 @@ types! {
     NUMERIC_ARRAY 1231 "_numeric" "numeric[]" -1 'A' false 0 1700;
     REGCLASS_ARRAY 2210 "_regclass" "regclass[]" -1 'A' false 0 2205;
     REGTYPE_ARRAY 2211 "_regtype" "regtype[]" -1 'A' false 0 2206;
+    REGPROC_ARRAY 1008 "_regproc" "regproc[]" -1 'A' false 0 24 since V0_10;
+    REGPROCEDURE_ARRAY 2207 "_regprocedure" "regprocedure[]" -1 'A' false 0 2202 since V0_10;
+    REGOPER_ARRAY 2208 "_regoper" "regoper[]" -1 'A' false 0 2203 since V0_10;
+    REGOPERATOR_ARRAY 2209 "_regoperator" "regoperator[]" -1 'A' false 0 2204 since V0_10;
+    REGROLE_ARRAY 4097 "_regrole" "regrole[]" -1 'A' false 0 4096 since V0_10;
+    REGNAMESPACE_ARRAY 4090 "_regnamespace" "regnamespace[]" -1 'A' false 0 4089 since V0_10;
+    XID_ARRAY 1011 "_xid" "xid[]" -1 'A' false 0 28 since V0_10;
+    CID_ARRAY 1012 "_cid" "cid[]" -1 'A' false 0 29 since V0_10;
     UUID_ARRAY 2951 "_uuid" "uuid[]" -1 'A' false 0 2950;
     REFCURSOR 1790 "refcursor" "refcursor" -1 'U' false 2201 0 since V0_9;
     REFCURSOR_ARRAY 2201 "_refcursor" "refcursor[]" -1 'A' false 0 1790 since V0_9;
@@ -246,7 +254,7 @@ impl TypeId {
         let since = |id: TypeId| id.info().map_or(Release::Earlier, |info| info.since);
         since(self).max(since(self.innermost()))
     }
-    /// The built-in type whose arrays have this number, also if no value has such an array here (`xid[]`).
+    /// The built-in type whose arrays have this number, also if no value has such an array here (`cstring[]`).
     pub fn listed_element(self) -> Option<&'static TypeInfo> {
         TYPES.iter().find(|info| info.array == self && self.0 != 0)
     }

@@ -84,3 +84,28 @@ pub fn pg_stat_database(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
     }
 }
+
+fn statistics_reset(catalog: &SessionCatalog) -> Datum {
+    router(catalog).map_or(Datum::Null, |router| Datum::Timestamptz(router.started_micros()))
+}
+
+/// Meridian has no archiver, background writer or checkpointer. Monitoring tools expect one row for each, so it counts nothing.
+pub fn pg_stat_archiver(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    row!(rows, { archived_count: 0i64, failed_count: 0i64, stats_reset: statistics_reset(catalog) });
+}
+
+pub fn pg_stat_bgwriter(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    row!(rows, {
+        checkpoints_timed: 0i64, checkpoints_req: 0i64, checkpoint_write_time: Datum::Float8(0.0),
+        checkpoint_sync_time: Datum::Float8(0.0), buffers_checkpoint: 0i64, buffers_clean: 0i64, maxwritten_clean: 0i64,
+        buffers_backend: 0i64, buffers_backend_fsync: 0i64, buffers_alloc: 0i64, stats_reset: statistics_reset(catalog),
+    });
+}
+
+pub fn pg_stat_checkpointer(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    row!(rows, {
+        num_timed: 0i64, num_requested: 0i64, num_done: 0i64, restartpoints_timed: 0i64, restartpoints_req: 0i64,
+        restartpoints_done: 0i64, write_time: Datum::Float8(0.0), sync_time: Datum::Float8(0.0), buffers_written: 0i64,
+        slru_written: 0i64, stats_reset: statistics_reset(catalog),
+    });
+}

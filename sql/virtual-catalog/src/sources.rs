@@ -52,7 +52,7 @@ pub fn need_searched(catalog: &SessionCatalog, name: &str, searches: &[Search], 
     }
 }
 
-const OF_NOTHING: [&str; 13] = [
+const OF_NOTHING: [&str; 16] = [
     "pg_am",
     "pg_conversion",
     "pg_cursors",
@@ -60,6 +60,9 @@ const OF_NOTHING: [&str; 13] = [
     "pg_prepared_statements",
     "pg_settings",
     "pg_stat_activity",
+    "pg_stat_archiver",
+    "pg_stat_bgwriter",
+    "pg_stat_checkpointer",
     "pg_stat_ssl",
     "pg_stat_statements",
     "pg_stat_statements_info",

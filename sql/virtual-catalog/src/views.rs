@@ -11,7 +11,7 @@ use catalog::rights::{Need, Object};
 use catalog::trigger::{Moment, Operation};
 use catalog::view::{CheckOption, ViewDefinition, ViewKind};
 use datum::{Datum, DatumError};
-use planner::bind::views::{Parentheses, print_view, updatable_columns};
+use planner::bind::views::{Parentheses, column_origins, print_view, updatable_columns};
 use planner::parse::stored::rename_relations;
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
@@ -191,6 +191,21 @@ pub fn pg_matviews(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
+/// The part of PostgreSQL's query tree that tools read: the origin of each column. PostgREST finds the keys of views by it.
+fn rule_action(catalog: &SessionCatalog, view_id: u32) -> String {
+    let origins =
+        catalog.snapshot.table(view_id).map_or_else(Vec::new, |view| column_origins(&view, catalog));
+    let entry = |(number, origin): (u32, Option<(u32, u32)>)| {
+        let (table, column) = origin.map_or((0, 0), |(table, column)| (table, attnum(column)));
+        format!(
+            "{{TARGETENTRY :expr <> :resno {number} :ressortgroupref 0 :resorigtbl {table} :resorigcol {column} :resjunk false}}"
+        )
+    };
+    let entries: Vec<String> = (1..).zip(origins).map(entry).collect();
+    let list = if entries.is_empty() { "<>".to_owned() } else { format!("({})", entries.join(" ")) };
+    format!("({{QUERY :commandType 1 :querySource 0 :canSetTag true :targetList {list} :override 0}})")
+}
+
 pub fn pg_rewrite(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     // Tools take only a relation with this rule for a view. A computed view has no query, and its rule no number of its own.
     for computed in rows.computed().filter(|computed| computed.kind == b'v') {
@@ -202,7 +217,7 @@ pub fn pg_rewrite(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, _, view) in all(rows, catalog) {
         row!(rows, {
             oid: view.rule_oid, rulename: RULE_NAME, ev_class: id, ev_type: b'1', ev_enabled: b'O', is_instead: true,
-            ev_qual: "<>", ev_action: &view.sql,
+            ev_qual: "<>", ev_action: rule_action(catalog, id),
         });
     }
 }

@@ -25,7 +25,7 @@ mod lock;
 mod print;
 
 pub use lock::locked_below;
-pub use names::{Described, check_query, describe_policy, describe_view, view_holds};
+pub use names::{Described, check_query, column_origins, describe_policy, describe_view, view_holds};
 pub(super) use opened_rows::forget_dropped;
 pub use print::{
     Parentheses, StoredIn, print_body, print_condition, print_default, print_policy, print_stored,

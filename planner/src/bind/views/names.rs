@@ -138,6 +138,13 @@ pub fn view_holds(view: &TableRef, catalog: &dyn CatalogView) -> bool {
     rel.is_ok_and(|rel| rel.columns.iter().map(|column| column.ty).eq(own))
 }
 
+/// For each column of a view, the ids of the relation and of the column that it shows unchanged. Empty: the query does not bind.
+pub fn column_origins(view: &TableRef, catalog: &dyn CatalogView) -> Vec<Option<(u32, u32)>> {
+    let query = definition(view).and_then(|definition| parse_query(&definition.sql));
+    let rel = query.and_then(|query| Binder::describing(view, catalog).query(&query));
+    rel.map(|rel| rel.columns.iter().map(|column| column.source).collect()).unwrap_or_default()
+}
+
 fn is_named(source: &Source, name: &ObjectName) -> bool {
     source.name == name.name && source.qualifier == name.schema.as_deref().unwrap_or_default()
 }

@@ -6,7 +6,7 @@ use crate::function::{Function, Operator};
 use crate::operators::op;
 use crate::packed::xid8::Xid8;
 use crate::system_types::AclItem;
-use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
+use crate::{Array, Datum, DatumError, EvalContext, Release, SqlType, TypeId as T};
 
 /// Hands the call to the session.
 macro_rules! catalog {
@@ -67,6 +67,30 @@ fn transaction_id(ctx: &EvalContext, function: &str) -> Result<Option<Xid8>, Dat
     Ok(session(ctx)?.catalog_function(function, &[])?.as_i64().map(|id| Xid8(id.cast_unsigned())))
 }
 
+/// A field of a row of `pg_attribute` or `pg_type`.
+fn catalog_field(row: &Datum, name: &str) -> Result<Datum, DatumError> {
+    let field = || {
+        let Datum::Record(row) = row else { return None };
+        row.get(row.names()?.iter().position(|own| **own == *name)?).cloned()
+    };
+    field().ok_or_else(|| {
+        DatumError::raised(*b"42804", "the arguments must be rows of pg_attribute and pg_type")
+    })
+}
+
+/// Takes the rows of a column and of its type. Gives the second field of a domain, and else the first field of the column.
+fn below_domain(args: &[Datum], [of_column, of_domain]: [&str; 2]) -> Result<Datum, DatumError> {
+    let is_domain = matches!(catalog_field(&args[1], "typtype")?, Datum::Char(b'd'));
+    if is_domain { catalog_field(&args[1], of_domain) } else { catalog_field(&args[0], of_column) }
+}
+
+/// The fields to which a type's modifier restricts an interval, such as `DAY TO SECOND(3)`.
+fn interval_fields(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let [Datum::Oid(oid), Datum::Int4(typmod)] = args else { return Ok(Datum::Null) };
+    let name = SqlType::new(T(*oid), *typmod).to_string();
+    Ok(name.strip_prefix("interval ").map_or(Datum::Null, |fields| Datum::text(fields.to_uppercase())))
+}
+
 fn no_recovery() -> Result<bool, DatumError> {
     Err(DatumError::ObjectNotInPrerequisiteState("recovery is not in progress".into()))
 }
@@ -75,6 +99,7 @@ pub static OPERATORS: &[Operator] =
     &[op(968, "@>", Some(T::ACLITEM_ARRAY), T::ACLITEM, T::BOOL, list_includes)];
 
 const FACET: &[T] = &[T::OID, T::INT4];
+const COLUMN_AND_TYPE: &[T] = &[T::RECORD, T::RECORD];
 
 pub static FUNCTIONS: &[Function] = &[
     fs(5059, "pg_current_xact_id", &[], T::XID8, eval!(ctx, || transaction_id(ctx, "txid_current"))),
@@ -96,6 +121,15 @@ pub static FUNCTIONS: &[Function] = &[
     fs(1365, "makeaclitem", &[T::OID, T::OID, T::TEXT, T::BOOL], T::ACLITEM, catalog!("makeaclitem")),
     fs(636, "pg_indexam_has_property", &[T::OID, T::TEXT], T::BOOL, catalog!("pg_indexam_has_property")),
     fs(637, "pg_index_has_property", &[T::REGCLASS, T::TEXT], T::BOOL, catalog!("pg_index_has_property")),
+    fs(13210, "_pg_truetypid", COLUMN_AND_TYPE, T::OID, |_, args| {
+        below_domain(args, ["atttypid", "typbasetype"])
+    })
+    .since(Release::V0_10),
+    fs(13211, "_pg_truetypmod", COLUMN_AND_TYPE, T::INT4, |_, args| {
+        below_domain(args, ["atttypmod", "typtypmod"])
+    })
+    .since(Release::V0_10),
+    fs(13219, "_pg_interval_type", FACET, T::TEXT, interval_fields).since(Release::V0_10),
     fs(13212, "_pg_char_max_length", FACET, T::INT4, catalog!("_pg_char_max_length")),
     fs(13213, "_pg_char_octet_length", FACET, T::INT4, catalog!("_pg_char_octet_length")),
     fs(13215, "_pg_numeric_precision", FACET, T::INT4, catalog!("_pg_numeric_precision")),

@@ -32,7 +32,22 @@ macro_rules! asked {
     };
 }
 
+/// A function about a part of PostgreSQL that Meridian does not have. Monitoring tools call it, and find nothing.
+macro_rules! empty {
+    ($oid:literal, $name:literal, $args:expr, $($column:ident $ty:ident),*) => {
+        TableFunction {
+            columns: &[$((stringify!($column), T::$ty)),*],
+            ..stable(t($oid, $name, $args, T::RECORD, |_, _| rows_of($name, &[]))).since(crate::Release::V0_10)
+        }
+    };
+}
+
 pub(super) static FUNCTIONS: &[TableFunction] = &[
+    empty!(3354, "pg_ls_waldir", &[], name TEXT, size INT8, modification TIMESTAMPTZ),
+    empty!(3318, "pg_stat_get_progress_info", &[T::TEXT], pid INT4, datid OID, relid OID, param1 INT8, param2 INT8,
+        param3 INT8, param4 INT8, param5 INT8, param6 INT8, param7 INT8, param8 INT8, param9 INT8, param10 INT8,
+        param11 INT8, param12 INT8, param13 INT8, param14 INT8, param15 INT8, param16 INT8, param17 INT8, param18 INT8,
+        param19 INT8, param20 INT8),
     asked!(1689, "aclexplode", &[T::ACLITEM_ARRAY], grantor OID, grantee OID, privilege_type TEXT, is_grantable BOOL),
     asked!(3082, "pg_available_extensions", &[], name NAME, default_version TEXT, comment TEXT),
     asked!(3083, "pg_available_extension_versions", &[], name NAME, version TEXT, superuser BOOL, trusted BOOL,

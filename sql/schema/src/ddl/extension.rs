@@ -25,9 +25,17 @@ pub async fn edit_database(
 pub async fn create(edit: &mut Editor<'_>, create: &CreateExtension) -> SqlResult<()> {
     let name = &create.name;
     let Some(extension) = extensions::by_name(name) else {
-        return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")).with_hint(
-            "Meridian loads no C libraries. pg_available_extensions lists the built-in extensions.",
-        ));
+        let hint = match name.as_str() {
+            name if name.starts_with("postgis") => {
+                "For places and distances, use the type point, or cube with earthdistance."
+            }
+            "postgres_fdw" | "dblink" => {
+                "To read another PostgreSQL server's tables, copy them with CREATE SUBSCRIPTION."
+            }
+            "file_fdw" => "Load the file into a table with COPY.",
+            _ => "Meridian loads no C libraries. pg_available_extensions lists the built-in extensions.",
+        };
+        return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")).with_hint(hint));
     };
     // Scripts that were written for PostgreSQL create it without asking.
     if matches!(extension.home, Home::BuiltIn(_)) {

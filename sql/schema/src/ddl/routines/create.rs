@@ -104,8 +104,17 @@ fn language_of(edit: &Editor<'_>, create: &CreateRoutine) -> SqlResult<Language>
             ));
         }
         _ => {
-            return Err(SqlError::unsupported(format!("LANGUAGE {name} is not supported"))
-                .with_hint("Write the routine in SQL or PL/pgSQL, or compile it to WebAssembly."));
+            // PostgreSQL refuses other roles so, and scripts catch that error to fall back on SQL.
+            let refusal = match edit.catalog.may(Need::Superuser) {
+                Ok(_) => SqlError::unsupported(format!("LANGUAGE {name} is not supported")),
+                Err(_) => SqlError::new(
+                    SqlState::INSUFFICIENT_PRIVILEGE,
+                    format!("permission denied for language {name}"),
+                ),
+            };
+            return Err(
+                refusal.with_hint("Write the routine in SQL or PL/pgSQL, or compile it to WebAssembly.")
+            );
         }
     };
     edit.catalog.may(Need::All(Object::language(&*edit.database()?, language), USAGE))?;
