@@ -9,6 +9,8 @@ mod function_operator;
 mod held_text;
 mod members;
 mod strict_array;
+#[cfg(test)]
+mod search_check;
 
 mod amcheck;
 mod cube;

@@ -5,6 +5,8 @@ mod text;
 mod convert;
 mod index;
 mod functions;
+#[cfg(test)]
+mod tests;
 
 use datum::extensions::{Class, Codec, Extension, Inverted, Order, SIGLEN, Type, Wire, WireTexts};
 use datum::function::{EvalFn, Volatility};

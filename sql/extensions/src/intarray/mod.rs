@@ -3,6 +3,8 @@
 mod query;
 mod index;
 mod functions;
+#[cfg(test)]
+mod tests;
 
 use crate::held_text;
 use datum::extensions::{Class, ClassOption, Codec, Extension, Inverted, SIGLEN, Type};

@@ -7,6 +7,8 @@ mod ltxtquery;
 mod condition;
 mod index;
 mod functions;
+#[cfg(test)]
+mod tests;
 
 use crate::held_text;
 use datum::extensions::{
