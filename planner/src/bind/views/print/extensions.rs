@@ -60,7 +60,8 @@ impl Printer<'_> {
         let Some(extension) = self.binder.called_extensions(name).pop() else { return Ok(None) };
 
         // The overloads of a built-in name, such as avg, are those for the extension's types.
-        let mut is_meant = !crate::bind::routines::is_built_in(name, None);
+        let mut is_meant =
+            !crate::bind::routines::is_built_in(self.binder.view.postgres_version(), name, None);
         for arg in &call.args {
             is_meant = is_meant || self.binder.expr(&arg.expr)?.ty().id.is_of_extension();
         }
