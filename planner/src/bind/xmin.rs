@@ -66,9 +66,9 @@ fn stamped(mut table: TableRef) -> TableRef {
     table
 }
 
-/// Rows that pass between a table and its partitions, or between the shapes of a rewrite, carry only the declared columns.
+/// Rows that pass between a table and its partitions or children, or between the shapes of a rewrite, carry only the declared columns.
 fn takes_stamps(table: &TableDescriptor) -> bool {
-    !table.is_in_partition_tree() && table.rewrite.is_none() && table.view.is_none()
+    !table.is_in_partition_tree() && !table.has_children() && table.rewrite.is_none() && table.view.is_none()
 }
 
 impl Binder<'_> {

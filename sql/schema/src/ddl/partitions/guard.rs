@@ -1,8 +1,8 @@
 //! What a partitioned table or a partition may not do, since the others in its tree would no longer fit it.
 
-use crate::ddl::inheritance::compatible;
 use super::{invalid_table, table, wrong_type};
 use crate::ddl::foreign_key::cannot_alter_derived;
+use crate::ddl::inheritance::compatible;
 use crate::editor::Editor;
 use catalog::{IndexColumn, IndexDescriptor, LocalityKind, TableDescriptor};
 use planner::parse::ddl::{AlterTable, LocalityClause, NotNullDef, TableConstraint};
@@ -162,7 +162,6 @@ pub fn check_only(edit: &Editor<'_>, parent: &TableDescriptor, action: &AlterTab
             "cannot remove constraint from only the partitioned table when partitions exist".to_owned()
         }
         _ => return compatible::check_only(parent, action),
-,
     };
     Err(invalid_table(text))
 }
@@ -212,8 +211,9 @@ pub fn check_on_partition(
         {
             format!("column \"{column}\" is marked NOT NULL in parent table")
         }
-        AlterTable::DropConstraint { name, .. } if inherited_from(name).is_some() => { return Err(compatible::inherited_constraint(own, name)); }
-_ => return compatible::check_on_child(own, parent, action),
-,
+        AlterTable::DropConstraint { name, .. } if inherited_from(name).is_some() => {
+            return Err(compatible::inherited_constraint(own, name));
+        }
+        _ => return compatible::check_on_child(own, parent, action),
     }))
 }
