@@ -80,6 +80,18 @@ pub trait SessionInfo: Send + Sync {
     ) -> Result<Vec<crate::Datum>, DatumError> {
         rows.iter().map(|args| self.catalog_function(name, args)).collect()
     }
+    /// Reads a text as a value of the named type, and returns the error that this gives, if any (`pg_input_error_info`).
+    ///
+    /// # Errors
+    /// For the client: there is no such type.
+    fn input_error(
+        &self,
+        _ctx: &EvalContext,
+        _text: &str,
+        _type_name: &str,
+    ) -> Result<Option<crate::error::Raised>, DatumError> {
+        Err(DatumError::FeatureNotSupported("testing input needs the session of a client".into()))
+    }
     /// Sets a run-time parameter (`set_config`), for the transaction only if `local`; gives the new value as SHOW prints it.
     ///
     /// # Errors

@@ -288,6 +288,16 @@ impl DatumError {
     pub fn is_of_budget(&self) -> bool {
         matches!(self, DatumError::QueryCanceled(_) | DatumError::OutOfMemory { .. })
     }
+
+    /// Whether a failed conversion is the fault of the value, so that `ON ERROR` and `pg_input_is_valid` may catch it.
+    pub fn is_about_input(&self) -> bool {
+        use DatumError as E;
+        !self.is_of_budget()
+            && !matches!(
+                self,
+                E::Internal(_) | E::CorruptEncoding { .. } | E::UnknownEnumPlace(_) | E::Call(_)
+            )
+    }
     /// The DETAIL line that PostgreSQL sends with this error, if any.
     pub fn detail(&self) -> Option<String> {
         match self {

@@ -109,7 +109,8 @@ crate::release::dated!(Function, Operator, Aggregate);
 impl Aggregate {
     /// Whether its state holds every value, so that it grows with the rows and depends on their order.
     pub fn keeps_values(&self) -> bool {
-        let collectors = [crate::aggregates::collect::AGGREGATES, crate::aggregates::json::AGGREGATES];
+        use crate::aggregates::{collect, json, json_variants};
+        let collectors = [collect::AGGREGATES, json::AGGREGATES, json_variants::AGGREGATES];
         collectors.into_iter().flatten().any(|collector| collector.oid == self.oid)
     }
 }

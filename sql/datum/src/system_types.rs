@@ -6,7 +6,7 @@ use crate::{Datum, DatumError, TypeId as T};
 use std::fmt;
 
 /// The letters and names of privileges, in the order of an access list.
-pub const PRIVILEGES: [(char, &str); 14] = [
+pub const PRIVILEGES: [(char, &str); 15] = [
     ('a', "INSERT"),
     ('r', "SELECT"),
     ('w', "UPDATE"),
@@ -21,6 +21,7 @@ pub const PRIVILEGES: [(char, &str); 14] = [
     ('c', "CONNECT"),
     ('s', "SET"),
     ('A', "ALTER SYSTEM"),
+    ('m', "MAINTAIN"),
 ];
 
 impl T {

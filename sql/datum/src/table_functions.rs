@@ -268,7 +268,18 @@ fn generate_timestamps(_: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>,
 }
 fn generate_instants(ctx: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let (start, stop): (Timestamptz, Timestamptz) = (get(args, 0)?, get(args, 1)?);
-    time_series(start.0, stop.0, get(args, 2)?, Some(Zone::of_session(ctx)))
+    let zone = if args.len() > 3 { Zone::by_text(get(args, 3)?)? } else { Zone::of_session(ctx) };
+    time_series(start.0, stop.0, get(args, 2)?, Some(zone))
+}
+
+fn input_error_info(ctx: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
+    let fields = match crate::functions::args::session(ctx)?.input_error(ctx, get(args, 0)?, get(args, 1)?)? {
+        Some(error) => {
+            [Some(error.message), error.detail, error.hint, String::from_utf8(error.code.to_vec()).ok()]
+        }
+        None => Default::default(),
+    };
+    Ok(Box::new(vec![fields.map(|field| field.map_or(Datum::Null, Datum::text)).to_vec()].into_iter()))
 }
 
 /// All table functions, for `pg_proc`.
@@ -356,6 +367,19 @@ static FUNCTIONS: &[TableFunction] = &[
         T::TIMESTAMPTZ,
         generate_instants,
     )),
+    t(
+        6274,
+        "generate_series",
+        &[T::TIMESTAMPTZ, T::TIMESTAMPTZ, T::INTERVAL, T::TEXT],
+        T::TIMESTAMPTZ,
+        generate_instants,
+    )
+    .since(crate::Release::V0_10),
+    TableFunction {
+        columns: &[("message", T::TEXT), ("detail", T::TEXT), ("hint", T::TEXT), ("sql_error_code", T::TEXT)],
+        ..stable(t(6211, "pg_input_error_info", &[T::TEXT, T::TEXT], T::RECORD, input_error_info))
+    }
+    .since(crate::Release::V0_10),
     t(1191, "generate_subscripts", &[T::ANYARRAY, T::INT4, T::BOOL], T::INT4, |_, a| subscripts(a)),
     t(1192, "generate_subscripts", &[T::ANYARRAY, T::INT4], T::INT4, |_, a| subscripts(a)),
     t(1293, "unnest", &[T::ANYMULTIRANGE], T::ANYRANGE, |_, a| values(members(get(a, 0)?))),

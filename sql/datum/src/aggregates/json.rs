@@ -11,7 +11,7 @@ use crate::jsonb::{Jsonb, Node, build};
 use crate::{Datum, DatumError, EvalContext, TypeId as T};
 use std::borrow::Cow;
 
-fn key<'a>(ctx: &EvalContext, args: &'a [Datum]) -> Result<Cow<'a, str>, DatumError> {
+pub(super) fn key<'a>(ctx: &EvalContext, args: &'a [Datum]) -> Result<Cow<'a, str>, DatumError> {
     match get::<&Datum>(args, 0)? {
         Datum::Null => invalid("field name must not be null"),
         key => convert::key(ctx, key),
@@ -132,11 +132,11 @@ impl Accumulator for JsonbAgg {
     }
 }
 
-fn json(kind: Kind) -> Box<dyn Accumulator> {
+pub(super) fn json(kind: Kind) -> Box<dyn Accumulator> {
     Box::new(JsonAgg { kind, body: String::new(), first_is_structured: false })
 }
 
-fn jsonb(kind: Kind) -> Box<dyn Accumulator> {
+pub(super) fn jsonb(kind: Kind) -> Box<dyn Accumulator> {
     Box::new(JsonbAgg { kind, children: Vec::new(), bytes: 0 })
 }
 

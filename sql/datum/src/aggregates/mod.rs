@@ -3,6 +3,7 @@
 pub mod collect;
 pub mod float;
 pub mod json;
+pub mod json_variants;
 pub mod numeric;
 pub mod range_values;
 pub mod simple;
@@ -41,6 +42,7 @@ static CHAPTERS: &[&[Aggregate]] = &[
     float::AGGREGATES,
     collect::AGGREGATES,
     json::AGGREGATES,
+    json_variants::AGGREGATES,
     range_values::AGGREGATES,
 ];
 

@@ -117,6 +117,34 @@ impl Extreme {
         Extreme { value: Datum::Null, order_of: types.first().copied().unwrap_or(declared), keep }
     }
 }
+
+struct First(Datum);
+
+impl Accumulator for First {
+    fn add(&mut self, _: &EvalContext, args: &[Datum]) -> Result<(), DatumError> {
+        if self.0.is_null() {
+            self.0 = get::<&Datum>(args, 0)?.clone();
+        }
+        Ok(())
+    }
+    fn state(&self) -> Vec<Datum> {
+        vec![self.0.clone()]
+    }
+    fn merge(&mut self, ctx: &EvalContext, state: &[Datum]) -> Result<(), DatumError> {
+        self.add(ctx, state)
+    }
+    fn result(&self, _: &EvalContext) -> Result<Datum, DatumError> {
+        Ok(self.0.clone())
+    }
+    fn size(&self) -> usize {
+        size_of::<Self>() + self.0.payload_bytes()
+    }
+}
+
+pub(crate) fn first_value(_: &[T]) -> Box<dyn Accumulator> {
+    Box::new(First(Datum::Null))
+}
+
 pub(crate) fn extreme_bytes(keep: Ordering) -> Box<dyn Accumulator> {
     Box::new(Extreme::new(&[], T::BYTEA, keep))
 }
@@ -169,6 +197,24 @@ pub static AGGREGATES: &[Aggregate] = &[
         ..aggregate(2803, "count", &[], T::INT8, &[T::INT8], |_| Box::new(Count(0)))
     },
     aggregate(2519, "every", &[T::BOOL], T::BOOL, &[T::BOOL], |_| Box::new(Fold::new(and_bool))),
+    aggregate(6291, "any_value", &[T::ANYELEMENT], T::ANYELEMENT, &[T::ANYELEMENT], first_value)
+        .since(crate::Release::V0_10),
+    aggregate(6373, "max", &[T::RECORD], T::RECORD, &[T::RECORD], |types| {
+        Box::new(Extreme::new(types, T::RECORD, Ordering::Greater))
+    })
+    .since(crate::Release::V0_10),
+    aggregate(6374, "min", &[T::RECORD], T::RECORD, &[T::RECORD], |types| {
+        Box::new(Extreme::new(types, T::RECORD, Ordering::Less))
+    })
+    .since(crate::Release::V0_10),
+    aggregate(6395, "max", &[T::BYTEA], T::BYTEA, &[T::BYTEA], |types| {
+        Box::new(Extreme::new(types, T::BYTEA, Ordering::Greater))
+    })
+    .since(crate::Release::V0_10),
+    aggregate(6396, "min", &[T::BYTEA], T::BYTEA, &[T::BYTEA], |types| {
+        Box::new(Extreme::new(types, T::BYTEA, Ordering::Less))
+    })
+    .since(crate::Release::V0_10),
     aggregate(2050, "max", &[T::ANYARRAY], T::ANYARRAY, &[T::ANYARRAY], |types| {
         Box::new(Extreme::new(types, T::ANYARRAY, Ordering::Greater))
     }),

@@ -5,6 +5,7 @@
 
 mod convert;
 mod json;
+pub mod of_18;
 mod table;
 
 use crate::extensions::{self, Lookup};

@@ -4,9 +4,9 @@
 
 use super::order::key;
 use crate::aggregates::aggregate;
-use crate::aggregates::simple::extreme_bytes;
+use crate::aggregates::simple::{extreme_bytes, first_value};
 use crate::compare::{compare, equal};
-use crate::function::{Accumulator, Aggregate, Function};
+use crate::function::{Aggregate, Function};
 use crate::functions::args::{eval, get, pure};
 use crate::functions::pattern::text_like;
 use crate::functions::{f, n};
@@ -44,6 +44,13 @@ pub static LOWER: Function =
     f(0, "lower", &[T::TEXT, T::TEXT], T::TEXT, pure!(|s: &str, l: &str| lower(s, l)));
 pub static INITCAP: Function =
     f(0, "initcap", &[T::TEXT, T::TEXT], T::TEXT, pure!(|s: &str, l: &str| initcap(s, l)));
+pub static CASEFOLD: Function = f(
+    0,
+    "casefold",
+    &[T::TEXT, T::TEXT],
+    T::TEXT,
+    pure!(|s: &str| CaseMapperBorrowed::new().fold_string(s).into_owned()),
+);
 /// `(text, pattern, locale)`
 pub static ILIKE: Function = f(
     0,
@@ -57,7 +64,10 @@ pub static ILIKE: Function = f(
 pub fn all() -> impl Iterator<Item = &'static Function> {
     let of_keys =
         [&COLLATE, &SORT_KEY, &PACK, &UNPACK, &GREATEST, &LEAST, &NULLIF, &ARRAY_REMOVE, &ARRAY_REPLACE];
-    of_keys.into_iter().chain([&UPPER, &LOWER, &INITCAP, &ILIKE]).chain(crate::extensions::citext::SEARCHES)
+    of_keys
+        .into_iter()
+        .chain([&UPPER, &LOWER, &INITCAP, &CASEFOLD, &ILIKE, &crate::functions::array_order::COLLATED_SORT])
+        .chain(crate::extensions::citext::SEARCHES)
 }
 
 /// Over what `PACK` gives.
@@ -65,34 +75,10 @@ pub static MIN: Aggregate =
     aggregate(0, "min", &[T::BYTEA], T::BYTEA, &[T::BYTEA], |_| extreme_bytes(Ordering::Less));
 pub static MAX: Aggregate =
     aggregate(0, "max", &[T::BYTEA], T::BYTEA, &[T::BYTEA], |_| extreme_bytes(Ordering::Greater));
-pub static FIRST: Aggregate =
-    aggregate(0, "first", &[T::BYTEA], T::BYTEA, &[T::BYTEA], |_| Box::new(First(Datum::Null)));
+pub static FIRST: Aggregate = aggregate(0, "first", &[T::BYTEA], T::BYTEA, &[T::BYTEA], first_value);
 
 pub fn aggregates(name: &str) -> impl Iterator<Item = &'static Aggregate> {
     [&MIN, &MAX, &FIRST].into_iter().filter(move |aggregate| aggregate.name == name)
-}
-
-struct First(Datum);
-
-impl Accumulator for First {
-    fn add(&mut self, _: &EvalContext, args: &[Datum]) -> Result<(), DatumError> {
-        if self.0.is_null() {
-            self.0 = get::<&Datum>(args, 0)?.clone();
-        }
-        Ok(())
-    }
-    fn state(&self) -> Vec<Datum> {
-        vec![self.0.clone()]
-    }
-    fn merge(&mut self, ctx: &EvalContext, state: &[Datum]) -> Result<(), DatumError> {
-        self.add(ctx, state)
-    }
-    fn result(&self, _: &EvalContext) -> Result<Datum, DatumError> {
-        Ok(self.0.clone())
-    }
-    fn size(&self) -> usize {
-        size_of::<Self>() + self.0.payload_bytes()
-    }
 }
 
 /// The key, the value, and where the value begins.

@@ -6,6 +6,10 @@ use super::{C, Collation, DEFAULT};
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
+/// The two collations of the provider `builtin`.
+pub const C_UTF8: u32 = 811;
+pub const UNICODE_FAST: u32 = 6_411;
+
 const FIRST_SYSTEM_OID: u32 = 14_000;
 const FIRST_ICU_OID: u32 = 14_500;
 
@@ -37,8 +41,12 @@ pub fn all() -> &'static [Predefined] {
         };
         let mut all = vec![
             new(DEFAULT, "default", "", "", false),
+            new(C_UTF8, "pg_c_utf8", "C.UTF-8", "", false),
             new(C, "C", "C", "", false),
             new(951, "POSIX", "POSIX", "", false),
+            new(963, "unicode", "und", "und", true),
+            // It sorts by bytes, but maps case as ICU does.
+            new(UNICODE_FAST, "pg_unicode_fast", "PG_UNICODE_FAST", "", true),
             new(12_340, "ucs_basic", "C", "", false),
             new(12_341, "C.utf8", "C.utf8", "", false),
         ];

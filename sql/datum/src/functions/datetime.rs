@@ -135,7 +135,43 @@ fn timeofday(ctx: &EvalContext) -> Result<String, DatumError> {
     ))
 }
 
+/// `date_add` and `date_subtract`, in the zone that the third argument names or else in the session's.
+fn date_add<const SUBTRACTS: bool>(
+    ctx: &crate::EvalContext,
+    args: &[crate::Datum],
+) -> Result<crate::Datum, crate::DatumError> {
+    use super::args::get;
+    let (start, interval): (Timestamptz, Interval) = (get(args, 0)?, get(args, 1)?);
+    let interval = if SUBTRACTS { interval.checked_neg()? } else { interval };
+    let zone = if args.len() > 2 { Zone::by_text(get(args, 2)?)? } else { Zone::of_session(ctx) };
+    dt::timestamptz_add(start.0, &interval, &zone).map(crate::Datum::Timestamptz)
+}
+
 pub static FUNCTIONS: &[Function] = &[
+    fs(6221, "date_add", &[T::TIMESTAMPTZ, T::INTERVAL], T::TIMESTAMPTZ, date_add::<false>)
+        .since(crate::Release::V0_10),
+    f(6222, "date_add", &[T::TIMESTAMPTZ, T::INTERVAL, T::TEXT], T::TIMESTAMPTZ, date_add::<false>)
+        .since(crate::Release::V0_10),
+    fs(6223, "date_subtract", &[T::TIMESTAMPTZ, T::INTERVAL], T::TIMESTAMPTZ, date_add::<true>)
+        .since(crate::Release::V0_10),
+    f(6273, "date_subtract", &[T::TIMESTAMPTZ, T::INTERVAL, T::TEXT], T::TIMESTAMPTZ, date_add::<true>)
+        .since(crate::Release::V0_10),
+    fs(
+        6334,
+        "timezone",
+        &[T::TIMESTAMPTZ],
+        T::TIMESTAMP,
+        eval!(ctx, |t: Timestamptz| dt::timestamptz_to_timestamp(t.0, &Zone::of_session(ctx)).map(Timestamp)),
+    )
+    .since(crate::Release::V0_10),
+    fs(
+        6335,
+        "timezone",
+        &[T::TIMESTAMP],
+        T::TIMESTAMPTZ,
+        eval!(ctx, |t: Timestamp| dt::timestamp_to_timestamptz(t.0, &Zone::of_session(ctx)).map(Timestamptz)),
+    )
+    .since(crate::Release::V0_10),
     f(
         2058,
         "age",

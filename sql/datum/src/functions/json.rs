@@ -20,18 +20,21 @@ fn to_json(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     Ok(Datum::Json(out.into()))
 }
 
-fn build_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+pub(super) fn build_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let mut out = String::new();
     write_array(ctx, &mut out, args, ", ")?;
     Ok(Datum::Json(out.into()))
 }
 
-fn build_jsonb_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+pub(super) fn build_jsonb_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     to_jsonb_array(ctx, args).map(Datum::Jsonb)
 }
 
 /// Makes an object of the type `RESULT`.
-fn object<const RESULT: u32>(ctx: &EvalContext, members: Members<'_>) -> Result<Datum, DatumError> {
+pub(super) fn object<const RESULT: u32>(
+    ctx: &EvalContext,
+    members: Members<'_>,
+) -> Result<Datum, DatumError> {
     if T(RESULT) == T::JSONB {
         crate::budget::reserve(2 * size_of_val(members.as_slice()))?;
         return to_jsonb_object(ctx, members.into_iter()).map(Datum::Jsonb);

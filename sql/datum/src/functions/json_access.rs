@@ -77,9 +77,10 @@ fn array_length(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
 }
 
 fn strip_nulls(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let in_arrays = args.len() > 1 && get(args, 1)?;
     Ok(match get::<Part<'_>>(args, 0)? {
-        Part::Json(text) => Datum::Json(json::text::strip_nulls(text)?.into()),
-        Part::Jsonb(node) => Datum::Jsonb(edit::strip_nulls(node)?),
+        Part::Json(text) => Datum::Json(json::text::strip_nulls(text, in_arrays)?.into()),
+        Part::Jsonb(node) => Datum::Jsonb(edit::strip_nulls(node, in_arrays)?),
     })
 }
 
@@ -177,6 +178,8 @@ pub static FUNCTIONS: &[Function] = &[
     f(3210, "jsonb_typeof", &[T::JSONB], T::TEXT, TYPE_OF),
     f(3261, "json_strip_nulls", &[T::JSON], T::JSON, strip_nulls),
     f(3262, "jsonb_strip_nulls", &[T::JSONB], T::JSONB, strip_nulls),
+    f(6920, "json_strip_nulls", &[T::JSON, T::BOOL], T::JSON, strip_nulls).since(crate::Release::V0_10),
+    f(6921, "jsonb_strip_nulls", &[T::JSONB, T::BOOL], T::JSONB, strip_nulls).since(crate::Release::V0_10),
     f(3306, "jsonb_pretty", &[T::JSONB], T::TEXT, eval!(|document: Node<'_>| document.pretty())),
     f(4046, "jsonb_contains", PAIR, T::BOOL, CONTAINS),
     f(4050, "jsonb_contained", PAIR, T::BOOL, CONTAINED),

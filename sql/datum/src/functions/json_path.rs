@@ -41,6 +41,7 @@ fn operation(args: &[Datum]) -> Result<Query<'_>, DatumError> {
         document: get(args, 0)?,
         path: get(args, 1)?,
         variables: None,
+        moments: &[],
         is_silent: true,
         session: None,
     })

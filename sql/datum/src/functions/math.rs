@@ -33,7 +33,7 @@ macro_rules! lcm {
 }
 
 /// A random float of 53 bits in `[0, 1)`.
-fn unit(bits: u64) -> f64 {
+pub(super) fn unit(bits: u64) -> f64 {
     (bits >> 11) as f64 / (1u64 << 53) as f64
 }
 

@@ -7,6 +7,7 @@
 pub mod args;
 pub mod advisory;
 pub mod array;
+pub mod array_order;
 pub mod array_syntax;
 pub mod bits;
 pub mod cluster;
@@ -36,8 +37,11 @@ pub mod sample;
 pub mod search;
 pub mod send;
 pub mod session;
+pub mod sql_json;
+mod statistical;
 pub mod storage;
 pub mod string;
+mod string_18;
 pub mod string_any;
 pub mod system;
 pub mod text;
@@ -113,8 +117,10 @@ pub const fn optional(count: u8, function: Function) -> Function {
 static CHAPTERS: &[&[Function]] = &[
     math::FUNCTIONS,
     math_numeric::FUNCTIONS,
+    statistical::FUNCTIONS,
     string::FUNCTIONS,
     string_any::FUNCTIONS,
+    string_18::FUNCTIONS,
     partitions::FUNCTIONS,
     normalize::FUNCTIONS,
     pattern::FUNCTIONS,
@@ -135,6 +141,7 @@ static CHAPTERS: &[&[Function]] = &[
     uuid::FUNCTIONS,
     enums::FUNCTIONS,
     array::FUNCTIONS,
+    array_order::FUNCTIONS,
     range_values::FUNCTIONS,
     crate::operators::range_values::FUNCTIONS,
     json::FUNCTIONS,
@@ -186,7 +193,7 @@ pub fn by_name(name: &str) -> &'static [&'static Function] {
 
 /// A function that stands for syntax, which programs and fragments may call and SQL cannot.
 pub fn unlisted(name: &str) -> Option<&'static Function> {
-    array_syntax::by_name(name).or_else(|| {
+    array_syntax::by_name(name).or_else(|| sql_json::by_name(name)).or_else(|| {
         [&sample::FRACTION, &sample::SEED, &sample::IS_TAKEN, &ctid::OF_KEY, &ctid::KEY_COLUMN]
             .into_iter()
             .find(|f| f.name == name)
@@ -255,6 +262,10 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
             ("improvement_threshold", Some(NULL_DEFAULT)),
         ],
         "citus_rebalance_status" => &[("raw", Some("false"))],
+        "random_normal" => &[("mean", ZERO), ("stddev", Some("1"))],
+        "array_sort" => &[("array", None), ("descending", None), ("nulls_first", None)],
+        "uuidv7" => &[("shift", None)],
+        "pg_input_error_info" => &[("value", None), ("type_name", None)],
         "parse_ident" => &[("str", None), ("strict", Some("true"))],
         "jsonb_set" | "jsonb_set_lax" => &[
             ("jsonb_in", None),
@@ -275,6 +286,25 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
             listed.find(|(function, _)| *function == name).map_or(&[], |(_, parameters)| *parameters)
         }
     }
+}
+
+/// As `parameters`, with the names that PostgreSQL 16 to 18 gave to older functions. The catalog of version 15 must not show these.
+/// `is_named` tells whether the call names a parameter, which decides between the overloads of `regexp_replace`.
+pub fn parameters_of_call(name: &str, count: usize, is_named: impl Fn(&str) -> bool) -> Vec<Parameter> {
+    let names = match name {
+        "regexp_replace" if count == 4 && is_named("flags") => "string pattern replacement flags",
+        "regexp_replace" => "string pattern replacement start N flags",
+        "regexp_count" => "string pattern start flags",
+        "regexp_instr" => "string pattern start N endoption flags subexpr",
+        "regexp_substr" => "string pattern start N flags subexpr",
+        _ if name.starts_with("regexp_") => "string pattern flags",
+        "random" => "min max",
+        "string_agg" => "value delimiter",
+        "json_strip_nulls" | "jsonb_strip_nulls" => "target strip_in_arrays",
+        _ if name.starts_with("json") && name.contains("_object_agg") => "key value",
+        _ => return parameters(name).to_vec(),
+    };
+    names.split(' ').map(|name| (name, None)).collect()
 }
 
 /// Functions that need I/O or wait, so that evaluation in place is not enough: the router runs them itself, or hands

@@ -163,6 +163,19 @@ pub static FUNCTIONS: &[Function] = &[
     ),
     fs(745, "current_user", &[], T::NAME, eval!(ctx, || session(ctx).map(|s| s.current_user()))),
     fs(746, "session_user", &[], T::NAME, eval!(ctx, || session(ctx).map(|s| s.session_user()))),
+    fs(6311, "system_user", &[], T::TEXT, catalog!("system_user")).since(crate::Release::V0_10),
+    fs(6315, "pg_basetype", &[T::REGTYPE], T::REGTYPE, catalog!("pg_basetype")).since(crate::Release::V0_10),
+    fs(6317, "to_regtypemod", &[T::TEXT], T::INT4, catalog!("to_regtypemod")).since(crate::Release::V0_10),
+    fs(
+        6210,
+        "pg_input_is_valid",
+        &[T::TEXT, T::TEXT],
+        T::BOOL,
+        eval!(ctx, |text: &str, ty: &str| session(ctx)?
+            .input_error(ctx, text, ty)
+            .map(|error| error.is_none())),
+    )
+    .since(crate::Release::V0_10),
     fs(710, "getpgusername", &[], T::NAME, eval!(ctx, || session(ctx).map(|s| s.current_user()))),
     nv(817, "current_query", &[], T::TEXT, catalog!("current_query")),
     fs(2026, "pg_backend_pid", &[], T::INT4, eval!(ctx, || session(ctx).map(|s| s.backend_pid()))),

@@ -85,6 +85,14 @@ fn periods(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
 type End = Option<Timetz>;
 
 pub static FUNCTIONS: &[Function] = &[
+    fs(
+        6336,
+        "timezone",
+        &[T::TIMETZ],
+        T::TIMETZ,
+        pure!(ctx, |t: Timetz| in_zone(ctx, &Zone::of_session(ctx), t)),
+    )
+    .since(crate::Release::V0_10),
     f(6200, "extract", &[T::TEXT, T::TIME], T::NUMERIC, EXTRACT),
     f(6201, "extract", &[T::TEXT, T::TIMETZ], T::NUMERIC, EXTRACT),
     f(1385, "date_part", &[T::TEXT, T::TIME], T::FLOAT8, DATE_PART),

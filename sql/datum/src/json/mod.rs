@@ -11,6 +11,7 @@ pub(crate) mod part;
 pub(crate) mod convert;
 mod nested;
 pub mod populate;
+pub(crate) mod unique_keys;
 
 use crate::{Datum, DatumError};
 

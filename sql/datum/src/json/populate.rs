@@ -58,7 +58,12 @@ impl RowType {
     }
 }
 
-fn field(ctx: &EvalContext, name: &str, ty: SqlType, value: Part<'_>) -> Result<Datum, DatumError> {
+pub(crate) fn field(
+    ctx: &EvalContext,
+    name: &str,
+    ty: SqlType,
+    value: Part<'_>,
+) -> Result<Datum, DatumError> {
     let Some(element) = ty.id.element() else { return scalar(ctx, ty, value) };
     match value.kind() {
         // A string may hold the literal of an array.

@@ -98,8 +98,8 @@ pub(super) fn children(container: &str, escapes: Escapes) -> Result<Vec<&str>, D
 }
 
 /// The text without white space, and without the members of objects whose value is null.
-pub(crate) fn strip_nulls(text: &str) -> Result<String, DatumError> {
-    let mut stripped = Stripped::default();
+pub(crate) fn strip_nulls(text: &str, in_arrays: bool) -> Result<String, DatumError> {
+    let mut stripped = Stripped { in_arrays, ..Stripped::default() };
     grammar::parse(text, Escapes::Decoded, &mut stripped)?;
     Ok(stripped.out)
 }
@@ -107,6 +107,8 @@ pub(crate) fn strip_nulls(text: &str) -> Result<String, DatumError> {
 #[derive(Default)]
 struct Stripped {
     out: String,
+    /// The null elements of arrays are left out too.
+    in_arrays: bool,
     /// Where the member begins whose value comes next.
     member_start: Option<usize>,
 }
@@ -115,6 +117,9 @@ impl Sink for Stripped {
     fn take(&mut self, lexer: &Lexer<'_>, role: Role) -> Result<(), DatumError> {
         if let (Some(start), Token::Null) = (self.member_start.take(), lexer.token) {
             self.out.truncate(start);
+            return Ok(());
+        }
+        if self.in_arrays && lexer.token == Token::Null && !self.out.is_empty() {
             return Ok(());
         }
         self.member_start = (role == Role::Key).then_some(self.out.len());

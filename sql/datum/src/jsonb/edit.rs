@@ -51,16 +51,18 @@ pub(crate) fn delete_element(document: Node<'_>, index: i32) -> Result<Jsonb, Da
 }
 
 /// Without the members of objects whose value is null, at any depth.
-pub(crate) fn strip_nulls(value: Node<'_>) -> Result<Jsonb, DatumError> {
+pub(crate) fn strip_nulls(value: Node<'_>, in_arrays: bool) -> Result<Jsonb, DatumError> {
     match value.kind() {
         Kind::Array => {
-            let elements = value.elements().map(strip_nulls).collect::<Result<Vec<_>, _>>()?;
+            let kept = value.elements().filter(|element| !in_arrays || element.kind() != Kind::Null);
+            let elements =
+                kept.map(|element| strip_nulls(element, in_arrays)).collect::<Result<Vec<_>, _>>()?;
             build::unmeasured_array(elements.iter().map(Jsonb::root))
         }
         Kind::Object => {
             let mut members = Vec::new();
             for (key, member) in value.members().filter(|(_, member)| member.kind() != Kind::Null) {
-                members.push((key, strip_nulls(member)?));
+                members.push((key, strip_nulls(member, in_arrays)?));
             }
             build::unmeasured_object(members.iter().map(|(key, member)| (*key, member.root())))
         }

@@ -2,6 +2,7 @@
 
 use crate::json::error::Condition;
 use crate::json::lexer::{code_point, is_high_surrogate};
+use crate::text_format::number_forms;
 use crate::{DatumError, Numeric};
 
 /// Tokens of one path. Evaluation recurses once for each step and operator, so this bounds its depth too.
@@ -123,6 +124,12 @@ impl<'a> Lexer<'a> {
 
     fn number(&mut self) -> Result<Numeric, DatumError> {
         let from = self.rest;
+        let (literal, after) = from.split_at(number_forms::literal_len(from.as_bytes()));
+        if number_forms::is_new_form(literal) && !after.starts_with(is_word_char) {
+            self.rest = after;
+            return number_forms::to_decimal(literal)?.parse();
+        }
+
         if !self.eat("0") {
             self.take_all(is_digit);
         }

@@ -1,7 +1,8 @@
 //! The methods of items, such as `.size()` and `.keyvalue()`.
 
+use super::conversions::only_for;
 use super::item::{Item, Stop, unfit};
-use super::run::{Onward, Run};
+use super::run::{DATETIME_PASSES, Onward, Run};
 use super::syntax::Method;
 use crate::format::parse::standard::{Moment, Template};
 use crate::json::Kind;
@@ -12,12 +13,6 @@ use crate::{DatumError, Numeric};
 
 /// The id of an object is its place in bytes, plus this much for the number of the document that holds it.
 const IDS_PER_DOCUMENT: i64 = 10_000_000_000;
-/// Reading a time costs about as much as looking at a text this many times.
-const DATETIME_PASSES: usize = 64;
-
-fn only_for(method: &str, what: &str) -> String {
-    format!("jsonpath item method .{method}() can only be applied to {what}")
-}
 
 impl<'a> Run<'a> {
     pub(super) fn method(

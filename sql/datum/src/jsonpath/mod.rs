@@ -10,9 +10,11 @@ mod print;
 mod moment;
 mod item;
 pub(crate) mod run;
+mod conversions;
 mod methods;
 mod predicates;
 pub(crate) mod equalities;
+pub mod sql_query;
 
 use crate::DatumError;
 use std::fmt;
@@ -30,20 +32,26 @@ struct Parsed {
     source: Box<str>,
     mode: Mode,
     expr: Expr,
+    has_datetime: bool,
 }
 
 impl JsonPath {
     /// # Errors
     /// For the client: the text is malformed or too complex.
     pub fn parse(text: &str) -> Result<JsonPath, DatumError> {
-        let (mode, expr) = parse::parse(text)?;
-        Ok(JsonPath(Arc::new(Parsed { source: text.into(), mode, expr })))
+        let (mode, expr, has_datetime) = parse::parse(text)?;
+        Ok(JsonPath(Arc::new(Parsed { source: text.into(), mode, expr, has_datetime })))
     }
 
     /// The text as it was written, which is also the stored form. Reading parses it again, so the parser and the
     /// compiler of regular expressions must go on accepting all that they have ever accepted.
     pub fn source(&self) -> &str {
         &self.0.source
+    }
+
+    /// Whether a method makes dates or times, so that the result may depend on the session's time zone.
+    pub fn has_datetime(&self) -> bool {
+        self.0.has_datetime
     }
 
     /// Appends the text as PostgreSQL prints it.

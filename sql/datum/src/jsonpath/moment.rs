@@ -23,12 +23,15 @@ static ISO_TEMPLATES: LazyLock<Vec<Template>> = LazyLock::new(|| {
 
 impl Moment {
     pub(super) fn of_iso(text: &str) -> Result<Moment, DatumError> {
+        let in_utc = text.strip_suffix('Z').map(|local| format!("{local}+00"));
         let mut templates = ISO_TEMPLATES.iter().filter(|_| text.len() <= ISO_BYTES_MAX);
-        templates.find_map(|template| template.read(text).ok()).ok_or_else(|| {
-            let error = Condition::InvalidDatetimeArgument
-                .error(format!("datetime format is not recognized: \"{text}\""));
-            error.with_hint("Use a datetime template argument to specify the input data format.").into()
-        })
+        templates.find_map(|template| template.read(in_utc.as_deref().unwrap_or(text)).ok()).ok_or_else(
+            || {
+                let error = Condition::InvalidDatetimeArgument
+                    .error(format!("datetime format is not recognized: \"{text}\""));
+                error.with_hint("Use a datetime template argument to specify the input data format.").into()
+            },
+        )
     }
 
     pub(super) fn type_name(self) -> &'static str {
@@ -80,22 +83,34 @@ impl Moment {
         Ok(Some(if self.parts == Parts::Time { order.then(other_offset.cmp(&own_offset)) } else { order }))
     }
 
+    /// Requires the session, whose time zone the conversion to the type `to` needs.
+    pub(super) fn session_for<'s>(
+        self,
+        to: &str,
+        session: Option<&'s EvalContext>,
+    ) -> Result<&'s EvalContext, DatumError> {
+        session.ok_or_else(|| {
+            let from = match self.parts {
+                Parts::Date => "date",
+                Parts::Time => "time",
+                Parts::DateAndTime => "timestamp",
+            };
+            let zone = if self.offset.is_some() { "tz" } else { "" };
+            let what = format!("cannot convert value from {from}{zone} to {to} without time zone usage");
+            Condition::FeatureNotSupported
+                .error(what)
+                .with_hint("Use *_tz() function for time zone support.")
+                .into()
+        })
+    }
+
     /// Its own offset, or the session's. A time of day is taken to be of today.
-    fn offset_in(self, session: Option<&EvalContext>) -> Result<i32, DatumError> {
+    pub(super) fn offset_in(self, session: Option<&EvalContext>) -> Result<i32, DatumError> {
         if let Some(offset) = self.offset {
             return Ok(offset);
         }
-        let Some(ctx) = session else {
-            let (from, to) = match self.parts {
-                Parts::Date => ("date", "timestamptz"),
-                Parts::Time => ("time", "timetz"),
-                Parts::DateAndTime => ("timestamp", "timestamptz"),
-            };
-            let what = format!("cannot convert value from {from} to {to} without time zone usage");
-            let error = Condition::FeatureNotSupported.error(what);
-            return Err(error.with_hint("Use *_tz() function for time zone support.").into());
-        };
-
+        let ctx =
+            self.session_for(if self.parts == Parts::Time { "timetz" } else { "timestamptz" }, session)?;
         let days = if self.parts == Parts::Time { crate::datetime::current_date(ctx) } else { 0 };
         Ok(Zone::of_session(ctx).offset_for_local(i64::from(days) * DAY_MICROS + self.local))
     }

@@ -3,7 +3,9 @@
 //! A parenthesis may open a predicate or a value. Both are read as `Expr`, and whoever needs one of them checks afterwards.
 
 use super::lexer::{Token, syntax_error, tokenize};
-use super::syntax::{Arithmetic, Comparison, Expr, LEVEL_LAST, Method, Mode, Predicate, Primary, Step};
+use super::syntax::{
+    Arithmetic, Comparison, Conversion, Expr, LEVEL_LAST, Method, Mode, Predicate, Primary, Step, Temporal,
+};
 use crate::DatumError;
 use crate::format::parse::standard::Template;
 use crate::json::error::Condition;
@@ -18,8 +20,16 @@ const FLAG_LETTERS: &str = "ismxq";
 
 type Result<T> = std::result::Result<T, DatumError>;
 
-pub(super) fn parse(text: &str) -> Result<(Mode, Expr)> {
-    let mut parser = Parser { tokens: tokenize(text)?, next: 0, nesting: 0, filters: 0, subscripts: 0 };
+/// Also says whether the path has a method that makes dates or times.
+pub(super) fn parse(text: &str) -> Result<(Mode, Expr, bool)> {
+    let mut parser = Parser {
+        tokens: tokenize(text)?,
+        next: 0,
+        nesting: 0,
+        filters: 0,
+        subscripts: 0,
+        has_datetime: false,
+    };
     if *parser.peek() == Token::End {
         return Err(DatumError::invalid_text("jsonpath", text));
     }
@@ -31,7 +41,7 @@ pub(super) fn parse(text: &str) -> Result<(Mode, Expr)> {
         Mode::Lax
     };
     let expr = parser.disjunction()?;
-    if *parser.peek() == Token::End { Ok((mode, expr)) } else { parser.unexpected() }
+    if *parser.peek() == Token::End { Ok((mode, expr, parser.has_datetime)) } else { parser.unexpected() }
 }
 
 struct Parser<'a> {
@@ -42,6 +52,7 @@ struct Parser<'a> {
     /// The open filters and subscripts, within which `@` and `last` mean something.
     filters: usize,
     subscripts: usize,
+    has_datetime: bool,
 }
 
 impl Parser<'_> {
@@ -310,11 +321,47 @@ impl Parser<'_> {
         match Method::from_text(&word) {
             Some(method) if self.is("(") => self.in_parentheses(|_| Ok(Step::Method(method))),
             None if self.is("(") && word.eq_ignore_ascii_case("datetime") => self.in_parentheses(|p| {
+                p.has_datetime = true;
                 let written = if p.is(")") { None } else { Some(p.string()?) };
                 Ok(Step::Datetime(written.map(|text| (text.clone(), Template::new(&text)))))
             }),
+            _ if self.is("(") => self.conversion(word),
             _ => Ok(Step::Key(word)),
         }
+    }
+
+    fn conversion(&mut self, word: String) -> Result<Step> {
+        if let Some(method) = Conversion::from_text(&word) {
+            let count_max = if method == Conversion::Decimal { 2 } else { 0 };
+            return self.in_parentheses(|p| Ok(Step::Conversion(method, p.integers(count_max)?)));
+        }
+        let Some(method) = Temporal::from_text(&word) else { return Ok(Step::Key(word)) };
+
+        self.has_datetime = true;
+        self.in_parentheses(|p| {
+            if p.is("-") {
+                return p.unexpected();
+            }
+            Ok(Step::Temporal(method, p.integers(usize::from(method != Temporal::Date))?.pop()))
+        })
+    }
+
+    /// The arguments of a method, up to its closing parenthesis.
+    fn integers(&mut self, count_max: usize) -> Result<Vec<i64>> {
+        let mut values = Vec::new();
+        while values.len() < count_max && !self.is(")") {
+            if !values.is_empty() {
+                self.expect(",")?;
+            }
+            let sign = if !self.eat("+") && self.eat("-") { -1 } else { 1 };
+            let Token::Number(number) = self.peek().clone() else { return self.unexpected() };
+            if number.scale() > 0 {
+                return self.unexpected();
+            }
+            values.push(sign * number.to_i64()?);
+            self.next += 1;
+        }
+        Ok(values)
     }
 
     fn descendants(&mut self) -> Result<Step> {

@@ -130,10 +130,17 @@ impl Printer<'_> {
                 self.text(".**{").level(*first).text(" to ").level(*last).text("}")
             }
             Step::Filter(predicate) => self.text("?(").predicate(predicate, Binding::Delimited).text(")"),
-            Step::Method(method) => self.text(".").text(method.text()).text("()"),
+            Step::Method(method) => self.method(method.text(), &[]),
+            Step::Conversion(method, arguments) => self.method(method.text(), arguments),
+            Step::Temporal(method, precision) => self.method(method.text(), precision.as_slice()),
             Step::Datetime(None) => self.text(".datetime()"),
             Step::Datetime(Some((written, _))) => self.text(".datetime(").quoted(written).text(")"),
         }
+    }
+
+    fn method(&mut self, name: &str, arguments: &[i64]) -> &mut Self {
+        let arguments: Vec<String> = arguments.iter().map(i64::to_string).collect();
+        self.text(&format!(".{name}({})", arguments.join(",")))
     }
 
     fn level(&mut self, level: u32) -> &mut Self {

@@ -3,8 +3,10 @@
 //! One call cannot be cancelled, and a short path can ask for any amount of work. So the work is counted and bounded.
 
 use super::JsonPath;
+use super::conversions::{convert, temporal};
 use super::item::{Item, Stop, unfit};
 use super::syntax::{Arithmetic, Expr, LEVEL_LAST, Mode, Primary, Step};
+use crate::format::parse::standard::Moment;
 use crate::json::Kind;
 use crate::json::error::{Condition, check_size};
 use crate::jsonb::{Jsonb, Node, build};
@@ -15,6 +17,8 @@ const WORK_MAX: usize = 50_000_000;
 const BYTES_PER_WORK: usize = 8;
 /// An item that is kept costs more, so the work also bounds the memory.
 const WORK_PER_KEPT_ITEM: usize = 4;
+/// Reading a time costs about as much as looking at a text this many times.
+pub(super) const DATETIME_PASSES: usize = 64;
 
 /// One call of a path function.
 pub(crate) struct Query<'a> {
@@ -22,6 +26,8 @@ pub(crate) struct Query<'a> {
     pub document: Node<'a>,
     /// An object. The operators have none, and then each variable is null.
     pub variables: Option<Node<'a>>,
+    /// The variables that are dates or times.
+    pub moments: &'a [(&'a str, Moment)],
     /// A document that does not fit the path ends the evaluation without an error.
     pub is_silent: bool,
     /// Is there if times without a zone may be taken in the session's.
@@ -39,6 +45,11 @@ impl Query<'_> {
         items.truncate(limit);
         check_size(items.iter().map(Item::size).sum())?;
         Ok(items.into_iter().map(Item::into_jsonb).collect())
+    }
+
+    /// All items; `None` after an error that was suppressed.
+    pub(super) fn sequence(&self) -> Result<Option<Vec<Item<'_>>>, DatumError> {
+        self.unless_silent(Run::new(self)?.sequence(&self.path.0.expr, &Scope::of(self)))
     }
 
     /// Whether there is an item; `None` after an error that was suppressed.
@@ -179,7 +190,11 @@ impl<'a> Run<'a> {
             Primary::Current => scope.current.clone(),
             Primary::Last => Item::number(Numeric::from(scope.array_size as i64 - 1)),
             Primary::Literal(value) => Item::Found(value.root()),
-            Primary::Variable(name) => Item::Found(self.variable(name)?),
+            Primary::Variable(name) => match self.query.moments.iter().find(|(own, _)| *own == name.as_str())
+            {
+                Some((_, moment)) => Item::Moment(*moment),
+                None => Item::Found(self.variable(name)?),
+            },
             Primary::Sign(sign, operand) => return self.signed(*sign, operand, onward),
             Primary::Arithmetic(operator, operands) => {
                 Item::number(self.arithmetic(*operator, operands, scope)?)
@@ -306,6 +321,14 @@ impl<'a> Run<'a> {
                 }
             }
             Step::Method(method) => self.method(*method, &item, onward),
+            Step::Conversion(method, arguments) => {
+                self.spend(item.size() * DATETIME_PASSES)?;
+                self.pass(convert(*method, arguments, &item)?, onward)
+            }
+            Step::Temporal(method, precision) => {
+                self.spend(item.size() * DATETIME_PASSES)?;
+                self.pass(Item::Moment(temporal(*method, *precision, &item, self.query.session)?), onward)
+            }
             Step::Datetime(template) => {
                 let moment = self.datetime(template.as_ref().map(|(_, read)| read), &item)?;
                 self.pass(moment, onward)

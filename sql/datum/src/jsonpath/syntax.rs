@@ -48,6 +48,10 @@ pub(super) enum Step {
     },
     Filter(Predicate),
     Method(Method),
+    /// With the precision and scale of `.decimal()`.
+    Conversion(Conversion, Vec<i64>),
+    /// With the precision of the seconds.
+    Temporal(Temporal, Option<i64>),
     /// The template as it is written and as it is read. A bad one is an error only when it is used.
     Datetime(Option<(String, Result<Template, DatumError>)>),
 }
@@ -98,6 +102,9 @@ spelled!(Arithmetic { Add "+" Subtract "-" Multiply "*" Divide "/" Remainder "%"
 spelled!(Comparison { Equal "==" NotEqual "!=" Less "<" LessEqual "<=" Greater ">" GreaterEqual ">=" });
 spelled!(Method { Type "type" Size "size" Double "double" Ceiling "ceiling" Floor "floor" Abs "abs" KeyValue "keyvalue" });
 
+spelled!(Conversion { Bigint "bigint" Boolean "boolean" Decimal "decimal" Integer "integer" Number "number" String "string" });
+spelled!(Temporal { Date "date" Time "time" TimeTz "time_tz" Timestamp "timestamp" TimestampTz "timestamp_tz" });
+
 impl From<Primary> for Expr {
     fn from(primary: Primary) -> Expr {
         Expr { primary, steps: Vec::new() }
@@ -133,6 +140,7 @@ impl Step {
     pub fn unwraps_arrays(&self) -> bool {
         match self {
             Step::Key(_) | Step::AnyKey | Step::Filter(_) | Step::Datetime(_) => true,
+            Step::Conversion(..) | Step::Temporal(..) => true,
             Step::Method(method) => !matches!(method, Method::Type | Method::Size),
             Step::AnyElement | Step::Elements(_) | Step::Descendants { .. } => false,
         }

@@ -63,8 +63,18 @@ pub(crate) fn write(out: &mut String, bytes: &[u8]) {
     }
 }
 
-pub(crate) static FUNCTIONS: &[Function] =
-    &[n(2900, "xmlconcat2", &[T::XML, T::XML], T::XML, concatenate).since(Release::V0_10)];
+pub(crate) static FUNCTIONS: &[Function] = &[
+    n(2900, "xmlconcat2", &[T::XML, T::XML], T::XML, concatenate).since(Release::V0_10),
+    crate::functions::f(3813, "xmltext", &[T::TEXT], T::XML, text_node).since(Release::V0_10),
+];
+
+fn text_node(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    const ESCAPES: [(char, &str); 5] =
+        [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\r', "&#13;")];
+    let text: &str = crate::functions::args::get(args, 0)?;
+    let escaped = ESCAPES.iter().fold(text.to_owned(), |text, (plain, entity)| text.replace(*plain, entity));
+    Ok(Datum::Packed(T::XML, escaped.as_bytes().into()))
+}
 
 /// Concatenates two values, and skips a NULL. The result declares a version or `standalone` only if both values do.
 fn concatenate(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {

@@ -8,6 +8,7 @@ mod bytes;
 mod composite;
 mod float;
 mod money;
+pub mod number_forms;
 mod scalar;
 
 pub use composite::with_attributes;

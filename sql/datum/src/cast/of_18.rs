@@ -1,0 +1,46 @@
+//! The casts that only a database of version 18 has, or that answer differently there. The binder prefers them to the registry's.
+
+use crate::function::{Cast, CastContext, EvalFn, Volatility};
+use crate::functions::args::{eval, get, pure};
+use crate::text_format::number_forms::input_in;
+use crate::{Datum, DatumError, EvalContext, PostgresVersion, TypeId as T};
+
+const fn explicit(from: T, to: T, eval: EvalFn) -> Cast {
+    Cast { from, to, context: CastContext::Explicit, volatility: Volatility::Immutable, eval }
+}
+
+static CASTS: [Cast; 10] = [
+    explicit(T::TEXT, T::INT2, read_number::<{ T::INT2.0 }>),
+    explicit(T::TEXT, T::INT4, read_number::<{ T::INT4.0 }>),
+    explicit(T::TEXT, T::INT8, read_number::<{ T::INT8.0 }>),
+    explicit(T::TEXT, T::NUMERIC, read_number::<{ T::NUMERIC.0 }>),
+    explicit(T::INT2, T::BYTEA, pure!(|n: i16| n.to_be_bytes().to_vec())),
+    explicit(T::INT4, T::BYTEA, pure!(|n: i32| n.to_be_bytes().to_vec())),
+    explicit(T::INT8, T::BYTEA, pure!(|n: i64| n.to_be_bytes().to_vec())),
+    explicit(T::BYTEA, T::INT2, eval!(|bytes: &[u8]| padded(bytes, "smallint").map(i16::from_be_bytes))),
+    explicit(T::BYTEA, T::INT4, eval!(|bytes: &[u8]| padded(bytes, "integer").map(i32::from_be_bytes))),
+    explicit(T::BYTEA, T::INT8, eval!(|bytes: &[u8]| padded(bytes, "bigint").map(i64::from_be_bytes))),
+];
+
+/// Finds the cast between two types. The casts from `text` also serve the other string types.
+pub fn find(from: T, to: T) -> Option<&'static Cast> {
+    let from = if matches!(from, T::VARCHAR | T::BPCHAR) { T::TEXT } else { from };
+    CASTS.iter().find(|cast| (cast.from, cast.to) == (from, to))
+}
+
+/// Whether a cast is one of these.
+pub fn contains(cast: &Cast) -> bool {
+    CASTS.as_ptr_range().contains(&std::ptr::from_ref(cast))
+}
+
+fn read_number<const TO: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    input_in(PostgresVersion::V18, T(TO).plain(), get(args, 0)?, ctx)
+}
+
+/// Extends big-endian bytes with leading zeros.
+fn padded<const N: usize>(bytes: &[u8], type_name: &str) -> Result<[u8; N], DatumError> {
+    let start = N.checked_sub(bytes.len()).ok_or_else(|| DatumError::out_of_range(type_name))?;
+    let mut all = [0; N];
+    all[start..].copy_from_slice(bytes);
+    Ok(all)
+}
