@@ -362,6 +362,10 @@ fn describe(rel: &Rel, node: &mut Node) {
             match &append.order {
                 AppendOrder::Forward => *node = Node::new("Append"),
                 AppendOrder::Backward => node.name("Append", "Append Backward"),
+                AppendOrder::Fallback(rows) => {
+                    *node = Node::new("Fallback");
+                    node.add("Rows Needed", show(rows, &[]));
+                }
                 AppendOrder::Merged(by) => {
                     *node = Node::new("Merge Append");
                     node.add("Sort Key", Value::List(keys(by)));

@@ -104,6 +104,10 @@ pub struct Methods {
     pub region_round_trip_ms: u32,
     /// What scans read where a table has a columnar copy; `None`: what costs less.
     pub read_from: Option<Store>,
+    /// The least number of rows that a search of a vector index ranks exactly.
+    pub vector_candidates_min: u32,
+    /// About how many rows such a search may test against its filter, before an exact search takes over.
+    pub vector_entries_max: u32,
 }
 
 impl Default for Methods {
@@ -117,6 +121,8 @@ impl Default for Methods {
             fragments: true,
             region_round_trip_ms: 0,
             read_from: None,
+            vector_candidates_min: 40,
+            vector_entries_max: 20_000,
         }
     }
 }

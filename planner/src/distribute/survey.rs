@@ -101,8 +101,8 @@ fn can_travel(rel: &Rel, depth: usize) -> bool {
             | RelKind::Recursive { .. }
             | RelKind::WorkingTable { .. }
     );
-    // The search of an inverted index has no form on the wire, and neither has what an operator knows of its input's order.
-    let is_search = matches!(&rel.kind, RelKind::Scan(scan) if scan.is_inverted());
+    // The search of an inverted or vector index has no form on the wire, and neither has what an operator knows of its input's order.
+    let is_search = matches!(&rel.kind, RelKind::Scan(scan) if scan.is_inverted() || scan.reads_codes());
     let has_own_aggregate = match &rel.kind {
         RelKind::Aggregate(own) => {
             own.calls.iter().any(|call| matches!(call.function, AggregateFunction::Own(_)))

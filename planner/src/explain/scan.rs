@@ -5,6 +5,7 @@ use super::node::{Node, Value};
 use crate::plan::*;
 use crate::rules::spans::kindred::as_written;
 use crate::scalar::Scalar;
+use catalog::vector_index::CODE_COLUMN;
 
 pub(super) fn alias(alias: &str, name: &str) -> String {
     if alias == name { String::new() } else { format!(" {alias}") }
@@ -25,7 +26,10 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
         node.name("Seq Scan", format!("Seq Scan on {}{label}{lock}", t.name));
     } else {
         let only = if scan.index_join || scan.index_id == t.primary.id { "" } else { " Only" };
-        let kind = format!("Index{} Scan", if scan.others.is_empty() { only } else { " Union" });
+        let kind = match scan.reads_codes() {
+            true => "Vector Index Scan".to_owned(),
+            false => format!("Index{} Scan", if scan.others.is_empty() { only } else { " Union" }),
+        };
         node.name(&kind, format!("{kind}{back} using {index_name} on {}{label}{lock}", t.name));
         node.field("Scan Direction", if scan.reverse { "Backward" } else { "Forward" });
         node.field("Index Name", index_name.as_str());
@@ -33,8 +37,9 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     node.field("Relation Name", t.name.as_str());
     node.field("Alias", &*scan.alias);
 
+    let column = |id: u32| t.column(id).or((id == CODE_COLUMN.id).then_some(&*CODE_COLUMN));
     let fetch: Vec<String> =
-        scan.fetch.iter().map(|id| t.column(*id).map_or("?".into(), |c| c.name.clone())).collect();
+        scan.fetch.iter().map(|id| column(*id).map_or("?".into(), |c| c.name.clone())).collect();
     let condition = |(index, span): (Option<&catalog::IndexDescriptor>, &IndexSpan)| {
         let columns: Vec<catalog::IndexColumn> = index.into_iter().flat_map(|i| i.key_columns()).collect();
         let part = |(at, c): (usize, &ColumnConstraint)| {

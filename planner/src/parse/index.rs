@@ -103,7 +103,9 @@ impl Parser<'_> {
         let own = OperatorClass::of_method(method.name()).iter().find(|class| class.name == name.name);
         let class = match method {
             Method::Btree | Method::Gin | Method::Gist | Method::SpGist => own,
-            Method::Hash => own.or_else(|| OperatorClass::by_name(&name.name)),
+            Method::Hash | Method::Hnsw | Method::Ivfflat => {
+                own.or_else(|| OperatorClass::by_name(&name.name))
+            }
             Method::Brin if name.name.ends_with("_bloom_ops") || name.name.ends_with("_minmax_multi_ops") => {
                 return Err(PlanError::not_supported(format!("operator class \"{name}\"")).at(name.at));
             }
@@ -164,7 +166,7 @@ impl Parser<'_> {
         let table =
             ObjectName { database: None, schema: None, name: String::new(), at: self.at(), only: false };
         let method = self.access_method()?;
-        if matches!(method, Method::Gin | Method::Brin) {
+        if matches!(method, Method::Gin | Method::Brin) || method.is_vector() {
             return Err(method_lacks(method, "exclusion constraints"));
         }
 

@@ -28,6 +28,8 @@ pub enum AppendOrder {
     Backward,
     /// Each input is sorted by these keys, and so is the output.
     Merged(Vec<SortKey>),
+    /// The first of two inputs if it has at least so many rows, an int8, and else the second (`rules::nearest`).
+    Fallback(Scalar),
 }
 
 #[derive(Clone)]

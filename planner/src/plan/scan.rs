@@ -111,6 +111,11 @@ impl Scan {
         self.reads().filter_map(|(id, _)| self.table.descriptor.index(id)).any(|index| index.is_inverted())
     }
 
+    /// Whether it fetches the codes of a vector index. Only a program can read those.
+    pub fn reads_codes(&self) -> bool {
+        self.fetch.last() == Some(&catalog::vector_index::CODE_COLUMN.id)
+    }
+
     /// A scan of the whole primary index in the same regions, with the same filter.
     pub fn over_primary(&self) -> Scan {
         let whole = |span: &IndexSpan| IndexSpan {

@@ -21,7 +21,8 @@ impl Rules<'_, '_> {
 
     /// Replaces the largest independent parts of a subplan.
     fn hold(&mut self, rel: &mut Rel) {
-        if !reads(rel) {
+        // The codes of a vector index stay in the cells.
+        if !reads(rel) || matches!(&rel.kind, RelKind::Scan(scan) if scan.reads_codes()) {
             return;
         }
         if !free_columns(rel).is_empty() || changes(rel) || awaits_keys(rel) {

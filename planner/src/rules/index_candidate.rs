@@ -105,10 +105,16 @@ impl Rules<'_, '_> {
                 (0..conditions.len()).filter(|at| implies(&predicate, &conditions[*at])).collect();
         }
 
-        let keys: Vec<Scalar> = bound.keys.iter().map(|key| by_identities(scan, key)).collect();
+        let mut keys: Vec<Scalar> = bound.keys.iter().map(|key| by_identities(scan, key)).collect();
         if index.is_inverted() {
             candidate.searches = searches(scan, index, &keys, conditions);
             return (!candidate.searches.is_empty()).then_some(candidate);
+        }
+
+        // No condition or order matches the vector of a vector index, and its entries do not hold it.
+        if index.is_vector() {
+            keys.pop();
+            candidate.index.to_mut().columns[keys.len()].column_id = u32::MAX - keys.len() as u32;
         }
 
         for (at, expr) in
@@ -197,7 +203,7 @@ fn search(
 }
 
 /// A value without a relabelling that leaves its equality as it is, or that of its elements.
-fn unlabelled(expr: &Scalar) -> &Scalar {
+pub(super) fn unlabelled(expr: &Scalar) -> &Scalar {
     let is_text = |expr: &Scalar| matches!(expr.ty().id.innermost(), TypeId::TEXT | TypeId::VARCHAR);
     match expr {
         Scalar::Relabel { arg, ty }

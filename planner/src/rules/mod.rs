@@ -33,6 +33,7 @@ mod lift_calls;
 mod limit_windows;
 mod look_up;
 mod look_up_ctids;
+pub(crate) mod nearest;
 mod number_columns;
 mod path;
 mod paths;
@@ -99,9 +100,12 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
         RelKind::Values(rows) => rows.iter_mut().flatten().collect(),
         RelKind::Scan(s) => s.scalars_mut(),
         RelKind::Append(append) => {
-            let keys =
-                if let AppendOrder::Merged(keys) = &mut append.order { &mut keys[..] } else { &mut [] };
-            append.operands.iter_mut().chain(keys.iter_mut().map(|key| &mut key.expr)).collect()
+            let own = match &mut append.order {
+                AppendOrder::Merged(keys) => keys.iter_mut().map(|key| &mut key.expr).collect(),
+                AppendOrder::Fallback(rows) => vec![rows],
+                AppendOrder::Forward | AppendOrder::Backward => Vec::new(),
+            };
+            append.operands.iter_mut().chain(own).collect()
         }
         RelKind::VirtualScan(s) => s.filter.iter_mut().collect(),
         RelKind::TableFunction { calls, .. } => calls.iter_mut().flat_map(|c| &mut c.args).collect(),
@@ -416,7 +420,11 @@ impl Rules<'_, '_> {
         }
         self.limit_windows(&mut rel);
         self.read_ends(&mut rel)?;
+        let has_searches = nearest::branch(&mut rel, &self.methods);
         rel = self.choose(rel, wanted)?.plan;
+        if has_searches {
+            nearest::settle(&mut rel);
+        }
         if has_summaries {
             fence_summaries::remove_fences(&mut rel);
         }

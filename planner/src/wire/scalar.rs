@@ -2,7 +2,7 @@
 
 use super::bytes::{Reader, Writer};
 use crate::program::{DEPTH_MAX, needs_no_session};
-use crate::rules::spans;
+use crate::rules::{nearest, spans};
 use crate::scalar::{RowComparison, Scalar};
 use datum::{Cast, Operator, SqlType, TypeId};
 
@@ -195,6 +195,8 @@ impl Reader<'_> {
                 let function = function.or_else(|| datum::collation::functions::all().find(is_it));
                 let function = function.or_else(|| datum::extensions::functions(name).find(is_it));
                 let function = function.or_else(|| types.first()?.codec()?.assign_subscript.filter(is_it));
+                let of_searches = datum::extensions::nearest().map(|class| class.estimate);
+                let function = function.or_else(|| of_searches.chain([&nearest::APPROXIMATE]).find(is_it));
                 let function = function.or_else(|| spans::FUNCTIONS.into_iter().find(is_it))?;
                 Scalar::Call { function, args, spread: self.flag()?, ty }
             }

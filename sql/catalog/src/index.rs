@@ -5,7 +5,8 @@ use crate::foreign_key::Timing;
 use datum::operator_class::{OperatorClass, gist};
 use datum::{SqlType, TypeId, inverted};
 
-/// The access method that CREATE INDEX named. All are stored and read as btrees, but GIN, and GiST with an inverting class.
+/// The access method that CREATE INDEX named. All are stored and read as btrees, but GIN, GiST with an inverting class, and the
+/// two methods of a vector index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 #[repr(i32)]
 pub enum Method {
@@ -15,11 +16,31 @@ pub enum Method {
     Gin = 3,
     Gist = 410,
     SpGist = 411,
+    Hnsw = 412,
+    Ivfflat = 413,
 }
 
 impl Method {
-    pub const ALL: [Method; 6] =
-        [Method::Btree, Method::Hash, Method::Gin, Method::Brin, Method::Gist, Method::SpGist];
+    pub const ALL: [Method; 8] = [
+        Method::Btree,
+        Method::Hash,
+        Method::Gin,
+        Method::Brin,
+        Method::Gist,
+        Method::SpGist,
+        Method::Hnsw,
+        Method::Ivfflat,
+    ];
+
+    /// Whether it builds a vector index. The extension `vector` has these methods.
+    pub fn is_vector(self) -> bool {
+        matches!(self, Method::Hnsw | Method::Ivfflat)
+    }
+
+    /// The method whose classes apply to the key at a position, of so many. A vector index orders its leading keys as a btree does.
+    pub fn of_key(self, position: usize, keys: usize) -> Method {
+        if self.is_vector() && position + 1 < keys { Method::Btree } else { self }
+    }
 
     pub fn name(self) -> &'static str {
         match self {
@@ -29,13 +50,17 @@ impl Method {
             Method::Gin => "gin",
             Method::Gist => "gist",
             Method::SpGist => "spgist",
+            Method::Hnsw => "hnsw",
+            Method::Ivfflat => "ivfflat",
         }
     }
 
-    /// The operator classes of GiST or SP-GiST; none of another method.
+    /// The operator classes of GiST, SP-GiST or a vector index; none of another method.
     pub fn tree_classes(self) -> &'static [OperatorClass] {
         match self {
-            Method::Gist | Method::SpGist => OperatorClass::of_method(self.name()),
+            Method::Gist | Method::SpGist | Method::Hnsw | Method::Ivfflat => {
+                OperatorClass::of_method(self.name())
+            }
             Method::Btree | Method::Hash | Method::Brin | Method::Gin => &[],
         }
     }
@@ -49,6 +74,8 @@ impl Method {
             Method::Gin => 2742,
             Method::Gist => 783,
             Method::SpGist => 4000,
+            Method::Hnsw => 15_848,
+            Method::Ivfflat => 15_849,
         }
     }
 }
@@ -105,7 +132,7 @@ impl IndexColumn {
         }
     }
 
-    /// Its class as a key of a GiST or SP-GiST index.
+    /// Its class as a key of a GiST, SP-GiST or vector index.
     pub fn tree_class(&self, table: &TableDescriptor, method: Method) -> Option<&'static OperatorClass> {
         let ty = self.declared().sql_type(table).id;
         method.tree_classes().iter().find(|class| match self.operator_class {
@@ -139,9 +166,13 @@ impl IndexDescriptor {
         }
     }
 
+    pub fn is_vector(&self) -> bool {
+        self.method().is_vector()
+    }
+
     /// Whether it takes more than a row's columns to tell its entries.
     pub fn is_computed(&self) -> bool {
-        self.is_inverted() || self.expressions().next().is_some()
+        self.is_inverted() || self.is_vector() || self.expressions().next().is_some()
     }
 
     /// Whether each row has exactly one entry.
@@ -188,7 +219,10 @@ impl IndexDescriptor {
 
     /// The columns that entries are computed from and need not hold. One may come twice.
     pub fn input_column_ids(&self) -> impl Iterator<Item = u32> {
-        let split = self.columns.iter().filter(|key| self.is_inverted() && key.expression.is_none());
+        let split = self
+            .columns
+            .iter()
+            .filter(|key| (self.is_inverted() || self.is_vector()) && key.expression.is_none());
         split.map(|key| key.column_id).chain(self.expressions().flat_map(|e| e.column_ids.iter().copied()))
     }
 }

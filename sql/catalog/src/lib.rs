@@ -27,6 +27,7 @@ pub mod scaffold;
 pub mod rewrite;
 mod standby;
 pub mod index;
+pub mod vector_index;
 pub mod exclusion;
 mod range_types;
 pub mod statistics_object;

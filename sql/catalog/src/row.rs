@@ -14,6 +14,7 @@
 //! row          = format u8, then for each column by ascending id: id as difference to the last (varint), datum
 //! ```
 //! With NULLS NOT DISTINCT a unique key never has the primary key's columns. The one index column of an inverted index is a term.
+//! A vector index has a list in place of its last column, and a code in its value (`vector_index`).
 //!
 //! The key columns of a table with SHARD BY begin with the shard key, a hidden generated column. In an index with buckets, two bytes
 //! stand before the key columns (`bucket`).
@@ -23,7 +24,7 @@
 //!
 //! A row is a slice of datums by position in `TableDescriptor::columns`. NULL columns are left out of a value unless the
 //! column has a `missing_value`, which an absent column reads as. For `encode_key`, the computed keys of the index follow the
-//! table's columns, in their order.
+//! table's columns, in their order. A code comes last.
 
 pub mod bucket;
 mod column;
@@ -38,6 +39,7 @@ pub use fields::Fields;
 pub use layout::Layout;
 
 use crate::index::KeyForm;
+use crate::vector_index::CODE_COLUMN;
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use bucket::Bucketing;
 use datum::{Datum, EnumType, TypeId, key, value_format};
@@ -128,6 +130,7 @@ pub struct IndexCodec {
     suffix: Vec<KeyColumn>,
     /// Columns of the value by ascending id: (column id, position, keeps explicit NULLs).
     value_columns: Vec<(u32, usize, bool)>,
+    width: usize,
     missing: Vec<(usize, Datum)>,
     /// Enum columns by position.
     enums: Vec<(usize, Arc<EnumType>)>,
@@ -147,6 +150,8 @@ impl IndexCodec {
         table: &TableDescriptor,
         index: &IndexDescriptor,
     ) -> Result<IndexCodec, CatalogError> {
+        let (written, index) = (index, index.with_stored_keys());
+        let index = &*index;
         let is_primary =
             index.id == table.primary.id || table.new_primary.as_ref().is_some_and(|p| p.id == index.id);
         let position = |id: u32| {
@@ -239,9 +244,11 @@ impl IndexCodec {
         in_value.retain(|p| Some(*p) != region && *p < table.columns.len());
         in_value.sort_by_key(|&p| table.columns[p].id);
         in_value.dedup();
+        let code = written.code_position(table);
         let value_columns = in_value
             .iter()
             .map(|&p| (table.columns[p].id, p, table.columns[p].missing_value.is_some()))
+            .chain(code.map(|position| (CODE_COLUMN.id, position, false)))
             .collect();
         let mut missing = Vec::new();
         if is_primary {
@@ -261,19 +268,25 @@ impl IndexCodec {
             nulls_not_distinct: index.nulls_not_distinct,
             key_form: index.key_form(),
             // A `Layout` lacks them.
-            inputs: index.input_column_ids().filter_map(|id| position(id).ok()).collect(),
+            inputs: written.input_column_ids().filter_map(|id| position(id).ok()).collect(),
             key_columns,
             declared,
             has_shard_key: index.policy_column_id() != 0,
             bucketing,
             suffix,
             value_columns,
+            width: code.map_or(table.columns.len(), |position| position + 1),
             missing,
             enums,
             defined,
             types,
             is_primary,
         })
+    }
+
+    /// The length of a row that `encode_value` can read. It exceeds the table's only in a vector index, whose code comes last.
+    pub fn width(&self) -> usize {
+        self.width
     }
 
     pub fn table_id(&self) -> u32 {

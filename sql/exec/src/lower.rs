@@ -152,6 +152,13 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
                 AppendOrder::Merged(keys) => {
                     return scope.node("MergeAppend", rel, &inputs, move |inputs| merged(inputs, &keys, &s));
                 }
+                AppendOrder::Fallback(rows) => {
+                    let needed =
+                        row_count(scope, Some(&rows), ExecError::NegativeLimit)?.unwrap_or(usize::MAX);
+                    return scope.node("Fallback", rel, &inputs, move |inputs| {
+                        set::fallback(s.clone(), inputs, needed)
+                    });
+                }
                 AppendOrder::Backward => inputs.reverse(),
                 AppendOrder::Forward => {}
             }

@@ -3,7 +3,7 @@
 use crate::ExecError;
 use crate::aggregate::distinct;
 use crate::key::row_key;
-use crate::rows::{RowStream, each, later, only};
+use crate::rows::{RowStream, chunks, each, later, only};
 use crate::scope::Scope;
 use datum::SqlType;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -12,6 +12,15 @@ use std::collections::HashMap;
 
 /// Bytes of a hash entry beside its key, an estimate.
 const ENTRY_BYTES: usize = 48;
+
+/// Yields the first of two inputs if it has the `needed` rows. Only otherwise does the second one run, and replace it.
+pub(crate) fn fallback(scope: Scope, mut inputs: Vec<RowStream>, needed: usize) -> RowStream {
+    let second = only(inputs.split_off(1));
+    later(async move {
+        let first = scope.gather(only(inputs), "fallback").await?;
+        Ok(if first.rows.len() >= needed { chunks(first.rows.to_vec()) } else { second })
+    })
+}
 
 pub(crate) fn set_op(
     scope: Scope,

@@ -242,7 +242,7 @@ fn method_property(oid: u32, property: &str) -> Option<bool> {
     match property {
         "can_order" | "can_unique" | "can_include" => Some(method == Method::Btree),
         "can_multi_col" => Some(method.name() != "hash"),
-        "can_exclude" => Some(!matches!(method.name(), "gin" | "brin")),
+        "can_exclude" => Some(!matches!(method.name(), "gin" | "brin") && !method.is_vector()),
         _ => None,
     }
 }
@@ -250,6 +250,7 @@ fn method_property(oid: u32, property: &str) -> Option<bool> {
 fn whole_index_property(catalog: &SessionCatalog, oid: u32, property: &str) -> Option<bool> {
     let (_, index) = catalog.snapshot.index_by_oid(oid)?;
     match property {
+        "backward_scan" | "bitmap_scan" if index.is_vector() => Some(false),
         "index_scan" | "backward_scan" => Some(!index.is_inverted()),
         "clusterable" => Some(index.method() == Method::Btree),
         "bitmap_scan" => Some(true),

@@ -9,6 +9,7 @@ use datum::operator_class::OperatorClass;
 use planner::bind::resolve::operator_of_type;
 use tables::SessionCatalog;
 
+const PG_AM: u32 = 2601;
 const PG_OPCLASS: u32 = 2616;
 const PG_OPFAMILY: u32 = 2753;
 const PG_EXTENSION: u32 = 3079;
@@ -25,6 +26,18 @@ fn classes(catalog: &SessionCatalog) -> Vec<(Method, &'static OperatorClass, u32
     let all = Method::ALL.into_iter().flat_map(of_method);
     let all = all.filter(|(method, class)| *method != Method::Btree || class.extension().is_some());
     all.filter_map(|(method, class)| Some((method, class, schema(class)?))).collect()
+}
+
+/// The access methods of the extension `vector`, each with the extension's OID, if the database has it.
+fn vector_methods(catalog: &SessionCatalog) -> Vec<(Method, u32)> {
+    let Some(oid) = catalog.extension("vector").map(|extension| extension.oid) else { return Vec::new() };
+    Method::ALL.into_iter().filter(|method| method.is_vector()).map(|method| (method, oid)).collect()
+}
+
+pub fn pg_am(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (method, _) in vector_methods(catalog) {
+        row!(rows, { oid: method.oid(), amname: method.name(), amhandler: 0u32, amtype: b'i' });
+    }
 }
 
 pub fn pg_opclass(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -57,8 +70,11 @@ pub fn describe_family(catalog: &SessionCatalog, oid: u32) -> Option<String> {
     Some(format!("operator family {} for access method {}", class.tree_family(), method.name()))
 }
 
-/// Makes the classes and families of extensions members of these, so that pg_dump leaves them out.
+/// Makes the access methods, classes and families of extensions members of these, so that pg_dump leaves them out.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (method, oid) in vector_methods(catalog) {
+        row!(rows, { classid: PG_AM, objid: method.oid(), refclassid: PG_EXTENSION, refobjid: oid, deptype: b'e' });
+    }
     for (_, class, _) in classes(catalog) {
         let Some(oid) = class.extension().and_then(|name| Some(catalog.extension(name)?.oid)) else {
             continue;

@@ -416,7 +416,10 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_operator" => types::pg_operator(rows, catalog),
         "pg_cast" => types::pg_cast(rows, catalog),
         "pg_aggregate" => types::pg_aggregate(rows, catalog),
-        "pg_am" => types::pg_am(rows),
+        "pg_am" => {
+            types::pg_am(rows);
+            gist::pg_am(rows, catalog);
+        }
         "pg_conversion" => conversions::pg_conversion(rows),
         "pg_statistic_ext" => statistics_objects::pg_statistic_ext(rows, catalog),
         "pg_range" => range_types::pg_range(rows, catalog),

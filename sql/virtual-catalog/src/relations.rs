@@ -326,7 +326,8 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let [indexprs, indpred] = index_expressions(catalog, t, index, Style::Plain);
             let class = |(c, ty): (&catalog::IndexColumn, T)| match c.operator_class {
                 0 if index.is_inverted() || !index.method().tree_classes().is_empty() => {
-                    c.listed_class(t, index.method()).map_or(0, |class| class.oid)
+                    let of_leading_key = || OperatorClass::default_for(ty).filter(|_| index.is_vector());
+                    c.listed_class(t, index.method()).or_else(of_leading_key).map_or(0, |class| class.oid)
                 }
                 0 => OperatorClass::default_for(ty).map_or(0, |class| class.oid),
                 named => named,

@@ -11,6 +11,7 @@ use crate::plan::*;
 use crate::rules::estimate::cost::Input;
 use crate::rules::estimate::{Price, Profile};
 use crate::rules::goal::{Goal, ordered_column};
+use crate::rules::nearest::NearestGoal;
 use crate::rules::{Rules, has_join, ids, used_by};
 
 /// Larger joins keep the plan for all rows.
@@ -43,6 +44,8 @@ impl Rules<'_, '_> {
         let runs = Profile { rows: usual.rows, ..graph.columns.clone() }.groups(&keys);
         let share = goal.wanted.share(usual.rows, runs);
         let usual_ns = Price::new(usual.rows, usual.cost).time_ns(if keys.is_empty() { share } else { 1.0 });
+        let usual_ns =
+            usual_ns + NearestGoal::of(goal).map_or(0.0, |nearest| usual.rows * nearest.vector_ns());
 
         let drivers = members(graph.all()).filter(|at| !graph.is_unattached(1 << at));
         let drivers = drivers.filter_map(|at| Some((at, of_driver(graph, at, goal)?))).take(DRIVERS_MAX);

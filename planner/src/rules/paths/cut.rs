@@ -1,5 +1,6 @@
 //! Picks the path below a limit, and tells its scans and sorts how many rows can count.
 
+use crate::partitions::AppendOrder;
 use crate::plan::*;
 use crate::rules::estimate::Price;
 use crate::rules::goal::Goal;
@@ -23,6 +24,8 @@ fn cut(rel: &mut Rel, count: &Scalar) {
     match &mut rel.kind {
         RelKind::Scan(scan) => scan.limit = Some(count.clone()),
         RelKind::Sort { fetch, .. } => *fetch = Some(count.clone()),
+        // It counts the rows of its first input.
+        RelKind::Append(append) if matches!(append.order, AppendOrder::Fallback(_)) => {}
         RelKind::Project { .. }
         | RelKind::Limit { limit: None, offset: None, .. }
         | RelKind::Append(_)

@@ -13,11 +13,13 @@ mod ordered;
 mod branches;
 mod join;
 mod pages;
+mod vector_index;
 
 use super::Rules;
 use super::estimate::Price;
 use super::goal::{Goal, Wanted, known_order};
 use super::path::{Path, quickest, useful};
+use crate::partitions::AppendOrder;
 use crate::plan::*;
 use shell::Shell;
 
@@ -35,7 +37,8 @@ impl Rules<'_, '_> {
                     let read = Rel::new(RelKind::Scan(Box::new(plan)), rel.columns.clone());
                     Path { plan: Rel { rows: rel.rows, ..read }, price }
                 };
-                return self.scan_paths(scan, &[], rel.rows, goal).into_iter().map(as_operator).collect();
+                let paths = self.scan_paths(scan, &[], rel.rows, goal).into_iter().map(as_operator).collect();
+                return self.with_vector_paths(&rel, goal, paths);
             }
             RelKind::Project { .. }
             | RelKind::ProjectSet { .. }
@@ -53,6 +56,9 @@ impl Rules<'_, '_> {
             RelKind::Sort { .. } => self.sort_paths(rel, goal),
             RelKind::Aggregate(_) | RelKind::Distinct { .. } => self.group_paths(rel, goal),
             RelKind::Window(_) => self.window_paths(rel, goal),
+            RelKind::Append(append) if matches!(append.order, AppendOrder::Fallback(_)) => {
+                vec![self.plain_path(rel)]
+            }
             RelKind::Append(_) => self.append_paths(rel, goal),
             RelKind::SetOp { op: SetOpKind::Union, all: true, .. } => self.append_paths(rel, goal),
             RelKind::Join(_) => self.join_paths(rel, goal),

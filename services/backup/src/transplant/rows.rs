@@ -53,7 +53,7 @@ pub fn moves(
     let computed = from.key_columns.iter().filter(|key| key.position >= old.columns.len());
     let mut changing: Vec<(usize, TypeId)> =
         stored.chain(computed.map(|key| (key.position, key.ty))).collect();
-    let width = changing.iter().map(|(position, _)| position + 1).max().unwrap_or(0);
+    let width = changing.iter().map(|(position, _)| position + 1).fold(from.width(), usize::max);
     changing.retain(|(position, ty)| has_ids(*ty) && from.covers(*position));
     changing.sort_by_key(|(position, _)| *position);
     changing.dedup();

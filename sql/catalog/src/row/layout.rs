@@ -1,6 +1,7 @@
 //! What a cell must know to read some columns of an index: a table's descriptor without names, rights and constraints.
 
 use super::IndexCodec;
+use crate::vector_index::CODE_COLUMN;
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use prost::Message;
 
@@ -76,6 +77,9 @@ impl Layout {
 
     /// A column, and its position for the codec.
     pub fn column(&self, id: u32) -> Option<(usize, &ColumnDescriptor)> {
+        if id == CODE_COLUMN.id {
+            return Some((self.table.indexes.first()?.code_position(&self.table)?, &*CODE_COLUMN));
+        }
         self.table.columns.iter().enumerate().find(|(_, column)| column.id == id)
     }
 

@@ -1,7 +1,7 @@
 //! The operator classes that extensions declare. Their OIDs are fixed, because indexes store them.
 
 use crate::terms::{Groups, Term};
-use crate::{Datum, DatumError, TypeId};
+use crate::{Datum, DatumError, Function, TypeId};
 
 /// An operator class. It is the only member of a family with the same name and OID.
 pub struct Class {
@@ -16,6 +16,8 @@ pub struct Class {
     pub exclusion_operators: &'static [&'static str],
     /// A class of GIN needs it. A class of GiST without it makes a btree, in the type's own order.
     pub inverted: Option<Inverted>,
+    /// A class of `hnsw` or `ivfflat` needs it.
+    pub nearest: Option<Nearest>,
 }
 
 impl Class {
@@ -30,6 +32,7 @@ impl Class {
             options: &[],
             exclusion_operators: &[],
             inverted: None,
+            nearest: None,
         }
     }
 }
@@ -44,6 +47,19 @@ pub struct ClassOption {
 
 /// The length of GiST's signatures.
 pub const SIGLEN: ClassOption = ClassOption { name: "siglen", min: 1, max: 2024, multiple_of: 1 };
+
+/// How a vector index encodes values, and orders them by their distance from a query.
+pub struct Nearest {
+    /// The operator of the distance.
+    pub operator: &'static str,
+    pub dimensions_max: i32,
+    /// The code of a value that is not NULL. Its bytes are on disk.
+    pub code: fn(&Datum) -> Result<Vec<u8>, DatumError>,
+    /// Takes a query and `operator`, and prepares the query for `estimate`. SQL can call neither function.
+    pub probe: &'static Function,
+    /// Takes a code and a prepared query, and returns a float8 that orders values roughly as their distances do.
+    pub estimate: &'static Function,
+}
 
 /// How an inverted index lists and finds values. A search may find more values than meet its condition, never fewer.
 pub struct Inverted {

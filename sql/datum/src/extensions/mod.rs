@@ -16,11 +16,11 @@ mod types;
 pub mod unaccent;
 pub(crate) mod uuid_ossp;
 
-pub use classes::{Class, ClassOption, Inverted, SIGLEN};
+pub use classes::{Class, ClassOption, Inverted, Nearest, SIGLEN};
 pub(crate) use registry::Lookup;
 pub use registry::{
-    added, aggregates, all, by_name, called, casts, class, functions, install, of_alias, of_function,
-    of_operator, of_routine, row_function, type_named,
+    added, aggregates, all, by_name, called, casts, class, functions, install, nearest, of_alias,
+    of_function, of_operator, of_routine, row_function, type_named,
 };
 pub use types::{Codec, Modifier, Order, TYPE_OIDS, Type, Wire, WireTexts};
 

@@ -4,7 +4,7 @@
 //! Their types, operators and casts join the built-in ones. Their functions do not: users' routines may have the same names,
 //! so `functions::by_name` and its kin lack them, and a caller asks for the extensions that a database has.
 
-use super::classes::Class;
+use super::classes::{Class, Nearest};
 use super::types::{Codec, TYPE_OIDS, Type};
 use super::{Extension, OWN};
 use crate::types::TypeInfo;
@@ -122,6 +122,11 @@ pub fn row_function(oid: u32) -> Option<&'static Function> {
 /// The operator class with this OID, and the added extension that declares it.
 pub fn class(oid: u32) -> Option<(&'static Extension, &'static Class)> {
     added().find_map(|extension| Some((extension, extension.classes.iter().find(|class| class.oid == oid)?)))
+}
+
+/// The searches of all classes of vector indexes.
+pub fn nearest() -> impl Iterator<Item = &'static Nearest> {
+    added().flat_map(|extension| extension.classes).filter_map(|class| class.nearest.as_ref())
 }
 
 /// The type with this name in `pg_type`, and its extension.

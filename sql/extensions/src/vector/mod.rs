@@ -8,6 +8,7 @@ mod value;
 mod codec;
 mod functions;
 mod aggregates;
+mod index;
 
 use crate::function_operator::operator_of;
 use crate::members::{COMPARE, EQUAL, GREATER, GREATER_OR_EQUAL, LESS, LESS_OR_EQUAL, NOT_EQUAL};
@@ -149,9 +150,9 @@ pub const EXTENSION: Extension = Extension {
     aggregates: AGGREGATES,
     operators: OPERATORS,
     casts: CASTS,
-    classes: &[
+    classes: &index::classes_after([
         Class::new(15_640, "vector_ops", "btree", VECTOR),
         Class::new(15_641, "halfvec_ops", "btree", HALFVEC),
-    ],
+    ]),
     ..Extension::new("vector", "0.8.1", "vectors of floats, and the search for their nearest neighbours")
 };

@@ -3,7 +3,7 @@
 use super::index_keys::Keys;
 use super::keys::NewKey;
 use super::storage_parameters::{Holder, checked};
-use super::{distribution, in_steps, index_keys, key_layout, locality, references};
+use super::{distribution, in_steps, index_keys, key_layout, locality, references, vector_index};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::exclusion::Comparison;
@@ -366,6 +366,11 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     let serves = if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
     index_keys::collate_for(edit, &table, &mut index, serves)?;
     key_layout::apply(edit, &mut index, &create.layout)?;
+    if index.is_vector() {
+        key_layout::refuse(&create.layout, "a vector index")?;
+        vector_index::check_keys(edit, &table, &index)?;
+        edit.outcome.notices.push(vector_index::notice(&index));
+    }
     key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at).await?;
     add(edit, table_id, table, index).await?;
     super::draft::end_statement(edit, table_id).await

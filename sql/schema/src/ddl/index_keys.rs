@@ -1,6 +1,6 @@
 //! The keys and the predicate of an index: what each access method takes, and what a new type of a column does to them.
 
-use super::{gist, operator_class};
+use super::{gist, operator_class, vector_index};
 use crate::editor::Editor;
 use catalog::foreign_key::Timing;
 use catalog::index::{IndexExpression, Method};
@@ -43,7 +43,8 @@ pub fn of_statement(
         create.predicate.as_ref().map(|written| defined(written, Place::Predicate)).transpose()?;
 
     let mut keys = Vec::new();
-    for column in &create.columns {
+    for (position, column) in create.columns.iter().enumerate() {
+        let method = create.method.of_key(position, create.columns.len());
         let mut key = IndexColumn {
             descending: column.descending,
             // By default NULLs come last ascending and first descending.
@@ -59,8 +60,8 @@ pub fn of_statement(
 
         let ty = key.sql_type(table).id;
         key.operator_class = operator_class::stored(column.operator_class, ty, version)?;
-        check_type(table, &key, create.method)?;
-        gist::settle_class(edit, table, &mut key, create.method)?;
+        check_type(table, &key, method)?;
+        gist::settle_class(edit, table, &mut key, method)?;
         if let Some(operator) = &column.operator {
             // A dump names the operators of an extension by its schema.
             let (mut operator, home) =
@@ -160,7 +161,11 @@ fn check_method(create: &CreateIndex) -> SqlResult<()> {
     let lacking = match create.method {
         Method::Btree => return Ok(()),
         _ if create.unique => "unique indexes",
-        Method::Hash | Method::Gin | Method::Brin if !create.include.is_empty() => "included columns",
+        Method::Hash | Method::Gin | Method::Brin | Method::Hnsw | Method::Ivfflat
+            if !create.include.is_empty() =>
+        {
+            "included columns"
+        }
         Method::Hash | Method::SpGist if create.columns.len() > 1 => "multicolumn indexes",
         _ => return Ok(()),
     };
@@ -190,7 +195,9 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
         Method::Hash | Method::Brin if matches!(ty, TypeId::TSVECTOR | TypeId::TSQUERY) => false,
         Method::Hash => true,
         Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E') && ty != TypeId::JSONB,
-        Method::Gin | Method::Gist | Method::SpGist => key.listed_class(table, method).is_some(),
+        Method::Gin | Method::Gist | Method::SpGist | Method::Hnsw | Method::Ivfflat => {
+            key.listed_class(table, method).is_some()
+        }
     };
     if has_order && has_class {
         return gist::check_comparison(table, key, method);
@@ -248,10 +255,12 @@ pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult
 
     // An index without a name has been dropped.
     for index in table.all_indexes().filter(|index| index.is_named()) {
-        for key in &index.columns {
-            check_type(table, key, index.method())?;
-            gist::require_extension(edit, table, key, index.method())?;
+        for (position, key) in index.columns.iter().enumerate() {
+            let method = index.method().of_key(position, index.columns.len());
+            check_type(table, key, method)?;
+            gist::require_extension(edit, table, key, method)?;
         }
+        vector_index::check_keys(edit, table, index)?;
     }
     Ok(())
 }

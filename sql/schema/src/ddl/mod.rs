@@ -19,6 +19,7 @@ mod schema;
 mod operator_class;
 mod search;
 mod gist;
+mod vector_index;
 mod storage_parameters;
 mod storage;
 mod statistics_object;

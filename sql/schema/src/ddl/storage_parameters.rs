@@ -4,6 +4,7 @@
 //!
 //! Source: PostgreSQL's manual, "Storage Parameters" of CREATE TABLE and of CREATE INDEX.
 
+use super::vector_index;
 use crate::editor::Editor;
 use catalog::index::Method;
 use datum::text_format::parse_bool;
@@ -76,6 +77,9 @@ fn values_of(holder: Holder, name: &str) -> Option<Values> {
         (Index(Method::Brin), "autosummarize") => Boolean,
         (Index(Method::Brin), "pages_per_range") => Integer(1, 131_072),
         (Index(Method::Gist), "buffering") => Switch,
+        (Index(Method::Hnsw), "m") => Integer(2, 100),
+        (Index(Method::Hnsw), "ef_construction") => Integer(4, 1000),
+        (Index(Method::Ivfflat), "lists") => Integer(1, 32_768),
         _ => return None,
     })
 }
@@ -114,6 +118,15 @@ fn check(values: Values, name: &str, value: &str) -> SqlResult<()> {
 /// # Errors
 /// 22023; 0A000 for `oids`.
 pub fn checked(
+    edit: &mut Editor<'_>,
+    holder: Holder,
+    written: &[(String, String)],
+) -> SqlResult<Vec<String>> {
+    let kept = each_checked(edit, holder, written)?;
+    vector_index::check_parameters(&kept).map(|()| kept)
+}
+
+fn each_checked(
     edit: &mut Editor<'_>,
     holder: Holder,
     written: &[(String, String)],
@@ -157,10 +170,11 @@ pub fn changed(
 ) -> SqlResult<Vec<String>> {
     let (named, new): (Vec<&String>, Vec<String>) = match change {
         ParameterChange::Set(written) => {
-            (written.iter().map(|(name, _)| name).collect(), checked(edit, holder, written)?)
+            (written.iter().map(|(name, _)| name).collect(), each_checked(edit, holder, written)?)
         }
         ParameterChange::Reset(names) => (names.iter().collect(), Vec::new()),
     };
     let stays = |old: &&String| named.iter().all(|name| old.split('=').next() != Some(name.as_str()));
-    Ok(stored.iter().filter(stays).cloned().chain(new).collect())
+    let kept: Vec<String> = stored.iter().filter(stays).cloned().chain(new).collect();
+    vector_index::check_parameters(&kept).map(|()| kept)
 }

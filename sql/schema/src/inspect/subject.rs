@@ -68,7 +68,7 @@ impl Subject {
 
     /// The columns that an entry holds; `None`: it is damaged.
     pub fn decode(&self, index: &IndexCodec, key: &[u8], value: &[u8]) -> Option<Vec<Datum>> {
-        let width = self.table.descriptor.columns.len();
+        let width = index.width();
         let mut row = vec![Datum::Null; width];
         index.decode(key, value, &vec![true; width], &mut row).ok().map(|()| row)
     }

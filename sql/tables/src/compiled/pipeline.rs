@@ -187,6 +187,9 @@ impl Pipeline {
 
 impl ScanOp {
     fn compile(scan: &planner::plan::Scan, tables: &mut Tables) -> SqlResult<Option<ScanOp>> {
+        if scan.reads_codes() {
+            return Ok(None);
+        }
         if !scan.others.is_empty() {
             return union::compile(scan, tables);
         }

@@ -55,8 +55,11 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     let number = number.ok_or_else(|| SqlError::internal("a scan names an index that its table lacks"))?;
     let index = &table.indexes[number];
 
-    let mut wanted = vec![false; table.columns_len()];
-    table.positions(&scan.fetch)?.into_iter().for_each(|position| wanted[position] = true);
+    // The code of a vector index comes last, both among the fetched columns and for the codec.
+    let mut wanted = vec![false; index.codec.width()];
+    let stored = table.positions(&scan.fetch[..scan.fetch.len() - usize::from(scan.reads_codes())])?;
+    let code = scan.reads_codes().then(|| index.codec.width() - 1);
+    stored.into_iter().chain(code).for_each(|position| wanted[position] = true);
     let columns = ColumnIds { ids: index.codec.value_ids(&wanted) };
     let home = txn.gateway_region();
     let guard = Travel::of(&table, &[(number, &columns)]).map(|travel| travel.guard(txn, env.ctx));

@@ -3,6 +3,7 @@
 //! ```text
 //! predicate   not true: no entry, and no key is evaluated
 //! btree       one entry
+//! vector      one entry, whose value is the code of the last key
 //! inverted    one entry for each distinct term of the keys
 //! ```
 //! Expressions are evaluated without a session, so that every process gets the same entries.
@@ -10,7 +11,7 @@
 use super::stored::{OneTable, enums};
 use crate::error::{SqlError, SqlResult};
 use catalog::row::IndexCodec;
-use catalog::{IndexDescriptor, TableDescriptor, search};
+use catalog::{IndexDescriptor, TableDescriptor, search, vector_index};
 use datum::inverted::Term;
 use datum::{Datum, EvalContext};
 use planner::TableRef;
@@ -133,6 +134,13 @@ impl Computation {
         Ok(self.bound.get_or_init(|| (bound, EvalContext { enums, ..EvalContext::default() })))
     }
 
+    fn code(&self, vector: &Datum) -> SqlResult<Datum> {
+        let lacking =
+            || SqlError::internal(format!("index \"{}\" has no class for vectors", self.index.name));
+        let class = self.index.nearest_class(&self.table.descriptor).ok_or_else(lacking)?;
+        Ok(if vector.is_null() { Datum::Null } else { Datum::bytea((class.code)(vector)?) })
+    }
+
     /// Gives `each` the row with the computed keys behind it, once for each entry.
     fn extend(&self, row: &[Datum], each: &mut dyn FnMut(&[Datum]) -> SqlResult<()>) -> SqlResult<()> {
         let (BoundIndex { keys, predicate }, ctx) = self.bound()?;
@@ -145,8 +153,12 @@ impl Computation {
 
         if !self.index.is_inverted() {
             let mut extended = std::borrow::Cow::Borrowed(row);
+            let (keys, vector) = keys.split_at(keys.len() - usize::from(self.index.is_vector()));
             for (key, _) in keys.iter().zip(&self.index.columns).filter(|(_, key)| key.expression.is_some()) {
                 extended.to_mut().push(eval(key)?);
+            }
+            if let [vector] = vector {
+                extended.to_mut().extend([vector_index::LIST, self.code(&eval(vector)?)?]);
             }
             return each(&extended);
         }

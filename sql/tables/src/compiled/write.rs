@@ -363,7 +363,13 @@ impl TableCodec {
         }
 
         // An entry that stays as it is needs no write; the row itself is written also then, for its lock.
-        if index.holds_rows || index.state != ElementState::Public || index.codec.encode_value(old) != value {
+        // The old code of a vector index is not at hand.
+        let has_code = index.codec.width() > old.len();
+        if index.holds_rows
+            || has_code
+            || index.state != ElementState::Public
+            || index.codec.encode_value(old) != value
+        {
             txn.write_entry(key, EntryWrite::Put(value)).await?;
         }
         Ok(())

@@ -35,6 +35,8 @@ pub struct Derived {
     pub keepalive: Keepalive,
     pub query_memory_bytes: usize,
     pub region_round_trip_ms: u32,
+    pub vector_candidates_min: u32,
+    pub vector_entries_max: u32,
     /// `None`: by cost.
     pub read_from: Option<planner::plan::Store>,
     pub time_zone: Arc<str>,
@@ -236,6 +238,8 @@ impl Settings {
             fragments: is_on("meridian.fragments"),
             region_round_trip_ms: self.derived.region_round_trip_ms,
             read_from: self.derived.read_from,
+            vector_candidates_min: self.derived.vector_candidates_min,
+            vector_entries_max: self.derived.vector_entries_max,
         }
     }
     /// The rows that a query may read in the session's task before it goes to DataFusion. Tests lower it, to reach both executors.
@@ -472,6 +476,8 @@ impl Settings {
             },
             query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
             region_round_trip_ms: count("meridian.region_round_trip"),
+            vector_candidates_min: count("hnsw.ef_search"),
+            vector_entries_max: count("hnsw.max_scan_tuples"),
             read_from: match get("meridian.read_from").as_str() {
                 "rows" => Some(planner::plan::Store::Rows),
                 "columns" => Some(planner::plan::Store::Columns),

@@ -29,7 +29,7 @@ impl AppendOp {
         let is_backward = match append.order {
             AppendOrder::Forward => false,
             AppendOrder::Backward => true,
-            AppendOrder::Merged(_) => return Ok(None),
+            AppendOrder::Merged(_) | AppendOrder::Fallback(_) => return Ok(None),
         };
         let mut inputs = Vec::with_capacity(append.inputs.len());
         for input in &append.inputs {

@@ -111,6 +111,7 @@ fn called_for(shapes: &Shapes, rows: &[Row]) -> SqlResult<Vec<Digest>> {
 
 /// Values are encoded anew, since an earlier version of the table may have stored them with other columns. A damaged one counts as it is.
 fn held(index: &IndexCodec, width: usize, entries: &[Row]) -> Digest {
+    let width = width.max(index.width());
     let (wanted, mut digest) = (vec![true; width], Digest::default());
     for entry in entries {
         let mut row = vec![Datum::Null; width];

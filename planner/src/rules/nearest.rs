@@ -1,0 +1,224 @@
+//! Searches for nearest neighbours, `ORDER BY v <=> q LIMIT k`, which a vector index may answer approximately.
+//!
+//! ```text
+//! Limit k                     Limit k
+//!   Sort by distance    =>      Fallback
+//!     rows                        Sort by distance                    ranks the candidates exactly
+//!                                   Limit n
+//!                                     Sort by approximate(distance)   a vector index has this order (`paths::vector_index`)
+//!                                       rows
+//!                                 Limit k
+//!                                   Sort by distance
+//!                                     rows
+//! ```
+//! Joins, partitions and row-level security pass the approximate order down like any other. The candidates are counted after all
+//! filters, so a filter does not lower the recall. An index yields a bounded number of rows, and if too few of them pass, the
+//! exact search answers instead. Once paths are chosen, `settle` removes the branch that is not needed.
+
+use super::fold::fold;
+use super::goal::{Goal, count};
+use super::{for_each_rel_mut, is_volatile, node_scalars_mut, used_by};
+use crate::bind::same::same;
+use crate::partitions::{Append, AppendOrder};
+use crate::plan::*;
+use crate::scalar::Scalar;
+use crate::view::Methods;
+use datum::functions::n;
+use datum::{Datum, DatumError, EvalContext, Function, TypeId};
+
+/// A search ranks so many candidates for each row that it returns. With four bits for each dimension, twice as many already had
+/// 99% of the nearest rows on text embeddings, and four times as many also serve the L1 distance.
+const CANDIDATES_PER_ROW: i64 = 4;
+/// The time to read one dimension of a stored vector and to add it to a distance, and the time for the call.
+const DIMENSION_NS: f64 = 2.0;
+const CALL_NS: f64 = 100.0;
+
+/// Takes a distance and the number of candidates, and returns the distance.
+pub(crate) static APPROXIMATE: Function =
+    n(0, "approximate", &[TypeId::FLOAT8, TypeId::INT8], TypeId::FLOAT8, |_, args| Ok(args[0].clone()));
+/// Takes a limit, an offset, a factor and a minimum. It never fails, so a bad limit gets its usual error.
+static CANDIDATES: Function = n(0, "candidates", &[TypeId::INT8; 4], TypeId::INT8, candidates);
+
+fn candidates(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let [limit, offset, factor, least] = [0, 1, 2, 3].map(|at: usize| args[at].as_i64().unwrap_or(0).max(0));
+    let rows = limit.saturating_add(offset).saturating_mul(factor).max(least);
+    Ok(if args[0].is_null() { Datum::Null } else { Datum::Int8(rows) })
+}
+
+/// A multiple of the rows that a LIMIT reads, and at least `least`.
+pub(super) fn multiple(limit: &Scalar, offset: Option<&Scalar>, factor: i64, least: i64) -> Scalar {
+    let number = |value| Scalar::constant(Datum::Int8(value), TypeId::INT8);
+    let args =
+        vec![limit.clone(), offset.cloned().unwrap_or_else(|| number(0)), number(factor), number(least)];
+    let mut rows = call(&CANDIDATES, args);
+    fold(&mut rows);
+    rows
+}
+
+pub(super) fn call(function: &'static Function, args: Vec<Scalar>) -> Scalar {
+    Scalar::Call { function, args, spread: false, ty: function.result.plain() }
+}
+
+/// A goal that asks for an approximate order.
+pub(super) struct NearestGoal<'g> {
+    pub operator: &'static str,
+    pub operands: [&'g Scalar; 2],
+    /// The number of rows that will be ranked exactly.
+    pub candidates: &'g Scalar,
+}
+
+impl<'g> NearestGoal<'g> {
+    pub fn of(goal: &'g Goal) -> Option<NearestGoal<'g>> {
+        let Scalar::Call { function, args, .. } = &goal.order.first()?.expr else { return None };
+        let [Scalar::Operator { operator, args: operands, .. }, candidates] = &args[..] else { return None };
+        let [left, right] = &operands[..] else { return None };
+        let found = NearestGoal { operator: operator.name, operands: [left, right], candidates };
+        (std::ptr::eq(*function, &APPROXIMATE) && goal.may_stop()).then_some(found)
+    }
+
+    /// The time to read one vector and compute its distance.
+    pub fn vector_ns(&self) -> f64 {
+        let mut dimensions = 0;
+        for operand in self.operands {
+            operand.any(&mut |part| {
+                dimensions = part.ty().typmod.max(dimensions);
+                false
+            });
+        }
+        CALL_NS + f64::from(dimensions) * DIMENSION_NS
+    }
+
+    pub fn expected_candidates(&self) -> f64 {
+        count(Some(self.candidates)).unwrap_or(f64::INFINITY)
+    }
+}
+
+/// Gives each search of a tree its two branches, and says whether there is any. Runs when conditions have reached the scans.
+pub(super) fn branch(rel: &mut Rel, methods: &Methods) -> bool {
+    let mut has_search = false;
+    for input in rel.inputs_mut() {
+        has_search |= branch(input, methods);
+    }
+
+    let RelKind::Limit { input: sort, limit: Some(limit), offset, ties } = &mut rel.kind else {
+        return has_search;
+    };
+    let is_fixed = |rows: &Scalar| !is_volatile(rows) && used_by(rows).is_empty();
+    if !methods.index_scan || !ties.is_empty() || !is_fixed(limit) || !offset.iter().all(is_fixed) {
+        return has_search;
+    }
+    let Some(distance) = searched_distance(sort) else { return has_search };
+    let RelKind::Sort { input, keys, .. } = &sort.kind else { return has_search };
+
+    // The projection gives both branches the same columns, however their joins are ordered.
+    let rows = match input.kind {
+        RelKind::Project { .. } => (**input).clone(),
+        _ => (**input).clone().project(input.columns.clone(), Vec::new()),
+    };
+    let wanted = multiple(limit, offset.as_ref(), 1, 0);
+    let candidates =
+        multiple(limit, offset.as_ref(), CANDIDATES_PER_ROW, methods.vector_candidates_min.into());
+    // The rows that a threshold on the distance rejects come last, so further candidates would not pass it either.
+    let enough = if has_threshold(&rows, &distance) { wanted.clone() } else { candidates.clone() };
+
+    let approximate =
+        SortKey { expr: call(&APPROXIMATE, vec![keys[0].expr.clone(), candidates.clone()]), ..keys[0] };
+    let attempt = sorted(limited(sorted(rows.clone(), vec![approximate]), candidates), keys.clone());
+    let exact = limited(sorted(rows, keys.clone()), wanted);
+    let order = AppendOrder::Fallback(enough);
+    let append = Append { inputs: vec![attempt, exact], pruning: None, operands: Vec::new(), order };
+    sort.kind = RelKind::Append(Box::new(append));
+    true
+}
+
+/// The distance by which `rel` sorts, if a vector index might serve it and its input may run twice.
+fn searched_distance(rel: &mut Rel) -> Option<Scalar> {
+    let RelKind::Sort { input, keys, .. } = &rel.kind else { return None };
+    let key = keys
+        .first()
+        .filter(|key| !key.descending && !key.nulls_first && key.expr.ty().id == TypeId::FLOAT8)?;
+
+    let (mut goal, mut below) = (Goal { order: vec![key.clone()], ..Goal::default() }, &**input);
+    while let RelKind::Project { input, .. }
+    | RelKind::Filter { input, .. }
+    | RelKind::Limit { input, limit: None, offset: None, .. } = &below.kind
+    {
+        (goal, below) = (goal.of_input(below, 0), &**input);
+    }
+    let is_distance = |expr: &Scalar| matches!(expr, Scalar::Operator { operator, .. } if datum::extensions::nearest().any(|own| own.operator == operator.name));
+    let distance =
+        goal.order.pop().map(|key| key.expr).filter(|expr| is_distance(expr) && may_have_index(below))?;
+
+    let mut is_repeatable = true;
+    for_each_rel_mut(rel, &mut |rel| {
+        is_repeatable &= !matches!(&rel.kind, RelKind::Scan(scan) if scan.lock.is_some());
+        is_repeatable &= !node_scalars_mut(rel).into_iter().any(|scalar| is_volatile(scalar));
+    });
+    is_repeatable.then_some(distance)
+}
+
+fn may_have_index(rel: &Rel) -> bool {
+    match &rel.kind {
+        RelKind::Scan(scan) => {
+            let table = &scan.table.descriptor;
+            table.is_partitioned() || table.indexes.iter().any(|index| index.is_vector())
+        }
+        RelKind::Limit { limit: Some(_), .. } | RelKind::Aggregate(_) => false,
+        _ => rel.inputs().into_iter().any(may_have_index),
+    }
+}
+
+fn has_threshold(rel: &Rel, distance: &Scalar) -> bool {
+    let condition = match &rel.kind {
+        RelKind::Scan(scan) => scan.filter.as_ref(),
+        RelKind::Filter { predicate, .. } => Some(predicate),
+        _ => None,
+    };
+    condition.is_some_and(|condition| condition.any(&mut |part| same(part, distance)))
+        || rel.inputs().into_iter().any(|input| has_threshold(input, distance))
+}
+
+fn sorted(input: Rel, keys: Vec<SortKey>) -> Rel {
+    let columns = input.columns.clone();
+    Rel::new(RelKind::Sort { input: Box::new(input), keys, fetch: None, presorted: 0 }, columns)
+}
+
+fn limited(input: Rel, rows: Scalar) -> Rel {
+    let (columns, limit) = (input.columns.clone(), Some(rows));
+    Rel::new(RelKind::Limit { input: Box::new(input), limit, offset: None, ties: Vec::new() }, columns)
+}
+
+/// Keeps only the exact branch of a search that uses no vector index, and only the other one if nothing can reject its candidates.
+pub(super) fn settle(rel: &mut Rel) {
+    rel.inputs_mut().into_iter().for_each(settle);
+    let RelKind::Append(append) = &mut rel.kind else { return };
+    let (AppendOrder::Fallback(_), [attempt, exact]) = (&append.order, &mut append.inputs[..]) else {
+        return;
+    };
+
+    let mut bounds = Vec::new();
+    add_bounds(attempt, &mut bounds);
+    let candidates = match &attempt.inputs()[0].kind {
+        RelKind::Limit { limit, .. } => limit.as_ref(),
+        _ => None,
+    };
+    let kept = if bounds.is_empty() {
+        exact.inputs_mut().swap_remove(0)
+    } else if candidates.is_some_and(|candidates| bounds.iter().all(|bound| same(bound, candidates))) {
+        attempt
+    } else {
+        return;
+    };
+    *rel = std::mem::replace(kept, Rel::one_row());
+}
+
+/// Adds the number of entries that each search of a vector index yields at most.
+fn add_bounds(rel: &Rel, bounds: &mut Vec<Scalar>) {
+    if let RelKind::Sort { input, fetch, .. } = &rel.kind
+        && let RelKind::Project { input, .. } = &input.kind
+        && matches!(&input.kind, RelKind::Scan(scan) if scan.reads_codes())
+    {
+        bounds.extend(fetch.clone());
+    }
+    rel.inputs().into_iter().for_each(|input| add_bounds(input, bounds));
+}
