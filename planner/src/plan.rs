@@ -721,7 +721,7 @@ impl Plan {
     }
 
     /// `None`: a write to this table of the statement reaches no partitions or children.
-    pub fn written_partitions(&self, table: &TableRef) -> Option<&Arc<crate::partitions::Tree>> {
+    pub fn written_partitions(&self, table: &crate::view::TableRef) -> Option<&Arc<crate::partitions::Tree>> {
         self.partitions.iter().find(|tree| tree.is_of(table))
     }
 

@@ -12,14 +12,14 @@ use datum::{Datum, TypeId};
 
 impl Binder<'_> {
     pub(super) fn within_snapshot_region(&mut self, table: &TableRef, scan: Rel, at: usize) -> Result<Rel> {
-        let filter = self.view.snapshot_region(table)?;
-        if filter.is_some() && crate::partitions::spans_children(&table.descriptor) {
+        let limit = self.view.snapshot_region(table)?;
+        if limit.is_some() && crate::partitions::spans_children(&table.descriptor) {
             let error =
                 PlanError::not_supported("reading a table with its children in the snapshot of one region");
             return Err(error.with_hint("Read each table with ONLY.").at(at));
         }
 
-        let condition = match filter {
+        let condition = match limit {
             None | Some((_, RegionFilter::All)) => return Ok(scan),
             Some((_, RegionFilter::Nothing)) => Scalar::bool(false),
             Some((region, RegionFilter::Column(id))) => {

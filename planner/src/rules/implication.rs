@@ -167,15 +167,35 @@ impl Proof {
 }
 
 impl Comparison<'_> {
+    /// A finite date or timestamp in microseconds, if the comparison does not depend on the time zone.
+    fn local_time(&self) -> Option<i128> {
+        const DAY_MICROS: i128 = 86_400_000_000;
+
+        match (self.subject.ty().id, self.value) {
+            (TypeId::DATE | TypeId::TIMESTAMP, Datum::Date(days)) if ![i32::MIN, i32::MAX].contains(days) => {
+                Some(i128::from(*days) * DAY_MICROS)
+            }
+            (TypeId::DATE | TypeId::TIMESTAMP, Datum::Timestamp(micros))
+                if ![i64::MIN, i64::MAX].contains(micros) =>
+            {
+                Some(i128::from(*micros))
+            }
+            _ => None,
+        }
+    }
+
     fn lies_within(&self, other: &Comparison<'_>) -> bool {
         let is_integer = |ty| matches!(ty, TypeId::INT2 | TypeId::INT4 | TypeId::INT8);
-        let are_integers = is_integer(self.ty) && is_integer(other.ty);
-        if !(are_integers || self.ty == other.ty) || !same(self.subject, other.subject) {
+        if !same(self.subject, other.subject) {
             return false;
         }
-        let order = match are_integers {
-            true => self.value.as_i64().cmp(&other.value.as_i64()),
-            false => datum::compare::compare(self.ty, self.value, other.value),
+        let order = match (self.local_time(), other.local_time()) {
+            (Some(own), Some(wanted)) => own.cmp(&wanted),
+            _ if is_integer(self.ty) && is_integer(other.ty) => {
+                self.value.as_i64().cmp(&other.value.as_i64())
+            }
+            _ if self.ty == other.ty => datum::compare::compare(self.ty, self.value, other.value),
+            _ => return false,
         };
 
         let (own, wanted) = match order {

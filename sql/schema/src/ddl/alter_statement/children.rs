@@ -147,8 +147,8 @@ impl<'a> Recursion<'a> {
             recursion.choose_share(edit, child_id)?;
         }
         for &child_id in recursion.descendant_ids.iter().rev() {
-            let drops = recursion.share(child_id).filter(|action| dropped_part(action).is_some());
-            run_share(edit, child_id, drops.collect()).await?;
+            let drops = recursion.share(child_id).filter(|action| dropped_part(action).is_some()).collect();
+            run_share(edit, child_id, drops).await?;
         }
         Ok(recursion)
     }
@@ -182,7 +182,10 @@ impl<'a> Recursion<'a> {
 
     /// Under ONLY, the children keep a dropped part as their own, even if another parent passes it on too.
     async fn leave_dropped_parts(&self, edit: &mut Editor<'_>) -> SqlResult<()> {
-        for part in self.actions.iter().filter_map(dropped_part).filter(|part| self.before.passes_on(*part)) {
+        for action in self.actions {
+            let Some(part) = dropped_part(action).filter(|part| self.before.passes_on(*part)) else {
+                continue;
+            };
             for &child_id in &self.before.inherited_by {
                 update(edit, child_id, |child| child.mark_local(part)).await?;
             }
@@ -453,7 +456,7 @@ async fn update(edit: &mut Editor<'_>, id: u32, change: impl FnOnce(&mut TableDe
 
 /// Returns their ids, each after its parents. All locks are taken before the first job, since a later one could restart the statement.
 async fn lock_descendants(edit: &mut Editor<'_>, id: u32) -> SqlResult<Vec<u32>> {
-    let (mut tables, mut level) = (BTreeMap::new(), vec![id]);
+    let (mut tables, mut level) = (BTreeMap::<u32, Arc<TableDescriptor>>::new(), vec![id]);
     while !level.is_empty() {
         edit.snapshot().need_neighbours(level.iter().copied());
         let found: Vec<_> = level.iter().filter_map(|id| edit.snapshot().table(*id)).collect();
