@@ -22,7 +22,16 @@ pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
     let name = match ddl {
         Ddl::AlterTable { actions, .. } if actions.iter().any(places_rows) => return snapshot.need(database),
         Ddl::Truncate { names, restart_identity, .. } => {
-            let named = names.iter().filter_map(|name| Some(catalog.find_relation(name).ok()??.1));
+            let mut named: Vec<u32> =
+                names.iter().filter_map(|name| Some(catalog.find_relation(name).ok()??.1)).collect();
+            let parents = named
+                .iter()
+                .filter_map(|id| snapshot.table(*id))
+                .filter(|table| table.descriptor.has_children());
+            let children: Vec<_> =
+                parents.flat_map(|parent| planner::partitions::descendants(&parent, catalog)).collect();
+            named.extend(children.iter().map(|child| child.id));
+
             for id in snapshot.reached_by_writes(named).into_iter().filter(|_| *restart_identity) {
                 snapshot.sequences_of(id);
             }
