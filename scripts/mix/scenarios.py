@@ -7,7 +7,7 @@ from .datatypes import draw_type
 from .draw import Draw, Features, need
 from .model import Table
 from .queries import query, search, searchable
-from .script import GUEST, HOMES, NO_CONFLICT, PLAIN, ROLE, SEVERAL_ROWS, WRAPPED, Unit, busy, listed, marker
+from .script import GUEST, HOMES, NO_CONFLICT, PLAIN, ROLE, SEVERAL_ROWS, WRAPPED, Unit, busy, listed, marker, ours, theirs
 from .sessions import another_router, atomic, session
 from .tables import if_placement_allows
 from .wrappers import Expression, Wrapping, as_lines, wrap_expression, wrap_query, wrap_write
@@ -141,6 +141,29 @@ def failing_change(draw: Draw, table: Table) -> list[Unit]:
     # The change may reject the other clients' writes with the same error, so the table is not busy.
     define, drop = around(draw, table, wrapping)
     return [define, [another_router(draw), draw.one(changes)], drop]
+
+
+@scenario(2)
+def vector_search(draw: Draw, table: Table) -> list[Unit]:
+    """Searches a vector index after writes. Its vectors are short, so answers are exact. PostgreSQL lacks the extension."""
+    need(not draw.schema.reshard)
+    key, n = "(array[id % 40, id / 40]::vector(2))", draw.number(table)
+    distance = ours(f"({key} <+> '[{n % 40},{n // 40}]')") + theirs(
+        f"(abs(id % 40 - {n % 40}) + abs(id / 40 - {n // 40}))::float8"
+    )
+    index = f"{draw.name('i')} on {table.name} using hnsw ({draw.maybe('tenant, ', 0.3)}{key} vector_l1_ops)"
+    units = [
+        [another_router(draw), ours(line)]
+        for line in ("create extension if not exists vector", f"create index if not exists {index}")
+    ]
+
+    for _ in range(3):
+        written = write.draw(draw, draw_target(draw, table))
+        conditions = ["true", "tenant = 3", "id % 50 = 1", *(search(draw, table, index) for index in searchable(table)[-1:])]
+        rows = f"select {distance} from {table.name} t where {draw.one(conditions)}"
+        nearest = f"{rows} order by 1 limit {draw.one([1, 7, 200])}"
+        units.append([*session(draw), busy(table.name, table.recent_ids), *atomic([*written, nearest])])
+    return [*units, [another_router(draw), ours("drop extension if exists vector cascade")]]
 
 
 @dataclass(frozen=True)
