@@ -88,6 +88,7 @@ after_0_9=(
   "alter role keeper set temp_file_limit = '1GB'"
   "create extension ltree; create table paths (path ltree primary key)"
   "create view versions as select id, xmin as version from parents"
+  "create table ancestors (id int); create table heirs () inherits (ancestors)"
   "create database cloned template postgres"
   "create database newer postgres_version 18"
   "create table unchecked (a int check (a > 0) not enforced)"

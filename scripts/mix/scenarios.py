@@ -166,6 +166,40 @@ def vector_search(draw: Draw, table: Table) -> list[Unit]:
     return [*units, [another_router(draw), ours("drop extension if exists vector cascade")]]
 
 
+@scenario(3)
+def inherited_rows(draw: Draw, table: Table) -> list[Unit]:
+    """A trigger creates a child for each group of rows. Other routers then read, change and alter them through the parent."""
+    wrapping, groups = new_wrapping(draw), draw.one([2, 3, 7])
+    schema = wrapping.schema
+    parent, window = f"{schema}.parent", draw.old_rows(table, 40)
+    route = (
+        f"declare child text := '{schema}.child' || new.part; begin if to_regclass(child) is null then "
+        f"execute format('create table %s (own int default 1, check (part = %s){draw.maybe(', primary key (id, part)')}) "
+        f"inherits ({parent})', child, new.part); end if; "
+        "execute format('insert into %s select ($1).*', child) using new; return null; end"
+    )
+    wrapping.definitions += [
+        f"create table {parent} (id bigint not null, part int, v int default 0)",
+        f"create function {schema}.route() returns trigger language plpgsql as $$ {route} $$",
+        f"create trigger route before insert on {parent} for each row execute function {schema}.route()",
+    ]
+
+    part = draw.random.randrange(groups)
+    fill = f"insert into {parent} select distinct id, abs(id) % {groups} from {table.name} t where {window.condition()}"
+    changes = [
+        f"update {parent} set v = v + 1 where part = {part}",
+        f"update {parent} p set v = o.part from {parent} o where o.id = p.id + 1",
+        f"delete from {parent} where part <> {part} and id % 3 = 0",
+        f"alter table {parent} add w int default 5, add check (v >= 0)",
+        f"alter table {parent} alter v type bigint",
+        f"truncate only {parent}",
+    ]
+    shown = listed(["tableoid::regclass::text", "id", "v"], f"{parent}{draw.maybe(f' where part >= {part}')}")
+    later = [[another_router(draw), change, another_router(draw), shown] for change in draw.some(changes, 3)]
+    define, drop = around(draw, table, wrapping)
+    return [define, [another_router(draw), shown, another_router(draw), fill], *later, drop]
+
+
 @dataclass(frozen=True)
 class Named:
     """A kind of object that is found through the search path."""

@@ -60,8 +60,6 @@ async fn what_is_absent_is_refused_by_name(client: &Client) {
         ("select lo_create(0)", "large objects"),
         ("select pg_catalog.lo_get(1)", "large objects"),
         ("grant select on large object 1 to public", "LARGE OBJECT"),
-        ("create table heir () inherits (watched)", "INHERITS"),
-        ("alter table widened no inherit watched", "NO INHERIT"),
         ("drop function if exists lower(text)", "built in"),
         ("create function one() returns int language c as 'one'", "LANGUAGE c"),
         ("create event trigger e on sql_drop execute function f()", "CREATE EVENT TRIGGER"),

@@ -44,6 +44,7 @@ mod foreign_key_regions;
 mod foreign_keys;
 mod hot_ranges;
 mod indexes;
+mod inheritance;
 mod isolation;
 mod joins;
 mod fragments;

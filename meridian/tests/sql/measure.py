@@ -13,7 +13,6 @@ LEFT_OUT = {
     "C": rf"\blanguage (c|internal)\b|\bstype ?= ?internal\b|{DEFINES}(operator (class|family)|text search (parser|template))\b",
     "event triggers": rf"{DEFINES}event trigger\b",
     "rules": rf"{DEFINES}rule\b",
-    "inheritance": r"\binherits ?\(|^alter table \S+ (no )?inherit\b",
     "large objects": r"\blo(_\w+|read|write) ?\(|\blarge object\b|\bpg_largeobject|\blo_compat_privileges\b|^\\lo_",
     # Columns are often called `path` or `line`, so these two count only where a type stands.
     "geometry": r"\b(point|lseg|box|circle|polygon)\b|::(path|line)\b|^create (temp )?table .*\w (path|line) ?[,)]",
