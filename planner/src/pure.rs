@@ -203,15 +203,20 @@ pub const OF_SESSION: [&str; 17] = [
 ];
 
 /// Of the volatile functions, those that change nothing.
-pub const OF_CHANCE: [&str; 10] = [
+pub const OF_CHANCE: [&str; 15] = [
+    "array_sample",
+    "array_shuffle",
     "clock_timestamp",
     "gen_random_bytes",
     "gen_random_uuid",
     "gen_salt",
     "random",
+    "random_normal",
     "timeofday",
     "unique_rowid",
     "uuid_generate_v1",
     "uuid_generate_v1mc",
     "uuid_generate_v4",
+    "uuidv4",
+    "uuidv7",
 ];

@@ -19,6 +19,8 @@ pub struct Steps {
     pub own_slots: Range<usize>,
     /// Of MERGE: the steps from this one on, and the statement's own part, are its actions.
     pub first_action: Option<usize>,
+    /// The actions of each MERGE in WITH, as positions in `before`. The last one gets the rows of all.
+    pub merges: Vec<Range<usize>>,
 }
 
 #[derive(Clone)]
@@ -43,6 +45,11 @@ impl Steps {
 
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Step> {
         self.before.iter_mut().chain(&mut self.after)
+    }
+
+    /// The actions of each MERGE, as positions in `before`, behind which the statement's own part counts. Its join precedes them.
+    pub fn all_merges(&self) -> impl Iterator<Item = Range<usize>> {
+        self.merges.iter().cloned().chain(self.first_action.map(|first| first..self.before.len() + 1))
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = &PlanKind> {

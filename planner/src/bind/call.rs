@@ -16,6 +16,12 @@ fn is_hypothetical(name: &str, call: &Call) -> bool {
 
 impl Binder<'_> {
     pub(super) fn call(&mut self, call: &Call, at: usize) -> Result<Scalar> {
+        if let Some(json) = self.json_syntax(call) {
+            return self.sql_json(call, json, at);
+        }
+        if let Some(action) = self.merge_action_call(call, at)? {
+            return Ok(action);
+        }
         if let Some(ty) = self.constructed_type(&call.name) {
             return self.construct(ty, call, at);
         }
@@ -136,7 +142,10 @@ impl Binder<'_> {
         if let Some(cast) = self.cast_by_name(name, &args, at)? {
             return Ok(cast);
         }
-        let functions = self.functions_called(name);
+        // `AT LOCAL` is syntax, and so works in both versions. Its operand stands before it.
+        let is_at_local = name == "timezone" && matches!(exprs, [operand] if operand.at < at);
+        let functions =
+            if is_at_local { datum::functions::by_name(name).to_vec() } else { self.functions_called(name) };
         let overloads: Vec<Overload> = functions
             .iter()
             .map(|f| Overload { args: f.args, variadic: f.variadic, optional: f.optional, result: f.result })
@@ -295,7 +304,8 @@ impl Binder<'_> {
 
 /// A call with named arguments as one without.
 pub(super) fn in_position(name: &str, call: &Call, at: usize) -> Result<Call> {
-    let parameters = datum::functions::parameters(name);
+    let is_named = |name: &str| call.args.iter().any(|arg| arg.name.as_deref() == Some(name));
+    let parameters = &datum::functions::parameters_of_call(name, call.args.len(), is_named);
     let mut given: Vec<Option<&Expr>> = vec![None; parameters.len().max(call.args.len())];
     for (i, a) in call.args.iter().enumerate() {
         let place = match &a.name {

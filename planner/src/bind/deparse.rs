@@ -139,6 +139,9 @@ impl Printer<'_> {
                 let is_case = matches!(function.name, "upper" | "lower" | "initcap");
                 format!("{}({})", function.name, self.whole(args.first().filter(|_| is_case)?)?)
             }
+            Scalar::Call { function, .. } if datum::functions::sql_json::by_name(function.name).is_some() => {
+                return None;
+            }
             Scalar::Call { function, args, spread: false, .. } => {
                 format!("{}({})", quote_ident(function.name), self.list(args)?)
             }

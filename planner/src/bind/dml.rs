@@ -1,6 +1,5 @@
 //! Binds INSERT, UPDATE and DELETE.
 
-use super::aggregate::SelectState;
 use super::generated::retain_changed;
 use super::query::filter;
 use super::row_security::Writing;
@@ -19,6 +18,7 @@ use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::descriptor::{ElementState, privilege};
 use catalog::row_security::Command;
+use catalog::trigger::Operation;
 use datum::{CastContext, Datum, SqlType, TypeId};
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
@@ -167,34 +167,46 @@ impl Binder<'_> {
         }
         Ok(out)
     }
-    fn returning(
+
+    /// Binds the RETURNING of an UPDATE or DELETE, and adds the columns that it needs to the source.
+    fn returning_over(
         &mut self,
-        items: &[ast::SelectItem],
+        clause: (&[ast::SelectItem], &ast::RowNames),
+        operation: Operation,
         scope: Scope,
-        ids: &[usize],
+        source: &mut Rel,
     ) -> Result<Option<Returning>> {
-        if items.is_empty() {
-            return Ok(None);
+        let (ids, mut extras): (Vec<usize>, _) = (source.columns.iter().map(|c| c.id).collect(), Vec::new());
+        let returning = self.returning(clause, operation, scope, &ids, &mut extras)?;
+        if !extras.is_empty() {
+            let columns = source.columns.clone();
+            *source = std::mem::replace(source, Rel::one_row()).project(columns, extras);
         }
-        let known: Vec<Column> = scope.columns.iter().map(|c| c.column.clone()).collect();
-        self.scopes.push(scope);
-        self.selects.push(SelectState {
-            no_aggregates: Some("RETURNING"),
-            no_windows: Some("RETURNING"),
-            no_sets: Some("RETURNING"),
-            ..SelectState::default()
-        });
-        let targets = self.targets(items, false);
-        self.selects.pop();
-        self.scopes.pop();
-        let mut columns: Vec<Column> = Vec::new();
-        let mut exprs = Vec::new();
-        for t in targets? {
-            columns.push(self.output_column(&t.expr, &t.name, &columns, &known));
-            exprs.push(t.expr);
+        Ok(returning)
+    }
+
+    fn returning_of_insert(
+        &mut self,
+        s: &ast::Insert,
+        into: &WriteTarget,
+        columns: &[ColumnDescriptor],
+    ) -> Result<Option<Returning>> {
+        let (table, clause) = (&into.table, (&s.returning[..], &s.row_names));
+        let row = |binder: &mut Self| -> Result<(Scope, Vec<usize>)> {
+            let (scope, ids) =
+                binder.row_scope(table, s.alias.as_ref().unwrap_or(&table.descriptor.name), columns);
+            binder.mark_target(table, &scope.columns);
+            Ok((binder.target_scope(into, scope)?, ids))
+        };
+        let (mut scope, mut ids) = row(self)?;
+        self.add_xmax(s, &mut scope, &mut ids)?;
+
+        let is_upsert = s.on_conflict.as_ref().is_some_and(|conflict| conflict.update.is_some());
+        if !is_upsert || s.row_names.old.is_none() {
+            return self.returning(clause, Operation::Insert, scope, &ids, &mut Vec::new());
         }
-        let query = self.over_row(exprs.iter_mut().collect(), ids)?;
-        Ok(Some(Returning { exprs, columns, query }))
+        let (old_scope, old_ids) = row(self)?;
+        self.returning_of_upsert(clause, (scope, &ids), (old_scope, &old_ids))
     }
 
     pub(super) fn insert(&mut self, s: &ast::Insert) -> Result<Insert> {
@@ -248,12 +260,7 @@ impl Binder<'_> {
             Some(c) => Some(self.on_conflict(s, c, &into, &columns)?),
             None => None,
         };
-        let alias = s.alias.clone().unwrap_or_else(|| table.descriptor.name.clone());
-        let (scope, mut ids) = self.row_scope(&table, &alias, &columns);
-        self.mark_target(&table, &scope.columns);
-        let mut scope = self.target_scope(&into, scope)?;
-        self.add_xmax(s, &mut scope, &mut ids)?;
-        let returning = self.returning(&s.returning, scope, &ids)?;
+        let returning = self.returning_of_insert(s, &into, &columns)?;
         let view_checks = self.view_checks(&into, &columns)?;
         let is_upsert = s.on_conflict.as_ref().is_some_and(|conflict| conflict.update.is_some());
         let writing = if is_upsert { Writing::Upsert } else { Writing::Insert };
@@ -624,7 +631,8 @@ impl Binder<'_> {
         let assigned: Vec<usize> = assignments.iter().map(|(i, _)| *i).collect();
         retain_changed(&mut generated, (&table, &columns), &assigned);
         let checks = self.checks(&table, &columns)?;
-        let returning = self.returning(&s.returning, scope, &ids)?;
+        let returning =
+            self.returning_over((&s.returning, &s.row_names), Operation::Update, scope, &mut rel)?;
         self.cte_names.truncate(named);
         let view_checks = self.view_checks(&into, &columns)?;
         self.restrict_target(&into, Command::Update, &mut rel)?;
@@ -663,8 +671,8 @@ impl Binder<'_> {
             self.scopes.pop();
             rel = filter(rel, self.coerce_bool(b?, "WHERE", f.location())?);
         }
-        let ids: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
-        let returning = self.returning(&s.returning, scope, &ids)?;
+        let returning =
+            self.returning_over((&s.returning, &s.row_names), Operation::Delete, scope, &mut rel)?;
         self.cte_names.truncate(named);
         self.restrict_target(&into, Command::Delete, &mut rel)?;
         self.pass_reads_down(&into);

@@ -425,7 +425,11 @@ impl Binder<'_> {
 
             let mut name = String::from("function");
             let mut call = None;
-            if let ExprKind::Call(c) = &item.expr.kind {
+            if let ExprKind::Call(c) = &item.expr.kind
+                && self.json_syntax(c).is_some()
+            {
+                name = c.name.concat();
+            } else if let ExprKind::Call(c) = &item.expr.kind {
                 name = self.function_name(c, item.expr.at)?;
                 let has_names = c.args.iter().any(|a| a.name.is_some());
                 let positional = has_names.then(|| in_position(&name, c, item.expr.at)).transpose()?;

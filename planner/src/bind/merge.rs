@@ -1,24 +1,28 @@
 //! Binds MERGE as steps: one joins the source with the table and numbers each pair by the clause that it meets, and one for each
-//! action writes the pairs of its number.
+//! action writes the pairs of its number. RETURNING is bound once for each action, so its rows come action by action.
 
 use super::dml::written;
 use super::query::filter;
 use super::row_security::Writing;
 use super::scope::Scope;
 use super::steps::Part;
-use super::{Binder, CteEntry};
+use super::{Binder, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{self, Expr, OperatorName};
-use crate::parse::merge::{Merge, MergeAction};
+use crate::parse::ast::{self, Call, Expr, OperatorName};
+use crate::parse::merge::{MatchKind, Merge, MergeAction};
 use crate::partitions::{TABLEOID_ID, spans_children};
-use crate::plan::{AccessObject, Column, Delete, JoinKind, PlanKind, Rel, RelKind, Update};
-use crate::row_check::RowCheck;
+use crate::plan::{AccessObject, Column, Delete, JoinKind, PlanKind, Rel, RelKind, Returning, Update};
+
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::descriptor::privilege;
+use catalog::trigger::Operation;
 use datum::{Datum, TypeId};
 use kv::mvcc::LockStrength;
+
+/// Columns that an action's source computes for RETURNING.
+type Extras = Vec<(Column, Scalar)>;
 
 /// The pairs of a source row and a row of the table.
 struct Matches {
@@ -26,11 +30,31 @@ struct Matches {
     columns: Vec<ColumnDescriptor>,
     /// The table's row, laid out as `columns`.
     row: Vec<Column>,
-    /// What the clauses for matched and for other rows may name.
-    both: Scope,
+    target: Scope,
     source: Scope,
-    /// The table where it must not be named, for the error.
-    blocked: Scope,
+    source_row: Vec<Column>,
+    /// A column that is NULL where the source has no row, if a clause asks for such rows.
+    in_source: Option<Column>,
+}
+
+impl Matches {
+    /// The scopes of a clause, the innermost last. The side that has no row is there only for the error.
+    fn scopes(&self, kind: MatchKind) -> Vec<Scope> {
+        let blocked = |scope: &Scope| Scope { blocked: true, ..scope.clone() };
+        match kind {
+            MatchKind::Matched => vec![self.both(&self.target)],
+            MatchKind::OnlyInSource => vec![blocked(&self.target), self.source.clone()],
+            MatchKind::OnlyInTarget => vec![blocked(&self.source), self.target.clone()],
+        }
+    }
+
+    /// The target is the first table, but `*` begins with the columns of the source.
+    fn both(&self, target: &Scope) -> Scope {
+        let mut both = target.clone();
+        both.merge(self.source.clone());
+        both.columns.rotate_left(target.columns.len());
+        both
+    }
 }
 
 fn number(clause: usize) -> Scalar {
@@ -40,29 +64,36 @@ fn number(clause: usize) -> Scalar {
 impl Binder<'_> {
     /// Gives the last action, and declares all that runs before it.
     pub(super) fn merge(&mut self, s: &Merge) -> Result<PlanKind> {
+        let named = self.cte_names.len();
         if let Some(with) = &s.with {
             self.with(with)?;
         }
         let (joined, matches) = self.matches(s)?;
         let cte = self.number_matches(s, joined, &matches)?;
 
+        // The rows that RETURNING shows must pass the policies for SELECT.
+        self.reads.has_read_target |= !s.returning.is_empty();
         let mut actions = Vec::new();
         for (at, clause) in s.clauses.iter().enumerate() {
             actions.push(match &clause.action {
                 MergeAction::Nothing => continue,
                 MergeAction::Insert(insert) => {
                     let pairs = self.pairs_of(cte, at)?;
-                    self.merged_insert(insert, pairs, &matches)?
+                    self.merged_insert(s, insert, pairs, &matches)?
                 }
                 MergeAction::Update(assignments) => {
                     let pairs = self.pairs_of(cte, at)?;
-                    self.merged_update(assignments, pairs, &matches)?
+                    self.merged_update(s, (clause.kind, assignments), pairs, &matches)?
                 }
                 MergeAction::Delete => {
                     self.need(AccessObject::Table(matches.table.id), privilege::DELETE);
-                    let checks =
+                    let row_checks =
                         self.row_checks(&matches.table, None, Writing::MergedDelete, &matches.columns)?;
-                    delete(self.pairs_of(cte, at)?, &matches, checks)
+                    let pairs = self.pairs_of(cte, at)?;
+                    PlanKind::Delete(Box::new(Delete {
+                        row_checks,
+                        ..self.merged_delete(s, pairs, &matches)?
+                    }))
                 }
             });
         }
@@ -78,9 +109,11 @@ impl Binder<'_> {
             // No pair has this number, but the join still runs.
             None => {
                 self.need_columns(None, &matches.table, privilege::SELECT, []);
-                delete(self.pairs_of(cte, s.clauses.len())?, &matches, Vec::new())
+                let pairs = self.pairs_of(cte, s.clauses.len())?;
+                PlanKind::Delete(Box::new(self.merged_delete(s, pairs, &matches)?))
             }
         };
+        self.cte_names.truncate(named);
         self.declared.parts.extend(actions.into_iter().map(Part::Action));
         Ok(last)
     }
@@ -100,10 +133,10 @@ impl Binder<'_> {
         let deletes = has(|action| matches!(action, MergeAction::Delete));
         let strength = if deletes { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate };
         let inserts = has(|action| matches!(action, MergeAction::Insert(_)));
-        let kind = if inserts { JoinKind::Left } else { JoinKind::Inner };
+        let keeps_target = s.clauses.iter().any(|clause| clause.kind == MatchKind::OnlyInTarget);
 
         let alias = s.alias.as_ref().unwrap_or(&s.table.name);
-        let (mut target, mut both) = self.target_scan(&table, alias, &columns, strength);
+        let (mut target, scope) = self.target_scan(&table, alias, &columns, strength);
         // Without an action the statement needs only SELECT, which is no right to lock rows.
         if let RelKind::Scan(scan) = &mut target.kind
             && !has(|action| !matches!(action, MergeAction::Nothing))
@@ -111,22 +144,42 @@ impl Binder<'_> {
             scan.lock = None;
         }
         self.restrict_read(&table, &mut target)?;
-        let blocked = Scope { blocked: true, ..both.clone() };
-        self.scopes.push(blocked.clone());
-        let (rows, source) = self.table_list(std::slice::from_ref(&s.source))?;
+        self.scopes.push(Scope { blocked: true, ..scope.clone() });
+        let (mut rows, mut source) = self.table_list(std::slice::from_ref(&s.source))?;
         self.scopes.pop();
-        both.check_aliases(&source, s.at)?;
-        both.merge(source.clone());
-        let on = self.condition_in(&both, &s.on, "JOIN conditions")?;
+        scope.check_aliases(&source, s.at)?;
 
-        let row = target.columns.clone();
-        Ok((self.join(rows, target, kind, Some(on)), Matches { table, columns, row, both, source, blocked }))
+        let ty = TypeId::BOOL.plain();
+        let in_source =
+            keeps_target.then(|| Column { id: self.fresh(), name: "in_source".into(), ty, source: None });
+        if let Some(marker) = &in_source {
+            (rows, source) = self.nullable_side((rows, source));
+            let columns = rows.columns.clone();
+            rows = rows.project(columns, vec![(marker.clone(), Scalar::bool(true))]);
+        }
+
+        let (row, source_row) = (target.columns.clone(), rows.columns.clone());
+        let matches = Matches { table, columns, row, target: scope, source, source_row, in_source };
+        let on = Some(self.condition_in(matches.scopes(MatchKind::Matched), &s.on, "JOIN conditions")?);
+        let joined = match (inserts, keeps_target) {
+            (false, false) => self.join(rows, target, JoinKind::Inner, on),
+            (true, false) => self.join(rows, target, JoinKind::Left, on),
+            (false, true) => self.join(target, rows, JoinKind::Left, on),
+            (true, true) => self.join(rows, target, JoinKind::Full, on),
+        };
+        Ok((joined, matches))
     }
 
-    fn condition_in(&mut self, scope: &Scope, condition: &Expr, place: &'static str) -> Result<Scalar> {
-        self.scopes.push(scope.clone());
-        let bound = self.plain_expr(condition, place);
-        self.scopes.pop();
+    fn within<T>(&mut self, scopes: Vec<Scope>, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let depth = self.scopes.len();
+        self.scopes.extend(scopes);
+        let bound = bind(self);
+        self.scopes.truncate(depth);
+        bound
+    }
+
+    fn condition_in(&mut self, scopes: Vec<Scope>, condition: &Expr, place: &'static str) -> Result<Scalar> {
+        let bound = self.within(scopes, |binder| binder.plain_expr(condition, place));
         self.coerce_bool(bound?, "WHEN", condition.location())
     }
 
@@ -144,13 +197,18 @@ impl Binder<'_> {
 
         let mut whens = Vec::new();
         for (at, clause) in s.clauses.iter().enumerate() {
-            let mut conditions = vec![Scalar::is_absent(Scalar::column(key.id, key.ty), clause.is_matched)];
+            let has =
+                |column: &Column, is_there| Scalar::is_absent(Scalar::column(column.id, column.ty), is_there);
+            let mut conditions = vec![has(key, clause.kind != MatchKind::OnlyInSource)];
+            conditions.extend(
+                matches.in_source.iter().map(|marker| has(marker, clause.kind != MatchKind::OnlyInTarget)),
+            );
             if let Some(condition) = &clause.condition {
-                let (scope, depth) =
-                    (if clause.is_matched { &matches.both } else { &matches.source }, self.scopes.len());
-                self.scopes.extend((!clause.is_matched).then(|| matches.blocked.clone()));
-                conditions.push(self.condition_in(scope, condition, "MERGE WHEN conditions")?);
-                self.scopes.truncate(depth);
+                conditions.push(self.condition_in(
+                    matches.scopes(clause.kind),
+                    condition,
+                    "MERGE WHEN conditions",
+                )?);
             }
             let does_nothing = matches!(clause.action, MergeAction::Nothing);
             whens.push((Scalar::And(conditions), if does_nothing { Scalar::null(ty) } else { number(at) }));
@@ -184,26 +242,77 @@ impl Binder<'_> {
         Ok(filter(Rel::new(RelKind::CteScan { cte, fetch: (0..columns.len()).collect() }, columns), is_own))
     }
 
-    fn merged_insert(&mut self, s: &ast::Insert, pairs: Rel, matches: &Matches) -> Result<PlanKind> {
-        let depth = self.scopes.len();
-        self.scopes.extend([matches.blocked.clone(), matches.source.clone()]);
-        let insert = self.insert(s);
-        self.scopes.truncate(depth);
-        let mut insert = insert?;
+    /// `None`: the call is not `merge_action()`. In version 15 that may be a user's function, except in the RETURNING list of MERGE.
+    pub(super) fn merge_action_call(&self, call: &Call, at: usize) -> Result<Option<Scalar>> {
+        if call.name != ["merge_action"] || !call.args.is_empty() {
+            return Ok(None);
+        }
+        match self.merge_action.filter(|_| self.views.is_in_statement()) {
+            None if self.view.postgres_version().is_18() => {
+                let what = "MERGE_ACTION() can only be used in the RETURNING list of a MERGE command";
+                error(PlanErrorKind::SyntaxError(what.into()), at)
+            }
+            action => Ok(action.map(|word| Scalar::constant(Datum::text(word), TypeId::TEXT))),
+        }
+    }
+
+    /// Binds RETURNING for one action, over the columns `row`. Also returns the columns that the action's source must add to those.
+    fn merged_returning(
+        &mut self,
+        s: &Merge,
+        operation: Operation,
+        (target, row): (&Scope, &[usize]),
+        matches: &Matches,
+    ) -> Result<(Option<Returning>, Extras)> {
+        let own = |column: &Column| (column.clone(), Scalar::column(column.id, column.ty));
+        let mut extras = matches.source_row.iter().map(own).collect();
+
+        self.merge_action = Some(match operation {
+            Operation::Insert => "INSERT",
+            Operation::Update => "UPDATE",
+            _ => "DELETE",
+        });
+        let returning =
+            self.returning((&s.returning, &s.row_names), operation, matches.both(target), row, &mut extras);
+        self.merge_action = None;
+        Ok((returning?, extras))
+    }
+
+    fn merged_insert(
+        &mut self,
+        s: &Merge,
+        action: &ast::Insert,
+        pairs: Rel,
+        matches: &Matches,
+    ) -> Result<PlanKind> {
+        let mut insert =
+            self.within(matches.scopes(MatchKind::OnlyInSource), |binder| binder.insert(action))?;
+        let (target, row) = self.row_scope(&matches.table, &matches.target.tables[0].alias, &matches.columns);
+        self.mark_target(&matches.table, &target.columns);
+        let (returning, extras) = self.merged_returning(s, Operation::Insert, (&target, &row), matches)?;
 
         let RelKind::Values(rows) = &mut insert.source.kind else {
             return Err(PlanError::internal("an action of MERGE that inserts no values"));
         };
-        let exprs = rows.pop().unwrap_or_default();
+        let mut exprs = rows.pop().unwrap_or_default();
+        for (column, value) in extras {
+            insert.source.columns.push(column);
+            exprs.push(value);
+        }
+        insert.returning = returning;
         insert.source.kind = RelKind::Project { input: Box::new(pairs), exprs };
         Ok(PlanKind::Insert(Box::new(insert)))
     }
 
-    fn merged_update(&mut self, list: &[ast::Assignment], pairs: Rel, matches: &Matches) -> Result<PlanKind> {
+    fn merged_update(
+        &mut self,
+        s: &Merge,
+        (kind, list): (MatchKind, &[ast::Assignment]),
+        pairs: Rel,
+        matches: &Matches,
+    ) -> Result<PlanKind> {
         let Matches { table, columns, row, .. } = matches;
-        self.scopes.push(matches.both.clone());
-        let values = self.assignments(table, columns, list);
-        self.scopes.pop();
+        let values = self.within(matches.scopes(kind), |binder| binder.assignments(table, columns, list));
 
         let (mut assignments, mut computed) = (Vec::new(), Vec::new());
         for (at, value) in values? {
@@ -216,6 +325,12 @@ impl Binder<'_> {
         self.need_columns(None, table, privilege::UPDATE, assigned.iter().map(|at| columns[*at].id));
         super::generated::retain_changed(&mut generated, (table, columns), &assigned);
 
+        let ids: Vec<usize> =
+            row.iter().chain(computed.iter().map(|(column, _)| column)).map(|column| column.id).collect();
+        let (returning, extras) =
+            self.merged_returning(s, Operation::Update, (&matches.target, &ids), matches)?;
+        computed.extend(extras);
+
         Ok(PlanKind::Update(Box::new(Update {
             table: table.clone(),
             source: pairs.project(row.clone(), computed),
@@ -225,17 +340,20 @@ impl Binder<'_> {
             checks: self.checks(table, columns)?,
             view_checks: None,
             row_checks: self.row_checks(table, None, Writing::MergedUpdate, columns)?,
-            returning: None,
+            returning,
         })))
     }
-}
 
-fn delete(pairs: Rel, matches: &Matches, row_checks: Vec<RowCheck>) -> PlanKind {
-    PlanKind::Delete(Box::new(Delete {
-        table: matches.table.clone(),
-        source: pairs.project(matches.row.clone(), Vec::new()),
-        columns: matches.columns.iter().map(|column| column.id).collect(),
-        row_checks,
-        returning: None,
-    }))
+    fn merged_delete(&mut self, s: &Merge, pairs: Rel, matches: &Matches) -> Result<Delete> {
+        let ids: Vec<usize> = matches.row.iter().map(|column| column.id).collect();
+        let (returning, extras) =
+            self.merged_returning(s, Operation::Delete, (&matches.target, &ids), matches)?;
+        Ok(Delete {
+            table: matches.table.clone(),
+            source: pairs.project(matches.row.clone(), extras),
+            columns: matches.columns.iter().map(|column| column.id).collect(),
+            row_checks: Vec::new(),
+            returning,
+        })
+    }
 }

@@ -42,6 +42,7 @@ mod recursive;
 mod residency;
 pub mod resolve;
 pub mod routines;
+mod returning;
 mod row_query;
 mod row_security;
 mod snapshot_region;
@@ -52,6 +53,7 @@ mod search;
 mod search_cycle;
 mod select;
 mod shown_default;
+mod sql_json;
 mod statement;
 pub(crate) mod steps;
 mod strings;
@@ -126,6 +128,8 @@ pub struct Binder<'a> {
     pub(crate) declared: steps::Declared,
     /// The expression at hand belongs to a table's definition, so its literals mean the same in every session.
     is_stored: bool,
+    /// What `merge_action()` gives, while the RETURNING list of MERGE is bound for one action.
+    merge_action: Option<&'static str>,
     /// Kept while a text is bound only to learn the types of its literals.
     literal_notes: Option<literals::Notes>,
     pub(crate) open_literals: Vec<crate::plan::OpenLiteral>,
@@ -179,6 +183,7 @@ impl<'a> Binder<'a> {
             collations: collate::Collations::new(view),
             declared: steps::Declared::default(),
             is_stored: false,
+            merge_action: None,
             literal_notes: None,
             open_literals: Vec::new(),
             inlined_literals: Vec::new(),

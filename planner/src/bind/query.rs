@@ -488,6 +488,13 @@ pub(super) fn column_name(e: &Expr) -> (String, u8) {
             strong(parts.last().map_or("?column?", String::as_str))
         }
         ExprKind::Field { name, .. } => strong(name),
+        ExprKind::Call(c)
+            if c.json
+                .as_ref()
+                .is_some_and(|json| matches!(json.form, crate::parse::ast::JsonForm::Predicate(_))) =>
+        {
+            ("?column?".into(), 0)
+        }
         ExprKind::Call(c) => strong(c.name.last().map_or("?column?", String::as_str)),
         ExprKind::NullIf(..) => strong("nullif"),
         ExprKind::Subscript { expr, .. } | ExprKind::Slice { expr, .. } | ExprKind::Collate { expr, .. } => {

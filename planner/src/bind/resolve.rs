@@ -481,7 +481,9 @@ impl Binder<'_> {
             PlanError::new(PlanErrorKind::CannotCoerce(format!("cannot cast type {} to {}", from.id, to.id)))
                 .at(at)
         };
-        let path = find_path(from.id, to.id, context);
+        let is_of_18 = explicit && self.view.postgres_version().is_18();
+        let of_18 = is_of_18.then(|| datum::cast::of_18::find(from.id, to.id)).flatten();
+        let path = of_18.map(Path::Cast).or_else(|| find_path(from.id, to.id, context));
         if matches!(path, None | Some(Path::ViaText))
             && let Some(value) = self.by_own_cast(&expr, to, context, at)?
         {
@@ -555,7 +557,13 @@ impl Binder<'_> {
                     let ty = if to.id == TypeId::INTERVAL { to } else { input_ty };
                     let ctx = EvalContext { enums: self.view.enums(), ..EvalContext::default() };
                     let text = meant.unwrap_or(&text);
-                    let value = datum::text_format::input(ty, text, &ctx).map_err(|e| match e {
+                    let value = datum::text_format::number_forms::input_in(
+                        self.view.postgres_version(),
+                        ty,
+                        text,
+                        &ctx,
+                    )
+                    .map_err(|e| match e {
                         // The length is looked at after the input function, which alone knows the place.
                         DatumError::StringDataRightTruncation(_)
                         | DatumError::BitStringTooLong(_)

@@ -184,6 +184,9 @@ impl Binder<'_> {
         for t in tables.filter(|_| name != "tableoid") {
             self.refuse_system_column(t, name, at)?;
         }
+        if name == "system_user" && self.view.postgres_version().is_18() {
+            return self.scalar_call(name, Vec::new(), false, &[], at);
+        }
         let mut e =
             PlanError::new(PlanErrorKind::UndefinedColumn(format!("column \"{name}\" does not exist")))
                 .at(at);

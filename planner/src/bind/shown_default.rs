@@ -62,7 +62,9 @@ impl Printer<'_> {
                     self.cast(right, r.unkeyed_type())?
                 ))
             }
-            (ExprKind::Call(call), Scalar::Call { function, args, spread: false, .. }) => {
+            (ExprKind::Call(call), Scalar::Call { function, args, spread: false, .. })
+                if call.json.is_none() =>
+            {
                 self.call(call, function.name, &args)
             }
             (ExprKind::Call(call), Scalar::Routine { callee, args, .. })

@@ -176,10 +176,13 @@ impl Binder<'_> {
                 consistency,
                 json,
                 timing,
+                generic,
                 statement,
             } => {
                 let inner = bind(statement, self.view, types)?;
-                self.parameters = inner.parameters.iter().map(|t| Some(*t)).collect();
+                if !*generic || s.variables.is_some() {
+                    self.parameters = inner.parameters.iter().map(|t| Some(*t)).collect();
+                }
                 PlanKind::Explain(Box::new(Explain {
                     analyze: *analyze,
                     verbose: *verbose,

@@ -82,6 +82,7 @@ impl Binder<'_> {
             Write::Insert(insert) => PlanKind::Insert(Box::new(self.insert(insert)?)),
             Write::Update(update) => PlanKind::Update(Box::new(self.update(update)?)),
             Write::Delete(delete) => PlanKind::Delete(Box::new(self.delete(delete)?)),
+            Write::Merge(merge) => self.merge(merge)?,
         };
         let returned = returning(&write).iter().flat_map(|r| &r.columns).cloned().collect();
         self.declared.parts.push(Part::Write(self.ctes.len(), write));

@@ -28,6 +28,8 @@ pub(super) enum Markers {
 #[derive(Clone)]
 pub enum Presence {
     Always,
+    /// The old row of an INSERT, or the new row of a DELETE.
+    Never,
     Witness(Column),
     /// An outer join may pad the table, and markers are off.
     Unmarked,
@@ -82,6 +84,7 @@ impl Binder<'_> {
     pub(super) fn witness(&mut self, table: &ScopeTable) -> Option<Box<Scalar>> {
         match &table.presence {
             Presence::Always => None,
+            Presence::Never => Some(Box::new(Scalar::null(TypeId::BOOL))),
             Presence::Witness(column) => Some(Box::new(Scalar::column(column.id, column.ty))),
             Presence::Unmarked => {
                 self.markers = Markers::Missed;

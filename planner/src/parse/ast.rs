@@ -1,6 +1,10 @@
 //! The tree that the parser makes: SQL as written, nothing looked up. What PostgreSQL's grammar rewrites on the spot
 //! (`TRIM`, `LIKE`, `AT TIME ZONE`, ... to calls and operators) is rewritten here too, so that names of result columns agree.
 
+mod sql_json;
+
+pub use sql_json::{JsonBehavior, JsonClauses, JsonForm, JsonFormat};
+
 use super::ddl::{CopyStatement, Ddl, ObjectName, Session};
 use std::sync::Arc;
 
@@ -44,6 +48,8 @@ pub enum StatementKind {
         consistency: bool,
         json: bool,
         timing: bool,
+        /// GENERIC_PLAN: the parameters of the statement get no values.
+        generic: bool,
         statement: Box<Statement>,
     },
     /// EXPLAIN RESIDENCY FOR module [(column, ...)] ON table.
@@ -120,6 +126,7 @@ pub enum Write {
     Insert(Box<Insert>),
     Update(Box<Update>),
     Delete(Box<Delete>),
+    Merge(Box<super::merge::Merge>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -461,6 +468,8 @@ pub struct Call {
     pub within_group: Vec<OrderItem>,
     pub filter: Option<Expr>,
     pub over: Option<Over>,
+    /// Present if it has the syntax of an SQL/JSON expression.
+    pub json: Option<Box<JsonClauses>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -501,7 +510,23 @@ pub struct Insert {
     pub overriding: Option<bool>,
     pub on_conflict: Option<ConflictClause>,
     pub returning: Vec<SelectItem>,
+    pub row_names: RowNames,
     pub at: usize,
+}
+
+/// What RETURNING calls the row before and after the write. A name that it cannot use is absent.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RowNames {
+    pub old: Option<RowName>,
+    pub new: Option<RowName>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowName {
+    pub name: String,
+    pub at: usize,
+    /// It stands in `RETURNING WITH (...)`. A default name gives way to any other meaning of that word.
+    pub is_explicit: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -541,6 +566,7 @@ pub struct Update {
     pub filter: Option<Expr>,
     pub current_of: Option<super::cursor::CurrentOf>,
     pub returning: Vec<SelectItem>,
+    pub row_names: RowNames,
     pub at: usize,
 }
 
@@ -553,6 +579,7 @@ pub struct Delete {
     pub filter: Option<Expr>,
     pub current_of: Option<super::cursor::CurrentOf>,
     pub returning: Vec<SelectItem>,
+    pub row_names: RowNames,
     pub at: usize,
 }
 
@@ -606,6 +633,7 @@ impl Insert {
             overriding: None,
             on_conflict: None,
             returning: vec![],
+            row_names: RowNames::default(),
             at,
         }
     }
@@ -623,6 +651,7 @@ impl Call {
             within_group: vec![],
             filter: None,
             over: None,
+            json: None,
         }
     }
 }

@@ -44,7 +44,7 @@ impl Parser<'_> {
             };
             insert.on_conflict = Some(ConflictClause { target, update, at });
         }
-        insert.returning = self.returning()?;
+        (insert.returning, insert.row_names) = self.returning()?;
         Ok(insert)
     }
     pub(super) fn insert_targets(&mut self, insert: &mut Insert) -> Result<()> {
@@ -85,9 +85,6 @@ impl Parser<'_> {
         }
         ["select", "values", "with", "table"].iter().any(|w| self.is_at(ahead, w))
     }
-    fn returning(&mut self) -> Result<Vec<SelectItem>> {
-        if self.eat("returning") { self.select_items() } else { Ok(vec![]) }
-    }
     pub(super) fn assignments(&mut self) -> Result<Vec<Assignment>> {
         self.comma_list(|p| {
             let is_list = p.is_punct('(');
@@ -126,8 +123,8 @@ impl Parser<'_> {
         let assignments = self.assignments()?;
         let from = if self.eat("from") { self.table_list()? } else { vec![] };
         let (filter, current_of) = self.dml_filter()?;
-        let returning = self.returning()?;
-        Ok(Update { with, table, alias, assignments, from, filter, current_of, returning, at })
+        let (returning, row_names) = self.returning()?;
+        Ok(Update { with, table, alias, assignments, from, filter, current_of, returning, row_names, at })
     }
     pub fn delete(&mut self, with: Option<With>, at: usize) -> Result<Delete> {
         self.expect_all(&["delete", "from"])?;
@@ -135,8 +132,8 @@ impl Parser<'_> {
         let alias = self.target_alias()?;
         let using = if self.eat("using") { self.table_list()? } else { vec![] };
         let (filter, current_of) = self.dml_filter()?;
-        let returning = self.returning()?;
-        Ok(Delete { with, table, alias, using, filter, current_of, returning, at })
+        let (returning, row_names) = self.returning()?;
+        Ok(Delete { with, table, alias, using, filter, current_of, returning, row_names, at })
     }
     fn dml_filter(&mut self) -> Result<(Option<Expr>, Option<CurrentOf>)> {
         let current_of = self.current_of()?;
@@ -260,10 +257,7 @@ impl Parser<'_> {
     fn copied_query(&mut self) -> Result<Query> {
         let at = self.at();
         let with = self.with_clause()?;
-        if self.is("merge") {
-            return Err(PlanErrorKind::FeatureNotSupported("MERGE not supported in COPY".into()).into());
-        }
-        if !self.is_any(&["insert", "update", "delete"]) {
+        if !self.is_any(&["insert", "update", "delete", "merge"]) {
             return self.query_after_with(with, at);
         }
 
@@ -272,6 +266,7 @@ impl Parser<'_> {
             SetExpr::Write(Write::Insert(insert)) => &insert.returning[..],
             SetExpr::Write(Write::Update(update)) => &update.returning[..],
             SetExpr::Write(Write::Delete(delete)) => &delete.returning[..],
+            SetExpr::Write(Write::Merge(merge)) => &merge.returning[..],
             _ => &[],
         };
         if returning.is_empty() {

@@ -164,6 +164,10 @@ impl Parser<'_> {
                         let zone = self.nested(|p| p.expr_above(AT_ZONE))?;
                         left = Expr::call(at, "timezone", vec![zone, left]);
                     }
+                    "at" if AT_ZONE > min && self.is_at(1, "local") => {
+                        self.pos += 2;
+                        left = Expr::call(at, "timezone", vec![left]);
+                    }
                     "collate" if COLLATE > min => {
                         self.pos += 1;
                         let mut collation = vec![self.label()?];
@@ -254,10 +258,11 @@ impl Parser<'_> {
             self.expect("normalized")?;
             let test = Expr::call(at, "is_normalized", args);
             if negated { ExprKind::Not(Box::new(test)) } else { test.kind }
-        } else if self.is_any(&["document", "json"]) {
-            return Err(
-                PlanError::not_supported(format!("IS {}", self.word().unwrap_or("").to_uppercase())).at(at)
-            );
+        } else if self.eat("json") {
+            let test = self.json_predicate(*expr, at);
+            if negated { ExprKind::Not(Box::new(test)) } else { test.kind }
+        } else if self.is("document") {
+            return Err(PlanError::not_supported("IS DOCUMENT").at(at));
         } else {
             return self.unexpected();
         };
@@ -496,6 +501,13 @@ impl Parser<'_> {
     }
     /// At the opening parenthesis of a call.
     pub fn call(&mut self, name: Vec<String>) -> Result<Call> {
+        let mut call = self.call_arguments(name)?;
+        self.expect_punct(')')?;
+        self.call_clauses(&mut call)?;
+        Ok(call)
+    }
+    /// Parses a call from its opening parenthesis up to the closing one.
+    pub(super) fn call_arguments(&mut self, name: Vec<String>) -> Result<Call> {
         self.expect_punct('(')?;
         let mut call = Call::plain(name, vec![]);
         if self.eat_op("*") {
@@ -526,7 +538,10 @@ impl Parser<'_> {
                 call.order_by = self.order_items()?;
             }
         }
-        self.expect_punct(')')?;
+        Ok(call)
+    }
+    /// Parses the clauses behind the closing parenthesis of a call.
+    pub(super) fn call_clauses(&mut self, call: &mut Call) -> Result<()> {
         if self.eat_all(&["within", "group"]) {
             self.expect_punct('(')?;
             self.expect_all(&["order", "by"])?;
@@ -549,7 +564,7 @@ impl Parser<'_> {
                 Over::Name(self.name()?)
             });
         }
-        Ok(call)
+        Ok(())
     }
     pub fn order_items(&mut self) -> Result<Vec<OrderItem>> {
         self.comma_list(|p| {

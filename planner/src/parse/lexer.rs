@@ -2,6 +2,7 @@
 //! any length, quoted identifiers.
 
 use crate::error::{PlanError, PlanErrorKind, Result};
+use datum::text_format::number_forms;
 
 /// Longest statement text, in bytes.
 pub const TEXT_BYTES_MAX: usize = 64 << 20;
@@ -233,27 +234,11 @@ impl Lexer<'_> {
             op => op.into(),
         }
     }
+    /// The token has plain decimal digits, however the number is written.
     fn number(&mut self, at: usize) -> Result<Tok> {
         let start = self.pos;
-        while self.peek(0).is_ascii_digit() {
-            self.pos += 1;
-        }
-        if self.peek(0) == b'.' && self.peek(1) != b'.' {
-            self.pos += 1;
-            while self.peek(0).is_ascii_digit() {
-                self.pos += 1;
-            }
-        }
-        if matches!(self.peek(0), b'e' | b'E') {
-            let sign = usize::from(matches!(self.peek(1), b'+' | b'-'));
-            if self.peek(1 + sign).is_ascii_digit() {
-                self.pos += 1 + sign;
-                while self.peek(0).is_ascii_digit() {
-                    self.pos += 1;
-                }
-            }
-        }
-        let text = self.text[start..self.pos].to_string();
+        self.pos += number_forms::literal_len(&self.bytes[start..]);
+        let text = &self.text[start..self.pos];
         if is_ident_start(self.peek(0)) {
             let junk = self.text[self.pos..].chars().next().unwrap_or(' ');
             return Err(syntax(
@@ -261,7 +246,12 @@ impl Lexer<'_> {
                 format!("trailing junk after numeric literal at or near \"{text}{junk}\""),
             ));
         }
-        Ok(Tok::Number(text))
+        if number_forms::is_new_form(text) {
+            return number_forms::to_decimal(text)
+                .map(Tok::Number)
+                .map_err(|error| PlanError::from(error).at(at));
+        }
+        Ok(Tok::Number(text.to_owned()))
     }
     fn quoted_ident(&mut self, at: usize) -> Result<String> {
         self.pos += 1;

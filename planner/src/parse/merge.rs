@@ -1,12 +1,12 @@
 //! MERGE, and the writes that WITH may hold.
 
-use super::ast::{Assignment, Expr, Insert, Query, SetExpr, TableExpr, With, Write};
+use super::ast::{Assignment, Expr, Insert, Query, RowNames, SelectItem, SetExpr, TableExpr, With, Write};
 use super::ddl::ObjectName;
 use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Merge {
     pub with: Option<With>,
     pub table: ObjectName,
@@ -14,18 +14,28 @@ pub struct Merge {
     pub source: TableExpr,
     pub on: Expr,
     pub clauses: Vec<WhenClause>,
+    pub returning: Vec<SelectItem>,
+    pub row_names: RowNames,
     pub at: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct WhenClause {
-    /// It is for the source rows that have a row in the table.
-    pub is_matched: bool,
+    pub kind: MatchKind,
     pub condition: Option<Expr>,
     pub action: MergeAction,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MatchKind {
+    Matched,
+    /// `NOT MATCHED [BY TARGET]`
+    OnlyInSource,
+    /// `NOT MATCHED BY SOURCE`
+    OnlyInTarget,
+}
+
+#[derive(Clone, Debug, PartialEq)]
 pub enum MergeAction {
     /// Of one row of VALUES, over the source's row.
     Insert(Box<Insert>),
@@ -45,10 +55,7 @@ impl Parser<'_> {
                 Some("insert") => Write::Insert(Box::new(p.insert(with, at)?)),
                 Some("update") => Write::Update(Box::new(p.update(with, at)?)),
                 Some("delete") => Write::Delete(Box::new(p.delete(with, at)?)),
-                Some("merge") => {
-                    let what = "MERGE not supported in WITH query".to_owned();
-                    return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(at));
-                }
+                Some("merge") => Write::Merge(Box::new(p.merge(with, at)?)),
                 _ => return p.query_after_with(with, at),
             };
             Ok(Query::of(SetExpr::Write(write), at))
@@ -73,25 +80,34 @@ impl Parser<'_> {
         let mut clauses: Vec<WhenClause> = Vec::new();
         while clauses.is_empty() || self.is("when") {
             let clause = self.when_clause(&table)?;
-            if clauses.iter().any(|c| c.is_matched == clause.is_matched && c.condition.is_none()) {
+            if clauses.iter().any(|c| c.kind == clause.kind && c.condition.is_none()) {
                 let what = "unreachable WHEN clause specified after unconditional WHEN clause".to_string();
                 return Err(PlanError::new(PlanErrorKind::SyntaxError(what)));
             }
             clauses.push(clause);
         }
-        Ok(Merge { with, table, alias, source, on, clauses, at })
+        let (returning, row_names) = self.returning()?;
+        Ok(Merge { with, table, alias, source, on, clauses, returning, row_names, at })
     }
 
     fn when_clause(&mut self, table: &ObjectName) -> Result<WhenClause> {
         self.expect("when")?;
         let is_matched = !self.eat("not");
         self.expect("matched")?;
+        let kind = if is_matched {
+            MatchKind::Matched
+        } else if self.eat_all(&["by", "source"]) {
+            MatchKind::OnlyInTarget
+        } else {
+            self.eat_all(&["by", "target"]);
+            MatchKind::OnlyInSource
+        };
         let condition = if self.eat("and") { Some(self.expr()?) } else { None };
         self.expect("then")?;
 
         let action = if self.eat_all(&["do", "nothing"]) {
             MergeAction::Nothing
-        } else if !is_matched {
+        } else if kind == MatchKind::OnlyInSource {
             MergeAction::Insert(Box::new(self.merged_insert(table)?))
         } else if self.eat("delete") {
             MergeAction::Delete
@@ -99,7 +115,7 @@ impl Parser<'_> {
             self.expect_all(&["update", "set"])?;
             MergeAction::Update(self.assignments()?)
         };
-        Ok(WhenClause { is_matched, condition, action })
+        Ok(WhenClause { kind, condition, action })
     }
 
     fn merged_insert(&mut self, table: &ObjectName) -> Result<Insert> {

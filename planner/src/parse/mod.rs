@@ -41,6 +41,7 @@ mod redundant_keys;
 mod region;
 pub mod reindex;
 mod reshard;
+mod returning;
 mod role;
 pub mod routine;
 pub mod row_security;
@@ -58,6 +59,7 @@ mod schema;
 mod session;
 mod show;
 mod special_forms;
+mod sql_json;
 pub mod statistics_object;
 pub mod storage;
 pub mod stored;
@@ -254,7 +256,7 @@ impl Parser<'_> {
         }
         let (mut analyze, mut verbose, mut costs, mut distsql) = (false, false, true, false);
         let (mut json, mut consistency) = (false, false);
-        let mut timing = true;
+        let (mut timing, mut generic) = (true, false);
         if self.is_punct('(') && !self.is_query_ahead() {
             self.pos += 1;
             loop {
@@ -278,7 +280,13 @@ impl Parser<'_> {
                     "distsql" => distsql = on,
                     "consistency" => consistency = on,
                     "timing" => timing = on,
-                    "buffers" | "summary" | "settings" | "wal" => {}
+                    "generic_plan" => generic = on,
+                    "memory" | "serialize" if on && value.as_deref() != Some("none") => {
+                        let refusal =
+                            PlanError::not_supported(format!("EXPLAIN ({})", option.to_uppercase()));
+                        return Err(refusal.with_hint("Leave the option out.").at(at));
+                    }
+                    "memory" | "serialize" | "buffers" | "summary" | "settings" | "wal" => {}
                     "format" if value.as_deref() == Some("text") => json = false,
                     "format" if value.as_deref() == Some("json") => json = true,
                     "format" => {
@@ -300,6 +308,13 @@ impl Parser<'_> {
             verbose = self.eat("verbose");
         }
         let mut statement = Box::new(self.inner_statement()?);
+        if generic && analyze {
+            let what = "EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together".to_owned();
+            return Err(crate::PlanErrorKind::InvalidParameterValue(what).into());
+        }
+        if generic {
+            self.parameters = 0;
+        }
         if backup::mark_explained(&mut statement.kind) {
             if analyze || json {
                 let option = if analyze { "ANALYZE" } else { "(FORMAT JSON)" };
@@ -307,7 +322,17 @@ impl Parser<'_> {
             }
             return Ok(statement.kind);
         }
-        Ok(StatementKind::Explain { analyze, verbose, costs, distsql, consistency, json, timing, statement })
+        Ok(StatementKind::Explain {
+            analyze,
+            verbose,
+            costs,
+            distsql,
+            consistency,
+            json,
+            timing,
+            generic,
+            statement,
+        })
     }
 }
 

@@ -139,6 +139,8 @@ impl Walk {
                 self.exprs(&delete.filter);
                 self.items(&delete.returning);
             }
+            // No stored statement can contain MERGE.
+            Write::Merge(_) => {}
         }
         self.hidden.truncate(hidden);
     }

@@ -79,6 +79,9 @@ fn of_operator(name: &OperatorName, operands: usize) -> Release {
 }
 
 fn of_call(call: &Call) -> Release {
+    if call.json.as_ref().is_some_and(|json| !json.is_plain_call) {
+        return Release::V0_10;
+    }
     let Some(name) = call.name.last() else { return Release::Earlier };
     let scalars = datum::functions::by_name(name).iter().map(|function| {
         let overload = Overload::new(function.args, function.since).with_optional(function.optional);

@@ -96,6 +96,8 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
     expressions.retain(|sql| !known.contains(sql));
     queries.retain(|sql| !known.contains(sql));
 
+    let has_new_syntax =
+        expressions.iter().chain(&queries).any(|sql| super::release_0_9::has_new_syntax(sql));
     let is_misparsed = expressions.iter().chain(&queries).any(|sql| has_twice_enclosed_subquery(sql));
     let expressions: Vec<_> = expressions.into_iter().filter_map(|sql| super::parse_expr(sql).ok()).collect();
     let queries: Vec<_> = queries.into_iter().filter_map(|sql| super::view::parse_query(sql).ok()).collect();
@@ -108,7 +110,8 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
     used.extend((anywhere(is_unknown_to_0_7) || in_queries(names_ctid)).then_some(Feature::ExpressionsOf0_8));
     let is_of_0_9 = anywhere(|node| super::since::of_node(node) == Release::V0_9);
     used.extend(is_of_0_9.then_some(Feature::Of0_9("this expression in a definition")));
-    let is_of_0_10 = anywhere(|node| super::since::of_node(node) == Release::V0_10)
+    let is_of_0_10 = has_new_syntax
+        || anywhere(|node| super::since::of_node(node) == Release::V0_10)
         || in_queries(names_xmin)
         || super::release_0_9::has_unknown_call(kind)
             && !before.is_some_and(super::release_0_9::has_unknown_call);

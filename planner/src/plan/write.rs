@@ -22,12 +22,14 @@ pub struct Generated {
 }
 
 /// RETURNING: over the written row ++ the extra columns of the source. Under ON CONFLICT there is one extra column, which
-/// says whether the row was updated.
+/// is true if the row was updated, and otherwise NULL.
 #[derive(Clone)]
 pub struct Returning {
     pub exprs: Vec<Scalar>,
     pub columns: Vec<Column>,
     pub query: Option<RowQuery>,
+    /// Under ON CONFLICT the row that was updated follows that extra column, or NULLs in its place.
+    pub reads_conflicting_row: bool,
 }
 
 /// Writes new rows.
@@ -35,7 +37,7 @@ pub struct Returning {
 pub struct Insert {
     pub table: TableRef,
     /// Its row is `columns`, all filled (defaults bound, casts done). A hidden row id without a default comes as NULL, and
-    /// the executor makes it.
+    /// the executor makes it. In MERGE, extra columns for RETURNING may follow.
     pub source: Rel,
     /// Ids of every column that writes touch (public and write-only), in the descriptor's order.
     pub columns: Vec<u32>,

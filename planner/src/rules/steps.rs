@@ -46,8 +46,16 @@ impl Rules<'_, '_> {
                     steps.first_action = Some(steps.before.len());
                 }
                 Part::Action(write) => steps.before.push(self.step("action", write)?),
-                Part::Write(cte, write) if self.binder.ctes[cte].references > 0 => {
-                    steps.before.push(self.filling(cte, write)?);
+                // The last action of a MERGE in WITH stays behind the others, even if nobody reads it.
+                Part::Write(cte, write)
+                    if self.binder.ctes[cte].references > 0 || steps.first_action.is_some() =>
+                {
+                    let step = match self.binder.ctes[cte].references {
+                        0 => self.step("action", write)?,
+                        _ => self.filling(cte, write)?,
+                    };
+                    steps.before.push(step);
+                    steps.merges.extend(steps.first_action.take().map(|first| first..steps.before.len()));
                 }
                 Part::Write(cte, write) => {
                     let name = self.binder.ctes[cte].name.clone();

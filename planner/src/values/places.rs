@@ -61,6 +61,7 @@ impl Places<'_> {
                 MergeAction::Delete | MergeAction::Nothing => {}
             }
         }
+        self.items(&mut merge.returning);
     }
 
     fn with(&mut self, with: &mut Option<With>) {
@@ -103,6 +104,7 @@ impl Places<'_> {
             SetExpr::Write(Write::Insert(insert)) => self.insert(insert),
             SetExpr::Write(Write::Update(update)) => self.update(update),
             SetExpr::Write(Write::Delete(delete)) => self.delete(delete),
+            SetExpr::Write(Write::Merge(merge)) => self.merge(merge),
         }
     }
 
@@ -156,6 +158,8 @@ impl Places<'_> {
                 let branches = whens.iter_mut().flat_map(|(condition, result)| [condition, result]);
                 self.all(branches.chain(operand.as_deref_mut()).chain(otherwise.as_deref_mut()));
             }
+            // The constants of SQL/JSON decide how it is bound.
+            E::Call(call) if call.json.is_some() => {}
             E::Call(call) if call.order_by.is_empty() && call.within_group.is_empty() => {
                 self.all(call.args.iter_mut().map(|argument| &mut argument.expr));
                 self.all(&mut call.filter);

@@ -154,6 +154,10 @@ impl Writer {
     }
 
     fn cast(&mut self, cast: &Cast) -> &mut Writer {
+        // No type has the number 0. It marks the casts of version 18.
+        if datum::cast::of_18::contains(cast) {
+            self.number(0);
+        }
         self.number(cast.from.0.into());
         self.number(cast.to.0.into());
         self
@@ -259,7 +263,10 @@ impl Reader<'_> {
     }
 
     fn cast(&mut self) -> Option<&'static Cast> {
-        datum::cast::find_cast(self.type_id()?, self.type_id()?)
+        match self.type_id()? {
+            TypeId(0) => datum::cast::of_18::find(self.type_id()?, self.type_id()?),
+            from => datum::cast::find_cast(from, self.type_id()?),
+        }
     }
 }
 

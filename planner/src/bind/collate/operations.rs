@@ -5,7 +5,7 @@ use crate::bind::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::scalar::{RowComparison, Scalar, SubqueryKind};
 use datum::collation::functions::{
-    ARRAY_REMOVE, ARRAY_REPLACE, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
+    ARRAY_REMOVE, ARRAY_REPLACE, CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
 };
 use datum::collation::{Collation, Order};
 use datum::extensions::citext_support;
@@ -181,10 +181,13 @@ impl Binder<'_> {
         let Scalar::Call { mut function, mut args, spread, ty } = expr else { return Ok(expr) };
         let values: Vec<&Scalar> = args.iter().collect();
         match function.name {
-            name @ ("upper" | "lower" | "initcap") => {
+            name @ ("upper" | "lower" | "initcap" | "casefold") => {
                 let collation = self.collation_for(values, &format!("{name}() function"), at)?;
                 if collation.is_icu {
-                    function = [&UPPER, &LOWER].into_iter().find(|own| own.name == name).unwrap_or(&INITCAP);
+                    function = [&UPPER, &LOWER, &CASEFOLD]
+                        .into_iter()
+                        .find(|own| own.name == name)
+                        .unwrap_or(&INITCAP);
                     args.push(locale(&collation));
                 }
             }
@@ -209,6 +212,12 @@ impl Binder<'_> {
                     if let Some(order) = self.order_of(&[&*arg], Purpose::Equate, at)? {
                         put_key(arg, &order.for_hash());
                     }
+                }
+            }
+            "array_sort" => {
+                if let Some(order) = self.order_of(&values[..1], Purpose::Compare, at)? {
+                    function = &datum::functions::array_order::COLLATED_SORT;
+                    args.insert(0, constant(&order));
                 }
             }
             "width_bucket" => {

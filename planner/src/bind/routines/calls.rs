@@ -139,6 +139,9 @@ impl Binder<'_> {
         label: Option<&str>,
     ) -> Result<Option<FunctionRows>> {
         let (ExprKind::Call(call), at) = (&item.expr.kind, item.expr.at) else { return Ok(None) };
+        if self.json_syntax(call).is_some() {
+            return Ok(None);
+        }
         let resolved = self.resolve_call(call, Calling::Function, Some("functions in FROM"), at)?;
         let Resolved::Own(BoundCall { mut callee, args, .. }) = resolved else { return Ok(None) };
         if callee.descriptor().aggregate.is_some() {

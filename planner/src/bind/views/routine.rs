@@ -136,6 +136,9 @@ impl Binder<'_> {
             }
             Write::Update(update) => (&update.table, &[], &update.assignments),
             Write::Delete(delete) => (&delete.table, &[], &[]),
+            Write::Merge(_) => {
+                return Err(PlanError::not_supported("MERGE in an unquoted SQL function body"));
+            }
         };
         self.source_of_view(table, None, table.at)?;
 

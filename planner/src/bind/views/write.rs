@@ -112,7 +112,10 @@ fn multiplying_call(expr: &Expr) -> Option<&'static str> {
     let name = call.name.last()?;
     if call.over.is_some() {
         Some("that return window functions")
-    } else if !call.within_group.is_empty() || !datum::aggregates::by_name(name).is_empty() {
+    } else if !call.within_group.is_empty()
+        || call.json.as_ref().is_some_and(|json| json.form.is_aggregate())
+        || !datum::aggregates::by_name(name).is_empty()
+    {
         Some("that return aggregate functions")
     } else {
         let is_set =

@@ -101,7 +101,7 @@ impl ColumnDescriptor {
         let bare = sql.strip_prefix('(').and_then(|s| s.strip_suffix(')')).unwrap_or(&sql);
         matches!(
             bare.trim_start_matches("pg_catalog."),
-            "gen_random_uuid()" | "uuid_generate_v4()" | "unique_rowid()"
+            "gen_random_uuid()" | "uuid_generate_v4()" | "unique_rowid()" | "uuidv4()" | "uuidv7()"
         )
     }
 }

@@ -2,7 +2,7 @@
 
 use super::runner::Runner;
 use super::state::{Awaited, Flow, after, fail, retry};
-use super::statements::{first_word, is_write};
+use super::statements::first_word;
 use crate::bind::{Typed, check_assignable};
 use crate::code::{Direction, Distance, Fetch, Shown, Source, VariableId};
 use crate::error::{INVALID_CURSOR_DEFINITION, NULL_VALUE_NOT_ALLOWED};
@@ -32,7 +32,8 @@ fn has_no_rows(statement: &Statement) -> bool {
         StatementKind::Insert(insert) => insert.returning.is_empty(),
         StatementKind::Update(update) => update.returning.is_empty(),
         StatementKind::Delete(delete) => delete.returning.is_empty(),
-        kind => is_write(statement) || matches!(kind, StatementKind::Ddl(_) | StatementKind::Copy(_)),
+        StatementKind::Merge(merge) => merge.returning.is_empty(),
+        kind => matches!(kind, StatementKind::Ddl(_) | StatementKind::Copy(_)),
     }
 }
 

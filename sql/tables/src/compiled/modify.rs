@@ -259,7 +259,7 @@ impl Write {
                 returning: plan.returning.clone(),
                 known_unique: codec.indexes_over(&plan.made_unique),
             },
-            has_extra: false,
+            has_extra: plan.source.columns.len() > plan.columns.len(),
             travel: plan.on_conflict.as_ref().and_then(|_| Travel::of(&codec, &[(0, &codec.column_ids())])),
             routes: None,
             own_columns: None,
@@ -387,7 +387,11 @@ impl Write {
                         Box::pin(fired.after(Operation::Insert, [None, Some(&full)])).await?;
                     }
                     progress.count += 1;
-                    give(returning.as_ref(), &self.gather(&full), cx, returned).await?;
+                    let mut written = self.gather(&full);
+                    if self.has_extra {
+                        written.to_mut().extend_from_slice(&row[self.positions.len()..]);
+                    }
+                    give(returning.as_ref(), &written, cx, returned).await?;
                 }
                 Ok(())
             }
@@ -689,7 +693,13 @@ impl Write {
                     Box::pin(fired.after(Operation::Update, [Some(&existing), Some(&new_full)])).await?;
                 }
                 progress.count += 1;
-                give(returning, &Outcome::Updated.behind(&new, returning), cx, returned).await?;
+                give(
+                    returning,
+                    &upserted(&new, Some(&both[..self.positions.len()]), returning),
+                    cx,
+                    returned,
+                )
+                .await?;
                 continue;
             }
             if !conflict.searched.is_empty()
@@ -709,7 +719,7 @@ impl Write {
                 Box::pin(fired.after(Operation::Insert, [None, Some(full)])).await?;
             }
             progress.count += 1;
-            give(returning, &Outcome::Inserted.behind(&self.gather(full), returning), cx, returned).await?;
+            give(returning, &upserted(&self.gather(full), None, returning), cx, returned).await?;
         }
         rekeyed.lock(&cx.txn).await
     }
@@ -893,18 +903,15 @@ fn twice() -> SqlError {
         .with_hint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 }
 
-/// What ON CONFLICT has done with a row.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Outcome {
-    Inserted,
-    Updated,
-}
-
-impl Outcome {
-    /// The row that RETURNING sees, if there is such a clause.
-    fn behind(self, row: &[Datum], returning: Option<&Returning>) -> Vec<Datum> {
-        returning.map_or_else(Vec::new, |_| [row, &[Datum::Bool(self == Outcome::Updated)]].concat())
+/// The row that RETURNING sees under ON CONFLICT, if there is such a clause. `old` is present if the row was updated.
+fn upserted(new: &[Datum], old: Option<&[Datum]>, returning: Option<&Returning>) -> Vec<Datum> {
+    let Some(returning) = returning else { return Vec::new() };
+    let mut row = [new, &[old.map_or(Datum::Null, |_| Datum::Bool(true))]].concat();
+    if returning.reads_conflicting_row {
+        row.extend_from_slice(old.unwrap_or_default());
+        row.resize(2 * new.len() + 1, Datum::Null);
     }
+    row
 }
 
 async fn give(

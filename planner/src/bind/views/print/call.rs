@@ -92,6 +92,9 @@ fn with_key_words(call: &Call, args: &[Text], types: &[TypeId]) -> Option<String
 
 impl Printer<'_> {
     pub(super) fn call(&mut self, e: &Expr, call: &Call) -> Result<Text> {
+        if let Some(json) = self.binder.json_syntax(call) {
+            return self.sql_json(e, call, json);
+        }
         let (routine, types) = match self.binder.called_routine(call, e.at)? {
             Some((routine, types)) => (Some(routine), types.iter().map(|ty| ty.id).collect()),
             None => (None, self.argument_types(e, call)?),
@@ -131,6 +134,9 @@ impl Printer<'_> {
                     (_, "") => format!("({} IS NORMALIZED)", text.operand()),
                     (_, form) => format!("({} IS {form} NORMALIZED)", text.operand()),
                 }));
+            }
+            ("timezone", Some(value), [_]) if value.at < e.at => {
+                return Ok(Text::closed(format!("({} AT LOCAL)", args.swap_remove(0).operand())));
             }
             ("timezone", Some(zone), [_, _]) if call.args[1].expr.at < zone.at => {
                 let sides: Vec<String> = args.into_iter().rev().map(Text::operand).collect();
@@ -203,7 +209,7 @@ impl Printer<'_> {
     }
 
     /// What follows the arguments.
-    fn clauses(&mut self, call: &Call) -> Result<String> {
+    pub(super) fn clauses(&mut self, call: &Call) -> Result<String> {
         let mut sql = String::new();
         if !call.within_group.is_empty() {
             sql += &format!(" WITHIN GROUP ({})", self.order("ORDER BY ", &call.within_group)?);
@@ -219,7 +225,7 @@ impl Printer<'_> {
         Ok(sql)
     }
 
-    fn order(&mut self, lead: &str, items: &[OrderItem]) -> Result<String> {
+    pub(super) fn order(&mut self, lead: &str, items: &[OrderItem]) -> Result<String> {
         let keys = items.iter().map(|item| Ok(self.key(&item.expr)? + direction(item)));
         let keys = keys.collect::<Result<Vec<_>>>()?;
         Ok(if keys.is_empty() { String::new() } else { lead.to_owned() + &keys.join(", ") })

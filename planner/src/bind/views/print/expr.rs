@@ -72,6 +72,9 @@ impl Printer<'_> {
             }
             ExprKind::Column(_) | ExprKind::Star(_) | ExprKind::Param(_) => {
                 let bound = self.binder.expr(e)?;
+                if matches!(&bound, Scalar::Call { function, .. } if function.name == "system_user") {
+                    return closed("SYSTEM_USER".into());
+                }
                 self.named(&bound)
             }
             ExprKind::Number(written) | ExprKind::BitString(written) => {

@@ -8,6 +8,7 @@
 mod text;
 mod extensions;
 mod call;
+mod sql_json;
 mod spelled_out;
 mod expr;
 mod layout;

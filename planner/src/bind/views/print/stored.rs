@@ -27,7 +27,7 @@ pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, styl
     let expr = parse_expr(sql).ok()?;
     let mut has_key_words = false;
     expr.walk(&mut |part| {
-        has_key_words |= matches!(&part.kind, ExprKind::Call(call) if super::call::has_key_words(call));
+        has_key_words |= matches!(&part.kind, ExprKind::Call(call) if call.json.is_some() || super::call::has_key_words(call));
     });
     let mut with_operators =
         datum::extensions::all().filter(|own| !own.types.is_empty() || !own.operators.is_empty());

@@ -2,12 +2,13 @@
 
 use super::from::Labels;
 use super::query::Output;
-use super::{Printer, QUERY_INDENT};
+use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
 use crate::bind::scope::Scope;
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{
-    Alias, Assignment, ConflictClause, ConflictTarget, Expr, ExprKind, Insert, SetExpr, TableExpr, Write,
+    Alias, Assignment, ConflictClause, ConflictTarget, Expr, ExprKind, Insert, RowNames, SelectItem, SetExpr,
+    TableExpr, Write,
 };
 use crate::parse::ddl::ObjectName;
 use crate::view::Relation;
@@ -29,12 +30,14 @@ fn type_of(columns: &Columns, name: &str) -> Option<SqlType> {
 impl Printer<'_> {
     pub(super) fn write(&mut self, write: &Write) -> Result<String> {
         let (with, table, alias, others, returning) = match write {
-            Write::Insert(own) => (&own.with, &own.table, &own.alias, &[][..], &own.returning),
+            Write::Insert(own) => {
+                (&own.with, &own.table, &own.alias, &[][..], (&own.returning[..], &own.row_names))
+            }
             Write::Update(own) if own.current_of.is_none() => {
-                (&own.with, &own.table, &own.alias, &own.from[..], &own.returning)
+                (&own.with, &own.table, &own.alias, &own.from[..], (&own.returning[..], &own.row_names))
             }
             Write::Delete(own) if own.current_of.is_none() => {
-                (&own.with, &own.table, &own.alias, &own.using[..], &own.returning)
+                (&own.with, &own.table, &own.alias, &own.using[..], (&own.returning[..], &own.row_names))
             }
             _ => return Err(PlanError::not_supported("WHERE CURRENT OF in an unquoted SQL function body")),
         };
@@ -87,8 +90,9 @@ impl Printer<'_> {
                     self.filter(delete.filter.as_ref())?
                 )
             }
+            Write::Merge(_) => return Err(PlanError::internal("MERGE in a stored statement")),
         };
-        sql += &self.returning(returning)?;
+        sql += &self.returning_with_rows(returning)?;
 
         self.binder.selects.pop();
         self.binder.scopes.pop();
@@ -96,6 +100,33 @@ impl Printer<'_> {
         self.binder.cte_names.truncate(ctes);
         self.taken.truncate(taken);
         Ok(sql)
+    }
+
+    /// Prints RETURNING, in which the old and the new row have the columns of the target.
+    fn returning_with_rows(&mut self, (items, names): (&[SelectItem], &RowNames)) -> Result<String> {
+        let depth = self.binder.scopes.len() - 1;
+        let (mut rows, mut options) = (Scope::default(), Vec::new());
+        for (word, name) in [("OLD", &names.old), ("NEW", &names.new)] {
+            let Some(name) = name else { continue };
+            let mut row = self.binder.scopes[depth].tables[0].clone();
+            row.alias = name.name.as_str().into();
+            for own in &mut row.columns {
+                let target_id = std::mem::replace(&mut own.column.id, self.binder.fresh());
+                let label =
+                    self.labels.get(&target_id).map(|label| Label::new(&name.name, label.column.clone()));
+                self.labels.extend(label.map(|label| (own.column.id, label)));
+            }
+            rows.tables.push(row);
+            options.extend(name.is_explicit.then(|| format!("{word} AS {}", quote_ident(&name.name))));
+        }
+
+        self.binder.scopes.insert(depth, rows);
+        let sql = self.returning(items);
+        self.binder.scopes.remove(depth);
+        if options.is_empty() {
+            return sql;
+        }
+        Ok(sql?.replacen("RETURNING", &format!("RETURNING WITH ({})", options.join(", ")), 1))
     }
 
     fn columns_of(&mut self, table: &ObjectName) -> Result<Columns> {

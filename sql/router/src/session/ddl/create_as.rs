@@ -178,6 +178,7 @@ impl Session {
             overriding: None,
             on_conflict: None,
             returning: Vec::new(),
+            row_names: Default::default(),
             at: create.name.at,
         };
         let statement =

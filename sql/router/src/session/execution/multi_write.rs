@@ -13,7 +13,7 @@ use crate::wire::Wire;
 use datum::Datum;
 use planner::Scalar;
 use planner::plan::{Plan, PlanKind, RelKind};
-use planner::steps::Step;
+
 use std::sync::Arc;
 use tables::compiled::changed_rows::ChangedRows;
 use tables::compiled::foreign_key::{Changes, Scope};
@@ -122,13 +122,15 @@ impl Session {
         self.end_write((plan, &eval), scope, changes, mode).await?;
 
         let verb = match &compiled.kind {
-            CompiledKind::Write { .. } if plan.steps.first_action.is_some() => {
-                return Ok(Finished::tag(format!("MERGE {}", outcome.written)));
+            CompiledKind::Write { write, .. } => {
+                let is_merge = plan.steps.first_action.is_some();
+                let tag =
+                    if is_merge { format!("MERGE {}", outcome.written) } else { write.tag(outcome.written) };
+                if !write.returns_rows() {
+                    return Ok(Finished::tag(tag));
+                }
+                Verb::Fixed(tag)
             }
-            CompiledKind::Write { write, .. } if !write.returns_rows() => {
-                return Ok(Finished::tag(write.tag(outcome.written)));
-            }
-            CompiledKind::Write { write, .. } => Verb::Fixed(write.tag(outcome.written)),
             _ => Verb::Select,
         };
         let given =
@@ -142,37 +144,50 @@ impl Session {
         let Compiled { plan, kind, steps: kinds, .. } = attempt.compiled;
         let (before, after) = kinds.split_at(plan.steps.before.len());
 
-        // The actions of MERGE are one statement to its triggers.
-        let actions = plan.steps.first_action.map_or(&[][..], |first| &before[first..]).iter().chain([kind]);
-        let actions: Vec<&Write> = actions.filter_map(CompiledKind::write).collect();
-        let of_merge = attempt.firing.clone().filter(|_| plan.steps.first_action.is_some());
-        if let Some(firing) = &of_merge {
-            self.before_writes(&actions, firing, &attempt.query.eval).await?;
-        }
+        let steps = plan.steps.before.iter().map(|step| (&step.kind, step.cte, step.slots.clone()));
+        let planned: Vec<_> = steps.chain([(&plan.kind, None, plan.steps.own_slots.clone())]).collect();
+        let compiled: Vec<&CompiledKind> = before.iter().chain([kind]).collect();
+        let merges: Vec<_> = plan.steps.all_merges().collect();
 
-        let mut merged = 0;
-        for (at, (Step { kind: planned, cte, slots, .. }, kind)) in
-            plan.steps.before.iter().zip(before).enumerate()
-        {
-            attempt.changed.refuses_repeats = plan.steps.first_action.is_some_and(|first| at >= first);
-            let outcome = self.step(attempt, planned, kind, slots.clone()).await?;
-            match cte {
-                Some(cte) => attempt.fill(*cte, outcome.rows),
-                None => merged += outcome.written,
+        let mut outcome = Outcome::default();
+        for (at, (planned, cte, slots)) in planned.into_iter().enumerate() {
+            // The actions of MERGE are one statement to its triggers, which begins with its join.
+            let merge = merges.iter().find(|actions| actions.contains(&at) || actions.start == at + 1);
+            let actions = merge.map_or(&[][..], |actions| &compiled[actions.clone()]);
+            let actions: Vec<&Write> = actions.iter().copied().filter_map(CompiledKind::write).collect();
+            let firing = attempt.firing.clone();
+            let is_action = merge.is_some_and(|actions| actions.contains(&at));
+            if let Some(firing) = firing.as_ref().filter(|_| merge.is_some() && !is_action) {
+                self.before_writes(&actions, firing, &attempt.query.eval).await?;
+            }
+
+            attempt.changed.refuses_repeats = is_action;
+            let own = self.step(attempt, planned, compiled[at], slots).await?;
+            attempt.changed.refuses_repeats = false;
+            outcome.rows.extend(own.rows);
+            outcome.written += own.written;
+            if is_action && merge.is_some_and(|actions| at + 1 < actions.end) {
+                continue;
+            }
+
+            if is_action || at == before.len() {
+                self.write_moved(attempt).await?;
+            }
+            if let Some(firing) = firing.as_ref().filter(|_| is_action) {
+                self.after_writes(&actions, firing, &attempt.query.eval).await?;
+            }
+            if at < before.len() {
+                let rows = std::mem::take(&mut outcome).rows;
+                if let Some(cte) = cte {
+                    attempt.fill(cte, rows);
+                }
             }
         }
 
-        attempt.changed.refuses_repeats = plan.steps.first_action.is_some();
-        let own = self.step(attempt, &plan.kind, kind, plan.steps.own_slots.clone()).await?;
-        attempt.changed.refuses_repeats = false;
-        self.write_moved(attempt).await?;
-        if let Some(firing) = &of_merge {
-            self.after_writes(&actions, firing, &attempt.query.eval).await?;
-        }
         for (step, kind) in plan.steps.after.iter().zip(after) {
             self.step(attempt, &step.kind, kind, step.slots.clone()).await?;
         }
-        Ok(Outcome { written: own.written + merged, ..own })
+        Ok(outcome)
     }
 
     async fn step(

@@ -241,7 +241,12 @@ impl Session {
                 Some(bytes) if bind.param_is_binary(at) => datum::binary_format::input(*ty, bytes, &ctx)?,
                 Some(bytes) => {
                     let text = datum::binary_format::utf8(bytes)?;
-                    datum::text_format::input(*ty, text, &ctx)?
+                    datum::text_format::number_forms::input_in(
+                        self.shared.catalog().postgres_version(),
+                        *ty,
+                        text,
+                        &ctx,
+                    )?
                 }
             };
             out.push(value);

@@ -186,7 +186,8 @@ impl Write {
             || table.watched_residency.is_some()
             || !codec.mirrors.is_empty()
             || codec.resharded.is_some()
-            || self.asks_queries();
+            || self.asks_queries()
+            || returning.as_ref().is_some_and(|returning| returning.reads_conflicting_row);
         if passes_rows_on {
             return None;
         }

@@ -1,7 +1,7 @@
 //! Where a write meets its triggers. They take rows as the descriptor lays them out, and the write has them as its plan does.
 
 use super::leaf::ABSENT;
-use super::{Kind, Outcome, Progress, Write, WriteContext, give};
+use super::{Kind, Progress, Write, WriteContext, give, upserted};
 use crate::compiled::eval::eval_hosted;
 use crate::compiled::generate::compute;
 use crate::compiled::rewrite::draft::is_same;
@@ -162,7 +162,7 @@ impl Write {
 
             self.check_views(cx, &new, &self.placed(&new)).await?;
             if matches!(self.kind, Kind::Insert { conflict: Some(_), .. }) {
-                new = Outcome::Inserted.behind(&new, returning.as_ref());
+                new = upserted(&new, None, returning.as_ref());
             }
             progress.count += 1;
             give(returning.as_ref(), &new, cx, returned).await?;

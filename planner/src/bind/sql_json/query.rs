@@ -1,0 +1,196 @@
+//! Binds `JSON_EXISTS`, `JSON_VALUE` and `JSON_QUERY`.
+//!
+//! Usually the results for ON EMPTY and ON ERROR are constants, and the whole is one call that a cell can run. Otherwise the call
+//! reports its outcome to a CASE, which evaluates a DEFAULT only when it is needed, and catches the violations of a domain.
+
+use super::{call_of, mismatch, volatility_of};
+use crate::bind::Binder;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::eval::FAILS;
+use crate::parse::ast::{Call, Expr, JsonBehavior, JsonClauses};
+use crate::rules::fold;
+use crate::scalar::Scalar;
+use datum::function::Volatility;
+use datum::functions::sql_json::{OUTCOME, QUERY};
+use datum::jsonpath::sql_query::{Operation, Options};
+use datum::{CastContext, Datum, JsonPath, Jsonb, SqlType, TypeId};
+
+/// A call whose parts are bound.
+struct PathCall {
+    document: Scalar,
+    path: Scalar,
+    options: Options,
+    returning: SqlType,
+    on_empty: Scalar,
+    on_error: Scalar,
+    /// The names and values of PASSING, alternating.
+    passing: Vec<Scalar>,
+}
+
+impl Binder<'_> {
+    pub(super) fn json_query(
+        &mut self,
+        call: &Call,
+        json: &JsonClauses,
+        operation: Operation,
+        at: usize,
+    ) -> Result<Scalar> {
+        let document = self.json_argument(call, json, 0)?;
+        let document = self.coerce(document, TypeId::JSONB.plain(), CastContext::Explicit, at)?;
+        let path = self.json_path(&call.args[1].expr)?;
+        let mut passing = Vec::new();
+        for (position, argument) in call.args.iter().enumerate() {
+            let Some(name) = &argument.name else { continue };
+            passing.push(Scalar::constant(Datum::text(name), TypeId::TEXT));
+            passing.push(self.json_argument(call, json, position)?);
+        }
+
+        let (default_type, default_on_error) = match operation {
+            Operation::Exists => (TypeId::BOOL, JsonBehavior::Truth(Some(false))),
+            Operation::Value => (TypeId::TEXT, JsonBehavior::Null),
+            _ => (TypeId::JSONB, JsonBehavior::Null),
+        };
+        let returning = self.json_returning(json)?.unwrap_or(default_type.plain());
+        let (on_empty, on_error) =
+            (json.on_empty.unwrap_or(JsonBehavior::Null), json.on_error.unwrap_or(default_on_error));
+        let options = Options {
+            operation,
+            raises_on_empty: on_empty == JsonBehavior::Error,
+            raises_on_error: on_error == JsonBehavior::Error,
+        };
+
+        let on_empty = self.json_behavior(on_empty, call, operation, returning)?;
+        let on_error = self.json_behavior(on_error, call, operation, returning)?;
+        self.path_call(PathCall { document, path, options, returning, on_empty, on_error, passing })
+    }
+
+    fn json_path(&mut self, written: &Expr) -> Result<Scalar> {
+        let path = self.expr(written)?;
+        let ty = path.ty().id;
+        if ty != TypeId::UNKNOWN && !self.can_cast(ty, TypeId::JSONPATH, CastContext::Explicit) {
+            let what = format!("JSON path expression must be of type jsonpath, not of type {ty}");
+            return mismatch(what, written.location());
+        }
+
+        let mut path = self.coerce(path, TypeId::JSONPATH.plain(), CastContext::Explicit, written.at)?;
+        fold(&mut path);
+        Ok(path)
+    }
+
+    /// Binds the result that ON EMPTY or ON ERROR gives.
+    fn json_behavior(
+        &mut self,
+        behavior: JsonBehavior,
+        call: &Call,
+        operation: Operation,
+        ty: SqlType,
+    ) -> Result<Scalar> {
+        let document =
+            |text| Jsonb::parse(text).map(|empty| Scalar::constant(Datum::Jsonb(empty), TypeId::JSONB));
+        let (value, at) = match behavior {
+            JsonBehavior::Error | JsonBehavior::Null | JsonBehavior::Truth(None) => {
+                return self.checked(Scalar::null(ty.base()), ty);
+            }
+            JsonBehavior::Truth(Some(truth)) => return Ok(Scalar::bool(truth)),
+            JsonBehavior::EmptyArray => (document("[]")?, 0),
+            JsonBehavior::EmptyObject => (document("{}")?, 0),
+            JsonBehavior::Default(position) => {
+                let written = &call.args[position].expr;
+                (self.json_default(written)?, written.location())
+            }
+        };
+
+        let from = value.ty().id;
+        let context = if matches!(ty.id.category(), 'S' | 'V') {
+            CastContext::Assignment
+        } else {
+            CastContext::Explicit
+        };
+        let mut value = if from == TypeId::JSONB && ty.id != TypeId::JSONB {
+            self.converted_document(value, operation, ty)?
+        } else if from == TypeId::UNKNOWN || self.can_cast(from, ty.id, context) {
+            self.coerce(value, ty, context, at)?
+        } else {
+            let what = format!("cannot cast behavior expression of type {from} to {}", ty.id);
+            let hint = format!("You will need to explicitly cast the expression to type {}.", ty.id);
+            return Err(PlanError::new(PlanErrorKind::CannotCoerce(what)).with_hint(hint).at(at));
+        };
+        fold(&mut value);
+        Ok(value)
+    }
+
+    fn json_default(&mut self, written: &Expr) -> Result<Scalar> {
+        let value = self.plain_expr(written, "DEFAULT expressions")?;
+        if value.has_subquery() {
+            let what =
+                "can only specify a constant, non-aggregate function, or operator expression for DEFAULT";
+            return mismatch(what, written.location());
+        }
+        if value.any(&mut |part| matches!(part, Scalar::Column { .. })) {
+            return mismatch("DEFAULT expression must not contain column references", written.location());
+        }
+        Ok(value)
+    }
+
+    /// Converts a DEFAULT of type `jsonb` as JSON_QUERY converts an item.
+    fn converted_document(&mut self, document: Scalar, operation: Operation, ty: SqlType) -> Result<Scalar> {
+        let operation = if operation == Operation::Unquoted { operation } else { Operation::Query };
+        self.path_call(PathCall {
+            document,
+            path: Scalar::constant(Datum::JsonPath(JsonPath::parse("$")?), TypeId::JSONPATH),
+            options: Options { operation, raises_on_empty: true, raises_on_error: true },
+            returning: ty,
+            on_empty: Scalar::null(ty),
+            on_error: Scalar::null(ty),
+            passing: Vec::new(),
+        })
+    }
+
+    fn path_volatility(&self, call: &PathCall) -> Volatility {
+        let is_fixed = match call.path.as_const() {
+            Some(Datum::JsonPath(path)) => !path.has_datetime(),
+            other => other.is_some(),
+        };
+        // PostgreSQL accepts these types in generated columns and indexes. There they are read with the default DateStyle.
+        let ty = call.returning.id;
+        let is_settled = self.is_stored && matches!(ty, TypeId::DATE | TypeId::TIME | TypeId::TIMESTAMP);
+
+        let types = call.passing.iter().map(|value| value.ty().id).chain((!is_settled).then_some(ty));
+        if is_fixed { volatility_of(types) } else { Volatility::Stable }
+    }
+
+    fn path_call(&mut self, call: PathCall) -> Result<Scalar> {
+        let volatility = self.path_volatility(&call);
+        let PathCall { document, path, options, returning: ty, on_empty, on_error, passing } = call;
+        let mut args = vec![
+            document,
+            path,
+            Scalar::constant(Datum::Int4(options.encode()), TypeId::INT4),
+            Scalar::constant(Datum::Oid(ty.id.0), TypeId::OID),
+            Scalar::constant(Datum::Int4(ty.typmod), TypeId::INT4),
+        ];
+
+        let field = |index, ty| {
+            let outcome = Scalar::Operand { ty: TypeId::RECORD.plain() };
+            Scalar::Field { arg: Box::new(outcome), index, ty }
+        };
+        let value = self.checked(field(2, ty.base()), ty)?;
+        let has_constraints = matches!(value, Scalar::Checked { .. });
+        let are_constants = on_empty.as_const().is_some() && on_error.as_const().is_some();
+        if are_constants && !has_constraints && ty.id.catalog_type().is_none() {
+            args.extend([on_empty, on_error].into_iter().chain(passing));
+            return Ok(call_of(QUERY.with(volatility), args, ty));
+        }
+
+        let mut is_error = field(1, TypeId::BOOL.plain());
+        if has_constraints && !options.raises_on_error {
+            is_error = Scalar::Or(vec![is_error, call_of(&FAILS, vec![value.clone()], TypeId::BOOL)]);
+        }
+        let whens = vec![(field(0, TypeId::BOOL.plain()), on_empty), (is_error, on_error)];
+        args.extend([Scalar::null(TypeId::BOOL), Scalar::null(TypeId::BOOL)].into_iter().chain(passing));
+        Ok(Scalar::Let {
+            value: Box::new(call_of(OUTCOME.with(volatility), args, TypeId::RECORD)),
+            body: Box::new(Scalar::Case { whens, otherwise: Box::new(value), ty }),
+        })
+    }
+}
