@@ -287,8 +287,11 @@ impl Binder<'_> {
     ) -> Result<PlanKind> {
         let mut insert =
             self.within(matches.scopes(MatchKind::OnlyInSource), |binder| binder.insert(action))?;
-        let (target, row) = self.row_scope(&matches.table, &matches.target.tables[0].alias, &matches.columns);
-        self.mark_target(&matches.table, &target.columns);
+
+        // A new row of a parent lacks the columns that the rows of its scan carry.
+        let table = insert.table.clone();
+        let (target, row) = self.row_scope(&table, &matches.target.tables[0].alias, &written(&table));
+        self.mark_target(&table, &target.columns);
         let (returning, extras) = self.merged_returning(s, Operation::Insert, (&target, &row), matches)?;
 
         let RelKind::Values(rows) = &mut insert.source.kind else {

@@ -15,3 +15,4 @@ select conname from pg_constraint where conrelid = 'child'::regclass and contype
 alter table parent drop constraint required
 select attname, attnotnull from pg_attribute where attrelid = 'child'::regclass and attname in ('a', 'c') order by 1
 update parent set a = 5 returning old.a, new.a, old.twice, new.twice, new.tableoid::regclass
+merge into parent p using (values (5, 'seen'), (6, 'unseen')) v (a, what) on p.a = v.a when matched then update set c = 2 when not matched then insert (a, b) values (v.a, 1) returning merge_action(), v.what, p.tableoid::regclass, p.twice, old.c
