@@ -13,9 +13,9 @@ use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether a statement that only adds a primary key leaves it to the job for indexes, which is quicker than a rewrite.
 pub fn is_built_after_commit(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
-    // The tables of a partition tree get a key together or not at all.
-    let Some(table) = edit.snapshot().table(id).filter(|table| !table.descriptor.is_in_partition_tree())
-    else {
+    // The tables of a partition tree get a key together or not at all, and children get its NOT NULL constraints.
+    let is_alone = |table: &TableDescriptor| !table.is_in_partition_tree() && !table.has_children();
+    let Some(table) = edit.snapshot().table(id).filter(|table| is_alone(&table.descriptor)) else {
         return Ok(false);
     };
     Ok(attached::is_lone(edit) && !attached::owns(edit, id) && !attached::tries_in_place(edit, &table)?)
