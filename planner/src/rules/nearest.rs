@@ -19,7 +19,7 @@ use super::fold::fold;
 use super::goal::{Goal, count};
 use super::{for_each_rel_mut, is_volatile, node_scalars_mut, used_by};
 use crate::bind::same::same;
-use crate::partitions::{Append, AppendOrder};
+use crate::partitions::{Append, AppendOrder, is_widened};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::Methods;
@@ -161,7 +161,7 @@ fn may_have_index(rel: &Rel) -> bool {
     match &rel.kind {
         RelKind::Scan(scan) => {
             let table = &scan.table.descriptor;
-            table.is_partitioned() || table.indexes.iter().any(|index| index.is_vector())
+            is_widened(table) || table.indexes.iter().any(|index| index.is_vector())
         }
         RelKind::Limit { limit: Some(_), .. } | RelKind::Aggregate(_) => false,
         _ => rel.inputs().into_iter().any(may_have_index),

@@ -13,7 +13,7 @@ use tables::statistics::{Analyses, Analysis};
 
 /// The columns to which a statement gives another type.
 pub(crate) struct Retyped<'a> {
-    /// The table and its partitions, as they were before the statement.
+    /// The table and its partitions or children, as they were before the statement.
     tables: Vec<TableRef>,
     columns: Vec<&'a str>,
 }
@@ -31,7 +31,7 @@ impl<'a> Retyped<'a> {
         }
 
         let table = before.snapshot.table(before.find_relation(name).ok()??.1)?;
-        let mut tables = planner::partitions::below(&table, before);
+        let mut tables = planner::partitions::descendants(&table, before);
         tables.push(table);
         Some(Retyped { tables, columns })
     }
