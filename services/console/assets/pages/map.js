@@ -16,7 +16,8 @@ import { findingsPanel } from './findings.js';
 
 const TABLES = `
 SELECT t.table_id, t.schema_name, t.table_name, i.inhparent AS parent_id
-FROM meridian_catalog.tables t LEFT JOIN pg_catalog.pg_inherits i ON i.inhrelid = t.table_id
+FROM meridian_catalog.tables t LEFT JOIN pg_catalog.pg_inherits i
+  ON i.inhrelid = t.table_id AND i.inhparent IN (SELECT partrelid FROM pg_catalog.pg_partitioned_table)
 WHERE t.database = current_database()
 ORDER BY t.schema_name <> 'public', t.schema_name, t.table_name`;
 
