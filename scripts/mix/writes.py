@@ -233,7 +233,7 @@ def update(draw: Draw, target: Target) -> list[str]:
 
 @write(1)
 def update_by_xmin(draw: Draw, target: Target) -> list[str]:
-    """Naming xmin makes the statement store a stamp in each row, which everything else must pass over."""
+    """Naming xmin gives the table one more generated column for this statement, which everything else must pass over."""
     need(not target.is_view)
     window, condition = chosen_rows(draw, target)
     values = set_list(assignment.draw(draw, target, window))

@@ -63,7 +63,7 @@ mod types;
 pub mod variables;
 pub mod views;
 mod whole_row;
-mod xmin;
+pub mod xmin;
 
 pub use deparse::Style;
 pub(crate) use expr::number;

@@ -116,7 +116,8 @@ impl Binder<'_> {
     /// The table that a statement writes. New rows go to a parent itself. `verb`: as for `write_target`.
     pub(super) fn as_written(&self, table: TableRef, verb: &str) -> TableRef {
         let is_narrowed = spans_children(&table.descriptor) && matches!(verb, "insert into" | "copy to");
-        is_narrowed.then(|| self.view.table_by_id(table.id)).flatten().unwrap_or(table)
+        let narrowed = is_narrowed.then(|| self.view.table_by_id(table.id)).flatten();
+        narrowed.map(|own| super::xmin::stamped_like(own, &table.descriptor)).unwrap_or(table)
     }
 
     /// A plan depends on the excluded children too, since they may lose their checks.

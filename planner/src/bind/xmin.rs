@@ -1,16 +1,16 @@
 //! The system column `xmin`, by which clients notice that a row has changed since they read it.
 //!
 //! Rows carry no transaction number, and a commit's timestamp is unknown when RETURNING is computed. So `xmin` is a digest of the
-//! row's columns (`datum::functions::xmin`). Every stored row has one, and statements that do not name it pay nothing.
+//! row's columns (`datum::functions::xmin`), which every stored row has.
 //!
-//! A digest alone would miss a write that leaves the values as they were, such as an ORM's update of a parent row to force a conflict.
-//! A write that names `xmin` therefore also stores a unique *stamp* in the row, as one more generated column, and the digest includes it.
-//! Other writes do not know that column, and drop it like a column that was removed.
+//! The declared columns alone would miss an update that leaves them as they were, or that restores earlier values. So every update also
+//! stores a new *stamp* in the row, and the digest includes it. A statement that names `xmin` sees the stamp as one more generated column,
+//! so that RETURNING knows it. For other statements the row codec appends one, and their readers skip it like a dropped column.
 //!
 //! ```text
 //! INSERT ... 'a'                                xmin = digest('a')
-//! UPDATE ... SET v = 'a' WHERE xmin = $1        xmin = digest('a', stamp 17)
-//! UPDATE ... SET v = 'b'                        xmin = digest('b')
+//! UPDATE ... SET v = 'b'                        xmin = digest('b', stamp 17)
+//! UPDATE ... SET v = 'a' WHERE xmin = $1        xmin = digest('a', stamp 4)
 //! ```
 //! A statement is bound without stamps first, and once more if it turns out to name `xmin`.
 
@@ -53,8 +53,20 @@ impl Stamps {
     }
 }
 
+/// Gives a partition or a child the stamp, if the statement sees its parent with one.
+pub fn stamped_like(table: TableRef, parent: &TableDescriptor) -> TableRef {
+    if has_stamp(parent) && takes_stamps(&table.descriptor) { stamped(table) } else { table }
+}
+
+fn has_stamp(table: &TableDescriptor) -> bool {
+    table.columns.iter().any(|column| column.id == XMIN_STAMP_ID)
+}
+
 fn stamped(mut table: TableRef) -> TableRef {
-    Arc::make_mut(&mut table.descriptor).columns.push(ColumnDescriptor {
+    if has_stamp(&table.descriptor) {
+        return table;
+    }
+    let stamp = ColumnDescriptor {
         id: XMIN_STAMP_ID,
         name: "xmin stamp".to_owned(),
         type_oid: TypeId::INT8.0,
@@ -62,13 +74,18 @@ fn stamped(mut table: TableRef) -> TableRef {
         hidden: true,
         generated_sql: Some("pg_catalog.unique_rowid()".to_owned()),
         ..Default::default()
-    });
+    };
+
+    // The columns of `partitions::widened` stay last.
+    let columns = &mut Arc::make_mut(&mut table.descriptor).columns;
+    let at = columns.iter().position(|column| column.id > XMIN_STAMP_ID).unwrap_or(columns.len());
+    columns.insert(at, stamp);
     table
 }
 
-/// Rows that pass between a table and its partitions or children, or between the shapes of a rewrite, carry only the declared columns.
+/// Rows that pass between the shapes of a rewrite carry only the declared columns.
 fn takes_stamps(table: &TableDescriptor) -> bool {
-    !table.is_in_partition_tree() && !table.has_children() && table.rewrite.is_none() && table.view.is_none()
+    table.rewrite.is_none() && table.view.is_none()
 }
 
 impl Binder<'_> {

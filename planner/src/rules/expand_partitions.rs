@@ -5,6 +5,7 @@ use super::Rules;
 use super::exclude_children::Admitted;
 use super::key_conditions::KeyConditions;
 use crate::bind::ctid::{self, region_tag, tagged_region_column};
+use crate::bind::xmin::stamped_like;
 use crate::error::{PlanError, Result};
 use crate::partitions::{
     Append, AppendOrder, BoundPruning, CTID_ID, OWN_COLUMNS_ID, Pruning, REGION_TAG_ID, TABLEOID_ID, Tree,
@@ -13,6 +14,7 @@ use crate::partitions::{
 use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
+use catalog::row::XMIN_STAMP_ID;
 use datum::{Datum, TypeId};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -78,6 +80,7 @@ impl Rules<'_, '_> {
 
     /// The rows of one leaf as `columns` of the parent, which keep their identities.
     pub(super) fn leaf_rows(&mut self, parent: &Scan, columns: &[Column], leaf: &TableRef) -> Result<Rel> {
+        let leaf = &stamped_like(leaf.clone(), &parent.table.descriptor);
         let (above, own) = (&*parent.table.descriptor, &*leaf.descriptor);
         let mut fetched: Vec<(u32, Column)> = Vec::new();
         let mut fetch = |column: &catalog::ColumnDescriptor, id: usize| {
@@ -125,6 +128,7 @@ impl Rules<'_, '_> {
                     let wanted = above.column(column_id).ok_or_else(lacking)?;
                     match own.shared_column(wanted) {
                         Some(column) => fetch(column, id),
+                        None if column_id == XMIN_STAMP_ID => Scalar::null(wanted.sql_type()),
                         None if above.has_children() && (wanted.hidden || !wanted.is_public()) => {
                             Scalar::null(wanted.sql_type())
                         }

@@ -48,8 +48,8 @@ use std::{ops::Range, sync::Arc};
 
 /// Format of row values that this build writes.
 const ROW_FORMAT: u8 = 1;
-/// The id of a column that no descriptor has. Only a statement that names `xmin` stores it (`planner::bind::xmin`).
-pub const XMIN_STAMP_ID: u32 = 1 << 30;
+/// The id of a `bigint` column that no stored descriptor has. Every update gives it a new value (`planner::bind::xmin`).
+pub const XMIN_STAMP_ID: u32 = 32_760;
 /// Longest key of an index entry in bytes, as PostgreSQL bounds btree rows, but larger.
 pub const INDEX_KEY_BYTES_MAX: usize = 16_000;
 
@@ -501,6 +501,25 @@ impl IndexCodec {
 
     /// Appends what [`IndexCodec::encode_value`] returns.
     pub fn encode_value_into(&self, row: &[Datum], out: &mut Vec<u8>) {
+        self.encode_stamped_into(row, None, out);
+    }
+
+    /// The value of a row's primary entry that replaces `stored`. Its stamp is the next after that of `stored`.
+    ///
+    /// # Errors
+    /// `stored` is corrupt.
+    pub fn encode_successor(&self, row: &[Datum], stored: &[u8]) -> Result<Bytes, CatalogError> {
+        let mut found: &[u8] = &[];
+        self.locate(stored, &[XMIN_STAMP_ID], |_, bytes| found = bytes)?;
+        let stamp = if found.is_empty() { None } else { value_format::decode(&mut found)?.as_i64() };
+
+        let mut out = Vec::with_capacity(stored.len() + 16);
+        self.encode_stamped_into(row, Some(stamp.unwrap_or(0).wrapping_add(1)), &mut out);
+        Ok(out.into())
+    }
+
+    /// As `encode_value_into`. A primary entry also gets the stamp, unless the row has one among its columns.
+    pub fn encode_stamped_into(&self, row: &[Datum], stamp: Option<i64>, out: &mut Vec<u8>) {
         let (start, mut references) = (out.len(), Vec::new());
         out.push(ROW_FORMAT);
         let mut last = 0;
@@ -515,6 +534,10 @@ impl IndexCodec {
                 references.push(out.len() - start);
             }
             value_format::encode(out, datum);
+        }
+        if let Some(stamp) = stamp.filter(|_| self.is_primary && last < XMIN_STAMP_ID) {
+            put_varint(out, XMIN_STAMP_ID - last);
+            value_format::encode(out, &Datum::Int8(stamp));
         }
         if !references.is_empty() {
             drop(out.splice(start..start, kv::large::prefix(&references)));
@@ -749,6 +772,21 @@ mod tests {
                 assert_eq!(show(&out[p]), show(&row[p]), "index {} column {p}", index.id);
             }
         }
+    }
+
+    #[test]
+    fn each_successor_of_a_row_has_other_bytes_and_the_same_columns() {
+        let table = table();
+        let codec = IndexCodec::new(100, &table, &table.primary).unwrap();
+        let row = vec![Datum::Int4(7), Datum::text("x"), price(), Datum::Null];
+        let (key, first) = (codec.encode_key(&row).unwrap(), codec.encode_value(&row));
+        let second = codec.encode_successor(&row, &first).unwrap();
+        let third = codec.encode_successor(&row, &second).unwrap();
+        assert!(first != second && second != third && first != third);
+
+        let mut out = vec![Datum::Null; 4];
+        codec.decode(&key, &third, &[true; 4], &mut out).unwrap();
+        assert_eq!(codec.encode_value(&out), first);
     }
 
     #[test]

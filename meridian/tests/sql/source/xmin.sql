@@ -36,3 +36,45 @@ ALTER TABLE xm_parted ATTACH PARTITION xm_part DEFAULT
 WITH w AS (INSERT INTO xm_parted VALUES (1, 'a') RETURNING xmin AS v) INSERT INTO xm_seen SELECT 'parted', v FROM w
 UPDATE xm_part SET name = 'b' WHERE xmin = (SELECT version FROM xm_seen WHERE step = 'parted') RETURNING id
 UPDATE xm_parted SET name = 'c' WHERE xmin = (SELECT version FROM xm_seen WHERE step = 'parted') RETURNING id
+-- Every update gives a new version, whether or not it names xmin or changes a value.
+CREATE TABLE xm_plain (id int PRIMARY KEY, n int)
+CREATE TABLE xm_heap (id int, n int)
+CREATE TABLE xm_split (id int, n int) PARTITION BY LIST (n)
+CREATE TABLE xm_one PARTITION OF xm_split FOR VALUES IN (1)
+CREATE TABLE xm_two PARTITION OF xm_split DEFAULT
+CREATE TABLE xm_parent (id int PRIMARY KEY, n int)
+CREATE TABLE xm_child (own int) INHERITS (xm_parent)
+CREATE TABLE xm_history (name text, id int, version text)
+CREATE VIEW xm_versions AS SELECT 'plain' AS name, id, xmin::text AS version FROM xm_plain UNION ALL SELECT 'heap', id, xmin::text FROM xm_heap UNION ALL SELECT 'split', id, xmin::text FROM xm_split UNION ALL SELECT 'parent', id, xmin::text FROM xm_parent
+INSERT INTO xm_plain VALUES (1, 1)
+INSERT INTO xm_heap VALUES (1, 1)
+INSERT INTO xm_split VALUES (1, 1)
+INSERT INTO xm_parent VALUES (1, 1)
+INSERT INTO xm_child VALUES (2, 1)
+INSERT INTO xm_history TABLE xm_versions
+UPDATE xm_plain SET n = 2 WHERE id = 1
+UPDATE xm_heap SET n = 2 WHERE id = 1
+UPDATE xm_split SET n = 2 WHERE id = 1
+UPDATE xm_parent SET n = 2 WHERE id > 0
+INSERT INTO xm_history TABLE xm_versions
+UPDATE xm_plain SET n = 1 WHERE id = 1
+UPDATE xm_heap SET n = 1 WHERE id = 1
+UPDATE xm_split SET n = 1 WHERE id = 1
+UPDATE xm_parent SET n = 1 WHERE id > 0
+INSERT INTO xm_history TABLE xm_versions
+UPDATE xm_plain SET n = n WHERE id = 1
+UPDATE xm_heap SET n = n WHERE id = 1
+UPDATE xm_split SET n = n WHERE id = 1
+UPDATE xm_parent SET n = n WHERE id > 0
+INSERT INTO xm_history TABLE xm_versions
+SELECT name, id, count(DISTINCT version) FROM xm_history GROUP BY name, id
+-- RETURNING gives the version that later statements read.
+TRUNCATE xm_history
+WITH w AS (UPDATE xm_split SET id = id RETURNING id, xmin::text AS v) INSERT INTO xm_history SELECT 'split', * FROM w
+WITH w AS (UPDATE xm_parent SET n = n RETURNING id, xmin::text AS v) INSERT INTO xm_history SELECT 'parent', * FROM w
+SELECT name, id FROM xm_history NATURAL JOIN xm_versions
+WITH w AS (UPDATE xm_split SET n = 2 RETURNING id, xmin::text AS v) INSERT INTO xm_history SELECT 'split', * FROM w
+WITH w AS (INSERT INTO xm_parent VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = 1 RETURNING id, xmin::text AS v) INSERT INTO xm_history SELECT 'parent', * FROM w
+SELECT name, id, count(*), count(v.version) FROM xm_history LEFT JOIN xm_versions v USING (name, id, version) GROUP BY name, id
+UPDATE xm_child SET own = 1
+SELECT name, id FROM xm_history NATURAL JOIN xm_versions

@@ -43,6 +43,8 @@ pub enum Parts {
     /// The values stay empty.
     Keys,
     Whole,
+    /// As `Whole`, and a primary entry has this stamp (`catalog::row::XMIN_STAMP_ID`).
+    Stamped(i64),
 }
 
 impl RowEntries {
@@ -81,8 +83,10 @@ impl RowEntries {
         self.close(start);
 
         let start = self.open();
-        if parts == Parts::Whole {
-            codec.encode_value_into(row, &mut self.bytes);
+        match parts {
+            Parts::Keys => {}
+            Parts::Whole => codec.encode_value_into(row, &mut self.bytes),
+            Parts::Stamped(stamp) => codec.encode_stamped_into(row, Some(stamp), &mut self.bytes),
         }
         self.close(start);
         Ok(())

@@ -106,6 +106,27 @@ impl TableCodec {
         txn: &Transaction,
         row: &[Datum],
         known_unique: &[usize],
+        unsettled: Option<&mut Unsettled>,
+    ) -> SqlResult<()> {
+        self.insert_entries(txn, row, Parts::Whole, known_unique, unsettled).await
+    }
+
+    /// Adds a row that an update has moved here from another partition.
+    pub(super) async fn insert_moved(
+        &self,
+        txn: &Transaction,
+        row: &[Datum],
+        unsettled: &mut Unsettled,
+    ) -> SqlResult<()> {
+        self.insert_entries(txn, row, stamped_by(txn), &[], Some(unsettled)).await
+    }
+
+    async fn insert_entries(
+        &self,
+        txn: &Transaction,
+        row: &[Datum],
+        parts: Parts,
+        known_unique: &[usize],
         mut unsettled: Option<&mut Unsettled>,
     ) -> SqlResult<()> {
         self.primary().check_region(row)?;
@@ -116,7 +137,7 @@ impl TableCodec {
                 continue;
             }
 
-            index.encode(row, Parts::Whole, &mut entries)?;
+            index.encode(row, parts, &mut entries)?;
             for (key, value) in entries.iter() {
                 if let Some(unsettled) = unsettled.as_deref_mut().filter(|_| index.is_deferrable)
                     && let Some(distinct) = unsettled.note(&self.table, index, key, row)?
@@ -282,7 +303,7 @@ impl TableCodec {
                 continue;
             }
 
-            index.encode(new, Parts::Whole, &mut after)?;
+            index.encode(new, stamped_by(txn), &mut after)?;
             let mut old_keys = before.keys().peekable();
             for (key, value) in after.iter() {
                 while let Some(gone) = old_keys.next_if(|old_key| *old_key < key) {
@@ -409,6 +430,12 @@ impl TableCodec {
         }
         Ok(())
     }
+}
+
+/// The entries of an updated row. Its stamp is a part of the transaction's random id, so that `xmin` changes even if no value does.
+fn stamped_by(txn: &Transaction) -> Parts {
+    let [.., a, b, c, d] = txn.id().0;
+    Parts::Stamped(i32::from_le_bytes([a, b, c, d]).into())
 }
 
 /// The keys of a stored row. While an index is built, a row for which they fail has none, and can be mended or deleted.

@@ -9,10 +9,12 @@ use crate::compiled::table::Tables;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::LocalityKind;
 use catalog::partitioning::is_bound_check;
+use catalog::row::XMIN_STAMP_ID;
 use catalog::trigger::{Moment, Operation};
 use datum::functions::ctid::OF_KEY;
 use datum::{Datum, EvalContext, TypeId};
 use planner::bind::ctid::{self, tagged_region_column};
+use planner::bind::xmin::stamped_like;
 use planner::partitions::{CTID_ID, OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree};
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, PlanKind, RelKind, Update};
 use planner::{Scalar, TableRef};
@@ -96,7 +98,8 @@ impl Leaf {
         tree: &Tree,
         at: usize,
     ) -> SqlResult<Leaf> {
-        let (table, carried) = (tree.leaves[at].table.clone(), Carried::of(columns)?);
+        let (table, carried) =
+            (stamped_like(tree.leaves[at].table.clone(), &named.descriptor), Carried::of(columns)?);
         let (above, own) = (&*named.descriptor, table.descriptor.clone());
         let shared = |id: &u32| Some(own.shared_column(above.column(*id)?)?.id);
         let (shared_ids, beyond): (Vec<_>, Vec<_>) =
@@ -207,6 +210,7 @@ impl Leaf {
 
                 // A column on its way in may still be empty.
                 changed.extend(own.filling_column().map(|_| carried.own));
+                changed.extend(place(XMIN_STAMP_ID));
                 let is_due = |generated: &&Generated| {
                     may_change_all
                         || changed.contains(&generated.column)

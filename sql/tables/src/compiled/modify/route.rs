@@ -369,7 +369,7 @@ impl<'a> Pass<'a> {
         changes.moved_away(self.named.codec.table.id, &old_full, (&to.write.codec.table, &new_full))?;
 
         changes.turn_to(&to.write.codec.table)?;
-        to.write.codec.insert_deferring(&cx.txn, &new_full, &[], Some(&mut changes.unsettled)).await?;
+        to.write.codec.insert_moved(&cx.txn, &new_full, &mut changes.unsettled).await?;
         to.write.codec.show_written(&new_full, &cx.eval);
         changes.inserted(&new_full)?;
         changes.count_rows(1);
