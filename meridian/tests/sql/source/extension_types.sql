@@ -116,3 +116,13 @@ DROP EXTENSION ltree, hstore CASCADE
 SELECT attrelid::regclass, attname FROM pg_attribute WHERE attrelid IN ('things'::regclass, 'words'::regclass, 'stop'::regclass) AND attnum > 0 AND NOT attisdropped
 SELECT to_regtype('route'), to_regclass('levels'), to_regproc('tagged'), to_regtype('ltree')
 SELECT * FROM things
+-- An index with the default class follows its column to another type.
+CREATE EXTENSION hstore
+CREATE TABLE moved (id int PRIMARY KEY, tags hstore)
+CREATE INDEX by_tags ON moved USING gin (tags)
+INSERT INTO moved VALUES (1, 'a=>1'), (2, 'b=>2')
+ALTER TABLE moved ALTER tags TYPE jsonb USING tags::jsonb
+SET enable_seqscan = off; SELECT id, pg_get_indexdef('by_tags'::regclass) FROM moved WHERE tags @> '{"a": "1"}'
+ALTER TABLE moved ALTER tags TYPE hstore USING hstore('a', tags ->> 'a')
+SET enable_seqscan = off; SELECT id, pg_get_indexdef('by_tags'::regclass) FROM moved WHERE tags @> 'a=>1'
+ALTER TABLE moved ALTER tags TYPE point USING NULL

@@ -37,6 +37,23 @@ pub fn settle_class(
     Ok(())
 }
 
+/// Gives a key that has the default class of its old type the default class of its new one. The index must be rebuilt.
+///
+/// # Errors
+/// As `settle_class`.
+pub fn follow_type(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    key: &mut IndexColumn,
+    method: Method,
+) -> SqlResult<()> {
+    let is_default = OperatorClass::by_oid(key.operator_class).is_some_and(|class| class.is_default);
+    if is_default && is_inverting(key.operator_class) {
+        key.operator_class = 0;
+    }
+    settle_class(edit, table, key, method)
+}
+
 /// # Errors
 /// 42704: the class of a key is of an extension that the database lacks.
 pub fn require_extension(

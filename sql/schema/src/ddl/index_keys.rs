@@ -231,6 +231,13 @@ pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult
             key.collation_id = 0;
         }
 
+        if table.is_draft() && index.is_named() {
+            let (method, count) = (index.method(), index.columns.len());
+            for (position, key) in index.columns.iter_mut().enumerate() {
+                gist::follow_type(edit, table, key, method.of_key(position, count))?;
+            }
+        }
+
         let had_order = stored_keys.iter().any(|key| key.order().is_some_and(|order| order.is_exact()));
         let serves = match table.is_draft() {
             true => serves(index),
