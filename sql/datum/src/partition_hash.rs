@@ -28,8 +28,8 @@ pub fn is_hashable(ty: TypeId) -> bool {
         T::MACADDR8,
     ];
     let plain = ty.innermost();
-    (plain != T::BPCHAR || ty == plain)
-        && numbers.iter().chain(&strings).chain(&others).any(|own| *own == plain)
+    let is_built_in = numbers.iter().chain(&strings).chain(&others).any(|own| *own == plain);
+    is_built_in && (plain != T::BPCHAR || ty == plain) || plain.codec().is_some_and(|codec| codec.hash.is_some())
 }
 
 /// The hash of a row's keys, each with its type.
@@ -46,6 +46,12 @@ pub fn of_keys<'a>(keys: impl IntoIterator<Item = (TypeId, &'a Datum)>) -> Resul
 }
 
 fn of_value(ty: TypeId, value: &Datum) -> Result<u64, DatumError> {
+    if let Datum::Packed(own, bytes) = value
+        && let Some(hash) = own.codec().and_then(|codec| codec.hash)
+    {
+        return Ok(hash(bytes, SEED));
+    }
+
     Ok(match value {
         Datum::Null => 0,
         Datum::Bool(value) => of_integer(i64::from(*value)),

@@ -53,3 +53,8 @@ SET enable_seqscan = off; SELECT count(*) FROM tagged WHERE a ?| '{k1,k2,NULL}'
 SET enable_seqscan = off; SELECT count(*) FROM tagged WHERE a ?& '{k1,n}'
 SET enable_seqscan = off; SELECT count(*) FROM tagged WHERE a ?& '{}'
 SELECT count(DISTINCT b) FROM tagged
+CREATE TABLE hashed (key hstore) PARTITION BY HASH (key)
+CREATE TABLE even PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 0)
+CREATE TABLE odd PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 1)
+INSERT INTO hashed SELECT hstore('k' || i, nullif(i % 3, 0)::text) FROM generate_series(1, 12) i UNION ALL VALUES (''::hstore)
+SELECT key FROM odd

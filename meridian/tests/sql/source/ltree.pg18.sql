@@ -11,3 +11,8 @@ SELECT 'a=b'::hstore
 SELECT 'a=>"b'::hstore
 SELECT '=>b'::hstore
 SELECT 'a=>b c'::hstore
+CREATE TABLE hashed (key ltree) PARTITION BY HASH (key)
+CREATE TABLE even PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 0)
+CREATE TABLE odd PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 1)
+INSERT INTO hashed SELECT ('a.b' || i)::ltree FROM generate_series(1, 12) i UNION ALL VALUES (''::ltree)
+SELECT key FROM odd

@@ -72,6 +72,8 @@ pub struct Codec {
     /// `None`: the type has no binary format.
     pub wire: Option<Wire>,
     pub order: Order,
+    /// PostgreSQL's hash of 64 bits with a seed. A key of hash partitions needs it.
+    pub hash: Option<fn(&[u8], u64) -> u64>,
     pub modifier: Option<Modifier>,
     /// Set if values take one subscript of type text, which reads as the operator `->` does. This function assigns to it: it takes
     /// the value, the subscript and the new text, all of which may be NULL.
@@ -91,6 +93,7 @@ impl Codec {
             is_valid,
             wire: None,
             order: Order::None,
+            hash: None,
             modifier: None,
             assign_subscript: None,
         }

@@ -20,6 +20,7 @@ const CODEC: Codec = Codec {
         texts: WireTexts::Counted,
     }),
     order: Order::Keyed { encode: |held| Hstore(held).sort_key(), decode: value::from_sort_key },
+    hash: Some(|held, seed| Hstore(held).hash(seed)),
     assign_subscript: Some(&functions::ASSIGN_SUBSCRIPT),
     ..Codec::new(text::parse, text::write, value::is_well_formed)
 };

@@ -54,6 +54,7 @@ const LTREE_CODEC: Codec = Codec {
         texts: WireTexts::Whole,
     }),
     order: Order::Bytes,
+    hash: Some(|held, seed| Path(&String::from_utf8_lossy(held)).hash(seed)),
     ..Codec::new(parse_ltree, path::write, path::is_valid)
 };
 
