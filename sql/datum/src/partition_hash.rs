@@ -29,7 +29,8 @@ pub fn is_hashable(ty: TypeId) -> bool {
     ];
     let plain = ty.innermost();
     let is_built_in = numbers.iter().chain(&strings).chain(&others).any(|own| *own == plain);
-    is_built_in && (plain != T::BPCHAR || ty == plain) || plain.codec().is_some_and(|codec| codec.hash.is_some())
+    is_built_in && (plain != T::BPCHAR || ty == plain)
+        || plain.codec().is_some_and(|codec| codec.hash.is_some())
 }
 
 /// The hash of a row's keys, each with its type.

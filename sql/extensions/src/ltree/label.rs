@@ -1,6 +1,6 @@
 //! The labels of paths, and the patterns that match one label in `lquery` and `ltxtquery`.
 
-use datum::error::Raised;
+use crate::members::detailed;
 use datum::{DatumError, budget};
 use std::fmt;
 
@@ -31,10 +31,6 @@ pub fn folded(text: &str) -> impl Iterator<Item = char> {
     text.chars().map(|character| character.to_lowercase().next().unwrap_or(character))
 }
 
-pub fn detailed(code: [u8; 5], message: String, detail: String) -> DatumError {
-    DatumError::Raised(Box::new(Raised { code, message, detail: Some(detail), ..Raised::default() }))
-}
-
 /// `what` is in the plural, as in "ltree labels".
 pub fn check_level_count(what: &str, count: usize) -> Result<(), DatumError> {
     if count <= LEVELS_MAX {
@@ -61,7 +57,7 @@ impl Source<'_> {
     pub fn unexpected(self, rest: &str) -> DatumError {
         let message = format!("{} syntax error", self.type_name);
         if rest.is_empty() {
-            return detailed(*b"42601", message, "Unexpected end of input.".into());
+            return detailed(*b"42601", message, "Unexpected end of input.");
         }
         DatumError::SyntaxError(format!("{message} at character {}", self.position(rest)))
     }
@@ -76,11 +72,11 @@ impl Source<'_> {
         let at = self.position(rest);
         Err(if length == 0 {
             let message = format!("{} syntax error at character {at}", self.type_name);
-            detailed(*b"42601", message, "Empty labels are not allowed.".into())
+            detailed(*b"42601", message, "Empty labels are not allowed.")
         } else {
             let detail =
                 format!("Label length is {length}, must be at most {LABEL_CHARS_MAX}, at character {at}.");
-            detailed(*b"42622", "label string is too long".into(), detail)
+            detailed(*b"42622", "label string is too long", detail)
         })
     }
 }

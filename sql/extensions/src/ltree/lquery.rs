@@ -3,8 +3,9 @@
 //! Matching takes one level after the other, and keeps the set of positions in the path at which the levels so far can end. So it
 //! tests each label at most once for each level, however many levels have counts.
 
-use super::label::{LEVELS_MAX, LabelPattern, Source, check_level_count, detailed, is_label_char};
+use super::label::{LEVELS_MAX, LabelPattern, Source, check_level_count, is_label_char};
 use super::path::Path;
+use crate::members::detailed;
 use datum::{DatumError, TypeId, budget};
 use std::fmt;
 
@@ -114,7 +115,7 @@ impl<'a> Parser<'a> {
     }
 
     fn variants(&mut self, follows_negation: bool) -> Result<Vec<LabelPattern<'a>>, DatumError> {
-        let too_large = |message: &str, detail: String| Err(detailed(*b"54000", message.into(), detail));
+        let too_large = |message: &str, detail: String| Err(detailed(*b"54000", message, detail));
 
         let mut variants = Vec::new();
         while variants.is_empty() || self.take('|') {
@@ -160,7 +161,7 @@ impl<'a> Parser<'a> {
         if low > high {
             let at = self.source.position(before);
             let detail = format!("Low limit ({low}) is greater than high limit ({high}), at character {at}.");
-            return Err(detailed(*b"42601", "lquery syntax error".into(), detail));
+            return Err(detailed(*b"42601", "lquery syntax error", detail));
         }
         self.expect('}')?;
         Ok((low, high))
@@ -175,7 +176,7 @@ impl<'a> Parser<'a> {
             let detail = format!(
                 "{name} limit ({digits}) exceeds the maximum allowed ({LEVELS_MAX}), at character {at}."
             );
-            return Err(detailed(*b"54000", "lquery syntax error".into(), detail));
+            return Err(detailed(*b"54000", "lquery syntax error", detail));
         }
         self.rest = after;
         Ok(limit)
