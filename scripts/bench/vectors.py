@@ -92,7 +92,7 @@ def compare(name: str, client: Client, queries: list[str], exact: dict[str, Sear
         pairs = list(zip(found.answers, exact.setdefault(label, found).answers, strict=True))
         recall = sum(len(ours & wanted) for ours, wanted in pairs) / sum(len(wanted) for _, wanted in pairs)
         short = sum(len(ours) < len(wanted) for ours, wanted in pairs)
-        print(f"{name:40}{label:12}{'index' if found.uses_index else 'exact':6}{recall:7.3f}{short:6}{found.median_ms:10.1f}")
+        print(f"{name:42}{label:12}{'index' if found.uses_index else 'exact':6}{recall:7.3f}{short:6}{found.median_ms:10.1f}")
         is_good &= recall >= RECALL_MIN and not short
     return is_good
 
@@ -111,7 +111,7 @@ def measure(meridian: Client, postgres: Client, vectors: list[bytes], queries: l
         client.execute(f"create table items (id int primary key, bucket int, embedding vector({len(vectors[0]) // 4}))")
         load(client, rows)
     print(f"{len(rows)} rows of {len(vectors[0]) // 4} dimensions, {len(queries)} queries")
-    print(f"{'search':40}{'among':12}{'plan':6}{'recall':>7}{'short':>6}{'median_ms':>10}")
+    print(f"{'search':42}{'among':12}{'plan':6}{'recall':>7}{'short':>6}{'median_ms':>10}")
 
     exact: dict[str, Searches] = {}
     compare("pgvector, exact", postgres, queries, exact)

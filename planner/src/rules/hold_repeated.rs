@@ -82,7 +82,8 @@ pub fn lift_outer_conditions(rel: &mut Rel) {
 fn lift(rel: &mut Rel) {
     let (filter, own) = match &mut rel.kind {
         RelKind::Scan(s) => {
-            if s.lock.is_some() || s.limit.is_some() || s.bounds().any(|e| !used_by(e).is_empty()) {
+            let is_keyed = s.bounds().any(|e| !used_by(e).is_empty());
+            if s.lock.is_some() || s.limit.is_some() || s.reads_codes() || is_keyed {
                 return;
             }
             (&mut s.filter, &s.fetch_ids)

@@ -3,6 +3,7 @@
 //! Such places are VALUES, filters, projections, the arguments of set-returning functions, and the conditions of an `Apply`, a
 //! FULL JOIN or a scan. Any other operator gets the whole expression as a column of its input.
 
+use super::nearest::is_distance;
 use super::{
     Rules, for_each_rel_mut, ids, is_declared_volatile, node_scalars_mut, push_down_filter, used_by, wrap,
 };
@@ -107,14 +108,20 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Makes slots of the values that name no column: LIMIT, the bounds of frames, and what conditions compare columns with. So
-    /// `id = f($1)` uses its index. Call it after `unnest`.
+    /// Makes slots of the values that name no column: LIMIT, the bounds of frames, what conditions compare columns with, and the
+    /// query of a vector search. So `id = f($1)` uses its index. Call it after `unnest`.
     pub(super) fn settle_calls(&mut self, rel: &mut Rel) {
         rel.inputs_mut().into_iter().for_each(|input| self.settle_calls(input));
         match &mut rel.kind {
             RelKind::Filter { predicate, .. } => self.settle_condition(predicate),
             RelKind::Join(join) => join.residual.iter_mut().for_each(|on| self.settle_condition(on)),
             RelKind::Sort { fetch, .. } => drop(fetch.take_if(|count| suspends(count))),
+            RelKind::Project { exprs, .. } => {
+                for distance in exprs.iter_mut().filter(|expr| is_distance(expr) && !used_by(expr).is_empty())
+                {
+                    self.settle_operand(distance, &[]);
+                }
+            }
             _ => {}
         }
 

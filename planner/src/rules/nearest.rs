@@ -14,6 +14,9 @@
 //! Joins, partitions and row-level security pass the approximate order down like any other. The candidates are counted after all
 //! filters, so a filter does not lower the recall. An index yields a bounded number of rows, and if too few of them pass, the
 //! exact search answers instead. Once paths are chosen, `settle` removes the branch that is not needed.
+//!
+//! A scan whose own filter is the only one gets a `Fallback` of its own (`NearestGoal::or_exact`). Otherwise the rows of one
+//! partition could hide that the entries of another one have run out.
 
 use super::fold::fold;
 use super::goal::{Goal, count};
@@ -23,6 +26,7 @@ use crate::partitions::{Append, AppendOrder, is_widened};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use crate::view::Methods;
+use datum::extensions::Class;
 use datum::functions::n;
 use datum::{Datum, DatumError, EvalContext, Function, TypeId};
 
@@ -33,9 +37,11 @@ const CANDIDATES_PER_ROW: i64 = 4;
 const DIMENSION_NS: f64 = 2.0;
 const CALL_NS: f64 = 100.0;
 
-/// Takes a distance and the number of candidates, and returns the distance.
+/// Takes a distance, the number of candidates and how many of them are enough, and returns the distance.
 pub(crate) static APPROXIMATE: Function =
-    n(0, "approximate", &[TypeId::FLOAT8, TypeId::INT8], TypeId::FLOAT8, |_, args| Ok(args[0].clone()));
+    n(0, "approximate", &[TypeId::FLOAT8, TypeId::INT8, TypeId::INT8], TypeId::FLOAT8, |_, args| {
+        Ok(args[0].clone())
+    });
 /// Takes a limit, an offset, a factor and a minimum. It never fails, so a bad limit gets its usual error.
 static CANDIDATES: Function = n(0, "candidates", &[TypeId::INT8; 4], TypeId::INT8, candidates);
 
@@ -65,14 +71,19 @@ pub(super) struct NearestGoal<'g> {
     pub operands: [&'g Scalar; 2],
     /// The number of rows that will be ranked exactly.
     pub candidates: &'g Scalar,
+    distance: &'g Scalar,
+    /// The number of candidates below which the exact search answers.
+    enough: &'g Scalar,
 }
 
 impl<'g> NearestGoal<'g> {
     pub fn of(goal: &'g Goal) -> Option<NearestGoal<'g>> {
         let Scalar::Call { function, args, .. } = &goal.order.first()?.expr else { return None };
-        let [Scalar::Operator { operator, args: operands, .. }, candidates] = &args[..] else { return None };
+        let [distance, candidates, enough] = &args[..] else { return None };
+        let Scalar::Operator { operator, args: operands, .. } = distance else { return None };
         let [left, right] = &operands[..] else { return None };
-        let found = NearestGoal { operator: operator.name, operands: [left, right], candidates };
+        let found =
+            NearestGoal { operator: operator.name, operands: [left, right], candidates, distance, enough };
         (std::ptr::eq(*function, &APPROXIMATE) && goal.may_stop()).then_some(found)
     }
 
@@ -91,6 +102,19 @@ impl<'g> NearestGoal<'g> {
     pub fn expected_candidates(&self) -> f64 {
         count(Some(self.candidates)).unwrap_or(f64::INFINITY)
     }
+
+    /// The candidates of one table: the first rows of `attempt` if it has enough, and else the nearest rows of `scan`.
+    pub fn or_exact(&self, attempt: Rel, scan: Rel) -> Rel {
+        let (rows, columns) = (attempt.rows.min(self.expected_candidates()), attempt.columns.clone());
+        let keys = vec![SortKey { expr: self.distance.clone(), descending: false, nulls_first: false }];
+        let fetch = Some(self.candidates.clone());
+        let exact =
+            Rel::new(RelKind::Sort { input: Box::new(scan), keys, fetch, presorted: 0 }, columns.clone());
+
+        let attempt = limited(attempt, self.candidates.clone());
+        let kind = fallback(Rel { rows, ..attempt }, Rel { rows, ..exact }, self.enough.clone());
+        Rel { rows, ..Rel::new(kind, columns) }
+    }
 }
 
 /// Gives each search of a tree its two branches, and says whether there is any. Runs when conditions have reached the scans.
@@ -99,16 +123,21 @@ pub(super) fn branch(rel: &mut Rel, methods: &Methods) -> bool {
     for input in rel.inputs_mut() {
         has_search |= branch(input, methods);
     }
+    // A search above another one stays exact, because each level would double the plan.
+    if has_search {
+        return true;
+    }
 
-    let RelKind::Limit { input: sort, limit: Some(limit), offset, ties } = &mut rel.kind else {
-        return has_search;
+    let RelKind::Limit { input, limit: Some(limit), offset, ties } = &mut rel.kind else {
+        return false;
     };
     let is_fixed = |rows: &Scalar| !is_volatile(rows) && used_by(rows).is_empty();
     if !methods.index_scan || !ties.is_empty() || !is_fixed(limit) || !offset.iter().all(is_fixed) {
-        return has_search;
+        return false;
     }
-    let Some(distance) = searched_distance(sort) else { return has_search };
-    let RelKind::Sort { input, keys, .. } = &sort.kind else { return has_search };
+    let sort = below_projections(input);
+    let Some(distance) = searched_distance(sort) else { return false };
+    let RelKind::Sort { input, keys, .. } = &sort.kind else { return false };
 
     // The projection gives both branches the same columns, however their joins are ordered.
     let rows = match input.kind {
@@ -121,14 +150,39 @@ pub(super) fn branch(rel: &mut Rel, methods: &Methods) -> bool {
     // The rows that a threshold on the distance rejects come last, so further candidates would not pass it either.
     let enough = if has_threshold(&rows, &distance) { wanted.clone() } else { candidates.clone() };
 
-    let approximate =
-        SortKey { expr: call(&APPROXIMATE, vec![keys[0].expr.clone(), candidates.clone()]), ..keys[0] };
+    let args = vec![keys[0].expr.clone(), candidates.clone(), enough.clone()];
+    let approximate = SortKey { expr: call(&APPROXIMATE, args), ..keys[0] };
     let attempt = sorted(limited(sorted(rows.clone(), vec![approximate]), candidates), keys.clone());
     let exact = limited(sorted(rows, keys.clone()), wanted);
-    let order = AppendOrder::Fallback(enough);
-    let append = Append { inputs: vec![attempt, exact], pruning: None, operands: Vec::new(), order };
-    sort.kind = RelKind::Append(Box::new(append));
+    sort.kind = fallback(attempt, exact, enough);
     true
+}
+
+fn below_projections(rel: &mut Rel) -> &mut Rel {
+    if !matches!(rel.kind, RelKind::Project { .. }) {
+        return rel;
+    }
+    below_projections(rel.inputs_mut().swap_remove(0))
+}
+
+fn fallback(attempt: Rel, exact: Rel, enough: Scalar) -> RelKind {
+    let order = AppendOrder::Fallback(enough);
+    RelKind::Append(Box::new(Append {
+        inputs: vec![attempt, exact],
+        pruning: None,
+        operands: Vec::new(),
+        order,
+    }))
+}
+
+/// Whether an expression is a distance between vectors or strings of bits.
+pub(super) fn is_distance(expr: &Scalar) -> bool {
+    let Scalar::Operator { operator, .. } = expr else { return false };
+    let has_class = |class: &Class| {
+        Some(class.input) == operator.left
+            && class.nearest.as_ref().is_some_and(|own| own.operator == operator.name)
+    };
+    datum::extensions::added().flat_map(|extension| extension.classes).any(has_class)
 }
 
 /// The distance by which `rel` sorts, if a vector index might serve it and its input may run twice.
@@ -145,7 +199,6 @@ fn searched_distance(rel: &mut Rel) -> Option<Scalar> {
     {
         (goal, below) = (goal.of_input(below, 0), &**input);
     }
-    let is_distance = |expr: &Scalar| matches!(expr, Scalar::Operator { operator, .. } if datum::extensions::nearest().any(|own| own.operator == operator.name));
     let distance =
         goal.order.pop().map(|key| key.expr).filter(|expr| is_distance(expr) && may_have_index(below))?;
 
@@ -212,8 +265,14 @@ pub(super) fn settle(rel: &mut Rel) {
     *rel = std::mem::replace(kept, Rel::one_row());
 }
 
-/// Adds the number of entries that each search of a vector index yields at most.
+/// Adds the number of rows that each search of a vector index yields at most.
 fn add_bounds(rel: &Rel, bounds: &mut Vec<Scalar>) {
+    if let RelKind::Append(append) = &rel.kind
+        && matches!(append.order, AppendOrder::Fallback(_))
+        && let RelKind::Limit { limit, .. } = &append.inputs[0].kind
+    {
+        return bounds.extend(limit.clone());
+    }
     if let RelKind::Sort { input, fetch, .. } = &rel.kind
         && let RelKind::Project { input, .. } = &input.kind
         && matches!(&input.kind, RelKind::Scan(scan) if scan.reads_codes())

@@ -153,8 +153,10 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
                     return scope.node("MergeAppend", rel, &inputs, move |inputs| merged(inputs, &keys, &s));
                 }
                 AppendOrder::Fallback(rows) => {
-                    let needed =
-                        row_count(scope, Some(&rows), ExecError::NegativeLimit)?.unwrap_or(usize::MAX);
+                    let Some(needed) = row_count(scope, Some(&rows), ExecError::NegativeLimit)? else {
+                        // Without a limit, no number of rows is enough.
+                        return lower(inputs[1], scope);
+                    };
                     return scope.node("Fallback", rel, &inputs, move |inputs| {
                         set::fallback(s.clone(), inputs, needed)
                     });

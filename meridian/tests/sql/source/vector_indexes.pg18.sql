@@ -36,6 +36,10 @@ SELECT uses('by_cosine', format('SELECT id FROM items ORDER BY v <#> %L LIMIT 3'
 SELECT uses('by_half', format('SELECT id FROM items WHERE tenant < 25 ORDER BY v::halfvec(80) <#> %L LIMIT 3', wave(1, 80)))
 SELECT uses('by_half', format('SELECT id FROM items ORDER BY v::halfvec(80) <#> %L LIMIT 3', wave(1, 80)))
 SELECT uses('by_bits', format('SELECT id FROM items ORDER BY binary_quantize(v)::bit(80) <~> %L LIMIT 3', binary_quantize(wave(1, 80))))
+CREATE FUNCTION stored(n int) RETURNS vector STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT v FROM items WHERE id = n); END $$
+SELECT uses('by_l2', 'SELECT id FROM items ORDER BY v <-> stored(7) LIMIT 3')
+SELECT uses('by_l2', format('SELECT stored(id + 1) FROM items ORDER BY v <-> %L LIMIT 3', wave(1, 80)))
+SELECT uses('by_l2', format('SELECT id FROM (SELECT * FROM items ORDER BY v <-> %L) t LIMIT 3', wave(1, 80)))
 -- Answers. The expected ones are those of pgvector's exact search.
 CREATE FUNCTION exact_in_pgvector() RETURNS void LANGUAGE plpgsql AS $$ BEGIN IF version() NOT LIKE '%Meridian%' THEN EXECUTE format('ALTER DATABASE %I SET enable_indexscan = off', current_database()); END IF; END $$
 SELECT exact_in_pgvector()
@@ -56,6 +60,11 @@ SELECT count(*) FROM (SELECT FROM items ORDER BY p <+> '[1,1]' LIMIT NULL) t
 SELECT id FROM items ORDER BY p <+> '[1,1]' LIMIT 0
 SELECT id FROM items ORDER BY p <+> '[1,1]' LIMIT -1
 SELECT id FROM items ORDER BY v <=> '[1,2]' LIMIT 1
+SELECT id, vector_dims(stored(id + 1)) FROM items ORDER BY v <-> stored(7) LIMIT 3
+CREATE FUNCTION even_rows(most bigint) RETURNS bigint LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan AS $$ BEGIN RETURN (SELECT count(*) FROM (SELECT FROM items WHERE tenant % 2 = 0 ORDER BY p <+> '[1,1]' LIMIT most) t); END $$
+SELECT even_rows(3), even_rows(0), even_rows(NULL), even_rows(9223372036854775807)
+CREATE FUNCTION nested(depth int) RETURNS int LANGUAGE plpgsql AS $$ DECLARE query text = 'SELECT 5 AS id'; found int; BEGIN FOR i IN 1..depth LOOP query = format('SELECT a.id FROM items a JOIN (%s) b USING (id) ORDER BY a.p <+> ''[1,1]'' LIMIT 1', query); END LOOP; EXECUTE query INTO found; RETURN found; END $$
+SELECT nested(16)
 -- Writes
 UPDATE items SET v = wave(2000, 80) WHERE id = 9
 UPDATE items SET id = 901 WHERE id = 10
@@ -86,6 +95,13 @@ SELECT k, n FROM parts ORDER BY v <#> (SELECT wave(1000, 80)) LIMIT 5
 ALTER TABLE parts ALTER v TYPE halfvec(80)
 ALTER TABLE parts ALTER v TYPE vector(70) USING subvector(v, 1, 70)
 SELECT k, n FROM parts ORDER BY v <#> (SELECT wave(1000, 70)) LIMIT 5
+-- The matches of the near partition come after many rows that the filter rejects, and the far one has enough by itself.
+CREATE TABLE shelves (id int PRIMARY KEY, is_lent boolean, p vector(2)) PARTITION BY RANGE (id)
+CREATE TABLE near_shelf PARTITION OF shelves FOR VALUES FROM (1) TO (1001)
+CREATE TABLE far_shelf PARTITION OF shelves DEFAULT
+CREATE INDEX ON shelves USING hnsw (p vector_l2_ops)
+INSERT INTO shelves SELECT n, n > 997, ARRAY[n, 0] FROM generate_series(1, 1100) n
+SELECT id FROM shelves WHERE is_lent ORDER BY p <-> '[0,0]' LIMIT 5
 -- Settings
 SELECT '[1]'::vector, set_config('hnsw.ef_search', '0', true)
 SELECT '[1]'::vector, set_config('ivfflat.iterative_scan', 'strict_order', true)

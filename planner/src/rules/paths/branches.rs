@@ -15,6 +15,7 @@ use crate::rules::Rules;
 use crate::rules::conditions::fails_by_row;
 use crate::rules::estimate::Price;
 use crate::rules::goal::{Goal, ordered_column, values};
+use crate::rules::nearest::NearestGoal;
 use crate::rules::path::{Path, quickest};
 
 /// The inputs of an `Append`, or of a tree of UNION ALL.
@@ -148,8 +149,10 @@ impl Rules<'_, '_> {
         let taken: Vec<Rel> =
             branches(&mut rel).into_iter().map(|branch| std::mem::replace(branch, Rel::one_row())).collect();
         let trunk = Trunk(rel);
+        // A vector index yields only its first rows, and an operator that rejects some of them cannot tell which branch has run out.
+        let needs_all = goal.cut.is_none() && NearestGoal::of(goal).is_some();
         let of_branch = |branch: Rel| {
-            let below = goal.of_branch(&trunk.0.columns, &branch);
+            let below = if needs_all { Goal::default() } else { goal.of_branch(&trunk.0.columns, &branch) };
             self.paths(branch, &below)
         };
         let branches: Vec<Vec<Path>> = taken.into_iter().map(of_branch).collect();

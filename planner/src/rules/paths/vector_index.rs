@@ -55,17 +55,17 @@ impl Rules<'_, '_> {
             path.price = path.price.after(access.rows * nearest.vector_ns() + disabled_ns);
         }
 
-        let rows = paths[0].price.rows;
         for index in
             scan.table.descriptor.indexes.iter().filter(|index| index.is_vector() && index.is_public())
         {
-            paths.extend(self.vector_path(rel, index, goal, rows));
+            let path = self.vector_path(rel, index, goal, &paths[0]);
+            paths.extend(path);
         }
         useful(paths, goal)
     }
 
-    /// `rows`: the estimate for those that pass the scan's filter.
-    fn vector_path(&mut self, rel: &Rel, index: &IndexDescriptor, goal: &Goal, rows: f64) -> Option<Path> {
+    /// `exact`: the cheapest path for all rows that pass the scan's filter.
+    fn vector_path(&mut self, rel: &Rel, index: &IndexDescriptor, goal: &Goal, exact: &Path) -> Option<Path> {
         let (RelKind::Scan(scan), Wanted::Rows(wanted)) = (&rel.kind, goal.wanted) else { return None };
         let (nearest, class) = (NearestGoal::of(goal)?, index.nearest_class(&scan.table.descriptor)?);
         let known = self.facts(&scan.table);
@@ -80,10 +80,11 @@ impl Rules<'_, '_> {
 
         let facts = known.clone().for_choice();
         let access = Access::of(&scans.entries, &facts);
-        let entries = if scans.row.filter.is_some() { access.rows.max(rows) } else { rows };
+        let (rows, has_filter) = (exact.price.rows, scans.row.filter.is_some());
+        let entries = if has_filter { access.rows.max(rows) } else { rows };
         let needed = wanted * entries / rows;
         let fetch = match &goal.cut {
-            Some(cut) if scans.row.filter.is_none() => cut.clone(),
+            Some(cut) if !has_filter => cut.clone(),
             _ if !facts.is_assumed && needed > f64::from(self.methods.vector_entries_max) => return None,
             _ => self.entries_under_filter(&nearest, needed)?,
         };
@@ -97,7 +98,10 @@ impl Rules<'_, '_> {
         let entries =
             Rel { rows: scanned, ..Rel::new(RelKind::Scan(Box::new(scans.entries)), scans.columns) };
         let first = self.first_entries(entries, class, query, fetch)?;
-        Some(Path { plan: looked_up(first, scans.row, rel), price })
+        let plan = looked_up(first, scans.row, rel);
+        let plan =
+            if has_filter && goal.cut.is_some() { nearest.or_exact(plan, exact.plan.clone()) } else { plan };
+        Some(Path { plan, price })
     }
 
     /// The number of entries whose rows may be tested before the exact search takes over. `None`: the session allows too few.
@@ -145,8 +149,11 @@ impl Rules<'_, '_> {
             }
         }
 
-        // A region that the statement names stays visible to the checks of residency.
-        let named = read.spans[0].region.clone().filter(|region| region.only_value().is_some());
+        // A region that the statement names stays visible to the checks of residency. A computed one may turn out to be unknown.
+        let named = read.spans[0]
+            .region
+            .clone()
+            .filter(|region| region.only_value().is_some() && !read.spans[0].is_computed);
         let equal = |id: u32| of_entry(id).map(ColumnConstraint::Equal);
         let span = IndexSpan {
             columns: key_ids.into_iter().map(equal).collect::<Option<_>>()?,
