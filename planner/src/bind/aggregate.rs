@@ -51,10 +51,15 @@ impl Binder<'_> {
     }
     /// Binds with aggregates and window functions refused.
     pub(super) fn plain_expr(&mut self, e: &Expr, place: &'static str) -> Result<Scalar> {
+        self.in_plain_place(place, |binder| binder.expr(e))
+    }
+
+    /// Binds expressions in which aggregates, window functions and sets are refused.
+    pub(super) fn in_plain_place<T>(&mut self, place: &'static str, bind: impl FnOnce(&mut Self) -> T) -> T {
         let state = self.state();
         let saved = (state.no_aggregates, state.no_windows, state.no_sets);
         (state.no_aggregates, state.no_windows, state.no_sets) = (Some(place), Some(place), Some(place));
-        let out = self.expr(e);
+        let out = bind(self);
         let state = self.state();
         (state.no_aggregates, state.no_windows, state.no_sets) = saved;
         out

@@ -4,6 +4,7 @@ use super::call::in_position;
 use super::composites::Finish;
 use super::json::makes_rows;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
+use super::sql_json::json_table_in;
 use super::whole_row::{Presence, stand_for_value};
 use super::{Binder, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -403,6 +404,12 @@ impl Binder<'_> {
         alias: Option<&Alias>,
         at: usize,
     ) -> Result<(Rel, Scope)> {
+        if let Some((call, json)) = json_table_in(items).filter(|_| !ordinality) {
+            let rel = self.in_plain_place("functions in FROM", |binder| binder.json_table(call, json, at))?;
+            let scope = alias_scope(&rel.columns, alias, "json_table", at)?;
+            return Ok((rel, scope));
+        }
+
         let mut calls = Vec::new();
         let mut columns = Vec::new();
         let mut first_name = String::new();

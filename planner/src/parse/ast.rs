@@ -3,7 +3,7 @@
 
 mod sql_json;
 
-pub use sql_json::{JsonBehavior, JsonClauses, JsonForm, JsonFormat};
+pub use sql_json::{JsonBehavior, JsonClauses, JsonColumn, JsonForm, JsonFormat, JsonPattern};
 
 use super::ddl::{CopyStatement, Ddl, ObjectName, Session};
 use std::sync::Arc;

@@ -60,6 +60,7 @@ mod session;
 mod show;
 mod special_forms;
 mod sql_json;
+mod sql_json_table;
 pub mod statistics_object;
 pub mod storage;
 pub mod stored;

@@ -151,7 +151,6 @@ impl Parser<'_> {
             }
             "current_schema" if !opens => self.value_function(word, at).map(Some),
             "interval" if matches!(self.peek_at(1), Tok::String(_)) || opens => self.interval_literal(at),
-            "json_table" if opens => self.json_table(at).map(Some),
             _ => match JsonForm::named(word).filter(|_| opens) {
                 Some(form) => self.json_function(form, at).map(Some),
                 None => self.typed_literal(word, at),

@@ -9,7 +9,7 @@ use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use datum::jsonpath::sql_query::Operation;
 
-fn syntax_error(what: impl Into<String>, at: usize) -> PlanError {
+pub(super) fn syntax_error(what: impl Into<String>, at: usize) -> PlanError {
     PlanError::new(PlanErrorKind::SyntaxError(what.into())).at(at)
 }
 
@@ -61,18 +61,6 @@ impl Parser<'_> {
         Ok(Expr::new(at, ExprKind::Call(Box::new(call))))
     }
 
-    /// Refuses JSON_TABLE, unless the text is an ordinary call of that name.
-    pub(super) fn json_table(&mut self, at: usize) -> Result<Expr> {
-        let name = vec![self.label()?];
-        let mut call = self.call_arguments(name)?;
-        if !self.eat_punct(')') {
-            let hint = "Use jsonb_path_query in FROM with JSON_VALUE for each column, or jsonb_to_recordset.";
-            return Err(PlanError::not_supported("JSON_TABLE").with_hint(hint).at(at));
-        }
-        self.call_clauses(&mut call)?;
-        Ok(Expr::new(at, ExprKind::Call(Box::new(call))))
-    }
-
     /// Continues behind the arguments that an ordinary call has taken. Returns false, and reads nothing, if they do not fit the form.
     fn json_clauses(&mut self, call: &mut Call, json: &mut JsonClauses) -> Result<bool> {
         use JsonForm as F;
@@ -86,6 +74,7 @@ impl Parser<'_> {
             (F::Query(operation), count) if count == 2 || (count == 1 && self.is("format")) => {
                 return self.query_clauses(operation, call, json).map(|()| true);
             }
+            (F::Table, 1 | 2) if !self.is_punct(')') => return self.json_table_clauses(call, json).map(|()| true),
             (F::Serialize, 1) => self.format_of_last(call, json)?,
             (F::Object | F::Array, 0) => {}
             (F::Object | F::ObjectAggregate, 1) if self.is_punct(':') || self.is("value") => {
@@ -146,11 +135,28 @@ impl Parser<'_> {
     }
 
     fn query_clauses(&mut self, operation: Operation, call: &mut Call, json: &mut JsonClauses) -> Result<()> {
+        self.path_argument(call, json)?;
+        self.json_passing(call, json)?;
+        if operation != Operation::Exists {
+            self.json_returning(json)?;
+        }
+        if operation == Operation::Query {
+            json.form = JsonForm::Query(self.wrapper_and_quotes()?);
+        }
+        self.json_behaviors(call, json)
+    }
+
+    /// Reads the path, if the document's FORMAT clause has ended the ordinary call before it.
+    pub(super) fn path_argument(&mut self, call: &mut Call, json: &mut JsonClauses) -> Result<()> {
         if call.args.len() == 1 {
             self.format_of_last(call, json)?;
             self.expect_punct(',')?;
             call.args.push(Argument { name: None, expr: self.expr()? });
         }
+        Ok(())
+    }
+
+    pub(super) fn json_passing(&mut self, call: &mut Call, json: &mut JsonClauses) -> Result<()> {
         let mut has_variable = self.eat("passing");
         while has_variable {
             self.json_argument(call, json)?;
@@ -159,29 +165,27 @@ impl Parser<'_> {
             call.args[last].name = Some(self.label()?);
             has_variable = self.eat_punct(',');
         }
+        Ok(())
+    }
 
-        if operation != Operation::Exists {
-            self.json_returning(json)?;
-        }
-        if operation == Operation::Query {
-            json.form = JsonForm::Query(self.wrapper_and_quotes()?);
-        }
-
+    /// Parses ON EMPTY and ON ERROR. The binder checks that the function allows them.
+    pub(super) fn json_behaviors(&mut self, call: &mut Call, json: &mut JsonClauses) -> Result<()> {
+        let has_on_empty = !matches!(json.form, JsonForm::Table | JsonForm::Query(Operation::Exists));
         while json.on_error.is_none() {
             let at = self.at();
             let Some(behavior) = self.json_behavior(call)? else { break };
             self.expect("on")?;
-            if operation != Operation::Exists && json.on_empty.is_none() && self.eat("empty") {
-                json.on_empty = Some(check_behavior(behavior, operation, "EMPTY", at)?);
+            if has_on_empty && json.on_empty.is_none() && self.eat("empty") {
+                (json.on_empty, json.behaviors_at[0]) = (Some(behavior), at);
             } else {
                 self.expect("error")?;
-                json.on_error = Some(check_behavior(behavior, operation, "ERROR", at)?);
+                (json.on_error, json.behaviors_at[1]) = (Some(behavior), at);
             }
         }
         Ok(())
     }
 
-    fn wrapper_and_quotes(&mut self) -> Result<Operation> {
+    pub(super) fn wrapper_and_quotes(&mut self) -> Result<Operation> {
         let mut operation = Operation::Query;
         let has_wrapper = self.eat("with");
         if has_wrapper && self.eat("conditional") {
@@ -235,7 +239,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    fn json_format(&mut self) -> Result<Option<JsonFormat>> {
+    pub(super) fn json_format(&mut self) -> Result<Option<JsonFormat>> {
         let at = self.at();
         if !self.eat_all(&["format", "json"]) {
             return Ok(None);
@@ -278,36 +282,6 @@ impl Parser<'_> {
     }
 }
 
-/// `event` is `EMPTY` or `ERROR`.
-fn check_behavior(
-    behavior: JsonBehavior,
-    operation: Operation,
-    event: &str,
-    at: usize,
-) -> Result<JsonBehavior> {
-    use JsonBehavior as B;
-    let (is_allowed, allowed, function) = match operation {
-        Operation::Exists => {
-            (matches!(behavior, B::Error | B::Truth(_)), "TRUE, FALSE, or UNKNOWN", "JSON_EXISTS")
-        }
-        Operation::Value => (
-            matches!(behavior, B::Error | B::Null | B::Default(_)),
-            "NULL, or DEFAULT expression",
-            "JSON_VALUE",
-        ),
-        _ => (
-            !matches!(behavior, B::Truth(_)),
-            "NULL, EMPTY ARRAY, EMPTY OBJECT, or DEFAULT expression",
-            "JSON_QUERY",
-        ),
-    };
-    if is_allowed {
-        return Ok(behavior);
-    }
-    Err(syntax_error(format!("invalid ON {event} behavior"), at)
-        .with_detail(format!("Only ERROR, {allowed} is allowed in ON {event} for {function}().")))
-}
-
 #[cfg(test)]
 mod tests {
     use crate::parse::ast::ExprKind;
@@ -338,6 +312,7 @@ mod tests {
             "json_object(a : b)",
             "json_array(returning jsonb)",
             "a is json",
+            "json_table(a, '$' columns (b int))",
         ] {
             assert_eq!(is_plain_call(sql), Some(false), "{sql}");
         }
@@ -347,6 +322,8 @@ mod tests {
     fn deep_nesting_is_refused() {
         let sql = "json_value(".repeat(10_000) + "1" + &", 2, 3)".repeat(10_000);
         assert!(parse_expr(&sql).is_err());
+        let paths = "nested '$' columns (".repeat(10_000) + "a int" + &")".repeat(10_000);
+        assert!(parse_expr(&format!("json_table(a, '$' columns ({paths}))")).is_err());
     }
 
     #[test]

@@ -95,3 +95,40 @@ fn errors_say_what_and_where() {
         assert_eq!((got.as_str(), position), (text, at), "{sql}");
     }
 }
+
+/// Words are dropped, doubled and exchanged. What still parses is bound.
+#[test]
+fn no_mutation_of_the_syntax_of_postgresql_18_panics() {
+    const SEEDS: [&str; 7] = [
+        "select json_object ( b : a , 'k' value b format json absent on null with unique keys returning bytea ) , b is not json array from t",
+        "select json_arrayagg ( a order by b null on null returning jsonb ) , json_array ( select 0x1F + 1_000 ) , now ( ) at local from t",
+        "select json_query ( b format json , '$.a' passing a as x returning int [ ] with conditional wrapper empty array on empty ) from t",
+        "select * from t , json_table ( b , '$[*]' as p passing a as x columns ( n for ordinality , v int default 1 on error , \
+         nested path '$.b' columns ( e int exists path '$' true on error , q text format json omit quotes ) ) error on error ) j",
+        "update t set c = 1 returning with ( old as o ) o . c , new , ( select o . a )",
+        "insert into t ( a ) values ( 1 ) on conflict ( a ) do update set c = 2 returning old . * , new . c",
+        "with m as ( merge into t using u on t . a = u . id when not matched by source then delete when not matched by target \
+         then insert ( a ) values ( id ) returning merge_action ( ) , old . b , id ) select * from m",
+    ];
+    let view = Small::new();
+    let binds = |sql: &str| parse(sql).is_ok_and(|all| all.iter().all(|one| bind(one, &view, &[]).is_ok()));
+    let mut state = 1_u64;
+    let mut below = |bound: usize| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (state >> 33) as usize % bound
+    };
+
+    for seed in SEEDS {
+        assert!(binds(seed), "{seed}");
+        for _ in 0..500 {
+            let mut words: Vec<&str> = seed.split_whitespace().collect();
+            let (at, other) = (below(words.len()), words[below(words.len())]);
+            match below(3) {
+                0 => words[at] = "",
+                1 => words[at] = other,
+                _ => words.insert(at, other),
+            }
+            binds(&words.join(" "));
+        }
+    }
+}

@@ -8,6 +8,8 @@ mod search;
 pub mod slots;
 mod system;
 
+pub use json::JSON_TABLE;
+
 use crate::Release;
 use crate::datetime::{Zone, is_infinite, timestamp_add, timestamptz_add};
 use crate::function::Volatility;

@@ -2,10 +2,11 @@
 
 mod constructors;
 mod query;
+mod table;
 
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{Call, JsonClauses, JsonForm};
+use crate::parse::ast::{Call, ExprKind, FunctionItem, JsonClauses, JsonForm};
 use crate::scalar::Scalar;
 use datum::function::Volatility;
 use datum::functions::sql_json::{IS_JSON, PARSE_UNIQUE};
@@ -46,6 +47,14 @@ fn volatility_of(types: impl IntoIterator<Item = TypeId>) -> Volatility {
     if types.into_iter().any(is_stable) { Volatility::Stable } else { Volatility::Immutable }
 }
 
+/// Returns the call and its clauses if an item of FROM is JSON_TABLE.
+pub(super) fn json_table_in(items: &[FunctionItem]) -> Option<(&Call, &JsonClauses)> {
+    let [FunctionItem { expr, column_types }] = items else { return None };
+    let ExprKind::Call(call) = &expr.kind else { return None };
+    let json = call.json.as_deref()?;
+    (json.form == JsonForm::Table && column_types.is_empty()).then_some((&**call, json))
+}
+
 impl Binder<'_> {
     /// Returns the clauses of a call if it means SQL/JSON in this database.
     pub(super) fn json_syntax<'c>(&self, call: &'c Call) -> Option<&'c JsonClauses> {
@@ -64,6 +73,9 @@ impl Binder<'_> {
             JsonForm::Object | JsonForm::Array => self.json_constructor(call, json, at),
             JsonForm::ObjectAggregate | JsonForm::ArrayAggregate => self.json_aggregate(call, json, at),
             JsonForm::Query(operation) => self.json_query(call, json, operation, at),
+            JsonForm::Table => {
+                error(PlanErrorKind::SyntaxError("JSON_TABLE must be an item of FROM by itself".into()), at)
+            }
         }
     }
 

@@ -15,16 +15,48 @@ use datum::functions::sql_json::{OUTCOME, QUERY};
 use datum::jsonpath::sql_query::{Operation, Options};
 use datum::{CastContext, Datum, JsonPath, Jsonb, SqlType, TypeId};
 
+/// The RETURNING type, and the results that ON EMPTY and ON ERROR give.
+pub(super) struct Results {
+    pub options: Options,
+    pub returning: SqlType,
+    on_empty: Scalar,
+    on_error: Scalar,
+}
+
 /// A call whose parts are bound.
 struct PathCall {
     document: Scalar,
     path: Scalar,
-    options: Options,
-    returning: SqlType,
-    on_empty: Scalar,
-    on_error: Scalar,
+    results: Results,
     /// The names and values of PASSING, alternating.
     passing: Vec<Scalar>,
+}
+
+/// Refuses an ON EMPTY or ON ERROR that the function does not allow. `column`: the column of JSON_TABLE that it computes.
+fn check_behaviors(json: &JsonClauses, operation: Operation, column: Option<&str>) -> Result<()> {
+    use JsonBehavior as B;
+    let (allowed, function, kind) = match operation {
+        Operation::Exists => ("TRUE, FALSE, or UNKNOWN", "JSON_EXISTS", "EXISTS"),
+        Operation::Value => ("NULL, or DEFAULT expression", "JSON_VALUE", "scalar"),
+        _ => ("NULL, EMPTY ARRAY, EMPTY OBJECT, or DEFAULT expression", "JSON_QUERY", "formatted"),
+    };
+    let is_allowed = |behavior: B| match behavior {
+        B::Error => true,
+        B::Truth(_) => operation == Operation::Exists,
+        B::Null | B::Default(_) => operation != Operation::Exists,
+        B::EmptyArray | B::EmptyObject => !matches!(operation, Operation::Exists | Operation::Value),
+    };
+
+    let mut clauses = [(json.on_empty, "EMPTY"), (json.on_error, "ERROR")].into_iter().zip(json.behaviors_at);
+    let Some(((_, event), at)) = clauses.find(|((behavior, _), _)| !behavior.is_none_or(is_allowed)) else {
+        return Ok(());
+    };
+    let (place, user) = match column {
+        Some(name) => (format!(" for column \"{name}\""), format!("{kind} columns")),
+        None => (String::new(), format!("{function}()")),
+    };
+    let refusal = PlanError::new(PlanErrorKind::SyntaxError(format!("invalid ON {event} behavior{place}")));
+    Err(refusal.with_detail(format!("Only ERROR, {allowed} is allowed in ON {event} for {user}.")).at(at))
 }
 
 impl Binder<'_> {
@@ -35,16 +67,37 @@ impl Binder<'_> {
         operation: Operation,
         at: usize,
     ) -> Result<Scalar> {
-        let document = self.json_argument(call, json, 0)?;
-        let document = self.coerce(document, TypeId::JSONB.plain(), CastContext::Explicit, at)?;
+        let document = self.queried_document(call, json, at)?;
         let path = self.json_path(&call.args[1].expr)?;
+        let passing = self.json_passing(call, json)?;
+        let results = self.json_results(call, json, operation, None)?;
+        self.path_call(PathCall { document, path, results, passing })
+    }
+
+    pub(super) fn queried_document(&mut self, call: &Call, json: &JsonClauses, at: usize) -> Result<Scalar> {
+        let document = self.json_argument(call, json, 0)?;
+        self.coerce(document, TypeId::JSONB.plain(), CastContext::Explicit, at)
+    }
+
+    pub(super) fn json_passing(&mut self, call: &Call, json: &JsonClauses) -> Result<Vec<Scalar>> {
         let mut passing = Vec::new();
         for (position, argument) in call.args.iter().enumerate() {
             let Some(name) = &argument.name else { continue };
             passing.push(Scalar::constant(Datum::text(name), TypeId::TEXT));
             passing.push(self.json_argument(call, json, position)?);
         }
+        Ok(passing)
+    }
 
+    /// `column`: the column of JSON_TABLE that has these clauses.
+    pub(super) fn json_results(
+        &mut self,
+        call: &Call,
+        json: &JsonClauses,
+        operation: Operation,
+        column: Option<&str>,
+    ) -> Result<Results> {
+        check_behaviors(json, operation, column)?;
         let (default_type, default_on_error) = match operation {
             Operation::Exists => (TypeId::BOOL, JsonBehavior::Truth(Some(false))),
             Operation::Value => (TypeId::TEXT, JsonBehavior::Null),
@@ -61,7 +114,7 @@ impl Binder<'_> {
 
         let on_empty = self.json_behavior(on_empty, call, operation, returning)?;
         let on_error = self.json_behavior(on_error, call, operation, returning)?;
-        self.path_call(PathCall { document, path, options, returning, on_empty, on_error, passing })
+        Ok(Results { options, returning, on_empty, on_error })
     }
 
     fn json_path(&mut self, written: &Expr) -> Result<Scalar> {
@@ -91,7 +144,9 @@ impl Binder<'_> {
             JsonBehavior::Error | JsonBehavior::Null | JsonBehavior::Truth(None) => {
                 return self.checked(Scalar::null(ty.base()), ty);
             }
-            JsonBehavior::Truth(Some(truth)) => return Ok(Scalar::bool(truth)),
+            JsonBehavior::Truth(Some(truth)) if ty == TypeId::BOOL.plain() => return Ok(Scalar::bool(truth)),
+            JsonBehavior::Truth(Some(truth)) if ty.id == TypeId::INT4 => (Scalar::bool(truth), 0),
+            JsonBehavior::Truth(Some(truth)) => (document(if truth { "true" } else { "false" })?, 0),
             JsonBehavior::EmptyArray => (document("[]")?, 0),
             JsonBehavior::EmptyObject => (document("{}")?, 0),
             JsonBehavior::Default(position) => {
@@ -135,13 +190,11 @@ impl Binder<'_> {
     /// Converts a DEFAULT of type `jsonb` as JSON_QUERY converts an item.
     fn converted_document(&mut self, document: Scalar, operation: Operation, ty: SqlType) -> Result<Scalar> {
         let operation = if operation == Operation::Unquoted { operation } else { Operation::Query };
+        let options = Options { operation, raises_on_empty: true, raises_on_error: true };
         self.path_call(PathCall {
             document,
             path: Scalar::constant(Datum::JsonPath(JsonPath::parse("$")?), TypeId::JSONPATH),
-            options: Options { operation, raises_on_empty: true, raises_on_error: true },
-            returning: ty,
-            on_empty: Scalar::null(ty),
-            on_error: Scalar::null(ty),
+            results: Results { options, returning: ty, on_empty: Scalar::null(ty), on_error: Scalar::null(ty) },
             passing: Vec::new(),
         })
     }
@@ -152,7 +205,7 @@ impl Binder<'_> {
             other => other.is_some(),
         };
         // PostgreSQL accepts these types in generated columns and indexes. There they are read with the default DateStyle.
-        let ty = call.returning.id;
+        let ty = call.results.returning.id;
         let is_settled = self.is_stored && matches!(ty, TypeId::DATE | TypeId::TIME | TypeId::TIMESTAMP);
 
         let types = call.passing.iter().map(|value| value.ty().id).chain((!is_settled).then_some(ty));
@@ -161,14 +214,10 @@ impl Binder<'_> {
 
     fn path_call(&mut self, call: PathCall) -> Result<Scalar> {
         let volatility = self.path_volatility(&call);
-        let PathCall { document, path, options, returning: ty, on_empty, on_error, passing } = call;
-        let mut args = vec![
-            document,
-            path,
-            Scalar::constant(Datum::Int4(options.encode()), TypeId::INT4),
-            Scalar::constant(Datum::Oid(ty.id.0), TypeId::OID),
-            Scalar::constant(Datum::Int4(ty.typmod), TypeId::INT4),
-        ];
+        let PathCall { document, path, results, passing } = call;
+        let ty = results.returning;
+        let mut args = vec![document, path];
+        args.extend(description(results.options, ty));
 
         let field = |index, ty| {
             let outcome = Scalar::Operand { ty: TypeId::RECORD.plain() };
@@ -176,21 +225,36 @@ impl Binder<'_> {
         };
         let value = self.checked(field(2, ty.base()), ty)?;
         let has_constraints = matches!(value, Scalar::Checked { .. });
-        let are_constants = on_empty.as_const().is_some() && on_error.as_const().is_some();
+        let are_constants = results.on_empty.as_const().is_some() && results.on_error.as_const().is_some();
         if are_constants && !has_constraints && ty.id.catalog_type().is_none() {
-            args.extend([on_empty, on_error].into_iter().chain(passing));
+            args.extend([results.on_empty, results.on_error].into_iter().chain(passing));
             return Ok(call_of(QUERY.with(volatility), args, ty));
         }
 
-        let mut is_error = field(1, TypeId::BOOL.plain());
-        if has_constraints && !options.raises_on_error {
-            is_error = Scalar::Or(vec![is_error, call_of(&FAILS, vec![value.clone()], TypeId::BOOL)]);
-        }
-        let whens = vec![(field(0, TypeId::BOOL.plain()), on_empty), (is_error, on_error)];
+        let whens = results.into_branches([field(0, TypeId::BOOL.plain()), field(1, TypeId::BOOL.plain())], &value);
         args.extend([Scalar::null(TypeId::BOOL), Scalar::null(TypeId::BOOL)].into_iter().chain(passing));
         Ok(Scalar::Let {
             value: Box::new(call_of(OUTCOME.with(volatility), args, TypeId::RECORD)),
             body: Box::new(Scalar::Case { whens, otherwise: Box::new(value), ty }),
         })
+    }
+}
+
+/// The arguments `options`, `type` and `typmod`.
+pub(super) fn description(options: Options, ty: SqlType) -> [Scalar; 3] {
+    [
+        Scalar::constant(Datum::Int4(options.encode()), TypeId::INT4),
+        Scalar::constant(Datum::Oid(ty.id.0), TypeId::OID),
+        Scalar::constant(Datum::Int4(ty.typmod), TypeId::INT4),
+    ]
+}
+
+impl Results {
+    /// The branches of a CASE over an outcome, whose ELSE is `value`. The violation of a domain counts as an error.
+    pub(super) fn into_branches(self, [is_empty, mut is_error]: [Scalar; 2], value: &Scalar) -> Vec<(Scalar, Scalar)> {
+        if matches!(value, Scalar::Checked { .. }) && !self.options.raises_on_error {
+            is_error = Scalar::Or(vec![is_error, call_of(&FAILS, vec![value.clone()], TypeId::BOOL)]);
+        }
+        vec![(is_empty, self.on_empty), (is_error, self.on_error)]
     }
 }

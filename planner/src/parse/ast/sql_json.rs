@@ -21,6 +21,8 @@ pub enum JsonForm {
     ArrayAggregate,
     /// The arguments are the document, the path, the named values of PASSING, and the values of DEFAULT.
     Query(Operation),
+    /// The arguments are the document, the named values of PASSING, and the values of the columns' DEFAULT.
+    Table,
 }
 
 impl JsonForm {
@@ -37,6 +39,7 @@ impl JsonForm {
             "json_exists" => JsonForm::Query(Operation::Exists),
             "json_value" => JsonForm::Query(Operation::Value),
             "json_query" => JsonForm::Query(Operation::Query),
+            "json_table" => JsonForm::Table,
             _ => return None,
         })
     }
@@ -85,8 +88,33 @@ pub struct JsonClauses {
     pub has_unique_keys: bool,
     pub on_empty: Option<JsonBehavior>,
     pub on_error: Option<JsonBehavior>,
+    /// Where these two clauses begin.
+    pub behaviors_at: [usize; 2],
+    /// The rows of JSON_TABLE.
+    pub pattern: Option<JsonPattern>,
     /// Set on the aggregate that the parser makes of `JSON_ARRAY(query)`. The query has this alias, and must have one column.
     pub query_alias: Option<&'static str>,
+}
+
+/// `path [AS name] COLUMNS (...)`: the row pattern of JSON_TABLE, or a NESTED PATH.
+#[derive(Clone, Debug, PartialEq)]
+pub struct JsonPattern {
+    pub path: String,
+    pub at: usize,
+    /// The parser makes one up if the text has none.
+    pub name: String,
+    pub columns: Vec<JsonColumn>,
+    pub nested: Vec<JsonPattern>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct JsonColumn {
+    pub name: String,
+    pub path: String,
+    /// The position of the path, or of the name that stands for it.
+    pub at: usize,
+    /// The clauses of the query function that computes it. `None`: FOR ORDINALITY.
+    pub query: Option<JsonClauses>,
 }
 
 impl JsonClauses {
@@ -101,6 +129,8 @@ impl JsonClauses {
             has_unique_keys: false,
             on_empty: None,
             on_error: None,
+            behaviors_at: [0; 2],
+            pattern: None,
             query_alias: None,
         }
     }

@@ -96,7 +96,7 @@ fn outcome(ctx: &EvalContext, args: &[Datum]) -> Result<Outcome, DatumError> {
     };
 
     let (options, returning) = (Options::decode(get(args, 2)?)?, SqlType::new(T(*ty), *typmod));
-    SqlQuery { document: document.root(), path, options, returning, passing, ctx }.run()
+    SqlQuery { document: document.root(), path, options, returning, passing, column: None, ctx }.run()
 }
 
 fn json_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
@@ -108,12 +108,7 @@ fn json_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
 }
 
 fn json_outcome(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let (is_empty, is_error, value) = match outcome(ctx, args)? {
-        Outcome::Value(value) => (false, false, value),
-        Outcome::Empty => (true, false, Datum::Null),
-        Outcome::Error => (false, true, Datum::Null),
-    };
-    Ok(Datum::Record(vec![Datum::Bool(is_empty), Datum::Bool(is_error), value].into()))
+    Ok(Datum::Record(outcome(ctx, args)?.into_fields().into()))
 }
 
 fn is_json(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {

@@ -15,6 +15,7 @@ mod methods;
 mod predicates;
 pub(crate) mod equalities;
 pub mod sql_query;
+pub(crate) mod sql_table;
 
 use crate::DatumError;
 use std::fmt;

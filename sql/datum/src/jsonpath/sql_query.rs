@@ -60,6 +60,8 @@ pub(crate) struct SqlQuery<'a> {
     pub returning: SqlType,
     /// The names and values of PASSING, alternating.
     pub passing: &'a [Datum],
+    /// The column of JSON_TABLE that it computes, for messages.
+    pub column: Option<&'a str>,
     pub ctx: &'a EvalContext,
 }
 
@@ -71,10 +73,50 @@ pub(crate) enum Outcome {
     Error,
 }
 
+impl Outcome {
+    /// `(is_empty, is_error, value)`
+    pub fn into_fields(self) -> [Datum; 3] {
+        let (is_empty, is_error, value) = match self {
+            Outcome::Value(value) => (false, false, value),
+            Outcome::Empty => (true, false, Datum::Null),
+            Outcome::Error => (false, true, Datum::Null),
+        };
+        [Datum::Bool(is_empty), Datum::Bool(is_error), value]
+    }
+}
+
 impl SqlQuery<'_> {
     /// # Errors
     /// Those that the options ask for, and those that no clause catches, such as an unknown variable.
     pub fn run(&self) -> Result<Outcome, DatumError> {
+        self.with_query(|query| {
+            let converted = if self.options.operation == Operation::Exists {
+                query.exists()?.map(|exists| self.truth(exists))
+            } else {
+                match query.sequence()? {
+                    Some(items) if items.is_empty() => return self.empty(),
+                    items => items.map(|items| self.result(items)),
+                }
+            };
+
+            match converted {
+                None => Ok(Outcome::Error),
+                Some(Err(error)) if !self.options.raises_on_error && error.is_about_input() => Ok(Outcome::Error),
+                Some(result) => result.map(Outcome::Value),
+            }
+        })
+    }
+
+    /// The items of a row pattern of JSON_TABLE. There are none after an error that was suppressed.
+    pub fn items(&self) -> Result<Vec<Jsonb>, DatumError> {
+        self.with_query(|query| {
+            let items = query.sequence()?.unwrap_or_default();
+            crate::json::error::check_size(items.iter().map(Item::size).sum())?;
+            Ok(items.into_iter().map(Item::into_jsonb).collect())
+        })
+    }
+
+    fn with_query<T>(&self, run: impl FnOnce(&Query<'_>) -> Result<T, DatumError>) -> Result<T, DatumError> {
         let (mut values, mut moments) = (Vec::new(), Vec::new());
         for pair in self.passing.chunks_exact(2) {
             let name = pair[0].as_str().unwrap_or_default();
@@ -94,34 +136,37 @@ impl SqlQuery<'_> {
             is_silent: !self.options.raises_on_error,
             session: Some(self.ctx),
         };
-        if self.options.operation == Operation::Exists {
-            return Ok(query.exists()?.map_or(Outcome::Error, |exists| Outcome::Value(Datum::Bool(exists))));
-        }
+        run(&query)
+    }
 
-        match query.sequence()? {
-            None => Ok(Outcome::Error),
-            Some(items) if !items.is_empty() => match self.result(items) {
-                Err(error) if !self.options.raises_on_error && error.is_about_input() => Ok(Outcome::Error),
-                result => result.map(Outcome::Value),
-            },
-            Some(_) if self.options.raises_on_empty => {
-                Err(DatumError::raised(*b"22035", "no SQL/JSON item found for specified path"))
-            }
-            Some(_) => Ok(Outcome::Empty),
+    fn empty(&self) -> Result<Outcome, DatumError> {
+        if !self.options.raises_on_empty {
+            return Ok(Outcome::Empty);
+        }
+        let column = self.column.map(|name| format!(" of column \"{name}\"")).unwrap_or_default();
+        Err(DatumError::raised(*b"22035", format!("no SQL/JSON item found for specified path{column}")))
+    }
+
+    /// An EXISTS column of JSON_TABLE may have any type.
+    fn truth(&self, exists: bool) -> Result<Datum, DatumError> {
+        match self.returning.id {
+            TypeId::BOOL => Ok(Datum::Bool(exists)),
+            TypeId::INT4 => Ok(Datum::Int4(i32::from(exists))),
+            _ => self.input(if exists { "true" } else { "false" }),
         }
     }
 
     fn result(&self, items: Vec<Item<'_>>) -> Result<Datum, DatumError> {
-        const NO_SCALAR: &str = "JSON path expression in JSON_VALUE must return single scalar item";
-        const NO_WRAPPER: &str =
-            "JSON path expression in JSON_QUERY must return single item when no wrapper is requested";
+        let must_return = |function: &str, what: &str| {
+            let place = self.column.map_or_else(|| format!("in {function}"), |name| format!("for column \"{name}\""));
+            format!("JSON path expression {place} must return single {what}")
+        };
+        let no_scalar = |code: [u8; 5]| DatumError::raised(code, must_return("JSON_VALUE", "scalar item"));
 
         match (self.options.operation, &items[..]) {
-            (Operation::Value, [only]) if only.is_container() => {
-                Err(DatumError::raised(*b"2203F", NO_SCALAR))
-            }
+            (Operation::Value, [only]) if only.is_container() => Err(no_scalar(*b"2203F")),
             (Operation::Value, [only]) => self.scalar(only),
-            (Operation::Value, _) => Err(DatumError::raised(*b"22034", NO_SCALAR)),
+            (Operation::Value, _) => Err(no_scalar(*b"22034")),
             (Operation::Wrapped, _) | (Operation::WrappedIfSeveral, [_, _, ..]) => {
                 crate::json::error::check_size(items.iter().map(Item::size).sum())?;
                 let elements: Vec<Jsonb> = items.into_iter().map(Item::into_jsonb).collect();
@@ -132,7 +177,7 @@ impl SqlQuery<'_> {
                 let hint = "Use the WITH WRAPPER clause to wrap SQL/JSON items into an array.";
                 let raised = crate::error::Raised {
                     code: *b"22034",
-                    message: NO_WRAPPER.to_owned(),
+                    message: must_return("JSON_QUERY", "item when no wrapper is requested"),
                     hint: Some(hint.to_owned()),
                     ..Default::default()
                 };

@@ -118,6 +118,13 @@ const fn of_rows(function: TableFunction) -> TableFunction {
     stable(sees_null(function))
 }
 
+/// Stands for the syntax of that name, and so is in no list. `jsonpath/sql_table.rs` describes its arguments and columns.
+pub static JSON_TABLE: TableFunction = of_rows(t(0, "JSON_TABLE", &[T::ANY], T::RECORD, json_table));
+
+fn json_table(ctx: &EvalContext, args: &[Datum]) -> Opened {
+    Ok(Box::new(crate::jsonpath::sql_table::rows(ctx, args)?.into_iter()))
+}
+
 pub(super) static FUNCTIONS: &[TableFunction] = &[
     with_columns(
         &[("value", T::JSON)],

@@ -7,6 +7,7 @@ use super::text::{Parentheses, Text, line, names, unused};
 use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
 use crate::bind::scope::{Scope, system_column};
+use crate::bind::sql_json::json_table_in;
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{Expr, ExprKind, FunctionItem, JoinConstraint, JoinType, TableExpr};
 use crate::parse::ddl::ObjectName;
@@ -119,6 +120,7 @@ impl Printer<'_> {
     /// `written` is the item, or the table that it samples.
     fn leaf(&mut self, written: &TableExpr, item: &Item<'_>, naming: &Naming) -> Result<String> {
         let lateral = |is_lateral: bool| if is_lateral { "LATERAL " } else { "" };
+        let is_json_table = matches!(written, TableExpr::Function { calls, .. } if json_table_in(calls).is_some());
         let (sql, own_name) = match written {
             TableExpr::Sampled { table, sample } => {
                 let mut sql = self.leaf(table, item, naming)?;
@@ -150,7 +152,7 @@ impl Printer<'_> {
                         lateral(*is_lateral || item.is_lateral),
                         ordinality.unwrap_or_default()
                     ),
-                    None,
+                    is_json_table.then(|| "json_table".to_owned()),
                 )
             }
             TableExpr::Join { .. } => return Err(PlanError::internal("a join without sides")),
@@ -163,7 +165,7 @@ impl Printer<'_> {
             TableExpr::Function { calls, .. } if defines_in_alias(written) => {
                 self.column_definitions(&calls[0], &listed)?
             }
-            _ if is_renamed || matches!(written, TableExpr::Function { .. }) => {
+            _ if is_renamed || (matches!(written, TableExpr::Function { .. }) && !is_json_table) => {
                 format!("({})", names(&listed))
             }
             _ => String::new(),

@@ -1,12 +1,27 @@
 //! Prints SQL/JSON expressions as PostgreSQL does: with the type that they return, and without the clauses that are defaults.
 
 use super::Printer;
-use super::text::{Shape, Text};
-use crate::error::Result;
-use crate::parse::ast::{Call, Expr, ExprKind, JsonBehavior, JsonClauses, JsonForm, JsonFormat};
-use datum::TypeId;
+use super::text::{Shape, Text, line};
+use crate::bind::deparse::type_name;
+use crate::error::{PlanError, Result};
+use crate::parse::literals::quoted;
+use crate::parse::ast::{Call, Expr, ExprKind, JsonBehavior, JsonClauses, JsonColumn, JsonForm, JsonFormat, JsonPattern};
+use datum::{JsonPath, TypeId};
 use datum::functions::string_any::quote_ident;
 use datum::jsonpath::sql_query::Operation;
+
+/// Spaces by which each level of JSON_TABLE is indented.
+const TABLE_INDENT: usize = 4;
+
+fn path_literal(text: &str) -> Result<String> {
+    let mut printed = String::new();
+    JsonPath::parse(text)?.write_into(&mut printed);
+    Ok(quoted(&printed))
+}
+
+fn named_path(pattern: &JsonPattern) -> Result<String> {
+    Ok(format!("{} AS {}", path_literal(&pattern.path)?, quote_ident(&pattern.name)))
+}
 
 fn format_clause(format: Option<JsonFormat>) -> String {
     match format {
@@ -36,6 +51,7 @@ impl Printer<'_> {
             JsonForm::Parse | JsonForm::Scalar => self.json_argument(call, json, 0)? + unique_clause(json),
             JsonForm::Serialize => self.json_argument(call, json, 0)? + &self.json_returning(e, json)?,
             JsonForm::Query(operation) => self.json_query(e, call, json, operation)?,
+            JsonForm::Table => self.json_table(call, json)?,
             _ => self.json_constructor(call, json)? + &self.json_returning(e, json)?,
         };
         let keyword = call.name.concat().to_uppercase();
@@ -54,7 +70,7 @@ impl Printer<'_> {
         };
         Ok(format!(
             " RETURNING {}{}",
-            crate::bind::deparse::type_name(ty),
+            type_name(ty),
             format_clause(json.returning_format)
         ))
     }
@@ -88,28 +104,84 @@ impl Printer<'_> {
         json: &JsonClauses,
         operation: Operation,
     ) -> Result<String> {
-        let path = self.literal_or_expr(&call.args[1].expr, Some(TypeId::JSONPATH))?.sql;
-        let bare_path =
-            path.strip_suffix("::jsonpath").filter(|_| matches!(call.args[1].expr.kind, ExprKind::String(_)));
-        let mut sql = format!("{}, {}", self.json_argument(call, json, 0)?, bare_path.unwrap_or(&path));
+        let path = match &call.args[1].expr.kind {
+            ExprKind::String(text) => path_literal(text)?,
+            _ => self.literal_or_expr(&call.args[1].expr, Some(TypeId::JSONPATH))?.sql,
+        };
+        let mut sql = format!("{}, {path}", self.json_argument(call, json, 0)?);
 
-        let mut lead = " PASSING";
-        for (position, argument) in call.args.iter().enumerate() {
-            let Some(name) = &argument.name else { continue };
-            sql += &format!("{lead} {} AS {}", self.json_argument(call, json, position)?, quote_ident(name));
-            lead = ",";
+        let passing = self.json_passing(call, json)?;
+        if !passing.is_empty() {
+            sql += &format!(" PASSING {}", passing.join(", "));
         }
-
         if operation != Operation::Exists {
             sql += &self.json_returning(e, json)?;
         }
-        sql += match operation {
+
+        let ty = self.binder.expr(e)?.ty().id;
+        Ok(sql + &self.json_options(call, json, operation, ty)?)
+    }
+
+    fn json_passing(&mut self, call: &Call, json: &JsonClauses) -> Result<Vec<String>> {
+        let mut variables = Vec::new();
+        for (position, argument) in call.args.iter().enumerate() {
+            let Some(name) = &argument.name else { continue };
+            variables.push(format!("{} AS {}", self.json_argument(call, json, position)?, quote_ident(name)));
+        }
+        Ok(variables)
+    }
+
+    fn json_table(&mut self, call: &Call, json: &JsonClauses) -> Result<String> {
+        let root = json.pattern.as_ref().ok_or_else(|| PlanError::internal("JSON_TABLE without columns"))?;
+        let indent = self.indent + TABLE_INDENT;
+        let mut sql = format!("{}{}, {}", line(indent), self.json_argument(call, json, 0)?, named_path(root)?);
+
+        let (passing, inner) = (self.json_passing(call, json)?, line(indent + TABLE_INDENT));
+        if !passing.is_empty() {
+            sql += &format!("{}PASSING{inner}{}", line(indent), passing.join(&format!(",{inner}")));
+        }
+        sql += &self.json_columns(call, root, indent)?;
+        if json.on_error == Some(JsonBehavior::Error) {
+            sql += " ERROR ON ERROR";
+        }
+        Ok(sql + &line(self.indent))
+    }
+
+    fn json_columns(&mut self, call: &Call, pattern: &JsonPattern, indent: usize) -> Result<String> {
+        let mut members = Vec::new();
+        for column in &pattern.columns {
+            members.push(format!("{} {}", quote_ident(&column.name), self.json_column(call, column)?));
+        }
+        for nested in &pattern.nested {
+            let columns = self.json_columns(call, nested, indent + TABLE_INDENT)?;
+            members.push(format!("NESTED PATH {}{columns}", named_path(nested)?));
+        }
+
+        let (outer, inner) = (line(indent), line(indent + TABLE_INDENT));
+        Ok(format!("{outer}COLUMNS ({inner}{}{outer})", members.join(&format!(",{inner}"))))
+    }
+
+    fn json_column(&mut self, call: &Call, column: &JsonColumn) -> Result<String> {
+        let Some(query) = &column.query else { return Ok("FOR ORDINALITY".to_owned()) };
+        let (operation, ty) = self.binder.json_column_kind(query)?;
+        let kind = match operation {
+            Operation::Exists => " EXISTS",
+            _ if operation != Operation::Value && ty.id.category() == 'S' => " FORMAT JSON",
+            _ => "",
+        };
+        let options = self.json_options(call, query, operation, ty.id)?;
+        Ok(format!("{}{kind} PATH {}{options}", type_name(ty), path_literal(&column.path)?))
+    }
+
+    /// The wrapper, the quotes, ON EMPTY and ON ERROR. `ty` is the type of the result.
+    fn json_options(&mut self, call: &Call, json: &JsonClauses, operation: Operation, ty: TypeId) -> Result<String> {
+        let mut sql = String::from(match operation {
             Operation::Exists | Operation::Value => "",
             Operation::Query => " WITHOUT WRAPPER KEEP QUOTES",
             Operation::Unquoted => " WITHOUT WRAPPER OMIT QUOTES",
             Operation::Wrapped => " WITH UNCONDITIONAL WRAPPER KEEP QUOTES",
             Operation::WrappedIfSeveral => " WITH CONDITIONAL WRAPPER KEEP QUOTES",
-        };
+        });
 
         for (behavior, event) in [(json.on_empty, "EMPTY"), (json.on_error, "ERROR")] {
             let words = match behavior {
@@ -120,7 +192,6 @@ impl Printer<'_> {
                 Some(JsonBehavior::EmptyArray) => "EMPTY ARRAY".to_owned(),
                 Some(JsonBehavior::EmptyObject) => "EMPTY OBJECT".to_owned(),
                 Some(JsonBehavior::Default(position)) => {
-                    let ty = self.binder.expr(e)?.ty().id;
                     format!("DEFAULT {}", self.literal_or_expr(&call.args[position].expr, Some(ty))?.sql)
                 }
             };
