@@ -33,15 +33,15 @@ struct Parsed {
     source: Box<str>,
     mode: Mode,
     expr: Expr,
-    has_datetime: bool,
+    uses: parse::Uses,
 }
 
 impl JsonPath {
     /// # Errors
     /// For the client: the text is malformed or too complex.
     pub fn parse(text: &str) -> Result<JsonPath, DatumError> {
-        let (mode, expr, has_datetime) = parse::parse(text)?;
-        Ok(JsonPath(Arc::new(Parsed { source: text.into(), mode, expr, has_datetime })))
+        let (mode, expr, uses) = parse::parse(text)?;
+        Ok(JsonPath(Arc::new(Parsed { source: text.into(), mode, expr, uses })))
     }
 
     /// The text as it was written, which is also the stored form. Reading parses it again, so the parser and the
@@ -52,7 +52,12 @@ impl JsonPath {
 
     /// Whether a method makes dates or times, so that the result may depend on the session's time zone.
     pub fn has_datetime(&self) -> bool {
-        self.0.has_datetime
+        self.0.uses.datetime
+    }
+
+    /// Whether it has syntax of PostgreSQL 16 to 18, which release 0.9 cannot parse.
+    pub fn has_new_syntax(&self) -> bool {
+        self.0.uses.new_syntax
     }
 
     /// Appends the text as PostgreSQL prints it.

@@ -11,6 +11,7 @@ use crate::format::parse::standard::Template;
 use crate::json::error::Condition;
 use crate::jsonb::build;
 use crate::pattern::regex::{self, Flags};
+use crate::text_format::number_forms::is_new_form;
 
 /// How deep parentheses, subscripts and signs may nest.
 /// Stored paths are parsed again when they are read, so this may never shrink.
@@ -20,16 +21,20 @@ const FLAG_LETTERS: &str = "ismxq";
 
 type Result<T> = std::result::Result<T, DatumError>;
 
-/// Also says whether the path has a method that makes dates or times.
-pub(super) fn parse(text: &str) -> Result<(Mode, Expr, bool)> {
-    let mut parser = Parser {
-        tokens: tokenize(text)?,
-        next: 0,
-        nesting: 0,
-        filters: 0,
-        subscripts: 0,
-        has_datetime: false,
-    };
+/// What occurs anywhere in a path.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Uses {
+    /// A method that makes dates or times.
+    pub datetime: bool,
+    /// A method or a form of numbers that PostgreSQL 16 to 18 added.
+    pub new_syntax: bool,
+}
+
+pub(super) fn parse(text: &str) -> Result<(Mode, Expr, Uses)> {
+    let tokens = tokenize(text)?;
+    let new_syntax = tokens.iter().any(|(token, written)| matches!(token, Token::Number(_)) && is_new_form(written));
+    let uses = Uses { datetime: false, new_syntax };
+    let mut parser = Parser { tokens, next: 0, nesting: 0, filters: 0, subscripts: 0, uses };
     if *parser.peek() == Token::End {
         return Err(DatumError::invalid_text("jsonpath", text));
     }
@@ -41,7 +46,7 @@ pub(super) fn parse(text: &str) -> Result<(Mode, Expr, bool)> {
         Mode::Lax
     };
     let expr = parser.disjunction()?;
-    if *parser.peek() == Token::End { Ok((mode, expr, parser.has_datetime)) } else { parser.unexpected() }
+    if *parser.peek() == Token::End { Ok((mode, expr, parser.uses)) } else { parser.unexpected() }
 }
 
 struct Parser<'a> {
@@ -52,7 +57,7 @@ struct Parser<'a> {
     /// The open filters and subscripts, within which `@` and `last` mean something.
     filters: usize,
     subscripts: usize,
-    has_datetime: bool,
+    uses: Uses,
 }
 
 impl Parser<'_> {
@@ -321,7 +326,7 @@ impl Parser<'_> {
         match Method::from_text(&word) {
             Some(method) if self.is("(") => self.in_parentheses(|_| Ok(Step::Method(method))),
             None if self.is("(") && word.eq_ignore_ascii_case("datetime") => self.in_parentheses(|p| {
-                p.has_datetime = true;
+                p.uses.datetime = true;
                 let written = if p.is(")") { None } else { Some(p.string()?) };
                 Ok(Step::Datetime(written.map(|text| (text.clone(), Template::new(&text)))))
             }),
@@ -332,12 +337,13 @@ impl Parser<'_> {
 
     fn conversion(&mut self, word: String) -> Result<Step> {
         if let Some(method) = Conversion::from_text(&word) {
+            self.uses.new_syntax = true;
             let count_max = if method == Conversion::Decimal { 2 } else { 0 };
             return self.in_parentheses(|p| Ok(Step::Conversion(method, p.integers(count_max)?)));
         }
         let Some(method) = Temporal::from_text(&word) else { return Ok(Step::Key(word)) };
 
-        self.has_datetime = true;
+        self.uses = Uses { datetime: true, new_syntax: true };
         self.in_parentheses(|p| {
             if p.is("-") {
                 return p.unexpected();

@@ -169,10 +169,23 @@ impl IndexEntry {
     }
 }
 
-/// Release 0.5 cannot read an array of several dimensions, nor 0.7 a long `tid`, though they know the column's type.
+fn holds_new_json_path(value: &Datum) -> bool {
+    match value {
+        Datum::JsonPath(path) => path.has_new_syntax(),
+        Datum::Array(array) if array.element == datum::TypeId::JSONPATH || array.element.is_row() => {
+            array.values.iter().any(holds_new_json_path)
+        }
+        Datum::Record(fields) => fields.iter().any(holds_new_json_path),
+        _ => false,
+    }
+}
+
+/// Release 0.5 cannot read an array of several dimensions, nor 0.7 a long `tid`, nor 0.9 a JSON path of PostgreSQL 18, though they
+/// know the column's type.
 fn check_shapes(row: &[Datum], ctx: &EvalContext) -> SqlResult<()> {
     let newest_feature = |value: &Datum| match value {
         _ if datum::functions::ctid::holds_long_form(value) => Some(catalog::Feature::LongTids),
+        _ if holds_new_json_path(value) => Some(catalog::Feature::Of0_10("this JSON path in a table")),
         Datum::Array(array) if array.is_multidimensional() => Some(catalog::Feature::TimeAndBitTypes),
         _ => None,
     };
