@@ -9,9 +9,9 @@ use super::lexer::{Tok, Token, tokenize};
 use super::parser::Parser;
 use catalog::view::ViewDefinition;
 use catalog::{DescriptorKind, RoutineDescriptor};
-use datum::{JsonPath, Release};
 use datum::extensions::citext;
 use datum::text_format::number_forms::is_new_form;
+use datum::{JsonPath, Release};
 
 pub(super) fn has_unknown_call(kind: &DescriptorKind) -> bool {
     let in_queries = match kind {
@@ -52,7 +52,9 @@ pub(super) fn has_new_syntax(sql: &str) -> bool {
     let tokens = tokenize(sql).unwrap_or_default();
     let is_new_literal = |token: &Token| match &token.tok {
         Tok::Number(_) => is_new_form(&sql[token.start..token.end]),
-        Tok::String(text) => text.contains('$') && JsonPath::parse(text).is_ok_and(|path| path.has_new_syntax()),
+        Tok::String(text) => {
+            text.contains('$') && JsonPath::parse(text).is_ok_and(|path| path.has_new_syntax())
+        }
         _ => false,
     };
     let has_phrase = |at: usize| PHRASES.iter().any(|words| begins_with(&tokens[at..], words));
@@ -74,7 +76,8 @@ fn begins_with(tokens: &[Token], words: &[&str]) -> bool {
 
 /// Whether a statement has MERGE with RETURNING or in WITH, or names the old or the new row in RETURNING.
 fn is_new_write(statement: &[Token]) -> bool {
-    let find = |tokens: &[Token], words: &[&str]| (0..tokens.len()).find(|at| begins_with(&tokens[*at..], words));
+    let find =
+        |tokens: &[Token], words: &[&str]| (0..tokens.len()).find(|at| begins_with(&tokens[*at..], words));
     let merge = find(statement, &["merge", "into"]);
     let returned = find(statement, &["returning"]).map_or(&[][..], |at| &statement[at..]);
     let list = &returned[..find(returned, &["into"]).unwrap_or(returned.len())];

@@ -74,7 +74,9 @@ impl Parser<'_> {
             (F::Query(operation), count) if count == 2 || (count == 1 && self.is("format")) => {
                 return self.query_clauses(operation, call, json).map(|()| true);
             }
-            (F::Table, 1 | 2) if !self.is_punct(')') => return self.json_table_clauses(call, json).map(|()| true),
+            (F::Table, 1 | 2) if !self.is_punct(')') => {
+                return self.json_table_clauses(call, json).map(|()| true);
+            }
             (F::Serialize, 1) => self.format_of_last(call, json)?,
             (F::Object | F::Array, 0) => {}
             (F::Object | F::ObjectAggregate, 1) if self.is_punct(':') || self.is("value") => {

@@ -62,7 +62,12 @@ impl Parser<'_> {
         Err(PlanError::from(DatumError::raised(*b"42712", what)).at(at))
     }
 
-    fn pattern_columns(&mut self, pattern: &mut JsonPattern, call: &mut Call, names: &mut Names) -> Result<()> {
+    fn pattern_columns(
+        &mut self,
+        pattern: &mut JsonPattern,
+        call: &mut Call,
+        names: &mut Names,
+    ) -> Result<()> {
         self.expect("columns")?;
         self.paren_list(|p| p.pattern_member(pattern, call, names))?;
 
@@ -73,7 +78,12 @@ impl Parser<'_> {
     }
 
     /// Adds a column or a NESTED PATH to the pattern. A column may be called `nested`.
-    fn pattern_member(&mut self, pattern: &mut JsonPattern, call: &mut Call, names: &mut Names) -> Result<()> {
+    fn pattern_member(
+        &mut self,
+        pattern: &mut JsonPattern,
+        call: &mut Call,
+        names: &mut Names,
+    ) -> Result<()> {
         let before_path = 1 + usize::from(self.is_at(1, "path"));
         if !self.is("nested") || !matches!(self.peek_at(before_path), Tok::String(_)) {
             pattern.columns.push(self.pattern_column(call, names)?);
@@ -90,7 +100,8 @@ impl Parser<'_> {
 
     fn pattern_column(&mut self, call: &mut Call, names: &mut Names) -> Result<JsonColumn> {
         let (at, name) = (self.at(), self.distinct_json_name(names)?);
-        let mut column = JsonColumn { path: format!("$.{}", datum::json::quoted(&name)), name, at, query: None };
+        let mut column =
+            JsonColumn { path: format!("$.{}", datum::json::quoted(&name)), name, at, query: None };
         if self.eat_all(&["for", "ordinality"]) {
             return Ok(column);
         }
@@ -109,7 +120,8 @@ impl Parser<'_> {
         } else {
             Operation::Value
         };
-        let mut query = JsonClauses { returning, returning_format, ..JsonClauses::new(JsonForm::Query(operation)) };
+        let mut query =
+            JsonClauses { returning, returning_format, ..JsonClauses::new(JsonForm::Query(operation)) };
         self.json_behaviors(call, &mut query)?;
         Ok(JsonColumn { query: Some(query), ..column })
     }

@@ -194,7 +194,12 @@ impl Binder<'_> {
         self.path_call(PathCall {
             document,
             path: Scalar::constant(Datum::JsonPath(JsonPath::parse("$")?), TypeId::JSONPATH),
-            results: Results { options, returning: ty, on_empty: Scalar::null(ty), on_error: Scalar::null(ty) },
+            results: Results {
+                options,
+                returning: ty,
+                on_empty: Scalar::null(ty),
+                on_error: Scalar::null(ty),
+            },
             passing: Vec::new(),
         })
     }
@@ -231,7 +236,8 @@ impl Binder<'_> {
             return Ok(call_of(QUERY.with(volatility), args, ty));
         }
 
-        let whens = results.into_branches([field(0, TypeId::BOOL.plain()), field(1, TypeId::BOOL.plain())], &value);
+        let whens =
+            results.into_branches([field(0, TypeId::BOOL.plain()), field(1, TypeId::BOOL.plain())], &value);
         args.extend([Scalar::null(TypeId::BOOL), Scalar::null(TypeId::BOOL)].into_iter().chain(passing));
         Ok(Scalar::Let {
             value: Box::new(call_of(OUTCOME.with(volatility), args, TypeId::RECORD)),
@@ -251,7 +257,11 @@ pub(super) fn description(options: Options, ty: SqlType) -> [Scalar; 3] {
 
 impl Results {
     /// The branches of a CASE over an outcome, whose ELSE is `value`. The violation of a domain counts as an error.
-    pub(super) fn into_branches(self, [is_empty, mut is_error]: [Scalar; 2], value: &Scalar) -> Vec<(Scalar, Scalar)> {
+    pub(super) fn into_branches(
+        self,
+        [is_empty, mut is_error]: [Scalar; 2],
+        value: &Scalar,
+    ) -> Vec<(Scalar, Scalar)> {
         if matches!(value, Scalar::Checked { .. }) && !self.options.raises_on_error {
             is_error = Scalar::Or(vec![is_error, call_of(&FAILS, vec![value.clone()], TypeId::BOOL)]);
         }

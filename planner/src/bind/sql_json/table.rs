@@ -30,7 +30,8 @@ impl Binder<'_> {
     pub(in crate::bind) fn json_table(&mut self, call: &Call, json: &JsonClauses, at: usize) -> Result<Rel> {
         let root = json.pattern.as_ref().ok_or_else(|| PlanError::internal("JSON_TABLE without columns"))?;
         let raises_on_error = Scalar::bool(json.on_error == Some(JsonBehavior::Error));
-        let mut table = Table { args: vec![self.queried_document(call, json, at)?, raises_on_error], ..Table::default() };
+        let mut table =
+            Table { args: vec![self.queried_document(call, json, at)?, raises_on_error], ..Table::default() };
         self.add_json_pattern(call, root, &mut table)?;
 
         let Table { mut args, fields, outputs } = table;
@@ -63,7 +64,10 @@ impl Binder<'_> {
             let value = self.json_column(call, column, table)?;
             let id = self.fresh();
             self.note_column(id, [&value]);
-            table.outputs.push((Column { id, name: column.name.as_str().into(), ty: value.ty(), source: None }, value));
+            table.outputs.push((
+                Column { id, name: column.name.as_str().into(), ty: value.ty(), source: None },
+                value,
+            ));
         }
         pattern.nested.iter().try_for_each(|nested| self.add_json_pattern(call, nested, table))
     }
@@ -72,7 +76,8 @@ impl Binder<'_> {
     fn json_column(&mut self, call: &Call, column: &JsonColumn, table: &mut Table) -> Result<Scalar> {
         table.args.push(Scalar::constant(Datum::text(&column.name), TypeId::TEXT));
         let Some(query) = &column.query else {
-            let options = Options { operation: Operation::Value, raises_on_empty: false, raises_on_error: false };
+            let options =
+                Options { operation: Operation::Value, raises_on_empty: false, raises_on_error: false };
             table.args.push(Scalar::null(TypeId::JSONPATH));
             table.args.extend(description(options, TypeId::INT4.plain()));
             let [_, _, number] = self.outcome_fields(column, TypeId::INT4.plain(), table);

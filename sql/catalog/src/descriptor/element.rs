@@ -92,15 +92,19 @@ impl ColumnDescriptor {
         self.direction() == Direction::Leaving
     }
 
-    /// Whether its default gives a value that no other row has, in whatever region.
-    pub fn makes_unique_values(&self) -> bool {
-        // As somebody wrote it.
+    /// Its default in lower case, without spaces, outer parentheses and `pg_catalog`. It is empty if there is none.
+    pub fn plain_default(&self) -> String {
         let sql: String =
             self.default_sql.iter().flat_map(|s| s.chars()).filter(|c| !c.is_whitespace()).collect();
         let sql = sql.to_ascii_lowercase();
         let bare = sql.strip_prefix('(').and_then(|s| s.strip_suffix(')')).unwrap_or(&sql);
+        bare.trim_start_matches("pg_catalog.").to_owned()
+    }
+
+    /// Whether its default gives a value that no other row has, in whatever region.
+    pub fn makes_unique_values(&self) -> bool {
         matches!(
-            bare.trim_start_matches("pg_catalog."),
+            self.plain_default().as_str(),
             "gen_random_uuid()" | "uuid_generate_v4()" | "unique_rowid()" | "uuidv4()" | "uuidv7()"
         )
     }

@@ -32,7 +32,8 @@ pub(super) struct Uses {
 
 pub(super) fn parse(text: &str) -> Result<(Mode, Expr, Uses)> {
     let tokens = tokenize(text)?;
-    let new_syntax = tokens.iter().any(|(token, written)| matches!(token, Token::Number(_)) && is_new_form(written));
+    let new_syntax =
+        tokens.iter().any(|(token, written)| matches!(token, Token::Number(_)) && is_new_form(written));
     let uses = Uses { datetime: false, new_syntax };
     let mut parser = Parser { tokens, next: 0, nesting: 0, filters: 0, subscripts: 0, uses };
     if *parser.peek() == Token::End {

@@ -101,7 +101,9 @@ impl SqlQuery<'_> {
 
             match converted {
                 None => Ok(Outcome::Error),
-                Some(Err(error)) if !self.options.raises_on_error && error.is_about_input() => Ok(Outcome::Error),
+                Some(Err(error)) if !self.options.raises_on_error && error.is_about_input() => {
+                    Ok(Outcome::Error)
+                }
                 Some(result) => result.map(Outcome::Value),
             }
         })
@@ -158,7 +160,8 @@ impl SqlQuery<'_> {
 
     fn result(&self, items: Vec<Item<'_>>) -> Result<Datum, DatumError> {
         let must_return = |function: &str, what: &str| {
-            let place = self.column.map_or_else(|| format!("in {function}"), |name| format!("for column \"{name}\""));
+            let place =
+                self.column.map_or_else(|| format!("in {function}"), |name| format!("for column \"{name}\""));
             format!("JSON path expression {place} must return single {what}")
         };
         let no_scalar = |code: [u8; 5]| DatumError::raised(code, must_return("JSON_VALUE", "scalar item"));

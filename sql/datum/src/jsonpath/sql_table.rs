@@ -45,7 +45,8 @@ impl<'a> Pattern<'a> {
         let mut pattern = Pattern { path, start: *width, columns: Vec::new(), nested: Vec::new() };
 
         for _ in 0..*columns {
-            let [name, path, Datum::Int4(options), Datum::Oid(ty), Datum::Int4(typmod), rest @ ..] = *args else {
+            let [name, path, Datum::Int4(options), Datum::Oid(ty), Datum::Int4(typmod), rest @ ..] = *args
+            else {
                 return Err(malformed());
             };
             *args = rest;
@@ -77,9 +78,14 @@ struct Table<'a> {
 impl Table<'_> {
     fn add_rows(&mut self, pattern: &Pattern<'_>, document: Node<'_>) -> Result<(), DatumError> {
         let (ctx, passing) = (self.ctx, self.passing);
-        let options = Options { operation: Operation::Query, raises_on_empty: false, raises_on_error: self.raises_on_error };
+        let options = Options {
+            operation: Operation::Query,
+            raises_on_empty: false,
+            raises_on_error: self.raises_on_error,
+        };
         let returning = TypeId::JSONB.plain();
-        let items = SqlQuery { document, path: pattern.path, options, returning, passing, column: None, ctx }.items()?;
+        let items = SqlQuery { document, path: pattern.path, options, returning, passing, column: None, ctx }
+            .items()?;
         let own = pattern.start..pattern.start + FIELDS_PER_COLUMN * pattern.columns.len();
 
         for (item, number) in items.iter().zip(1..) {
@@ -87,7 +93,16 @@ impl Table<'_> {
             for (column, fields) in pattern.columns.iter().zip(fields) {
                 let Column { name, path, options, ty: returning } = *column;
                 let outcome = match path {
-                    Some(path) => SqlQuery { document: item.root(), path, options, returning, passing, column: Some(name), ctx }.run()?,
+                    Some(path) => SqlQuery {
+                        document: item.root(),
+                        path,
+                        options,
+                        returning,
+                        passing,
+                        column: Some(name),
+                        ctx,
+                    }
+                    .run()?,
                     None => Outcome::Value(Datum::Int4(number)),
                 };
                 fields.clone_from_slice(&outcome.into_fields());

@@ -136,6 +136,22 @@ pub fn advise_order(edit: &mut Editor<'_>, table: &TableDescriptor) {
     }
 }
 
+/// Tells the client if the primary key begins with a column of `uuidv7()`, whose values ascend.
+pub fn advise_hashing(edit: &mut Editor<'_>, table: &TableDescriptor) {
+    let key = &table.primary;
+    let first =
+        key.columns.iter().find(|own| key.region_column_id == 0 || own.column_id != key.region_column_id);
+    let ascends = first
+        .and_then(|own| table.column(own.column_id))
+        .is_some_and(|own| own.plain_default() == "uuidv7()");
+
+    if ascends && key.buckets.is_none() && key.shard_column_id == 0 {
+        let text = format!("uuidv7() ascends, so all inserts into \"{}\" go to the same range", table.name);
+        let hint = "If one cell cannot take them, declare the primary key USING HASH.";
+        edit.outcome.notices.push(SqlError::notice(text).with_hint(hint));
+    }
+}
+
 /// What errors call a primary key that does not hold the rows.
 pub fn separate_key(timing: Timing) -> &'static str {
     match timing {

@@ -123,6 +123,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
     }
+    index_keys::advise_hashing(edit, &table);
     table.domicile_id = table.primary.domicile_id;
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {

@@ -120,7 +120,8 @@ impl Printer<'_> {
     /// `written` is the item, or the table that it samples.
     fn leaf(&mut self, written: &TableExpr, item: &Item<'_>, naming: &Naming) -> Result<String> {
         let lateral = |is_lateral: bool| if is_lateral { "LATERAL " } else { "" };
-        let is_json_table = matches!(written, TableExpr::Function { calls, .. } if json_table_in(calls).is_some());
+        let is_json_table =
+            matches!(written, TableExpr::Function { calls, .. } if json_table_in(calls).is_some());
         let (sql, own_name) = match written {
             TableExpr::Sampled { table, sample } => {
                 let mut sql = self.leaf(table, item, naming)?;

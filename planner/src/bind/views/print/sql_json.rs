@@ -4,11 +4,13 @@ use super::Printer;
 use super::text::{Shape, Text, line};
 use crate::bind::deparse::type_name;
 use crate::error::{PlanError, Result};
+use crate::parse::ast::{
+    Call, Expr, ExprKind, JsonBehavior, JsonClauses, JsonColumn, JsonForm, JsonFormat, JsonPattern,
+};
 use crate::parse::literals::quoted;
-use crate::parse::ast::{Call, Expr, ExprKind, JsonBehavior, JsonClauses, JsonColumn, JsonForm, JsonFormat, JsonPattern};
-use datum::{JsonPath, TypeId};
 use datum::functions::string_any::quote_ident;
 use datum::jsonpath::sql_query::Operation;
+use datum::{JsonPath, TypeId};
 
 /// Spaces by which each level of JSON_TABLE is indented.
 const TABLE_INDENT: usize = 4;
@@ -68,11 +70,7 @@ impl Printer<'_> {
             Some(name) => self.binder.resolve_type(name)?,
             None => self.binder.expr(e)?.ty(),
         };
-        Ok(format!(
-            " RETURNING {}{}",
-            type_name(ty),
-            format_clause(json.returning_format)
-        ))
+        Ok(format!(" RETURNING {}{}", type_name(ty), format_clause(json.returning_format)))
     }
 
     fn json_constructor(&mut self, call: &Call, json: &JsonClauses) -> Result<String> {
@@ -134,7 +132,8 @@ impl Printer<'_> {
     fn json_table(&mut self, call: &Call, json: &JsonClauses) -> Result<String> {
         let root = json.pattern.as_ref().ok_or_else(|| PlanError::internal("JSON_TABLE without columns"))?;
         let indent = self.indent + TABLE_INDENT;
-        let mut sql = format!("{}{}, {}", line(indent), self.json_argument(call, json, 0)?, named_path(root)?);
+        let mut sql =
+            format!("{}{}, {}", line(indent), self.json_argument(call, json, 0)?, named_path(root)?);
 
         let (passing, inner) = (self.json_passing(call, json)?, line(indent + TABLE_INDENT));
         if !passing.is_empty() {
@@ -174,7 +173,13 @@ impl Printer<'_> {
     }
 
     /// The wrapper, the quotes, ON EMPTY and ON ERROR. `ty` is the type of the result.
-    fn json_options(&mut self, call: &Call, json: &JsonClauses, operation: Operation, ty: TypeId) -> Result<String> {
+    fn json_options(
+        &mut self,
+        call: &Call,
+        json: &JsonClauses,
+        operation: Operation,
+        ty: TypeId,
+    ) -> Result<String> {
         let mut sql = String::from(match operation {
             Operation::Exists | Operation::Value => "",
             Operation::Query => " WITHOUT WRAPPER KEEP QUOTES",
