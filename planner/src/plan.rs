@@ -11,7 +11,7 @@ mod write;
 pub use computed::{Probe, ProbeKind, Search, VirtualScan};
 pub use scan::{ColumnConstraint, IndexRead, IndexSpan, Prices, RowLock, Scan, Store};
 pub use write::{
-    Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, Delete, Generated, Insert, OnConflict,
+    Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, CopyVerbosity, Delete, Generated, Insert, OnConflict,
     Returning, Update,
 };
 

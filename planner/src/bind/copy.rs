@@ -11,6 +11,7 @@ use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::descriptor::privilege;
 use catalog::trigger::{Moment, Operation};
+use datum::TypeId;
 
 impl Binder<'_> {
     pub(super) fn copy(&mut self, s: &CopyStatement) -> Result<PlanKind> {
@@ -99,23 +100,45 @@ impl Binder<'_> {
         let mut values = Vec::new();
         for (i, c) in columns.iter().enumerate() {
             values.push(match input.iter().position(|x| *x == i && !is_filled_by_policy(&table, c)) {
-                Some(at) => self.checked(Scalar::column(at, c.sql_type()), c.sql_type())?,
+                Some(at) => self.copied_value(c, at, input.len(), &mut options)?,
                 None => self.default_value(c)?,
             });
         }
-        let mut forced = s.force_not_null.iter().chain(&s.force_null);
+        let mut forced = s.force_not_null.iter().chain(&s.force_null).flatten();
         forced.try_for_each(|name| self.writable(&table, name, 0).map(drop))?;
         let names: Vec<String> = input.iter().map(|i| columns[*i].name.clone()).collect();
         options.force_quote =
             s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
-        options.force_not_null = positions("FORCE_NOT_NULL", &s.force_not_null, &names)?;
-        options.force_null = positions("FORCE_NULL", &s.force_null, &names)?;
+        options.force_not_null = positions("FORCE_NOT_NULL", s.force_not_null.as_ref().unwrap_or(&names), &names)?;
+        options.force_null = positions("FORCE_NULL", s.force_null.as_ref().unwrap_or(&names), &names)?;
         let generated = self.generated(&table, &columns)?;
         let checks = self.checks(&table, &columns)?;
         let filter = s.filter.as_ref().map(|e| self.copy_filter(e, &table, &columns)).transpose()?;
         let columns = columns.iter().map(|c| c.id).collect();
         let copy = CopyFrom { table, input, columns, values, filter, generated, checks, options };
         Ok(PlanKind::CopyFrom(Box::new(copy)))
+    }
+
+    /// The value of a column from the field at `at`, of `fields` in all.
+    fn copied_value(
+        &mut self,
+        column: &ColumnDescriptor,
+        at: usize,
+        fields: usize,
+        options: &mut CopyOptions,
+    ) -> Result<Scalar> {
+        let ty = column.sql_type();
+        let given = self.checked(Scalar::column(at, ty), ty)?;
+        if options.default_marker.is_none() {
+            return Ok(given);
+        }
+        if column.identity == 0 && self.default_of(column)?.is_none() {
+            options.without_default.push(at);
+            return Ok(given);
+        }
+
+        let is_marker = Scalar::column(fields + at, TypeId::BOOL);
+        Ok(Scalar::Case { whens: vec![(is_marker, self.default_value(column)?)], otherwise: Box::new(given), ty })
     }
 
     fn check_copy_from(&self, table: &TableRef) -> Result<()> {

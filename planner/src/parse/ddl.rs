@@ -551,10 +551,10 @@ pub struct CopyStatement {
     /// FROM STDIN rather than TO STDOUT.
     pub from: bool,
     pub options: crate::plan::CopyOptions,
-    /// FORCE_QUOTE, FORCE_NOT_NULL, FORCE_NULL by column name; FORCE_QUOTE `None`: `*`.
+    /// FORCE_QUOTE, FORCE_NOT_NULL, FORCE_NULL by column name; `None`: `*`.
     pub force_quote: Option<Vec<String>>,
-    pub force_not_null: Vec<String>,
-    pub force_null: Vec<String>,
+    pub force_not_null: Option<Vec<String>>,
+    pub force_null: Option<Vec<String>>,
     /// WHERE of COPY FROM.
     pub filter: Option<Expr>,
     pub at: usize,

@@ -6,7 +6,7 @@ use super::ddl::{CopySource, CopyStatement, ObjectName};
 use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::plan::{CopyFormat, CopyOptions};
+use crate::plan::{CopyFormat, CopyOptions, CopyVerbosity};
 use datum::DatumError;
 use datum::encoding::Encoding;
 
@@ -182,8 +182,8 @@ impl Parser<'_> {
             from,
             options: CopyOptions::default(),
             force_quote: Some(vec![]),
-            force_not_null: vec![],
-            force_null: vec![],
+            force_not_null: Some(vec![]),
+            force_null: Some(vec![]),
             filter: None,
             at,
         };
@@ -225,9 +225,9 @@ impl Parser<'_> {
                 } else if self.eat_all(&["force", "quote"]) {
                     out.force_quote = if self.eat_op("*") { None } else { Some(self.name_list()?) };
                 } else if self.eat_all(&["force", "not", "null"]) {
-                    out.force_not_null = self.name_list()?;
+                    out.force_not_null = if self.eat_op("*") { None } else { Some(self.name_list()?) };
                 } else if self.eat_all(&["force", "null"]) {
-                    out.force_null = self.name_list()?;
+                    out.force_null = if self.eat_op("*") { None } else { Some(self.name_list()?) };
                 } else if self.eat("encoding") {
                     out.options.encoding = Some(self.copy_encoding()?);
                 } else {
@@ -239,6 +239,8 @@ impl Parser<'_> {
             out.options.format = CopyFormat::Binary;
         }
         given.apply(&mut out.options).map_err(|e| e.at(at))?;
+        check_default_marker(&out)?;
+        check_on_error(&out.options)?;
         if out.options.header_match && !out.from {
             let what = "cannot use \"match\" with HEADER in COPY TO".to_owned();
             return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)));
@@ -325,6 +327,38 @@ impl Parser<'_> {
             _ => Err(PlanError::new(PlanErrorKind::SyntaxError("a Boolean value is expected".into())).at(at)),
         }
     }
+
+    /// `None`: `*`.
+    fn copy_columns(&mut self) -> Result<Option<Vec<String>>> {
+        if self.eat_op("*") { Ok(None) } else { self.paren_names().map(Some) }
+    }
+
+    /// Takes the value of the option at `at`, as a word or a string.
+    fn copy_choice<T: Copy>(&mut self, option: &str, choices: &[(&str, T)], at: usize) -> Result<T> {
+        let (Tok::Ident { name: word, .. } | Tok::String(word) | Tok::Number(word)) = self.peek().clone() else {
+            return self.unexpected();
+        };
+        self.pos += 1;
+
+        let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&word)).map(|(_, value)| *value);
+        found.ok_or_else(|| invalid_option(&format!("COPY {option} \"{word}\" not recognized")).at(at))
+    }
+
+    fn reject_limit(&mut self) -> Result<u64> {
+        let sign = if self.eat_op("-") { "-" } else { "" };
+        let (Tok::String(digits) | Tok::Number(digits)) = self.peek().clone() else { return self.unexpected() };
+        self.pos += 1;
+
+        let text = format!("{sign}{digits}");
+        let limit: i64 = text.trim().parse().map_err(|_| {
+            PlanError::from(DatumError::InvalidTextRepresentation { type_name: "bigint".into(), value: text.clone() })
+        })?;
+        if limit <= 0 {
+            return Err(invalid_option(&format!("REJECT_LIMIT ({limit}) must be greater than zero")));
+        }
+        Ok(limit.unsigned_abs())
+    }
+
     fn copy_option(&mut self, out: &mut CopyStatement, given: &mut Given) -> Result<()> {
         let at = self.at();
         let name = self.label()?;
@@ -368,11 +402,26 @@ impl Parser<'_> {
             }
             "quote" => given.quote = Some(self.string()?),
             "escape" => given.escape = Some(self.string()?),
-            "force_quote" => {
-                out.force_quote = if self.eat_op("*") { None } else { Some(self.paren_names()?) }
+            "force_quote" => out.force_quote = self.copy_columns()?,
+            "force_not_null" => out.force_not_null = self.copy_columns()?,
+            "force_null" => out.force_null = self.copy_columns()?,
+            "default" => out.options.default_marker = Some(self.string()?),
+            "on_error" if !out.from => {
+                return Err(invalid_option("COPY ON_ERROR cannot be used with COPY TO").at(at));
             }
-            "force_not_null" => out.force_not_null = self.paren_names()?,
-            "force_null" => out.force_null = self.paren_names()?,
+            "on_error" => {
+                let choices = [("stop", false), ("ignore", true)];
+                out.options.skips_bad_rows = self.copy_choice("ON_ERROR", &choices, at)?;
+            }
+            "log_verbosity" => {
+                let choices = [
+                    ("silent", CopyVerbosity::Silent),
+                    ("default", CopyVerbosity::Default),
+                    ("verbose", CopyVerbosity::Verbose),
+                ];
+                out.options.verbosity = self.copy_choice("LOG_VERBOSITY", &choices, at)?;
+            }
+            "reject_limit" => out.options.reject_limit = Some(self.reject_limit()?),
             "encoding" => out.options.encoding = Some(self.copy_encoding()?),
             other => {
                 return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
@@ -383,6 +432,44 @@ impl Parser<'_> {
         }
         Ok(())
     }
+}
+
+fn invalid_option(what: &str) -> PlanError {
+    PlanError::new(PlanErrorKind::InvalidParameterValue(what.into()))
+}
+
+fn check_default_marker(statement: &CopyStatement) -> Result<()> {
+    let options = &statement.options;
+    let Some(marker) = &options.default_marker else { return Ok(()) };
+    if options.format == CopyFormat::Binary {
+        return Err(PlanErrorKind::SyntaxError("cannot specify DEFAULT in BINARY mode".into()).into());
+    }
+    if marker.contains(['\n', '\r']) {
+        return Err(invalid_option("COPY default representation cannot use newline or carriage return"));
+    }
+
+    let what = if !statement.from {
+        "COPY DEFAULT cannot be used with COPY TO"
+    } else if marker.as_bytes().contains(&options.delimiter) {
+        "COPY delimiter character must not appear in the DEFAULT specification"
+    } else if options.format == CopyFormat::Csv && marker.as_bytes().contains(&options.quote) {
+        "CSV quote character must not appear in the DEFAULT specification"
+    } else if *marker == options.null {
+        "NULL specification and DEFAULT specification cannot be the same"
+    } else {
+        return Ok(());
+    };
+    Err(PlanErrorKind::FeatureNotSupported(what.into()).into())
+}
+
+fn check_on_error(options: &CopyOptions) -> Result<()> {
+    if options.skips_bad_rows && options.format == CopyFormat::Binary {
+        return Err(PlanErrorKind::SyntaxError("only ON_ERROR STOP is allowed in BINARY mode".into()).into());
+    }
+    if options.reject_limit.is_some() && !options.skips_bad_rows {
+        return Err(invalid_option("COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE"));
+    }
+    Ok(())
 }
 
 /// Options that were given: their defaults depend on the format.
@@ -397,7 +484,6 @@ struct Given {
 
 impl Given {
     fn apply(self, o: &mut CopyOptions) -> Result<()> {
-        let invalid = |what: &str| PlanError::new(PlanErrorKind::InvalidParameterValue(what.into()));
         let csv = o.format == CopyFormat::Csv;
         if o.format == CopyFormat::Binary && (self.delimiter.is_some() || self.null.is_some() || o.header) {
             return Err(PlanError::new(PlanErrorKind::SyntaxError(
@@ -406,7 +492,7 @@ impl Given {
         }
         let one = |s: &str, what: &str| match s.as_bytes() {
             [b] if *b != b'\n' && *b != b'\r' => Ok(*b),
-            _ => Err(invalid(&format!("COPY {what} must be a single one-byte character"))),
+            _ => Err(invalid_option(&format!("COPY {what} must be a single one-byte character"))),
         };
         o.delimiter = match &self.delimiter {
             Some(d) => one(d, "delimiter")?,
@@ -415,7 +501,7 @@ impl Given {
         };
         o.null = match self.null {
             Some(n) if n.contains(['\n', '\r']) => {
-                return Err(invalid("COPY null representation cannot use newline or carriage return"));
+                return Err(invalid_option("COPY null representation cannot use newline or carriage return"));
             }
             Some(n) => n,
             None if csv => String::new(),
@@ -434,13 +520,13 @@ impl Given {
             o.escape = one(e, "escape")?;
         }
         if !csv && b"\\.abcdefghijklmnopqrstuvwxyz0123456789".contains(&o.delimiter) {
-            return Err(invalid(&format!("COPY delimiter cannot be \"{}\"", o.delimiter as char)));
+            return Err(invalid_option(&format!("COPY delimiter cannot be \"{}\"", o.delimiter as char)));
         }
         if csv && o.delimiter == o.quote {
-            return Err(invalid("COPY delimiter and quote must be different"));
+            return Err(invalid_option("COPY delimiter and quote must be different"));
         }
         if o.null.as_bytes().contains(&o.delimiter) {
-            return Err(invalid("COPY delimiter must not appear in the NULL specification"));
+            return Err(invalid_option("COPY delimiter must not appear in the NULL specification"));
         }
         Ok(())
     }

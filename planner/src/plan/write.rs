@@ -113,7 +113,8 @@ pub struct CopyFrom {
     /// Columns of the data, in its order: position in `columns`.
     pub input: Vec<usize>,
     pub columns: Vec<u32>,
-    /// A value for each of `columns`, over the row of input values (already read by type).
+    /// A value for each of `columns`, over the row of input values (already read by type). With the option DEFAULT, that row
+    /// continues with a boolean for each input value, which is true if its field is the marker.
     pub values: Vec<Scalar>,
     /// WHERE, over the row of `columns`.
     pub filter: Option<Scalar>,
@@ -131,6 +132,12 @@ impl CopyFrom {
             self.columns.iter().enumerate().filter(|(at, _)| !self.input.contains(at)).map(|(_, id)| *id);
         ids.filter(is_made).collect()
     }
+
+    /// The expression for the field at this position in the data, if it checks the constraints of a domain.
+    pub fn domain_check(&self, field: usize) -> Option<&Scalar> {
+        let value = &self.values[self.input[field]];
+        value.any(&mut |part| matches!(part, Scalar::Checked { .. })).then_some(value)
+    }
 }
 
 /// `COPY t TO STDOUT`, `COPY (query) TO STDOUT`.
@@ -146,6 +153,14 @@ pub enum CopyFormat {
     Text,
     Csv,
     Binary,
+}
+
+/// LOG_VERBOSITY: how much COPY FROM says about the rows that it skips.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyVerbosity {
+    Silent,
+    Default,
+    Verbose,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -165,6 +180,14 @@ pub struct CopyOptions {
     pub force_quote: Option<Vec<usize>>,
     pub force_not_null: Vec<usize>,
     pub force_null: Vec<usize>,
+    /// DEFAULT: the text of a field that stands for its column's default.
+    pub default_marker: Option<String>,
+    /// The positions in the data at which that marker is an error.
+    pub without_default: Vec<usize>,
+    /// ON_ERROR ignore.
+    pub skips_bad_rows: bool,
+    pub reject_limit: Option<u64>,
+    pub verbosity: CopyVerbosity,
 }
 
 impl Default for CopyOptions {
@@ -182,6 +205,11 @@ impl Default for CopyOptions {
             force_quote: Some(Vec::new()),
             force_not_null: Vec::new(),
             force_null: Vec::new(),
+            default_marker: None,
+            without_default: Vec::new(),
+            skips_bad_rows: false,
+            reject_limit: None,
+            verbosity: CopyVerbosity::Default,
         }
     }
 }

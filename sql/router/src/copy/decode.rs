@@ -9,11 +9,13 @@ use tables::error::{SqlError, SqlResult, SqlState};
 /// Bytes at the start of the data that are kept for hints.
 const START_BYTES_MAX: usize = 16 << 10;
 
-/// One row as it came: bytes of its fields, `None` for NULL.
+/// One row as it came: bytes of its fields, `None` for NULL and for the marker of a default.
 #[derive(Debug, Default)]
 pub struct Record {
     bytes: Vec<u8>,
     fields: Vec<Option<(usize, usize)>>,
+    /// The positions of the markers, in ascending order.
+    defaults: Vec<usize>,
 }
 
 impl Record {
@@ -26,9 +28,19 @@ impl Record {
     pub fn field(&self, at: usize) -> Option<&[u8]> {
         self.fields[at].map(|(start, end)| &self.bytes[start..end])
     }
+    pub fn is_default(&self, at: usize) -> bool {
+        self.defaults.binary_search(&at).is_ok()
+    }
     fn clear(&mut self) {
         self.bytes.clear();
         self.fields.clear();
+        self.defaults.clear();
+    }
+    /// Turns the last field into the marker of a default.
+    fn mark_default(&mut self) {
+        let at = self.fields.len() - 1;
+        self.fields[at] = None;
+        self.defaults.push(at);
     }
     fn push(&mut self, start: usize, null: bool) {
         self.fields.push((!null).then_some((start, self.bytes.len())));
@@ -150,6 +162,10 @@ impl Decoder {
             if record.len() > self.names.len() {
                 return Err(bad("extra data after last expected column"));
             }
+            if let Some(at) = self.options.without_default.iter().filter(|at| record.is_default(**at)).min() {
+                return Err(bad("unexpected default marker in COPY data")
+                    .with_detail(format!("Column \"{}\" has no default value.", self.names[*at])));
+            }
             return Ok(true);
         }
     }
@@ -270,6 +286,10 @@ impl Decoder {
         line
     }
 
+    fn is_default_marker(&self, raw: &[u8]) -> bool {
+        self.options.default_marker.as_ref().is_some_and(|marker| marker.as_bytes() == raw)
+    }
+
     fn split_text(&self, line: &[u8], record: &mut Record) -> SqlResult<()> {
         record.clear();
         if self.names.is_empty() && line.is_empty() {
@@ -295,6 +315,9 @@ impl Decoder {
                 if escaped { unescape(raw, &mut record.bytes) } else { record.bytes.extend_from_slice(raw) }
             }
             record.push(start, is_null);
+            if self.is_default_marker(raw) {
+                record.mark_default();
+            }
             if end >= rest.len() {
                 return Ok(());
             }
@@ -346,10 +369,14 @@ impl Decoder {
                 } else {
                     !self.options.force_not_null.contains(&field)
                 };
+            let is_default = !quoted && self.is_default_marker(&record.bytes[start..]);
             if is_null {
                 record.bytes.truncate(start);
             }
             record.push(start, is_null);
+            if is_default {
+                record.mark_default();
+            }
             if at >= line.len() {
                 return Ok(());
             }

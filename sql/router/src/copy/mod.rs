@@ -6,9 +6,11 @@ pub mod recode;
 mod sample;
 pub mod hints;
 pub mod notices;
+mod skipped;
 
 pub use decode::{Decoder, Record};
 pub use encode::Encoder;
+pub use skipped::SkippedRows;
 
 /// Longest line or row of COPY data, bytes.
 pub const RECORD_BYTES_MAX: usize = 64 << 20;

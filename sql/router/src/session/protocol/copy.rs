@@ -2,7 +2,7 @@
 
 use crate::copy::hints::{BadValue, Refusal};
 use crate::copy::recode::{Recoder, encoding_of};
-use crate::copy::{Decoder, Encoder, Record, notices};
+use crate::copy::{Decoder, Encoder, Record, SkippedRows, notices};
 use crate::session::Session;
 use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Mode};
@@ -86,9 +86,10 @@ impl Session {
             let routed = routed
                 .as_deref()
                 .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default(), None)));
-            let mut remarks = Vec::new();
+            let (mut remarks, mut skipped) = (Vec::new(), SkippedRows::default());
             let job = CopyJob {
                 remarks: &mut remarks,
+                skipped: &mut skipped,
                 has_ambiguous_date: false,
                 bad_column: None,
                 routed,
@@ -117,7 +118,8 @@ impl Session {
             };
             match self.end_attempt(ended).await {
                 Ok(rows) => {
-                    remarks.into_iter().for_each(|remark| self.notice(remark));
+                    remarks.extend(skipped.summary(&plan.options));
+                    skipped.notices.into_iter().chain(remarks).for_each(|remark| self.notice(remark));
                     break rows;
                 }
                 Err(e)
@@ -127,7 +129,10 @@ impl Session {
                     self.recover(e, true).await?;
                     self.services.metrics.retries.inc();
                 }
-                Err(e) => return Err(e),
+                Err(e) => {
+                    skipped.notices.into_iter().for_each(|notice| self.notice(notice));
+                    return Err(e);
+                }
             }
         };
         self.services.metrics.copied_rows.inc_by(rows);
@@ -355,6 +360,7 @@ struct CopyJob<'a> {
     is_in_place: bool,
     /// Notices for the client, if this attempt succeeds.
     remarks: &'a mut Vec<SqlError>,
+    skipped: &'a mut SkippedRows,
     has_ambiguous_date: bool,
     /// The position in the data of the value that has been refused.
     bad_column: Option<usize>,
@@ -420,7 +426,8 @@ impl CopyJob<'_> {
         Refusal { decoder, types: &types, ctx: self.ctx, value }.explain(error)
     }
 
-    async fn row(&mut self, record: &Record, line: u64) -> SqlResult<()> {
+    /// Converts the fields of a record into `input`, and says whether all were valid. Only ON_ERROR ignore survives others.
+    fn read_fields(&mut self, record: &Record, line: u64) -> SqlResult<bool> {
         self.input.clear();
         for (at, (name, ty)) in self.columns.iter().enumerate() {
             if at == record.len() {
@@ -450,9 +457,53 @@ impl CopyJob<'_> {
                     )),
                 },
             };
-            self.bad_column = value.is_err().then_some(at);
-            let value = value.map_err(|e| self.name_field(e.into(), record, at, line, name))?;
-            self.input.push(value);
+            match value {
+                Ok(value) => self.input.push(value),
+                Err(e) if self.plan.options.skips_bad_rows && e.is_about_input() => {
+                    return self.skip(record, at, line).map(|()| false);
+                }
+                Err(e) => {
+                    self.bad_column = Some(at);
+                    return Err(self.name_field(e.into(), record, at, line, name));
+                }
+            }
+        }
+
+        if self.plan.options.default_marker.is_some() {
+            self.input.extend((0..self.columns.len()).map(|at| Datum::Bool(record.is_default(at))));
+        }
+        Ok(true)
+    }
+
+    fn skip(&mut self, record: &Record, at: usize, line: u64) -> SqlResult<()> {
+        let (name, value) = (&self.columns[at].0, record.field(at).map(shown));
+        let counted = self.skipped.add(&self.plan.options, line, name, value.as_deref());
+        counted.map_err(|e| self.name_field(e, record, at, line, name))
+    }
+
+    /// The position of the first field whose value violates a constraint of its domain.
+    async fn violating_field(&mut self, record: &Record) -> SqlResult<Option<usize>> {
+        let (plan, input, env) = (self.plan, &self.input, Env { ctx: self.ctx, params: &[], slots: &[] });
+        let violations = [SqlState::CHECK_VIOLATION, SqlState::NOT_NULL_VIOLATION];
+        for at in 0..plan.input.len() {
+            let Some(check) = plan.domain_check(at).filter(|_| !record.is_default(at)) else { continue };
+            match Box::pin(self.session.serving(Host::of(env.ctx), eval_hosted(check, input, env))).await {
+                Ok(_) => {}
+                Err(e) if violations.contains(&e.code()) => return Ok(Some(at)),
+                Err(e) => return Err(e),
+            }
+        }
+        Ok(None)
+    }
+
+    async fn row(&mut self, record: &Record, line: u64) -> SqlResult<()> {
+        if !self.read_fields(record, line)? {
+            return Ok(());
+        }
+        if self.plan.options.skips_bad_rows
+            && let Some(at) = self.violating_field(record).await?
+        {
+            return self.skip(record, at, line);
         }
 
         let mut row = std::mem::take(&mut self.values);
@@ -585,9 +636,15 @@ impl CopyJob<'_> {
         if self.plan.options.format == CopyFormat::Binary {
             return e.with_context(format!("COPY {table}, line {line}, column {column}"));
         }
-        let text = String::from_utf8_lossy(record.field(at).unwrap_or_default()).into_owned();
-        let shown: String = text.chars().take(CONTEXT_CHARS_MAX).collect();
-        let dots = if shown.len() < text.len() { "..." } else { "" };
-        e.with_context(format!("COPY {table}, line {line}, column {column}: \"{shown}{dots}\""))
+        let value = record.field(at).map_or_else(|| "null input".to_owned(), shown);
+        e.with_context(format!("COPY {table}, line {line}, column {column}: {value}"))
     }
+}
+
+/// The beginning of a field in quotes, for a message.
+fn shown(field: &[u8]) -> String {
+    let text = String::from_utf8_lossy(field);
+    let start: String = text.chars().take(CONTEXT_CHARS_MAX).collect();
+    let dots = if start.len() < text.len() { "..." } else { "" };
+    format!("\"{start}{dots}\"")
 }
