@@ -29,6 +29,13 @@ describe() {
 }
 same "psql describes objects as in PostgreSQL" <(describe "$theirs") <(describe "$ours")
 
+# Only Meridian has hints about the data of COPY, and only PostgreSQL repeats the whole line.
+transcript() { # URL
+  psql -X -a -d "$(new_database "$1" loads)" <scripts/postgres18/copy.sql 2>&1 |
+    sed -E -e '/^HINT: /d' -e 's/^(CONTEXT: .*, line [0-9]+): .*/\1/'
+}
+same "COPY takes the options of 16 to 18" <(transcript "$postgres_url") <(transcript "$meridian_url")
+
 dump "$theirs" >"$work/theirs.sql"
 same "pg_dump writes what it writes for PostgreSQL" "$work/theirs.sql" <(dump "$ours")
 copy=$(new_database "$meridian_url" from_postgres)

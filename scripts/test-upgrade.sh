@@ -81,6 +81,8 @@ large_statements() { # CHANGER NAME
 
 # Statements whose results an earlier release would misread. Whatever this release adds to the catalog belongs into the first list.
 after_0_9=(
+  "grant pg_maintain to keeper"
+  "grant reader to keeper with set false"
   "create table patterns (name text check (textregexeq(name, '^a')))"
   "create operator ~~~ (leftarg = text, rightarg = text, function = textlike)"
   "create function doubled(x xml) returns xml return xmlconcat2(x, x)"

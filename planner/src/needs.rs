@@ -84,6 +84,8 @@ pub enum Requirement<'a> {
     GrantRoleAs(&'a str),
 
     Own(Target<'a>),
+    /// In a database of 18, MAINTAIN on the table, or `pg_maintain`. Otherwise to own the object.
+    Maintain(Target<'a>),
     /// As `Own`, where the refusal calls any kind of table a relation.
     OwnRelation(&'a ObjectName),
     /// To own the extension of this name.
@@ -391,7 +393,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }
         Ddl::DropOwned { roles, .. } => roles.iter().map(|role| DisposeOf { role, heir: None }).collect(),
         Ddl::Comment { on, .. } => vec![of_comment(on)],
-        Ddl::Reindex(reindex) => vec![Own(match &reindex.object {
+        Ddl::Reindex(reindex) => vec![Maintain(match &reindex.object {
             Reindexed::Index(name) | Reindexed::Table(name) => Relation(name),
             Reindexed::Schema(name) => Schema(name),
             Reindexed::Database(name) | Reindexed::System(name) => Database(name),
@@ -400,7 +402,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
         // It skips the tables of others with a warning.
         Ddl::Analyze(_) => vec![],
-        Ddl::Cluster(cluster) => cluster.iter().map(|cluster| Own(Relation(&cluster.table))).collect(),
+        Ddl::Cluster(cluster) => cluster.iter().map(|cluster| Maintain(Relation(&cluster.table))).collect(),
     }
 }
 
@@ -425,9 +427,8 @@ fn of_view(statement: &ViewStatement) -> Vec<Requirement<'_>> {
         ViewStatement::Create(view) => vec![Create(&view.name)],
         ViewStatement::Drop { names, .. } => names.iter().map(|name| Remove(Relation(name))).collect(),
         ViewStatement::Alter { as_table, .. } => of_change(as_table),
-        ViewStatement::SetOptions { name, .. } | ViewStatement::Refresh { name, .. } => {
-            vec![Own(Relation(name))]
-        }
+        ViewStatement::SetOptions { name, .. } => vec![Own(Relation(name))],
+        ViewStatement::Refresh { name, .. } => vec![Maintain(Relation(name))],
     }
 }
 

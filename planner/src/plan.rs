@@ -11,8 +11,8 @@ mod write;
 pub use computed::{Probe, ProbeKind, Search, VirtualScan};
 pub use scan::{ColumnConstraint, IndexRead, IndexSpan, Prices, RowLock, Scan, Store};
 pub use write::{
-    Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, CopyVerbosity, Delete, Generated, Insert, OnConflict,
-    Returning, Update,
+    Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, CopyVerbosity, Delete, Generated,
+    Insert, OnConflict, Returning, Update,
 };
 
 use crate::budget::step;

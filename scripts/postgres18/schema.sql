@@ -44,6 +44,8 @@ CREATE VIEW names AS SELECT id, name FROM customers WHERE visits > 0;
 CREATE MATERIALIZED VIEW totals AS SELECT count(*) AS orders FROM shop.orders;
 CREATE PUBLICATION news FOR TABLE customers, shop.orders;
 GRANT SELECT ON customers TO PUBLIC;
+GRANT MAINTAIN ON totals TO pg_monitor;
+GRANT ALL ON events TO pg_monitor;
 
 INSERT INTO customers (name, mail) VALUES ('Ann', 'ann@example.com'), ('Bob', NULL);
 INSERT INTO shop.orders (customer, referrer, total, items) VALUES (1, 99, 5, 20), (2, NULL, 0, 1);

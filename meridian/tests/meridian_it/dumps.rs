@@ -143,9 +143,10 @@ async fn later_releases_of_postgres_are_understood(client: &Client) {
     )
     .await;
     run(client, "grant reader to staffer with admin option, inherit true granted by root").await;
-    refused(client, "grant reader to staffer with inherit false", "0A000", "INHERIT FALSE").await;
     let rights = "select has_table_privilege('staffer', 'seats', 'update'), has_table_privilege('staffer', 'staff', 'select, update')";
     assert_eq!(rows(client, rights).await, "t|f");
+    run(client, "grant reader to staffer with inherit false").await;
+    assert_eq!(rows(client, rights).await, "f|f");
 
     run(client, "alter role reader set transaction_timeout = '1h'; set transaction_timeout = '1h'").await;
     assert_eq!(rows(client, "reset all; show transaction_timeout").await, "0");

@@ -8,6 +8,8 @@ const VERSIONS: &str =
     "select name, postgres_version from meridian_catalog.databases where name like 'v%' order by 1";
 const SHOWN: &str = "select current_setting('server_version_num'), left(version(), 13)";
 const NOT_NULLS: &str = "select conname from pg_constraint where contype = 'n'";
+const ACCESS: &str = "select relacl, defaclacl, (select count(*) from pg_roles where rolname = 'pg_maintain')
+    from pg_class, pg_default_acl where relname = 't'";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_changes_its_version_only_if_its_sql_keeps_its_meaning() {
@@ -59,6 +61,18 @@ async fn a_database_changes_its_version_only_if_its_sql_keeps_its_meaning() {
         .await;
     refused(&own, downgrade, "55000", "would break").await;
     run(&own, "drop view positions").await;
+    run(&own, "grant all on t to public; alter default privileges grant all on tables to public").await;
+    assert_eq!(
+        rows(&own, ACCESS).await,
+        "{root=arwdDxtm/root,=arwdDxtm/root}|{=arwdDxtm/root,root=arwdDxtm/root}|1"
+    );
+    refused(&own, downgrade, "55000", "would break").await;
+    run(&own, "revoke maintain on all tables in schema public from public").await;
     run(&own, downgrade).await;
     assert_eq!(rows(&own, NOT_NULLS).await, "");
+    run(&own, "grant maintain on t to public").await;
+    assert_eq!(
+        rows(&own, ACCESS).await,
+        "{root=arwdDxt/root,=arwdDxt/root}|{=arwdDxt/root,root=arwdDxt/root}|0"
+    );
 }

@@ -109,7 +109,8 @@ impl Binder<'_> {
         let names: Vec<String> = input.iter().map(|i| columns[*i].name.clone()).collect();
         options.force_quote =
             s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
-        options.force_not_null = positions("FORCE_NOT_NULL", s.force_not_null.as_ref().unwrap_or(&names), &names)?;
+        options.force_not_null =
+            positions("FORCE_NOT_NULL", s.force_not_null.as_ref().unwrap_or(&names), &names)?;
         options.force_null = positions("FORCE_NULL", s.force_null.as_ref().unwrap_or(&names), &names)?;
         let generated = self.generated(&table, &columns)?;
         let checks = self.checks(&table, &columns)?;
@@ -138,7 +139,11 @@ impl Binder<'_> {
         }
 
         let is_marker = Scalar::column(fields + at, TypeId::BOOL);
-        Ok(Scalar::Case { whens: vec![(is_marker, self.default_value(column)?)], otherwise: Box::new(given), ty })
+        Ok(Scalar::Case {
+            whens: vec![(is_marker, self.default_value(column)?)],
+            otherwise: Box::new(given),
+            ty,
+        })
     }
 
     fn check_copy_from(&self, table: &TableRef) -> Result<()> {

@@ -20,6 +20,7 @@ use super::ast::{Expr, Statement};
 use super::collation::{CollationStatement, LocaleOptions};
 use super::extension::{AlterExtension, CreateExtension};
 use super::storage::IndexAction;
+use catalog::rights::MembershipOptions;
 use catalog::rights::defaults::DefaultsFor;
 use datum::TypeId;
 use datum::functions::string_any::quote_ident;
@@ -371,13 +372,14 @@ pub enum Ddl {
     GrantRole {
         roles: Vec<String>,
         members: Vec<String>,
-        admin_option: bool,
+        options: MembershipOptions,
         granted_by: Option<String>,
     },
     RevokeRole {
         roles: Vec<String>,
         members: Vec<String>,
-        admin_option_for: bool,
+        /// The option that it turns off. `None`: the membership ends.
+        option: Option<MembershipOptions>,
     },
     ReassignOwned {
         roles: Vec<String>,

@@ -335,23 +335,30 @@ impl Parser<'_> {
 
     /// Takes the value of the option at `at`, as a word or a string.
     fn copy_choice<T: Copy>(&mut self, option: &str, choices: &[(&str, T)], at: usize) -> Result<T> {
-        let (Tok::Ident { name: word, .. } | Tok::String(word) | Tok::Number(word)) = self.peek().clone() else {
+        let (Tok::Ident { name: word, .. } | Tok::String(word) | Tok::Number(word)) = self.peek().clone()
+        else {
             return self.unexpected();
         };
         self.pos += 1;
 
-        let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&word)).map(|(_, value)| *value);
+        let found =
+            choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&word)).map(|(_, value)| *value);
         found.ok_or_else(|| invalid_option(&format!("COPY {option} \"{word}\" not recognized")).at(at))
     }
 
     fn reject_limit(&mut self) -> Result<u64> {
         let sign = if self.eat_op("-") { "-" } else { "" };
-        let (Tok::String(digits) | Tok::Number(digits)) = self.peek().clone() else { return self.unexpected() };
+        let (Tok::String(digits) | Tok::Number(digits)) = self.peek().clone() else {
+            return self.unexpected();
+        };
         self.pos += 1;
 
         let text = format!("{sign}{digits}");
         let limit: i64 = text.trim().parse().map_err(|_| {
-            PlanError::from(DatumError::InvalidTextRepresentation { type_name: "bigint".into(), value: text.clone() })
+            PlanError::from(DatumError::InvalidTextRepresentation {
+                type_name: "bigint".into(),
+                value: text.clone(),
+            })
         })?;
         if limit <= 0 {
             return Err(invalid_option(&format!("REJECT_LIMIT ({limit}) must be greater than zero")));

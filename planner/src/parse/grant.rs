@@ -6,6 +6,7 @@ use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::descriptor::privilege;
+use catalog::rights::MembershipOptions;
 use catalog::rights::defaults::DefaultsFor;
 
 impl Parser<'_> {
@@ -33,7 +34,7 @@ impl Parser<'_> {
             let grant_option = self.eat_all(&["with", "grant", "option"]);
             let granted_by = self.granted_by()?;
             return Ok(Ddl::Grant {
-                privileges: privilege_bits(self.ignore_maintain(list))?,
+                privileges: privilege_bits(list)?,
                 on,
                 grantees,
                 grant_option,
@@ -42,46 +43,46 @@ impl Parser<'_> {
         }
         self.expect("to")?;
         let members = self.grantees()?;
-        let admin_option = self.eat("with") && self.comma_list(Self::membership_option)?.contains(&true);
-        Ok(Ddl::GrantRole { roles: role_names(list)?, members, admin_option, granted_by: self.granted_by()? })
+        let mut options = MembershipOptions::default();
+        if self.eat("with") {
+            loop {
+                let option = self.membership_option(&mut options)?;
+                let is_on = self.eat("option") || self.eat("true");
+                if !is_on {
+                    self.expect("false")?;
+                }
+                *option = Some(is_on);
+                if !self.eat_punct(',') {
+                    break;
+                }
+            }
+        }
+        Ok(Ddl::GrantRole { roles: role_names(list)?, members, options, granted_by: self.granted_by()? })
     }
 
-    /// Takes an option of a membership, and says whether it is ADMIN. Dumps of PostgreSQL 16 and later spell out what holds anyway.
-    fn membership_option(&mut self) -> Result<bool> {
-        let (at, is_admin) = (self.at(), self.is("admin"));
-        if !self.is_any(&["admin", "inherit", "set"]) {
-            return self.unexpected();
+    /// Takes the name of a membership's option, and returns that field of `options`.
+    fn membership_option<'o>(&mut self, options: &'o mut MembershipOptions) -> Result<&'o mut Option<bool>> {
+        if self.eat("admin") {
+            Ok(&mut options.admin)
+        } else if self.eat("inherit") {
+            Ok(&mut options.inherit)
+        } else if self.eat("set") {
+            Ok(&mut options.set)
+        } else {
+            self.unexpected()
         }
-        let option = self.label()?.to_uppercase();
-
-        if self.eat("option") || self.eat("true") {
-            return Ok(is_admin);
-        }
-        self.expect("false")?;
-        if is_admin {
-            return Ok(false);
-        }
-        Err(PlanError::not_supported(format!("a membership WITH {option} FALSE"))
-            .at(at)
-            .with_hint("A member can always SET ROLE. It inherits the privileges of all its roles, unless it is NOINHERIT."))
-    }
-
-    /// Leaves out MAINTAIN of PostgreSQL 17, which dumps list among the other privileges of a table.
-    fn ignore_maintain(
-        &mut self,
-        mut list: Vec<(String, Vec<String>, usize)>,
-    ) -> Vec<(String, Vec<String>, usize)> {
-        if list.iter().any(|(word, ..)| word == "maintain") {
-            list.retain(|(word, ..)| word != "maintain");
-            self.warnings
-                .push("privilege MAINTAIN is ignored: only a table's owner may maintain it".to_owned());
-        }
-        list
     }
 
     pub(super) fn revoke(&mut self) -> Result<Ddl> {
         let grant_option_for = self.eat_all(&["grant", "option", "for"]);
-        let admin_option_for = !grant_option_for && self.eat_all(&["admin", "option", "for"]);
+        let mut option = None;
+        if !grant_option_for && self.is_at(1, "option") && self.is_at(2, "for") {
+            let mut options = MembershipOptions::default();
+            *self.membership_option(&mut options)? = Some(false);
+            self.pos += 2;
+            option = Some(options);
+        }
+
         let list = self.privileges()?;
         if self.eat("on") {
             let on = self.grant_object()?;
@@ -90,7 +91,7 @@ impl Parser<'_> {
             let granted_by = self.granted_by()?;
             let cascade = self.cascade();
             return Ok(Ddl::Revoke {
-                privileges: privilege_bits(self.ignore_maintain(list))?,
+                privileges: privilege_bits(list)?,
                 on,
                 grantees,
                 grant_option_for,
@@ -103,7 +104,7 @@ impl Parser<'_> {
         // As in PostgreSQL 15, a membership goes whoever has granted it.
         self.granted_by()?;
         self.cascade();
-        Ok(Ddl::RevokeRole { roles: role_names(list)?, members, admin_option_for })
+        Ok(Ddl::RevokeRole { roles: role_names(list)?, members, option })
     }
 
     /// What follows ALTER DEFAULT PRIVILEGES.
@@ -125,7 +126,7 @@ impl Parser<'_> {
         }
         let mut grant_option = !is_grant && self.eat_all(&["grant", "option", "for"]);
         let list = self.privileges()?;
-        let privileges = privilege_bits(self.ignore_maintain(list))?;
+        let privileges = privilege_bits(list)?;
         self.expect("on")?;
         let kind = match self.word() {
             Some("tables") => DefaultsFor::Tables,
@@ -235,6 +236,7 @@ fn privilege_bits(list: Vec<(String, Vec<String>, usize)>) -> Result<Vec<Privile
                 "truncate" => privilege::TRUNCATE,
                 "references" => privilege::REFERENCES,
                 "trigger" => privilege::TRIGGER,
+                "maintain" => privilege::MAINTAIN,
                 "execute" => privilege::EXECUTE,
                 "usage" => privilege::USAGE,
                 "create" => privilege::CREATE,

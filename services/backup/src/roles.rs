@@ -140,8 +140,9 @@ impl rights::Roles for Members<'_> {
 }
 
 fn attributes(role: &RoleDescriptor) -> RoleDescriptor {
-    let (name, member_of, admin_of, settings) = Default::default();
-    RoleDescriptor { name, member_of, admin_of, settings, ..role.clone() }
+    let mut bare = RoleDescriptor { name: String::new(), settings: Vec::new(), ..role.clone() };
+    bare.map_memberships(|_| None);
+    bare
 }
 
 pub fn roles_in(descriptors: &[Descriptor]) -> RolesById {

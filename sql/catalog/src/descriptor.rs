@@ -94,6 +94,8 @@ pub mod privilege {
     pub const CREATE: u32 = 1 << 9;
     pub const TEMPORARY: u32 = 1 << 10;
     pub const CONNECT: u32 = 1 << 11;
+    /// Only in a database of PostgreSQL 18, and so not part of `TABLE_ALL`: see `in_version`.
+    pub const MAINTAIN: u32 = 1 << 14;
     pub const TABLE_ALL: u32 = INSERT | SELECT | UPDATE | DELETE | TRUNCATE | REFERENCES | TRIGGER;
     pub const COLUMN_ALL: u32 = INSERT | SELECT | UPDATE | REFERENCES;
     pub const SEQUENCE_ALL: u32 = SELECT | UPDATE | USAGE;
@@ -101,6 +103,11 @@ pub mod privilege {
     pub const DATABASE_ALL: u32 = CREATE | TEMPORARY | CONNECT;
     /// What PUBLIC may do with a new database.
     pub const DATABASE_PUBLIC: u32 = TEMPORARY | CONNECT;
+
+    /// Returns all privileges of a kind of object in `version`, given those that it has in PostgreSQL 15.
+    pub fn in_version(all: u32, version: datum::PostgresVersion) -> u32 {
+        if all == TABLE_ALL && version.is_18() { all | MAINTAIN } else { all }
+    }
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -317,6 +324,15 @@ pub struct RoleDescriptor {
     /// The roles in `member_of` that it holds WITH ADMIN OPTION.
     #[prost(uint32, repeated, tag = "35")]
     pub admin_of: Vec<u32>,
+    /// The roles in `member_of` that it got WITH INHERIT TRUE while it was NOINHERIT.
+    #[prost(uint32, repeated, tag = "118")]
+    pub with_inherit: Vec<u32>,
+    /// The roles in `member_of` that it got WITH INHERIT FALSE while it was INHERIT.
+    #[prost(uint32, repeated, tag = "119")]
+    pub without_inherit: Vec<u32>,
+    /// The roles in `member_of` that it holds WITH SET FALSE.
+    #[prost(uint32, repeated, tag = "120")]
+    pub without_set: Vec<u32>,
     #[prost(string, optional, tag = "440")]
     pub comment: Option<String>,
     #[prost(bool, tag = "441")]

@@ -1,18 +1,20 @@
 //! Who may do what: [`may`] is the one rule, and everything that needs a right asks it.
 //!
-//! A role reaches other roles in two ways. It can SET ROLE to all of its [`memberships`]. It has the privileges only of the
-//! [`inherited`] ones, a walk that stops at every NOINHERIT role. SUPERUSER, CREATEROLE and CREATEDB are never inherited.
+//! A role reaches its [`memberships`] in two ways. It can SET ROLE along grants with the option SET. It has the privileges of the
+//! [`inherited`] roles, along grants with the option INHERIT. SUPERUSER, CREATEROLE and CREATEDB are never inherited.
 //!
 //! An owner has all privileges on the object but those that it has revoked from itself, and always all grant options.
 
 mod acl;
 pub mod defaults;
+mod membership;
 pub mod predefined;
 pub mod rows;
 mod usage;
 mod replace;
 
 pub use acl::{Acl, AclError, Dependents};
+pub use membership::MembershipOptions;
 pub use replace::replace_roles;
 
 use crate::descriptor::{
@@ -21,6 +23,7 @@ use crate::descriptor::{
 };
 use crate::reserved::ROOT_ROLE_ID;
 use crate::routine::RoutineDescriptor;
+use datum::PostgresVersion;
 use std::collections::BTreeSet;
 
 /// The grantee that stands for every role.
@@ -62,6 +65,19 @@ impl<'a> Object<'a> {
     /// One column of a table, or `ANY_COLUMN`.
     pub fn column(self, column_id: u32) -> Self {
         Object { column_id, ..self }
+    }
+
+    /// The object with all privileges that its kind has in this version.
+    pub fn in_version(self, version: PostgresVersion) -> Self {
+        Object { privileges: privilege::in_version(self.privileges, version), ..self }
+    }
+
+    /// The roles to which MAINTAIN was granted.
+    pub fn maintainers(&self) -> impl Iterator<Item = u32> {
+        self.grants
+            .iter()
+            .filter(|grant| grant.privileges & privilege::MAINTAIN != 0)
+            .map(|grant| grant.grantee)
     }
 
     /// Whether any privilege was granted on single columns.
@@ -150,6 +166,8 @@ pub enum Need<'a> {
     Any(Object<'a>, u32),
     /// The grant option for at least one of these privileges.
     GrantOption(Object<'a>, u32),
+    /// To be a member of that role, with any options.
+    Member(u32),
     /// To SET ROLE to that role, or to make it the owner of something.
     Become(u32),
     /// To have that role's privileges without SET ROLE.
@@ -185,6 +203,8 @@ pub enum Denied {
     NoPrivilege { kind: String, name: String },
     #[error("must be member of role \"{0}\"")]
     NotMember(String),
+    #[error("must be able to SET ROLE \"{0}\"")]
+    NoSetOption(String),
     #[error("must have admin option on role \"{0}\"")]
     NoAdminOption(String),
     #[error("must be superuser to alter superusers")]
@@ -218,9 +238,12 @@ pub fn may(roles: &impl Roles, who: u32, need: Need<'_>) -> Result<(), Denied> {
         Need::All(o, _) | Need::Any(o, _) | Need::GrantOption(o, _) => {
             Denied::NoPrivilege { kind: o.kind.to_owned(), name: o.name.to_owned() }
         }
-        Need::Become(role) | Need::Inherit(role) | Need::Signal(role) | Need::Observe(role) => {
-            Denied::NotMember(name(role))
-        }
+        Need::Become(role) if meets(roles, who, Need::Member(role)) => Denied::NoSetOption(name(role)),
+        Need::Member(role)
+        | Need::Become(role)
+        | Need::Inherit(role)
+        | Need::Signal(role)
+        | Need::Observe(role) => Denied::NotMember(name(role)),
         Need::Monitor => Denied::NotMember(name(predefined::MONITOR)),
         Need::Manage(role) | Need::GrantRole(role) if is_superuser(roles, role) => Denied::TargetIsSuperuser,
         Need::AdminOption(role) | Need::GrantRole(role) => Denied::NoAdminOption(name(role)),
@@ -241,7 +264,8 @@ fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
         Need::All(object, wanted) => held(roles, who, object).privileges & wanted == wanted,
         Need::Any(object, wanted) => held(roles, who, object).privileges & wanted != 0,
         Need::GrantOption(object, wanted) => held(roles, who, object).grant_options & wanted != 0,
-        Need::Become(role) => memberships(roles, who).contains(&role),
+        Need::Member(role) => memberships(roles, who).contains(&role),
+        Need::Become(role) => closure(roles, who, RoleDescriptor::may_set_role).contains(&role),
         Need::Inherit(role) => inherited(roles, who).contains(&role),
         Need::Manage(role) => !is_superuser(roles, role) && has(Need::CreateRole),
         Need::AdminOption(role) => {
@@ -273,10 +297,7 @@ pub(crate) fn has_admin_option(role: &RoleDescriptor) -> bool {
 
 /// Gives the memberships of a role from another cluster the ids that `ids` has for them, and ends those in roles that it lacks.
 pub fn renumber_memberships(role: &mut RoleDescriptor, ids: &std::collections::BTreeMap<u32, u32>) {
-    for list in [&mut role.member_of, &mut role.admin_of] {
-        let here = |old: &u32| if predefined::contains(*old) { Some(*old) } else { ids.get(old).copied() };
-        *list = list.iter().filter_map(here).collect();
-    }
+    role.map_memberships(|old| if predefined::contains(old) { Some(old) } else { ids.get(&old).copied() });
 }
 
 /// Whether a descriptor has BYPASSRLS, row-level security or privileges on columns.
@@ -329,24 +350,26 @@ fn held(roles: &impl Roles, who: u32, object: Object<'_>) -> Held {
 
 /// The role itself and all roles that it is a member of, directly or not; the nearest first.
 pub fn memberships(roles: &impl Roles, who: u32) -> Vec<u32> {
-    closure(roles, who, |_| true)
+    closure(roles, who, |_, _| true)
 }
 
 /// The role itself and all roles whose privileges it has; the nearest first.
 pub fn inherited(roles: &impl Roles, who: u32) -> Vec<u32> {
-    closure(roles, who, |role| !role.no_inherit)
+    closure(roles, who, RoleDescriptor::inherits)
 }
 
-fn closure(roles: &impl Roles, who: u32, follows: impl Fn(&RoleDescriptor) -> bool) -> Vec<u32> {
+/// `follows` says whether the walk goes on from a member to one of its roles.
+fn closure(roles: &impl Roles, who: u32, follows: impl Fn(&RoleDescriptor, u32) -> bool) -> Vec<u32> {
     let mut reached = vec![who];
     let mut seen = BTreeSet::new();
     let (mut next, database_owner) = (0, roles.database_owner());
     while let Some(&id) = reached.get(next) {
-        if let Some(role) = roles.find_role(id).filter(|role| follows(role)) {
-            reached.extend(role.member_of.iter().filter(|&&parent| parent != who && seen.insert(parent)));
+        if let Some(role) = roles.find_role(id) {
+            let implied = (database_owner == Some(id) && id != predefined::DATABASE_OWNER)
+                .then_some(predefined::DATABASE_OWNER);
+            let parents = role.member_of.iter().copied().chain(implied);
             reached.extend(
-                (database_owner == Some(id) && id != predefined::DATABASE_OWNER)
-                    .then_some(predefined::DATABASE_OWNER),
+                parents.filter(|&parent| parent != who && follows(role, parent) && seen.insert(parent)),
             );
         }
         next += 1;

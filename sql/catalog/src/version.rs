@@ -301,7 +301,7 @@ fn newest_type(kind: &DescriptorKind) -> Release {
     columns.iter().map(|column| TypeId(column.type_oid).since()).max().unwrap_or(Release::Earlier)
 }
 
-/// What release 0.7 has added to roles and privileges.
+/// What releases from 0.7 on have added to roles and privileges.
 fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
     let mut used = Vec::new();
     match kind {
@@ -318,12 +318,18 @@ fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
         DescriptorKind::Role(role) => {
             used.extend((!role.settings.is_empty()).then_some(Feature::StoredSettings));
             used.extend(
+                role.has_membership_options().then_some(Feature::Of0_10("INHERIT and SET of a membership")),
+            );
+            used.extend(
                 (role.replication || role.valid_until_micros.is_some()).then_some(Feature::RoleAttributes),
             );
         }
         _ => {}
     }
     used.extend(rights::predefined::are_newer_named_in(kind).then_some(Feature::PredefinedRolesOf0_7));
+    if rights::predefined::roles_named_in(kind).contains(&rights::predefined::MAINTAIN) {
+        used.push(Feature::Of0_10("pg_maintain"));
+    }
     used
 }
 

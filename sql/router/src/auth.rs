@@ -229,10 +229,10 @@ fn backend_type(services: &Services, startup: &Startup) -> SqlResult<BackendType
     }
 }
 
-/// Whether the role is a superuser, or can SET ROLE to one.
+/// Whether the role is a superuser, or a member of one. An ADMIN option may let it lift a SET FALSE.
 fn can_become_superuser(snapshot: &CatalogSnapshot, user_id: u32) -> bool {
     snapshot.roles().any(|(id, _)| {
-        snapshot.may(id, Need::Superuser).is_ok() && snapshot.may(user_id, Need::Become(id)).is_ok()
+        snapshot.may(id, Need::Superuser).is_ok() && snapshot.may(user_id, Need::Member(id)).is_ok()
     })
 }
 

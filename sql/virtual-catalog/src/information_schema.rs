@@ -369,7 +369,9 @@ pub fn table_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 0 => "PUBLIC".to_owned(),
                 id => names::role_name(&catalog.snapshot, id),
             };
-            for (bit, _, name) in print::PRIVILEGES.iter().filter(|p| g.privileges & p.0 != 0) {
+            for (bit, _, name) in
+                print::PRIVILEGES.iter().filter(|p| g.privileges & privilege::TABLE_ALL & p.0 != 0)
+            {
                 row!(rows, {
                     grantor: names::role_name(&catalog.snapshot, g.grantor), grantee: &grantee,
                     table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, privilege_type: *name,
@@ -429,7 +431,7 @@ pub fn catalog_name(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     row!(rows, { catalog_name: &catalog.database });
 }
 pub fn enabled_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (_, r) in catalog.snapshot.roles().filter(|(id, _)| catalog.may(Need::Inherit(*id)).is_ok()) {
+    for (_, r) in roles::listed(catalog).filter(|(id, _)| catalog.may(Need::Inherit(*id)).is_ok()) {
         row!(rows, { role_name: &r.name });
     }
 }

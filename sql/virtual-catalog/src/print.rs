@@ -18,7 +18,7 @@ pub use tables::names::qualified;
 use tables::snapshot::CatalogSnapshot;
 
 /// Privileges in the order that access lists show them.
-pub const PRIVILEGES: [(u32, char, &str); 12] = [
+pub const PRIVILEGES: [(u32, char, &str); 13] = [
     (privilege::INSERT, 'a', "INSERT"),
     (privilege::SELECT, 'r', "SELECT"),
     (privilege::UPDATE, 'w', "UPDATE"),
@@ -31,6 +31,7 @@ pub const PRIVILEGES: [(u32, char, &str); 12] = [
     (privilege::CREATE, 'C', "CREATE"),
     (privilege::TEMPORARY, 'T', "TEMPORARY"),
     (privilege::CONNECT, 'c', "CONNECT"),
+    (privilege::MAINTAIN, 'm', "MAINTAIN"),
 ];
 
 pub fn column_name(table: &TableDescriptor, id: u32) -> String {

@@ -20,6 +20,10 @@ fn has_any(
     catalog.snapshot.may(role, need).is_ok()
 }
 
+fn table_privileges(catalog: &SessionCatalog) -> u32 {
+    privilege::in_version(privilege::TABLE_ALL, catalog.postgres_version())
+}
+
 fn is_superuser(catalog: &SessionCatalog, role: u32) -> bool {
     catalog.snapshot.may(role, Need::Superuser).is_ok()
 }
@@ -48,7 +52,8 @@ pub fn on_column(
     }
     match catalog.snapshot.entry(oid).map(|e| &e.object) {
         Some(Object::Table(t)) => {
-            Some(has_any(catalog, role, rights::Object::table(t).column(column_id), wanted))
+            let table = rights::Object::table(t).in_version(catalog.postgres_version());
+            Some(has_any(catalog, role, table.column(column_id), wanted))
         }
         Some(Object::Sequence(s)) => Some(has_any(catalog, role, rights::Object::sequence(s), wanted)),
         _ => {
@@ -140,7 +145,7 @@ fn any(
 pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
     Some(match name {
         "has_sequence_privilege" => sequence(catalog, args),
-        "has_table_privilege" => relation(catalog, args, privilege::TABLE_ALL),
+        "has_table_privilege" => relation(catalog, args, table_privileges(catalog)),
         "has_any_column_privilege" => any_column(catalog, args),
         "row_security_active" => relation_oid(catalog, args.first()?)
             .map(|id| Datum::Bool(super::row_security::is_active(catalog, id))),
@@ -167,7 +172,7 @@ fn initial_access_list(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum
     let [Datum::Char(kind), owner] = args else { return Ok(Datum::Null) };
     let (for_owner, for_public) = match kind {
         b'c' => (0, 0),
-        b'r' => (privilege::TABLE_ALL, 0),
+        b'r' => (table_privileges(catalog), 0),
         b's' => (privilege::SEQUENCE_ALL, 0),
         b'n' => (privilege::SCHEMA_ALL, 0),
         b'd' => (privilege::DATABASE_ALL, privilege::DATABASE_PUBLIC),
@@ -301,11 +306,13 @@ fn role(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 2)?;
     let of = find_role(catalog, &args[0])?;
 
-    let mut holds = false;
+    let (mut holds, is_18) = (false, catalog.postgres_version().is_18());
     for word in text(&args[1]).split(',').map(str::trim) {
         let upper = word.to_ascii_uppercase();
         let need = match upper.split_once(" WITH ").unwrap_or((&upper, "")) {
-            ("MEMBER", "") => Need::Become(of),
+            ("MEMBER", "") => Need::Member(of),
+            ("SET", "") if is_18 => Need::Become(of),
+            ("SET", "ADMIN OPTION" | "GRANT OPTION") if is_18 => Need::AdminOption(of),
             ("USAGE", "") => Need::Inherit(of),
             ("MEMBER" | "USAGE", "ADMIN OPTION" | "GRANT OPTION") => Need::AdminOption(of),
             _ => return Err(unrecognized(word)),

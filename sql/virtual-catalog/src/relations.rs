@@ -61,7 +61,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relreplident: storage::replica_identity(t),
             relhasrules: t.view.is_some(), reloptions: storage::table_options(t), relrowsecurity: t.secures_rows(), relforcerowsecurity: t.forces_row_security(),
             relhastriggers: t.has_references() || !t.triggers.is_empty(),
-            relacl: print::access_list(snapshot, rights::Object::table(t)),
+            relacl: print::access_list(snapshot, rights::Object::table(t).in_version(catalog.postgres_version())),
         });
         for index in shown_indexes(t) {
             row!(rows, {

@@ -3,7 +3,7 @@
 use super::definition::{Rows, oids, row, texts};
 use super::{cluster, names, print};
 use catalog::descriptor::StoredSetting;
-use catalog::rights;
+use catalog::rights::{self, predefined};
 use catalog::{RoleDescriptor, reserved};
 use datum::Datum;
 use std::collections::BTreeSet;
@@ -25,8 +25,15 @@ fn valid_until(role: &RoleDescriptor) -> Option<Datum> {
     role.valid_until_micros.map(Datum::Timestamptz)
 }
 
+/// The roles that catalogs list. PostgreSQL 15 has no `pg_maintain`, but `pg_auth_members` must not refer to a missing role.
+pub fn listed(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<RoleDescriptor>)> {
+    let has_maintain = catalog.postgres_version().is_18()
+        || catalog.snapshot.roles().any(|(_, role)| role.member_of.contains(&predefined::MAINTAIN));
+    catalog.snapshot.roles().filter(move |(id, _)| has_maintain || *id != predefined::MAINTAIN)
+}
+
 pub fn pg_authid(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, r) in catalog.snapshot.roles() {
+    for (id, r) in listed(catalog) {
         row!(rows, {
             oid: id, rolname: &r.name, rolsuper: r.superuser, rolinherit: !r.no_inherit, rolcreaterole: r.create_role,
             rolcreatedb: r.create_database, rolcanlogin: r.login, rolconnlimit: r.connection_limit,
@@ -35,7 +42,7 @@ pub fn pg_authid(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 pub fn pg_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, r) in catalog.snapshot.roles() {
+    for (id, r) in listed(catalog) {
         row!(rows, {
             rolname: &r.name, rolsuper: r.superuser, rolinherit: !r.no_inherit, rolcreaterole: r.create_role,
             rolcreatedb: r.create_database, rolcanlogin: r.login, rolreplication: r.replication,
@@ -58,7 +65,7 @@ pub fn pg_user(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 pub fn pg_group(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, r) in catalog.snapshot.roles().filter(|(_, r)| !r.login) {
+    for (id, r) in listed(catalog).filter(|(_, r)| !r.login) {
         let members = catalog.snapshot.roles().filter(|(_, m)| m.member_of.contains(&id));
         row!(rows, { groname: &r.name, grosysid: id, grolist: oids(members.map(|(id, _)| id)) });
     }
@@ -69,8 +76,7 @@ pub fn pg_auth_members(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let admin = r.admin_of.contains(role);
             row!(rows, {
                 oid: role.rotate_left(16) ^ member, roleid: *role, member: member, grantor: reserved::ROOT_ROLE_ID,
-                admin_option: admin, inherit_option: rights::inherited(&*catalog.snapshot, member).contains(role),
-                set_option: true,
+                admin_option: admin, inherit_option: r.inherits(*role), set_option: r.may_set_role(*role),
             });
         }
     }

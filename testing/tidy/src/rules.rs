@@ -154,6 +154,9 @@ pub const RIGHTS: &[(&str, &[&str])] = &[
     (".no_inherit", ROLE_KEEPERS),
     (".member_of", MEMBERSHIP_KEEPERS),
     (".admin_of", ROLE_KEEPERS),
+    (".with_inherit", &["sql/catalog/src/rights"]),
+    (".without_inherit", &["sql/catalog/src/rights"]),
+    (".without_set", &["sql/catalog/src/rights"]),
 ];
 
 /// An outside library (as a path in source) and the only places that name it.

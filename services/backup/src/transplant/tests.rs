@@ -79,7 +79,12 @@ fn database() -> DatabaseDescriptor {
         regions: vec![region("eu", 18), region("us", 19)],
         primary_region: "eu".to_owned(),
         region_type_id: REGION.0,
-        default_privileges: vec![DefaultPrivileges::implied(ROLE, 0, DefaultsFor::Tables)],
+        default_privileges: vec![DefaultPrivileges::implied(
+            ROLE,
+            0,
+            DefaultsFor::Tables,
+            Default::default(),
+        )],
         ..Default::default()
     }
 }

@@ -67,21 +67,27 @@ impl NewRoles {
     }
 
     async fn add_memberships(&mut self, source: &mut Server, findings: &mut Findings) -> Result<()> {
-        // Since PostgreSQL 16, a membership can withhold SET ROLE or inheritance. Meridian's cannot.
-        let sql = "SELECT DISTINCT pg_get_userbyid(roleid), rolname, admin_option,
-                coalesce((to_jsonb(m) ->> 'set_option')::bool AND (to_jsonb(m) ->> 'inherit_option')::bool = rolinherit, true)
-            FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member ORDER BY 1, 2";
+        // Since PostgreSQL 16, a membership has the options INHERIT and SET, and a row for each grantor.
+        let sql = "SELECT pg_get_userbyid(roleid), rolname, bool_or(admin_option),
+                bool_or(coalesce((to_jsonb(m) ->> 'inherit_option')::bool, rolinherit)),
+                bool_or(coalesce((to_jsonb(m) ->> 'set_option')::bool, true))
+            FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member GROUP BY 1, 2 ORDER BY 1, 2";
         for row in source.run(sql).await? {
             let (group, member) = (row.text(0)?.to_owned(), row.text(1)?.to_owned());
-            let option = if row.is_true(2) { " WITH ADMIN OPTION" } else { "" };
+            let [admin, inherit, set] = [2, 3, 4].map(|column| row.is_true(column));
             match (self.names.contains(&group), self.names.contains(&member)) {
                 (false, false) => {}
-                (true, _) if row.is_true(3) => {
-                    self.statements.push(format!("GRANT {} TO {}{option}", identifier(&group), identifier(&member)));
+                (true, _) => {
+                    let options = format!("ADMIN {admin}, INHERIT {inherit}, SET {set}");
+                    self.statements.push(format!(
+                        "GRANT {} TO {} WITH {options}",
+                        identifier(&group),
+                        identifier(&member)
+                    ));
                 }
-                _ => findings.add(
+                (false, true) => findings.add(
                     Severity::Warning,
-                    "memberships in the target's existing roles, and those with options of PostgreSQL 16, are not copied",
+                    "memberships in the target's existing roles are not copied",
                     vec![format!("{member} in {group}")],
                     "Run GRANT at the target where they are needed.",
                 ),

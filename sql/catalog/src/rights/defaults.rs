@@ -4,6 +4,7 @@
 
 use super::{Acl, Dependents, Held, PUBLIC};
 use crate::descriptor::{DatabaseDescriptor, DescriptorKind, Grant, UsageGrants, privilege};
+use datum::PostgresVersion;
 use prost::{Enumeration, Message};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
@@ -18,9 +19,9 @@ pub enum DefaultsFor {
 
 impl DefaultsFor {
     /// All that exist for such objects.
-    pub fn privileges(self) -> u32 {
+    pub fn privileges(self, version: PostgresVersion) -> u32 {
         match self {
-            DefaultsFor::Tables => privilege::TABLE_ALL,
+            DefaultsFor::Tables => privilege::in_version(privilege::TABLE_ALL, version),
             DefaultsFor::Sequences => privilege::SEQUENCE_ALL,
             DefaultsFor::Functions => privilege::EXECUTE,
             DefaultsFor::Schemas => privilege::SCHEMA_ALL,
@@ -60,9 +61,14 @@ pub struct DefaultPrivileges {
 
 impl DefaultPrivileges {
     /// The set that holds where none is stored.
-    pub fn implied(role: u32, schema_id: u32, kind: DefaultsFor) -> DefaultPrivileges {
+    pub fn implied(
+        role: u32,
+        schema_id: u32,
+        kind: DefaultsFor,
+        version: PostgresVersion,
+    ) -> DefaultPrivileges {
         let mut set = DefaultPrivileges { role, schema_id, kind: kind.into(), ..Default::default() };
-        let all = Held { privileges: kind.privileges(), grant_options: 0 };
+        let all = Held { privileges: kind.privileges(version), grant_options: 0 };
         if schema_id == 0 {
             set.grant(role, all);
             if matches!(kind, DefaultsFor::Functions | DefaultsFor::Types) {
@@ -72,8 +78,19 @@ impl DefaultPrivileges {
         set
     }
 
-    pub fn is_implied(&self) -> bool {
-        self.entries == DefaultPrivileges::implied(self.role, self.schema_id, self.kind()).entries
+    pub fn is_implied(&self, version: PostgresVersion) -> bool {
+        self.entries == DefaultPrivileges::implied(self.role, self.schema_id, self.kind(), version).entries
+    }
+
+    /// Adapts the set to the database's new version. In 15 nobody has MAINTAIN, and in 18 the owner keeps its right to maintain.
+    pub fn change_version(&mut self, version: PostgresVersion) {
+        let maintain = Held { privileges: privilege::MAINTAIN, grant_options: 0 };
+        if !version.is_18() {
+            let named: Vec<u32> = self.roles().collect();
+            named.into_iter().for_each(|role| self.revoke(role, maintain));
+        } else if self.is_about(self.role, 0, DefaultsFor::Tables) {
+            self.grant(self.role, maintain);
+        }
     }
 
     pub fn is_about(&self, role: u32, schema_id: u32, kind: DefaultsFor) -> bool {
@@ -157,7 +174,8 @@ fn initial_grants(
         return None;
     }
 
-    let (implied, all) = (DefaultPrivileges::implied(owner, 0, kind), kind.privileges());
+    let version = database.postgres_version();
+    let (implied, all) = (DefaultPrivileges::implied(owner, 0, kind, version), kind.privileges(version));
     let mut entries =
         everywhere.unwrap_or(&implied).entries.iter().chain(in_schema.iter().flat_map(|set| &set.entries));
     let add = |acl: Acl, entry: &Grant| {

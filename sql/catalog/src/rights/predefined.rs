@@ -1,7 +1,7 @@
 //! The roles that every cluster has, with PostgreSQL's OIDs. They are not stored, so clusters of earlier releases have them too.
 
 use super::Object;
-use crate::descriptor::privilege::{DELETE, INSERT, SELECT, UPDATE, USAGE};
+use crate::descriptor::privilege::{self, DELETE, INSERT, SELECT, UPDATE, USAGE};
 use crate::descriptor::{Descriptor, DescriptorKind, RoleDescriptor};
 
 pub const MONITOR: u32 = 3373;
@@ -11,6 +11,7 @@ pub const SIGNAL_BACKEND: u32 = 4200;
 pub const READ_ALL_DATA: u32 = 6181;
 pub const WRITE_ALL_DATA: u32 = 6182;
 pub const DATABASE_OWNER: u32 = 6171;
+pub const MAINTAIN: u32 = 6337;
 const STAT_SCAN_TABLES: u32 = 3377;
 
 /// The id and name of each, and the roles that it is a member of.
@@ -33,12 +34,15 @@ const ROLES_OF_0_7: [(u32, &str, &[u32]); 6] = [
     (DATABASE_OWNER, "pg_database_owner", &[]),
 ];
 
+/// The same of those that release 0.10 has added.
+const ROLES_OF_0_10: [(u32, &str, &[u32]); 1] = [(MAINTAIN, "pg_maintain", &[])];
+
 pub fn contains(role: u32) -> bool {
-    ROLES.iter().chain(&ROLES_OF_0_7).any(|(id, ..)| *id == role)
+    ROLES.iter().chain(&ROLES_OF_0_7).chain(&ROLES_OF_0_10).any(|(id, ..)| *id == role)
 }
 
 pub fn descriptors() -> impl Iterator<Item = Descriptor> {
-    ROLES.into_iter().chain(ROLES_OF_0_7).map(|(id, name, member_of)| {
+    ROLES.into_iter().chain(ROLES_OF_0_7).chain(ROLES_OF_0_10).map(|(id, name, member_of)| {
         let (name, member_of) = (name.to_owned(), member_of.to_vec());
         let role = RoleDescriptor { name, member_of, connection_limit: -1, ..Default::default() };
         Descriptor::new(id, DescriptorKind::Role(role))
@@ -56,6 +60,11 @@ pub fn are_named_in(kind: &DescriptorKind) -> bool {
 
 /// Whether a descriptor refers to one that release 0.6 does not have.
 pub fn are_newer_named_in(kind: &DescriptorKind) -> bool {
+    let named = roles_named_in(kind);
+    ROLES_OF_0_7.iter().any(|(id, ..)| named.contains(id))
+}
+
+pub(crate) fn roles_named_in(kind: &DescriptorKind) -> Vec<u32> {
     let mut named: Vec<u32> = match kind {
         DescriptorKind::Role(role) => role.member_of.clone(),
         DescriptorKind::Database(database) => database.named_by_listed().collect(),
@@ -65,7 +74,7 @@ pub fn are_newer_named_in(kind: &DescriptorKind) -> bool {
         _ => Vec::new(),
     };
     named.extend(Object::of(kind).iter().flat_map(|object| object.roles()));
-    ROLES_OF_0_7.iter().any(|(id, ..)| named.contains(id))
+    named
 }
 
 /// The privileges that a role has on an object without any grant.
@@ -74,6 +83,7 @@ pub(super) fn privileges(role: u32, object: Object<'_>) -> u32 {
         (READ_ALL_DATA | WRITE_ALL_DATA, "schema") => USAGE,
         (READ_ALL_DATA, _) => SELECT & object.privileges,
         (WRITE_ALL_DATA, _) => (INSERT | UPDATE | DELETE) & object.privileges,
+        (MAINTAIN, _) => privilege::MAINTAIN & object.privileges,
         _ => 0,
     }
 }

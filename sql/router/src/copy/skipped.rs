@@ -19,7 +19,13 @@ impl SkippedRows {
     ///
     /// # Errors
     /// 22P02: the row exceeds REJECT_LIMIT.
-    pub fn add(&mut self, options: &CopyOptions, line: u64, column: &str, shown: Option<&str>) -> SqlResult<()> {
+    pub fn add(
+        &mut self,
+        options: &CopyOptions,
+        line: u64,
+        column: &str,
+        shown: Option<&str>,
+    ) -> SqlResult<()> {
         self.count += 1;
         if options.verbosity == CopyVerbosity::Verbose && self.count <= REPORTED_MAX {
             let value = shown.unwrap_or("null input");
@@ -44,7 +50,8 @@ impl SkippedRows {
         }
 
         let rows = if self.count == 1 { "row was" } else { "rows were" };
-        let notice = SqlError::notice(format!("{} {rows} skipped due to data type incompatibility", self.count));
+        let notice =
+            SqlError::notice(format!("{} {rows} skipped due to data type incompatibility", self.count));
         if options.verbosity == CopyVerbosity::Verbose && self.count > REPORTED_MAX {
             return Some(notice.with_detail(format!("Only the first {REPORTED_MAX} were reported.")));
         }

@@ -19,8 +19,9 @@ pub async fn alter(edit: &mut Editor<'_>, alter: &AlterDefaultPrivileges) -> Sql
     if alter.kind == DefaultsFor::Schemas && !alter.schemas.is_empty() {
         return refusal("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS");
     }
+    let (version, privileges) = (edit.catalog.postgres_version(), grant::existing(edit, &alter.privileges));
     let (bits, grantees) = (
-        grant::bits(&alter.privileges, alter.kind.privileges(), alter.kind.noun())?,
+        grant::bits(&privileges, alter.kind.privileges(version), alter.kind.noun())?,
         grant::grantees(edit, &alter.grantees)?,
     );
     if alter.is_grant && alter.grant_option && grantees.contains(&PUBLIC) {
@@ -49,7 +50,7 @@ pub async fn alter(edit: &mut Editor<'_>, alter: &AlterDefaultPrivileges) -> Sql
                     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text).with_hint("Leave IN SCHEMA out.")
                 );
             } else if at == sets.len() {
-                sets.push(DefaultPrivileges::implied(role, schema_id, alter.kind));
+                sets.push(DefaultPrivileges::implied(role, schema_id, alter.kind, version));
                 sets[at].oid = edit.new_id().await?;
             }
 
@@ -64,17 +65,18 @@ pub async fn alter(edit: &mut Editor<'_>, alter: &AlterDefaultPrivileges) -> Sql
         }
     }
 
-    sets.retain(|set| !set.is_implied());
+    sets.retain(|set| !set.is_implied(version));
     edit_database(edit, |database| database.default_privileges = sets).await
 }
 
 /// DROP OWNED: the sets of these roles go, and what other sets give to them.
 pub async fn drop_roles(edit: &mut Editor<'_>, roles: &[u32]) -> SqlResult<()> {
     let all = Held { privileges: u32::MAX, grant_options: u32::MAX };
+    let version = edit.catalog.postgres_version();
     edit_database(edit, |database| {
         database.default_privileges.retain_mut(|set| {
             roles.iter().for_each(|role| set.revoke(*role, all));
-            !roles.contains(&set.role) && !set.is_implied()
+            !roles.contains(&set.role) && !set.is_implied(version)
         });
     })
     .await

@@ -200,13 +200,11 @@ fn edits<'a>(
         }),
         Ddl::RenameRole { name, to } => tagged("ALTER ROLE", role::rename(edit, name, to)),
         Ddl::DropRole { names, if_exists } => tagged("DROP ROLE", role::drop_all(edit, names, *if_exists)),
-        Ddl::GrantRole { roles, members, admin_option, .. } => {
-            let change = if *admin_option { membership::Change::GrantWithAdminOption } else { membership::Change::Grant };
-            tagged("GRANT ROLE", membership::change(edit, roles, members, change))
+        Ddl::GrantRole { roles, members, options, .. } => {
+            tagged("GRANT ROLE", membership::change(edit, roles, members, membership::Change::Grant(*options)))
         }
-        Ddl::RevokeRole { roles, members, admin_option_for } => {
-            let change = if *admin_option_for { membership::Change::RevokeAdminOption } else { membership::Change::Revoke };
-            tagged("REVOKE ROLE", membership::change(edit, roles, members, change))
+        Ddl::RevokeRole { roles, members, option } => {
+            tagged("REVOKE ROLE", membership::change(edit, roles, members, membership::Change::Revoke(*option)))
         }
 
         Ddl::Grant { privileges, on, grantees, grant_option, .. } => {

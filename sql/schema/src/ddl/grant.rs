@@ -85,6 +85,18 @@ pub fn grantees(edit: &Editor<'_>, names: &[String]) -> SqlResult<Vec<u32>> {
     names.iter().map(|n| if n == "public" { Ok(PUBLIC) } else { Ok(edit.role(n)?.0) }).collect()
 }
 
+/// Leaves out MAINTAIN in a database of 15, so that dumps of later versions load there.
+pub fn existing(edit: &mut Editor<'_>, privileges: &[Privilege]) -> Vec<Privilege> {
+    let is_18 = edit.catalog.postgres_version().is_18();
+    let kept: Vec<Privilege> =
+        privileges.iter().filter(|p| is_18 || p.bits != privilege::MAINTAIN).cloned().collect();
+    if kept.len() < privileges.len() {
+        let text = "privilege MAINTAIN is ignored: only a table's owner may maintain it";
+        edit.warn(text.to_owned(), "It exists in a database with POSTGRES_VERSION 18.");
+    }
+    kept
+}
+
 /// The privileges of a list, for a `kind` of object that has `all`.
 pub fn bits(privileges: &[Privilege], all: u32, kind: &str) -> SqlResult<u32> {
     if privileges.iter().any(|p| !p.columns.is_empty()) {
@@ -121,6 +133,8 @@ pub async fn change(
     roles: &[String],
     change: Change,
 ) -> SqlResult<()> {
+    let kept = existing(edit, privileges);
+    let privileges = kept.as_slice();
     let targets = targets(edit, on)?;
     let grantees = grantees(edit, roles)?;
     for id in targets {
@@ -237,6 +251,7 @@ pub fn changed(
     grantees: &[u32],
     change: Change,
 ) -> SqlResult<(Acl, Vec<SqlError>)> {
+    let object = object.in_version(edit.catalog.postgres_version());
     let (mut new, mut warnings) = (Acl::of(object), Vec::new());
 
     // The columns come first: their grants may rest on a grant option for the table.

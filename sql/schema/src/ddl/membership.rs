@@ -3,15 +3,14 @@
 use crate::editor::Editor;
 use crate::rows::locks::{Fact, Lock};
 use catalog::DescriptorKind;
-use catalog::rights::{self, predefined};
+use catalog::rights::{self, MembershipOptions, predefined};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Change {
-    Grant,
-    GrantWithAdminOption,
-    Revoke,
-    RevokeAdminOption,
+    Grant(MembershipOptions),
+    /// Turns an option off, or else ends the membership.
+    Revoke(Option<MembershipOptions>),
 }
 
 /// Changes the membership of each of `members` in each of `roles`.
@@ -24,7 +23,7 @@ pub async fn change(
     for role in roles {
         let (id, _) = edit.role(role)?;
         for member in members {
-            let is_grant = matches!(change, Change::Grant | Change::GrantWithAdminOption);
+            let is_grant = matches!(change, Change::Grant(_));
             if is_grant && id == predefined::DATABASE_OWNER {
                 let text = format!("role \"{role}\" cannot have explicit members");
                 return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, text));
@@ -38,12 +37,8 @@ pub async fn change(
                 return Err(SqlError::unsupported(text));
             }
             match change {
-                Change::Grant | Change::GrantWithAdminOption => {
-                    grant(edit, (id, role), member, change).await?
-                }
-                Change::Revoke | Change::RevokeAdminOption => {
-                    revoke(edit, (id, role), member, change).await?
-                }
+                Change::Grant(options) => grant(edit, (id, role), member, options).await?,
+                Change::Revoke(option) => revoke(edit, (id, role), member, option).await?,
             }
         }
     }
@@ -54,7 +49,7 @@ async fn grant(
     edit: &mut Editor<'_>,
     (role_id, role): (u32, &str),
     member: &str,
-    change: Change,
+    options: MembershipOptions,
 ) -> SqlResult<()> {
     let (id, old) = edit.role(member)?;
     let above = rights::memberships(edit.snapshot(), role_id);
@@ -71,9 +66,7 @@ async fn grant(
         edit.require(Lock::Withdraw(Fact::Memberships(id)));
         above.into_iter().for_each(|role| edit.require(Lock::Rely(Fact::Memberships(role))));
     }
-    if change == Change::GrantWithAdminOption && !new.admin_of.contains(&role_id) {
-        new.admin_of.push(role_id);
-    }
+    new.change_membership(role_id, options);
 
     if new == *old {
         edit.notice(format!("role \"{}\" is already a member of role \"{role}\"", old.name));
@@ -86,7 +79,7 @@ async fn revoke(
     edit: &mut Editor<'_>,
     (role_id, role): (u32, &str),
     member: &str,
-    change: Change,
+    option: Option<MembershipOptions>,
 ) -> SqlResult<()> {
     let (id, old) = edit.role(member)?;
     if !old.member_of.contains(&role_id) {
@@ -96,9 +89,9 @@ async fn revoke(
     }
 
     let mut new = (*old).clone();
-    new.admin_of.retain(|other| *other != role_id);
-    if change == Change::Revoke {
-        new.member_of.retain(|other| *other != role_id);
+    match option {
+        Some(option) => new.change_membership(role_id, option),
+        None => new.end_membership(role_id),
     }
     edit.put(id, DescriptorKind::Role(new)).await
 }

@@ -40,7 +40,11 @@ pub async fn set(edit: &mut Editor<'_>, name: &str, version: PostgresVersion) ->
     }
 
     let before = within(&edit.catalog, id, name);
-    let new = DatabaseDescriptor { stored_version: version.stored(), ..(*old).clone() };
+    let mut new = DatabaseDescriptor { stored_version: version.stored(), ..(*old).clone() };
+    new.default_privileges.retain_mut(|set| {
+        set.change_version(version);
+        !set.is_implied(version)
+    });
     edit.put(id, DescriptorKind::Database(new)).await?;
     let change = Change { before, after: within(&edit.catalog, id, name) };
 
@@ -52,7 +56,7 @@ pub async fn set(edit: &mut Editor<'_>, name: &str, version: PostgresVersion) ->
         );
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
             .with_detail(listing(obstacles))
-            .with_hint("Call your own functions with their schema. Drop the other objects, and create them again afterwards."));
+            .with_hint("Call your own functions with their schema, and revoke MAINTAIN. Drop the other objects, and create them again afterwards."));
     }
 
     let hidden = change.contested_routines();
@@ -167,6 +171,11 @@ impl Change {
         }
 
         if !self.version().is_18() {
+            let grantee =
+                |id: u32| self.before.snapshot.role_by_id(id).map_or("PUBLIC", |role| role.name.as_str());
+            let object = catalog::rights::Object::table(own);
+            reasons.extend(object.maintainers().map(|id| format!("grants MAINTAIN to {}", grantee(id))));
+
             let unproven = own.not_nulls().into_iter().filter(|constraint| !constraint.column.not_null);
             reasons.extend(
                 unproven.map(|constraint| format!("has the NOT VALID constraint {}", constraint.name)),

@@ -2,7 +2,7 @@
 
 use super::membership::{self, Change};
 use crate::editor::Editor;
-use catalog::rights::{Object, predefined};
+use catalog::rights::{MembershipOptions, Object, predefined};
 use catalog::{DescriptorKind, RoleDescriptor, reserved};
 use datum::{Datum, TypeId};
 use planner::parse::ddl::RoleOptions;
@@ -104,10 +104,16 @@ pub async fn create(
     let id = edit.new_id().await?;
     edit.put(id, DescriptorKind::Role(role)).await?;
 
-    let new = [name.to_owned()];
-    membership::change(edit, &options.in_roles, &new, Change::Grant).await?;
-    membership::change(edit, &new, &options.admins, Change::GrantWithAdminOption).await?;
-    membership::change(edit, &new, &options.members, Change::Grant).await
+    let (new, plain) = ([name.to_owned()], MembershipOptions::default());
+    membership::change(edit, &options.in_roles, &new, Change::Grant(plain)).await?;
+    membership::change(
+        edit,
+        &new,
+        &options.admins,
+        Change::Grant(MembershipOptions { admin: Some(true), ..plain }),
+    )
+    .await?;
+    membership::change(edit, &new, &options.members, Change::Grant(plain)).await
 }
 
 pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> SqlResult<()> {
@@ -119,8 +125,8 @@ pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> 
     edit.put(id, DescriptorKind::Role(role)).await?;
 
     let group = [old.name.clone()];
-    membership::change(edit, &group, &options.members, Change::Grant).await?;
-    membership::change(edit, &group, &options.former_members, Change::Revoke).await
+    membership::change(edit, &group, &options.members, Change::Grant(MembershipOptions::default())).await?;
+    membership::change(edit, &group, &options.former_members, Change::Revoke(None)).await
 }
 
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
@@ -170,8 +176,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) 
             .map(|(id, r)| (id, (**r).clone()))
             .collect();
         for (member, mut role) in members {
-            role.member_of.retain(|m| *m != id);
-            role.admin_of.retain(|m| *m != id);
+            role.end_membership(id);
             edit.put(member, DescriptorKind::Role(role)).await?;
         }
         edit.remove(id).await?;

@@ -5,10 +5,10 @@ use super::target::{self, Found};
 use crate::SessionCatalog;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::descriptor::privilege::{
-    CREATE, DELETE, INSERT, REFERENCES, SELECT, TEMPORARY, TRIGGER, TRUNCATE, UPDATE, USAGE,
+    CREATE, DELETE, INSERT, MAINTAIN, REFERENCES, SELECT, TEMPORARY, TRIGGER, TRUNCATE, UPDATE, USAGE,
 };
 use catalog::locks::LockMode;
-use catalog::rights::{ANY_COLUMN, Acl, Dependents, Need, Object};
+use catalog::rights::{ANY_COLUMN, Acl, Dependents, Need, Object, predefined};
 use datum::extensions::{self, Home};
 use planner::bind::views::locked_below;
 use planner::needs::{Requirement, Target};
@@ -67,6 +67,7 @@ impl<'a> Asking<'a> {
             R::GrantRoleAs(_) => self.ask(R::Superuser("set grantor")),
 
             R::Own(name) => self.if_found(name, |me, found| me.cover(found.id, Need::Own(found.object))),
+            R::Maintain(name) => self.if_found(name, Self::maintain),
             R::OwnRelation(name) => self.if_found(Target::Relation(name), |me, Found { id, object, .. }| {
                 me.cover(id, Need::Own(Object::owned("relation", object.name, object.owner)))
             }),
@@ -165,6 +166,22 @@ impl<'a> Asking<'a> {
         Ok(())
     }
 
+    fn maintain(&mut self, Found { id, object, .. }: Found<'a>) -> SqlResult<()> {
+        let (catalog, version) = (self.catalog, self.catalog.postgres_version());
+        let guarded = catalog.snapshot.guarded(id).map(|own| own.in_version(version));
+        if let Some(mut table) = guarded.filter(|own| own.privileges & MAINTAIN != 0) {
+            // The refusal names the index, if the statement does.
+            (table.kind, table.name) = (object.kind, object.name);
+            return self.cover(id, Need::All(table, MAINTAIN));
+        }
+
+        let of_all = Need::Inherit(predefined::MAINTAIN);
+        self.cover(
+            id,
+            if version.is_18() && catalog.may(of_all).is_ok() { of_all } else { Need::Own(object) },
+        )
+    }
+
     fn create_extension(&self, name: &str) -> SqlResult<()> {
         let is_stored = extensions::by_name(name)
             .is_some_and(|found| !matches!(found.home, Home::BuiltIn(_) | Home::Nowhere));
@@ -229,7 +246,15 @@ impl<'a> Asking<'a> {
     }
 
     fn lock(&self, name: &ObjectName, mode: LockMode) -> SqlResult<()> {
+        let version = self.catalog.postgres_version();
         let privileges = match mode {
+            LockMode::AccessShare if version.is_18() => {
+                SELECT | INSERT | UPDATE | DELETE | TRUNCATE | MAINTAIN
+            }
+            LockMode::RowShare | LockMode::RowExclusive if version.is_18() => {
+                INSERT | UPDATE | DELETE | TRUNCATE | MAINTAIN
+            }
+            _ if version.is_18() => UPDATE | DELETE | TRUNCATE | MAINTAIN,
             LockMode::AccessShare => SELECT,
             LockMode::RowExclusive => INSERT | UPDATE | DELETE | TRUNCATE,
             _ => UPDATE | DELETE | TRUNCATE,
@@ -242,7 +267,10 @@ impl<'a> Asking<'a> {
         let below = below.iter().map(|(role, table)| (*role, table.id));
         for (role, id) in [(None, named)].into_iter().chain(below) {
             if let Some(object) = snapshot.guarded(id) {
-                snapshot.may(role.unwrap_or(catalog.user_id), Need::Any(object, privileges))?;
+                snapshot.may(
+                    role.unwrap_or(catalog.user_id),
+                    Need::Any(object.in_version(version), privileges),
+                )?;
             }
         }
         Ok(())
@@ -264,6 +292,7 @@ impl<'a> Asking<'a> {
 
     fn grant_on(&mut self, objects: &'a GrantObject) -> SqlResult<()> {
         for Found { id, object, .. } in target::granted(self.catalog, objects)? {
+            let object = object.in_version(self.catalog.postgres_version());
             Acl::grantor(
                 &*self.catalog.snapshot,
                 self.catalog.user_id,

@@ -2,6 +2,7 @@
 
 use super::context::AdminContext;
 use crate::statistics::exchange;
+use catalog::descriptor::privilege::MAINTAIN;
 use catalog::rights::{Need, Object};
 use catalog::{DatabaseDescriptor, TableDescriptor};
 use futures::{StreamExt, stream};
@@ -110,17 +111,14 @@ fn targets(
         named.extend(all.map(|table| (table, &[][..])));
     }
 
-    let owns = |object| catalog.may(Need::Own(object)).is_ok();
     let mut targets: BTreeMap<u32, Target> = BTreeMap::new();
     for (table, columns) in named {
         let descriptor = table.descriptor.clone();
         if is_temporary_of_another(catalog, &descriptor) {
             continue;
         }
-        if !owns(Object::database(database)) && catalog.may(Need::Own(Object::table(&descriptor))).is_err() {
-            admin
-                .notices
-                .push(skipping(&descriptor.name, &format!("only table or database owner can {verb} it")));
+        if let Some(warning) = refusal(catalog, database, &descriptor, verb) {
+            admin.notices.push(warning);
             continue;
         }
 
@@ -136,6 +134,30 @@ fn targets(
 
     // The rows of a draft have not been converted yet.
     Ok(targets.into_values().filter(|target| !target.table.descriptor.is_draft()).collect())
+}
+
+/// The warning that the role may not analyse the table.
+fn refusal(
+    catalog: &SessionCatalog,
+    database: &DatabaseDescriptor,
+    table: &TableDescriptor,
+    verb: &str,
+) -> Option<SqlError> {
+    let version = catalog.postgres_version();
+    let object = Object::table(table).in_version(version);
+    let need = if version.is_18() { Need::All(object, MAINTAIN) } else { Need::Own(object) };
+    if catalog.may(Need::Own(Object::database(database))).is_ok() || catalog.may(need).is_ok() {
+        return None;
+    }
+
+    Some(if version.is_18() {
+        SqlError::warning(
+            SqlState::WARNING,
+            format!("permission denied to {verb} \"{}\", skipping it", table.name),
+        )
+    } else {
+        skipping(&table.name, &format!("only table or database owner can {verb} it"))
+    })
 }
 
 /// The statistics of a table are replaced as a whole, so a list of columns also renews those that have some.
