@@ -5,7 +5,6 @@ The run fails if Meridian's recall is below 0.95, or if one of its searches retu
 """
 
 import argparse
-import importlib
 import json
 import os
 import struct
@@ -38,10 +37,12 @@ def of_model() -> Iterator[bytes]:
     if not CACHE.exists():
         pip = [sys.executable, "-m", "pip", "install", "--quiet", "--root-user-action=ignore", "--only-binary=:all:"]
         subprocess.run([*pip, "--target", CACHE, "huggingface_hub"], check=True)
-    sys.path.insert(0, str(CACHE))
-    path = importlib.import_module("huggingface_hub").hf_hub_download(MODEL, "model.safetensors")
 
-    with open(path, "rb") as file:
+    # The client runs in a process of its own, because it needs newer libraries than those that psycopg has loaded.
+    download = f"import huggingface_hub; print(huggingface_hub.hf_hub_download({MODEL!r}, 'model.safetensors'))"
+    path = subprocess.check_output([sys.executable, "-c", download], env=os.environ | {"PYTHONPATH": str(CACHE)}, text=True)
+
+    with open(path.strip(), "rb") as file:
         tensor = json.loads(file.read(int.from_bytes(file.read(8), "little")))[TENSOR]
         file.seek(tensor["data_offsets"][0], os.SEEK_CUR)
         rows, dimensions = tensor["shape"]
