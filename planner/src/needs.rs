@@ -48,6 +48,7 @@ pub enum Target<'a> {
     Type(&'a ObjectName),
     Schema(&'a str),
     Database(&'a str),
+    CurrentDatabase,
     PolicyModule(&'a str),
     Routine(&'a RoutineName),
     /// The routine whose place CREATE OR REPLACE takes.
@@ -396,7 +397,9 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::Reindex(reindex) => vec![Maintain(match &reindex.object {
             Reindexed::Index(name) | Reindexed::Table(name) => Relation(name),
             Reindexed::Schema(name) => Schema(name),
-            Reindexed::Database(name) | Reindexed::System(name) => Database(name),
+            Reindexed::Database(name) | Reindexed::System(name) => {
+                name.as_deref().map_or(CurrentDatabase, Database)
+            }
         })],
         Ddl::Subscription(_) => vec![Superuser("change subscriptions")],
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],

@@ -23,6 +23,9 @@ impl Parser<'_> {
         let mut verbose = false;
         if self.is_punct('(') {
             for (at, name, value) in self.paren_list(Self::utility_option)? {
+                if name == "buffer_usage_limit" {
+                    continue;
+                }
                 if name != "verbose" && name != "skip_locked" {
                     return Err(syntax(format!("unrecognized ANALYZE option \"{name}\""), at));
                 }
@@ -112,7 +115,7 @@ impl Parser<'_> {
             return Ok(vec![]);
         }
         self.comma_list(|p| {
-            let name = p.object_name()?;
+            let name = p.table_name()?;
             Ok((name, if p.is_punct('(') { p.paren_names()? } else { vec![] }))
         })
     }

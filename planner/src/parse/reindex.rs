@@ -17,9 +17,10 @@ pub enum Reindexed {
     Index(ObjectName),
     Table(ObjectName),
     Schema(String),
-    Database(String),
-    /// The catalogs of the database of this name.
-    System(String),
+    /// `None`: the session's.
+    Database(Option<String>),
+    /// The catalogs of that database.
+    System(Option<String>),
 }
 
 impl Reindex {
@@ -61,8 +62,10 @@ impl Parser<'_> {
             "index" => Reindexed::Index(self.object_name()?),
             "table" => Reindexed::Table(self.object_name()?),
             "schema" => Reindexed::Schema(self.name()?),
-            "database" => Reindexed::Database(self.name()?),
-            _ => Reindexed::System(self.name()?),
+            _ => {
+                let name = if self.is_name() { Some(self.name()?) } else { None };
+                if kind == "database" { Reindexed::Database(name) } else { Reindexed::System(name) }
+            }
         };
         Ok(Ddl::Reindex(Reindex { object, concurrently, verbose }))
     }

@@ -13,7 +13,8 @@ pub enum StatisticsStatement {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateStatistics {
-    pub name: ObjectName,
+    /// `None`: derived from the table and the keys.
+    pub name: Option<ObjectName>,
     pub if_not_exists: bool,
     pub kinds: Vec<String>,
     pub keys: Vec<IndexKey>,
@@ -31,7 +32,9 @@ pub enum AlterStatistics {
 impl Parser<'_> {
     /// What follows CREATE STATISTICS.
     pub(super) fn create_statistics(&mut self) -> Result<Ddl> {
-        let (if_not_exists, name) = (self.eat_if_not_exists(), self.object_name()?);
+        let if_not_exists = self.eat_if_not_exists();
+        let is_named = if_not_exists || !(self.is_punct('(') || self.is("on"));
+        let name = if is_named { Some(self.object_name()?) } else { None };
         let kinds = if self.is_punct('(') { self.paren_names()? } else { Vec::new() };
         self.expect("on")?;
         let keys = self.comma_list(|p| Ok(p.index_key()?.0))?;
@@ -58,7 +61,7 @@ impl Parser<'_> {
             AlterStatistics::SetSchema(self.name()?)
         } else {
             self.expect_all(&["set", "statistics"])?;
-            AlterStatistics::SetTarget(self.integer()?)
+            AlterStatistics::SetTarget(self.statistics_target()?)
         };
         Ok(Ddl::Statistics(StatisticsStatement::Alter { name, if_exists, action }))
     }

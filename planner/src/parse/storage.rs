@@ -165,7 +165,7 @@ impl Parser<'_> {
     /// An option about a column's storage or statistics, if one follows.
     pub(super) fn column_option(&mut self) -> Result<Option<ColumnOption>> {
         Ok(if self.eat_all(&["set", "statistics"]) {
-            Some(ColumnOption::Statistics(self.integer()?))
+            Some(ColumnOption::Statistics(self.statistics_target()?))
         } else if self.eat_all(&["set", "storage"]) {
             Some(ColumnOption::Strategy(self.label()?))
         } else if self.eat_all(&["set", "compression"]) {
@@ -217,6 +217,11 @@ impl Parser<'_> {
             false => IndexColumnName::Number(self.integer()?),
         };
         self.expect_all(&["set", "statistics"])?;
-        Ok(IndexAction::Statistics { column, target: self.integer()? })
+        Ok(IndexAction::Statistics { column, target: self.statistics_target()? })
+    }
+
+    /// What follows SET STATISTICS.
+    pub(super) fn statistics_target(&mut self) -> Result<i64> {
+        if self.eat("default") { Ok(-1) } else { self.integer() }
     }
 }

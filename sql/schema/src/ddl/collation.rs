@@ -165,7 +165,8 @@ pub fn of_database(
     let (ctype, _) = system_locale(edit, ctype)?;
     let (collate, of_system) = system_locale(edit, collate)?;
 
-    let locale = match &options.icu_locale {
+    let icu_locale = options.icu_locale.as_ref().or(options.locale.as_ref().filter(|_| is_icu));
+    let locale = match icu_locale {
         Some(name) if is_icu => locale::of_icu(name)?,
         Some(_) => return Err(invalid("ICU locale cannot be specified unless locale provider is ICU")),
         None if is_icu => {
@@ -185,7 +186,7 @@ pub fn of_database(
         rules: Rules { oid: DEFAULT, locale, is_icu, is_nondeterministic: false },
         lc_collate: Some(collate),
         lc_ctype: Some(ctype),
-        icu_locale: options.icu_locale.clone(),
+        icu_locale: icu_locale.cloned(),
         ..Default::default()
     })))
 }

@@ -106,7 +106,9 @@ fn choose(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<Vec<Chosen>> 
             return of_system_schema(edit, statement, name);
         }
         Reindexed::Schema(name) => Some(edit.schema(name)?.0),
-        Reindexed::Database(name) | Reindexed::System(name) if *name != *edit.catalog.database => {
+        Reindexed::Database(Some(name)) | Reindexed::System(Some(name))
+            if *name != *edit.catalog.database =>
+        {
             return Err(SqlError::unsupported("can only reindex the currently open database"));
         }
         Reindexed::Database(_) => None,

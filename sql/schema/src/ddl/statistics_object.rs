@@ -1,6 +1,7 @@
 //! CREATE, ALTER and DROP STATISTICS (`catalog::statistics_object`).
 
 use crate::editor::{Editor, undefined_table};
+use catalog::not_null::object_name;
 use catalog::statistics_object::{KINDS, StatisticsObject};
 use catalog::{IndexColumn, TableDescriptor};
 use planner::bind::index::{Place, define};
@@ -81,29 +82,37 @@ async fn create(edit: &mut Editor<'_>, statement: &CreateStatistics) -> SqlResul
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text)
             .with_detail("This operation is not supported for views."));
     }
-    if edit.catalog.creation_schema(name)?.0 != table.schema_id {
-        return Err(not_apart(&table, "schema"));
-    }
-    if edit.catalog.statistics_in(table.schema_id, &name.name).is_some() {
-        if !if_not_exists {
-            return Err(taken(&name.name));
+    let name = match name {
+        Some(name) if edit.catalog.creation_schema(name)?.0 != table.schema_id => {
+            return Err(not_apart(&table, "schema"));
         }
-        edit.notice_exists(SqlState::DUPLICATE_OBJECT, &format!("statistics object \"{}\"", name.name));
+        Some(name) => name.name.clone(),
+        None => free_name(edit, &table, &statement.keys),
+    };
+    if edit.catalog.statistics_in(table.schema_id, &name).is_some() {
+        if !if_not_exists {
+            return Err(taken(&name));
+        }
+        edit.notice_exists(SqlState::DUPLICATE_OBJECT, &format!("statistics object \"{name}\""));
         return Ok(());
     }
 
     let keys = keys(edit, &table, &statement.keys)?;
     let kinds = kinds(&statement.kinds, &keys)?;
-    let new = StatisticsObject {
-        oid: edit.new_id().await?,
-        name: name.name.clone(),
-        keys,
-        kinds,
-        target: -1,
-        comment: None,
-    };
+    let new = StatisticsObject { oid: edit.new_id().await?, name, keys, kinds, target: -1, comment: None };
     table.defined_statistics = table.statistics_objects().cloned().chain([new]).collect();
     edit.put_table(table_id, table).await
+}
+
+/// The name that PostgreSQL chooses, such as `orders_customer_expr_stat`.
+fn free_name(edit: &Editor<'_>, table: &TableDescriptor, keys: &[IndexKey]) -> String {
+    let words: Vec<&str> = keys
+        .iter()
+        .map(|key| if let IndexKey::Column(name) = key { name.as_str() } else { "expr" })
+        .collect();
+    let suffixes = (0..u32::MAX).map(|n| if n == 0 { "stat".to_owned() } else { format!("stat{n}") });
+    let mut names = suffixes.map(|suffix| object_name(&table.name, &words.join("_"), &suffix));
+    names.find(|name| edit.catalog.statistics_in(table.schema_id, name).is_none()).unwrap_or_default()
 }
 
 fn keys(edit: &Editor<'_>, table: &TableDescriptor, written: &[IndexKey]) -> SqlResult<Vec<IndexColumn>> {

@@ -117,6 +117,7 @@ fn alter_column(
         ColumnOption::Parameters(change) => {
             own.parameters = changed(edit, Holder::Column, &own.parameters, change)?
         }
+        ColumnOption::Strategy(strategy) if strategy == "default" => own.strategy.clear(),
         ColumnOption::Strategy(strategy) if letter(&STRATEGIES, strategy).is_none() => {
             return Err(invalid(format!("invalid storage type \"{strategy}\"")));
         }

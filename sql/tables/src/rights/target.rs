@@ -54,6 +54,7 @@ pub fn find<'a>(catalog: &'a SessionCatalog, target: Target<'a>) -> SqlResult<Op
         }
         Target::Schema(name) => catalog.schema(name).ok().map(|(id, _)| id),
         Target::Database(name) => catalog.snapshot.database(name).map(|(id, _)| id),
+        Target::CurrentDatabase => Some(catalog.database_id),
         Target::PolicyModule(name) => catalog.policy_module(name),
         Target::Routine(name) => catalog.find_routine(name).ok().map(|routine| routine.id),
         Target::Replaced(name, parameters) => {

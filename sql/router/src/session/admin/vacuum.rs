@@ -95,7 +95,8 @@ fn targets(
         catalog.use_schema_of(name)?;
         match catalog.relation(name.schema.as_deref(), &name.name) {
             Some(Relation::Table(table)) => {
-                let partitions = planner::partitions::descendants(&table, catalog);
+                let partitions =
+                    if name.only { Vec::new() } else { planner::partitions::descendants(&table, catalog) };
                 named.extend([table].into_iter().chain(partitions).map(|table| (table, &columns[..])));
             }
             Some(Relation::Virtual(_)) => {}
