@@ -1,7 +1,10 @@
 //! The casts that only a database of version 18 has, or that answer differently there. The binder prefers them to the registry's.
 
+use super::json;
 use crate::function::{Cast, CastContext, EvalFn, Volatility};
 use crate::functions::args::{eval, get, pure};
+use crate::json::Kind;
+use crate::jsonb::Node;
 use crate::text_format::number_forms::input_in;
 use crate::{Datum, DatumError, EvalContext, PostgresVersion, TypeId as T};
 
@@ -9,7 +12,14 @@ const fn explicit(from: T, to: T, eval: EvalFn) -> Cast {
     Cast { from, to, context: CastContext::Explicit, volatility: Volatility::Immutable, eval }
 }
 
-static CASTS: [Cast; 10] = [
+static CASTS: [Cast; 17] = [
+    explicit(T::JSONB, T::BOOL, |ctx, args| unless_json_null(json::JSONB_TO_BOOL, ctx, args)),
+    explicit(T::JSONB, T::INT2, |ctx, args| unless_json_null(json::JSONB_TO_INT2, ctx, args)),
+    explicit(T::JSONB, T::INT4, |ctx, args| unless_json_null(json::JSONB_TO_INT4, ctx, args)),
+    explicit(T::JSONB, T::INT8, |ctx, args| unless_json_null(json::JSONB_TO_INT8, ctx, args)),
+    explicit(T::JSONB, T::FLOAT4, |ctx, args| unless_json_null(json::JSONB_TO_FLOAT4, ctx, args)),
+    explicit(T::JSONB, T::FLOAT8, |ctx, args| unless_json_null(json::JSONB_TO_FLOAT8, ctx, args)),
+    explicit(T::JSONB, T::NUMERIC, |ctx, args| unless_json_null(json::JSONB_TO_NUMERIC, ctx, args)),
     explicit(T::TEXT, T::INT2, read_number::<{ T::INT2.0 }>),
     explicit(T::TEXT, T::INT4, read_number::<{ T::INT4.0 }>),
     explicit(T::TEXT, T::INT8, read_number::<{ T::INT8.0 }>),
@@ -35,6 +45,11 @@ pub fn contains(cast: &Cast) -> bool {
 
 fn read_number<const TO: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     input_in(PostgresVersion::V18, T(TO).plain(), get(args, 0)?, ctx)
+}
+
+/// The JSON `null` becomes NULL, where version 15 refuses it.
+fn unless_json_null(cast: EvalFn, ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    if get::<Node<'_>>(args, 0)?.kind() == Kind::Null { Ok(Datum::Null) } else { cast(ctx, args) }
 }
 
 /// Extends big-endian bytes with leading zeros.
