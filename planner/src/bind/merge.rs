@@ -6,15 +6,16 @@ use super::query::filter;
 use super::row_security::Writing;
 use super::scope::Scope;
 use super::steps::Part;
+use super::views::WriteTarget;
 use super::{Binder, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{self, Call, Expr, OperatorName};
 use crate::parse::merge::{MatchKind, Merge, MergeAction};
 use crate::partitions::{TABLEOID_ID, spans_children};
-use crate::plan::{AccessObject, Column, Delete, JoinKind, PlanKind, Rel, RelKind, Returning, Update};
+use crate::plan::{Column, Delete, JoinKind, PlanKind, Rel, RelKind, Returning, Update};
 
 use crate::scalar::Scalar;
-use crate::view::{Relation, TableRef};
+use crate::view::Relation;
 use catalog::ColumnDescriptor;
 use catalog::descriptor::privilege;
 use catalog::trigger::Operation;
@@ -26,7 +27,7 @@ type Extras = Vec<(Column, Scalar)>;
 
 /// The pairs of a source row and a row of the table.
 struct Matches {
-    table: TableRef,
+    into: WriteTarget,
     columns: Vec<ColumnDescriptor>,
     /// The table's row, laid out as `columns`.
     row: Vec<Column>,
@@ -86,9 +87,9 @@ impl Binder<'_> {
                     self.merged_update(s, (clause.kind, assignments), pairs, &matches)?
                 }
                 MergeAction::Delete => {
-                    self.need(AccessObject::Table(matches.table.id), privilege::DELETE);
-                    let row_checks =
-                        self.row_checks(&matches.table, None, Writing::MergedDelete, &matches.columns)?;
+                    let into = &matches.into;
+                    self.need_on_target(into, privilege::DELETE, std::iter::empty());
+                    let row_checks = self.row_checks(&into.table, into.role(), Writing::MergedDelete, &matches.columns)?;
                     let pairs = self.pairs_of(cte, at)?;
                     PlanKind::Delete(Box::new(Delete {
                         row_checks,
@@ -108,25 +109,42 @@ impl Binder<'_> {
             Some(last) => last,
             // No pair has this number, but the join still runs.
             None => {
-                self.need_columns(None, &matches.table, privilege::SELECT, []);
+                self.need_on_target(&matches.into, privilege::SELECT, std::iter::empty());
                 let pairs = self.pairs_of(cte, s.clauses.len())?;
                 PlanKind::Delete(Box::new(self.merged_delete(s, pairs, &matches)?))
             }
         };
+        self.pass_reads_down(&matches.into);
         self.cte_names.truncate(named);
         self.declared.parts.extend(actions.into_iter().map(Part::Action));
         Ok(last)
     }
 
-    fn matches(&mut self, s: &Merge) -> Result<(Rel, Matches)> {
-        if let Relation::Table(view) | Relation::View(view) = self.relation(&s.table)?
-            && let Some(kind) = view.descriptor.view_kind()
-        {
+    /// A database of version 18 also merges into a view that is automatically updatable.
+    fn merge_target(&mut self, s: &Merge) -> Result<WriteTarget> {
+        let refusal = |kind: &str| {
             let what = format!("cannot execute MERGE on relation \"{}\"", s.table.name);
-            return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what))
-                .with_detail(format!("This operation is not supported for {}s.", kind.name())));
+            PlanError::new(PlanErrorKind::FeatureNotSupported(what))
+                .with_detail(format!("This operation is not supported for {kind}s."))
+        };
+        let (Relation::Table(named) | Relation::View(named)) = self.relation(&s.table)? else {
+            return self.write_target(&s.table, "merge into");
+        };
+        let Some(kind) = named.descriptor.view_kind() else { return self.write_target(&s.table, "merge into") };
+        if !named.descriptor.is_plain_view() || !self.view.postgres_version().is_18() {
+            return Err(refusal(kind.name()));
         }
-        let table = self.target_table(&s.table, "merge into")?;
+
+        let into = self.write_target(&s.table, "update")?;
+        if into.has_instead_triggers() {
+            return Err(refusal("views with INSTEAD OF trigger"));
+        }
+        Ok(into)
+    }
+
+    fn matches(&mut self, s: &Merge) -> Result<(Rel, Matches)> {
+        let into = self.merge_target(s)?;
+        let table = into.table.clone();
         let columns = written(&table);
 
         let has = |is_it: fn(&MergeAction) -> bool| s.clauses.iter().any(|clause| is_it(&clause.action));
@@ -143,7 +161,8 @@ impl Binder<'_> {
         {
             scan.lock = None;
         }
-        self.restrict_read(&table, &mut target)?;
+        self.restrict_read_as(&table, into.role(), &mut target)?;
+        let (target, scope) = self.target_rows(&into, target, scope)?;
         self.scopes.push(Scope { blocked: true, ..scope.clone() });
         let (mut rows, mut source) = self.table_list(std::slice::from_ref(&s.source))?;
         self.scopes.pop();
@@ -159,7 +178,7 @@ impl Binder<'_> {
         }
 
         let (row, source_row) = (target.columns.clone(), rows.columns.clone());
-        let matches = Matches { table, columns, row, target: scope, source, source_row, in_source };
+        let matches = Matches { into, columns, row, target: scope, source, source_row, in_source };
         let on = Some(self.condition_in(matches.scopes(MatchKind::Matched), &s.on, "JOIN conditions")?);
         let joined = match (inserts, keeps_target) {
             (false, false) => self.join(rows, target, JoinKind::Inner, on),
@@ -185,7 +204,7 @@ impl Binder<'_> {
 
     /// Declares the pairs, with the number of their action as the last column. Gives the number of their entry in `ctes`.
     fn number_matches(&mut self, s: &Merge, joined: Rel, matches: &Matches) -> Result<usize> {
-        let table = &*matches.table.descriptor;
+        let table = &*matches.into.table.descriptor;
         let key = if spans_children(table) {
             Some(TABLEOID_ID)
         } else {
@@ -285,14 +304,18 @@ impl Binder<'_> {
         pairs: Rel,
         matches: &Matches,
     ) -> Result<PlanKind> {
-        let mut insert =
-            self.within(matches.scopes(MatchKind::OnlyInSource), |binder| binder.insert(action))?;
+        // Binding an INSERT forgets what the statement has read so far.
+        let (into, has_read_target) = (&matches.into, self.reads.has_read_target);
+        let mut insert = self.within(matches.scopes(MatchKind::OnlyInSource), |binder| binder.insert(action))?;
+        self.reads.has_read_target = has_read_target;
 
-        // A new row of a parent lacks the columns that the rows of its scan carry.
-        let table = insert.table.clone();
-        let (target, row) = self.row_scope(&table, &matches.target.tables[0].alias, &written(&table));
-        self.mark_target(&table, &target.columns);
+        let (stored, row) = self.row_scope(&into.table, &matches.target.tables[0].alias, &matches.columns);
+        self.mark_target(&into.table, &stored.columns);
+        let target = self.target_scope(into, stored)?;
         let (returning, extras) = self.merged_returning(s, Operation::Insert, (&target, &row), matches)?;
+        if returning.is_some() {
+            insert.row_checks = self.row_checks(&into.table, into.role(), Writing::Insert, &matches.columns)?;
+        }
 
         let RelKind::Values(rows) = &mut insert.source.kind else {
             return Err(PlanError::internal("an action of MERGE that inserts no values"));
@@ -314,8 +337,9 @@ impl Binder<'_> {
         pairs: Rel,
         matches: &Matches,
     ) -> Result<PlanKind> {
-        let Matches { table, columns, row, .. } = matches;
-        let values = self.within(matches.scopes(kind), |binder| binder.assignments(table, columns, list));
+        let Matches { into, columns, row, .. } = matches;
+        let (table, list) = (&into.table, into.assignments(list)?);
+        let values = self.within(matches.scopes(kind), |binder| binder.assignments(&into.with_defaults, columns, &list));
 
         let (mut assignments, mut computed) = (Vec::new(), Vec::new());
         for (at, value) in values? {
@@ -325,7 +349,7 @@ impl Binder<'_> {
         }
         let mut generated = self.generated(table, columns)?;
         let assigned: Vec<usize> = assignments.iter().map(|(at, _)| *at).collect();
-        self.need_columns(None, table, privilege::UPDATE, assigned.iter().map(|at| columns[*at].id));
+        self.need_on_target(into, privilege::UPDATE, assigned.iter().map(|at| columns[*at].id));
         super::generated::retain_changed(&mut generated, (table, columns), &assigned);
 
         let ids: Vec<usize> =
@@ -341,8 +365,8 @@ impl Binder<'_> {
             assignments,
             generated,
             checks: self.checks(table, columns)?,
-            view_checks: None,
-            row_checks: self.row_checks(table, None, Writing::MergedUpdate, columns)?,
+            view_checks: self.view_checks(into, columns)?,
+            row_checks: self.row_checks(table, into.role(), Writing::MergedUpdate, columns)?,
             returning,
         })))
     }
@@ -352,7 +376,7 @@ impl Binder<'_> {
         let (returning, extras) =
             self.merged_returning(s, Operation::Delete, (&matches.target, &ids), matches)?;
         Ok(Delete {
-            table: matches.table.clone(),
+            table: matches.into.table.clone(),
             source: pairs.project(matches.row.clone(), extras),
             columns: matches.columns.iter().map(|column| column.id).collect(),
             row_checks: Vec::new(),

@@ -173,7 +173,12 @@ impl Binder<'_> {
 
     /// Leaves to a scan the rows that the query at hand may read.
     pub(super) fn restrict_read(&mut self, table: &TableRef, scan: &mut Rel) -> Result<()> {
-        let Some(policies) = self.policies(table, self.views.role())? else { return Ok(()) };
+        self.restrict_read_as(table, self.views.role(), scan)
+    }
+
+    /// As `restrict_read`, by the policies of a role. `None` is the current one.
+    pub(super) fn restrict_read_as(&mut self, table: &TableRef, role: Option<u32>, scan: &mut Rel) -> Result<()> {
+        let Some(policies) = self.policies(table, role)? else { return Ok(()) };
         self.restrict(&policies, &[Command::Select], scan)
     }
 

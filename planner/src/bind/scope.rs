@@ -214,11 +214,13 @@ impl Binder<'_> {
             self.note_named(&first);
             return Ok(first.scalar());
         }
+        let unless_absent =
+            |value: Scalar| if matches!(t.presence, Presence::Never) { Scalar::null(value.ty()) } else { value };
         if name == "tableoid" && t.oid != 0 {
-            return Ok(Scalar::constant(Datum::Oid(t.oid), TypeId::OID));
+            return Ok(unless_absent(Scalar::constant(Datum::Oid(t.oid), TypeId::OID)));
         }
         if let Some(value) = self.computed_column(&t, name, at)? {
-            return Ok(value);
+            return Ok(unless_absent(value));
         }
         // Kept text must not turn into a call when its column is dropped.
         let is_kept = self.is_stored || self.views.is_inside() || self.views.binds_definition();
