@@ -89,7 +89,8 @@ impl Binder<'_> {
                 MergeAction::Delete => {
                     let into = &matches.into;
                     self.need_on_target(into, privilege::DELETE, std::iter::empty());
-                    let row_checks = self.row_checks(&into.table, into.role(), Writing::MergedDelete, &matches.columns)?;
+                    let row_checks =
+                        self.row_checks(&into.table, into.role(), Writing::MergedDelete, &matches.columns)?;
                     let pairs = self.pairs_of(cte, at)?;
                     PlanKind::Delete(Box::new(Delete {
                         row_checks,
@@ -130,7 +131,9 @@ impl Binder<'_> {
         let (Relation::Table(named) | Relation::View(named)) = self.relation(&s.table)? else {
             return self.write_target(&s.table, "merge into");
         };
-        let Some(kind) = named.descriptor.view_kind() else { return self.write_target(&s.table, "merge into") };
+        let Some(kind) = named.descriptor.view_kind() else {
+            return self.write_target(&s.table, "merge into");
+        };
         if !named.descriptor.is_plain_view() || !self.view.postgres_version().is_18() {
             return Err(refusal(kind.name()));
         }
@@ -306,7 +309,8 @@ impl Binder<'_> {
     ) -> Result<PlanKind> {
         // Binding an INSERT forgets what the statement has read so far.
         let (into, has_read_target) = (&matches.into, self.reads.has_read_target);
-        let mut insert = self.within(matches.scopes(MatchKind::OnlyInSource), |binder| binder.insert(action))?;
+        let mut insert =
+            self.within(matches.scopes(MatchKind::OnlyInSource), |binder| binder.insert(action))?;
         self.reads.has_read_target = has_read_target;
 
         let (stored, row) = self.row_scope(&into.table, &matches.target.tables[0].alias, &matches.columns);
@@ -314,7 +318,8 @@ impl Binder<'_> {
         let target = self.target_scope(into, stored)?;
         let (returning, extras) = self.merged_returning(s, Operation::Insert, (&target, &row), matches)?;
         if returning.is_some() {
-            insert.row_checks = self.row_checks(&into.table, into.role(), Writing::Insert, &matches.columns)?;
+            insert.row_checks =
+                self.row_checks(&into.table, into.role(), Writing::Insert, &matches.columns)?;
         }
 
         let RelKind::Values(rows) = &mut insert.source.kind else {
@@ -339,7 +344,8 @@ impl Binder<'_> {
     ) -> Result<PlanKind> {
         let Matches { into, columns, row, .. } = matches;
         let (table, list) = (&into.table, into.assignments(list)?);
-        let values = self.within(matches.scopes(kind), |binder| binder.assignments(&into.with_defaults, columns, &list));
+        let values = self
+            .within(matches.scopes(kind), |binder| binder.assignments(&into.with_defaults, columns, &list));
 
         let (mut assignments, mut computed) = (Vec::new(), Vec::new());
         for (at, value) in values? {

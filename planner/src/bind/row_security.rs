@@ -177,7 +177,12 @@ impl Binder<'_> {
     }
 
     /// As `restrict_read`, by the policies of a role. `None` is the current one.
-    pub(super) fn restrict_read_as(&mut self, table: &TableRef, role: Option<u32>, scan: &mut Rel) -> Result<()> {
+    pub(super) fn restrict_read_as(
+        &mut self,
+        table: &TableRef,
+        role: Option<u32>,
+        scan: &mut Rel,
+    ) -> Result<()> {
         let Some(policies) = self.policies(table, role)? else { return Ok(()) };
         self.restrict(&policies, &[Command::Select], scan)
     }

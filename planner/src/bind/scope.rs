@@ -214,8 +214,9 @@ impl Binder<'_> {
             self.note_named(&first);
             return Ok(first.scalar());
         }
-        let unless_absent =
-            |value: Scalar| if matches!(t.presence, Presence::Never) { Scalar::null(value.ty()) } else { value };
+        let unless_absent = |value: Scalar| {
+            if matches!(t.presence, Presence::Never) { Scalar::null(value.ty()) } else { value }
+        };
         if name == "tableoid" && t.oid != 0 {
             return Ok(unless_absent(Scalar::constant(Datum::Oid(t.oid), TypeId::OID)));
         }

@@ -153,7 +153,9 @@ impl WriteTarget {
     /// Whether a view on the way to the table has an INSTEAD OF trigger for any statement.
     pub fn has_instead_triggers(&self) -> bool {
         let mut views = self.layers.iter().map(|layer| &layer.view).chain([&self.table]);
-        views.any(|view| ["insert into", "update", "delete from"].into_iter().any(|verb| is_served_by_triggers(view, verb)))
+        views.any(|view| {
+            ["insert into", "update", "delete from"].into_iter().any(|verb| is_served_by_triggers(view, verb))
+        })
     }
 
     /// The role whose rights count on the table; `None`: the current one.
