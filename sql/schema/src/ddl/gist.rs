@@ -3,7 +3,7 @@
 use crate::editor::Editor;
 use catalog::exclusion::Comparison;
 use catalog::index::Method;
-use catalog::{Feature, IndexColumn, IndexDescriptor, TableDescriptor};
+use catalog::{Feature, IndexColumn, TableDescriptor};
 use datum::operator_class::OperatorClass;
 use datum::operator_class::gist::is_inverting;
 use planner::bind::resolve::operator_of_type;

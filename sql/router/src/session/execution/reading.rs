@@ -167,7 +167,11 @@ impl Session {
     }
 
     /// Refuses what a read-only transaction may not do, registers the uses of a plan, and fetches what its computed tables show.
-    pub(crate) async fn prepare_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
+    pub(crate) async fn prepare_reading(
+        &mut self,
+        plan: &Plan,
+        catalog: &Arc<SessionCatalog>,
+    ) -> SqlResult<()> {
         self.check_read_only(plan)?;
         if plan.needs_backends {
             Box::pin(self.take_survey(plan)).await;
