@@ -95,6 +95,8 @@ async fn a_clone_expires_and_is_not_backed_up_unless_it_is_kept() {
         where name in ('kept', 'brief') order by 1";
     assert_eq!(rows(&admin, listed).await, "brief|t|f\nkept|t|f");
 
+    refused(&admin, "alter database kept rename to live", "55000", "a clone that expires").await;
+
     run(&admin, &format!("create backup location main at 'file://{}'", bucket.path().display())).await;
     run(&admin, "backup cluster into location main").await;
     run(&admin, "alter database kept set (expires = 'never')").await;

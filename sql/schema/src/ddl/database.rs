@@ -137,6 +137,17 @@ pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()
     if id == edit.session.database_id {
         return Err(SqlError::unsupported("current database cannot be renamed"));
     }
+
+    // A clone that takes the place of a lasting database must not vanish, or stay out of backups unnoticed.
+    if database.expires_ns.is_some() {
+        let text = format!("database \"{name}\" is a clone that expires, and cannot be renamed");
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+            .with_hint("To keep it, first run ALTER DATABASE ... SET (expires = 'never')."));
+    }
+    if database.is_excluded_from_backups {
+        let hint = "ALTER DATABASE ... SET (backup = true) includes it.";
+        edit.warn(format!("backups of the cluster skip database \"{to}\""), hint);
+    }
     edit.put(id, DescriptorKind::Database(DatabaseDescriptor { name: to.to_owned(), ..(*database).clone() }))
         .await
 }

@@ -17,7 +17,7 @@ use txn::Progress;
 const SEARCH_EVERY: Duration = Duration::from_millis(250);
 
 /// Terminates the database's sessions if the statement asks for that, and new ones until the returned handle is dropped.
-/// The statement itself refuses a missing or current database.
+/// The statement itself refuses a missing or current database, and one whose subscription has a slot.
 ///
 /// # Errors
 /// 42501: the role does not own the database. 55006: it has a prepared transaction.
@@ -29,6 +29,8 @@ pub(crate) async fn evict_sessions(
     let Ddl::DropDatabase { name, force: true, if_expired, .. } = ddl else { return Ok(None) };
     let now_ns = services.db.clock().now().wall_ns;
     let named = catalog.snapshot.database(name);
+    let named =
+        named.filter(|(_, database)| database.subscriptions.iter().all(|own| own.slot_name.is_none()));
     let found = named.filter(|(_, database)| !if_expired || database.has_expired(now_ns)).map(|(id, _)| id);
     let Some(database_id) = found.filter(|id| *id != catalog.database_id) else { return Ok(None) };
     catalog.allow_change(ddl)?;
