@@ -310,7 +310,8 @@ impl Session {
             }
             Command::Discard(what) => self.discard(*what).await,
             Command::LockTable { tables, mode, patience } => {
-                if !self.frames.is_nested() {
+                // The lock also lasts to the end of a query with several statements.
+                if !self.frames.is_nested() && self.txn.block != Block::Implicit {
                     self.need_block("LOCK TABLE")?;
                 }
                 Box::pin(self.lock_tables(catalog, tables, *mode, *patience)).await?;

@@ -33,15 +33,20 @@ pub struct Shape {
 }
 
 impl Shape {
-    fn new(table: &TableRef, mut descriptor: TableDescriptor, ctx: EvalContext) -> SqlResult<Shape> {
-        // Stored rows may violate a NOT NULL constraint that is NOT VALID.
-        descriptor.not_null_options.clear();
+    fn new(table: &TableRef, descriptor: TableDescriptor, ctx: EvalContext) -> SqlResult<Shape> {
         let table = TableRef { descriptor: Arc::new(descriptor), ..*table };
         let (insert, positions) = bound_insert(&table)?;
         let is_valid =
             |check: &Check| table.descriptor.checks.iter().any(|c| c.name == check.name && !c.not_valid);
         let checks = insert.checks.into_iter().filter(is_valid).collect();
-        Ok(Shape { codec: TableCodec::new(&table)?, checks, positions, ctx })
+
+        // Stored rows may also violate a NOT NULL constraint that is NOT VALID.
+        let mut codec = TableCodec::new(&table)?;
+        codec.not_null.retain(|at| {
+            let column = &table.descriptor.columns[*at];
+            column.not_null || !table.descriptor.guards_new_rows(column.id)
+        });
+        Ok(Shape { codec, checks, positions, ctx })
     }
 
     /// Leaves out the checks that the `old` shape has validated, unless they read a column that the rewrite assigns.
