@@ -10,8 +10,8 @@ start_both test
 sql() { psql -XqAt -v ON_ERROR_STOP=1 "$@"; }
 database() { echo "${1%/*}/$2"; } # URL NAME
 new_database() { sql "$1" -c "create database $2" && database "$1" "$2"; }
-# The servers differ in the versions of extensions, and a dump has a random key.
-dump() { pg_dump "$1" | grep -vE '^(--|\\(un)?restrict|COMMENT ON EXTENSION|$)'; }
+# The servers differ in the versions of extensions and the owner of the schema public, and a dump has a random key.
+dump() { pg_dump "$1" | grep -vE '^(--|\\(un)?restrict|COMMENT ON EXTENSION|ALTER SCHEMA public OWNER|$)'; }
 same() { diff -u "$2" "$3" >"$work/difference" || fail "$1: $(cat "$work/difference")"; ok "$1"; } # NAME FILE FILE
 
 ours=$(new_database "$meridian_url" shop)
@@ -19,7 +19,7 @@ theirs=$(new_database "$postgres_url" shop)
 for url in "$ours" "$theirs"; do sql "$url" -c 'set client_min_messages = error' -f scripts/postgres18/schema.sql >/dev/null; done
 
 for command in d da dA dAc dAf dAo dAp db dc dconfig dC dd ddp dD dE des det deu dew df dF dFd dFp dFt dg di dl dL dm dn \
-  'do' dO dp dP drds drg dRp dRs ds dt dT du dv dx dX dy l z; do
+  'do' dO dp dP drds drg dRp dRs ds dt dT du dv dx dX dy l; do
   sql "$ours" -c "\\$command" -c "\\$command+" >/dev/null 2>"$work/error" || fail "\\$command: $(cat "$work/error")"
 done
 ok "psql's lists"

@@ -18,3 +18,12 @@ SELECT pubname, tablename, attnames, pubgencols FROM pg_publication_tables JOIN 
 SELECT pubname, relid::regclass, attrs, pg_get_expr(qual, relid) FROM pg_publication p, LATERAL pg_get_publication_tables(p.pubname) gpt WHERE gpt.pubid = p.oid
 SELECT DISTINCT relname, gpt.attrs FROM pg_class c JOIN (SELECT (pg_get_publication_tables(VARIADIC array_agg(pubname::text))).* FROM pg_publication WHERE pubname IN ('leaves', 'roots')) AS gpt ON gpt.relid = c.oid
 SELECT relid::regclass FROM pg_get_publication_tables('leaves', 'roots')
+CREATE TABLE s (a int, b int)
+CREATE VIEW v1 AS SELECT a AS b, b + 1 AS c FROM s GROUP BY a, s.b ORDER BY s.b, a
+CREATE VIEW v2 AS SELECT a, (SELECT 1 FROM s u WHERE u.a = s.b) AS x FROM s WHERE EXISTS (SELECT b FROM s)
+CREATE VIEW v3 AS WITH c AS (SELECT a FROM s) SELECT a FROM c
+CREATE VIEW v4 AS SELECT * FROM (SELECT a FROM s) inside ORDER BY a
+CREATE VIEW v5 AS SELECT a FROM s UNION SELECT b FROM s
+CREATE VIEW v6 AS SELECT DISTINCT ON (s.b) a AS b FROM s
+CREATE VIEW v7 AS SELECT b FROM s JOIN t USING (a)
+SELECT relname, regexp_replace(pg_get_viewdef(oid), '\s+', ' ', 'g') FROM pg_class WHERE relname ~ '^v[0-9]$'

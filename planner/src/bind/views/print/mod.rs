@@ -2,6 +2,7 @@
 //!
 //! The printer walks the stored query and asks the binder what each part means. Each item of FROM gets a label that no enclosing
 //! query uses, and each column is printed with that label, so the text means the same whatever columns the tables have gained.
+//! In a database of 18, the outermost query omits the label if its FROM has a single table.
 //!
 //! Types of the catalog are printed as marks, and `regclass` literals hold OIDs: the caller puts names there.
 
@@ -43,6 +44,7 @@ pub fn print_view(view: &TableRef, catalog: &dyn CatalogView, parentheses: Paren
     let names: Vec<String> = view.descriptor.visible_columns().map(|column| column.name.clone()).collect();
     let query = parse_query(&definition(view)?.sql)?;
     print(view, catalog, parentheses, |printer| {
+        printer.omits_single_label = catalog.postgres_version().is_18();
         Ok(printer.query(&query, Output { names: &names, ..Output::NAMED })? + ";")
     })
 }
@@ -102,6 +104,8 @@ struct Printer<'a> {
     indent: usize,
     /// Columns are printed without their table while just so many scopes are open; 0: never.
     bare_scopes: usize,
+    /// The next query sets `bare_scopes` if its FROM has a single table.
+    omits_single_label: bool,
     /// A USING whose columns belong to no table gets a label even if the view has given it no alias.
     labels_using: bool,
     /// Such a column was printed by a bare name that a nearer column has too.
@@ -127,6 +131,7 @@ impl<'a> Printer<'a> {
             taken: Vec::new(),
             indent: 0,
             bare_scopes: 0,
+            omits_single_label: false,
             labels_using: false,
             has_captured_name: Cell::new(false),
             variables: Vec::new(),

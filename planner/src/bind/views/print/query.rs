@@ -9,7 +9,8 @@ use crate::bind::query::{Target, named_target, output_scope};
 use crate::bind::scope::system_column;
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{
-    CommonTable, Distinct, Expr, ExprKind, GroupItem, Query, Select, SelectItem, SetExpr, SetOperator, With,
+    CommonTable, Distinct, Expr, ExprKind, GroupItem, Query, Select, SelectItem, SetExpr, SetOperator,
+    TableExpr, With,
 };
 use crate::parse::search_cycle::{Search, SearchOrder};
 use crate::scalar::Scalar;
@@ -63,6 +64,7 @@ impl Printer<'_> {
         if let (SetExpr::Query(inner), false) = (&query.body, has_clauses(query)) {
             return self.query(inner, output);
         }
+        let omits_single_label = std::mem::take(&mut self.omits_single_label);
         let (ctes, taken) = (self.binder.cte_names.len(), self.taken.len());
         self.indent += QUERY_INDENT;
         if let Some(with) = &query.with {
@@ -76,7 +78,14 @@ impl Printer<'_> {
         }
         let with = query.with.as_ref().map(|with| self.with(with, ctes)).transpose()?;
         let body = match &query.body {
-            SetExpr::Select(select) => self.select(select, query, labels, output)?,
+            SetExpr::Select(select) => {
+                if omits_single_label
+                    && matches!(&select.from[..], [only] if !matches!(only, TableExpr::Join { .. }))
+                {
+                    self.bare_scopes = self.binder.scopes.len() + 1;
+                }
+                self.select(select, query, labels, output)?
+            }
             other => self.compound(other, output)? + &self.order_of_result(query)? + &self.limit(query)?,
         };
 
@@ -262,8 +271,10 @@ impl Printer<'_> {
             None => " SELECT".to_owned(),
             Some(Distinct::All) => " SELECT DISTINCT".to_owned(),
             Some(Distinct::On(keys)) => {
-                let keys =
-                    keys.iter().map(|key| self.target_key(key, &targets)).collect::<Result<Vec<_>>>()?;
+                let keys = keys
+                    .iter()
+                    .map(|key| self.order_key(key, &targets, output))
+                    .collect::<Result<Vec<_>>>()?;
                 format!(" SELECT DISTINCT ON ({})", keys.join(", "))
             }
         };
@@ -272,7 +283,7 @@ impl Printer<'_> {
             sql += &(self.clause("   FROM ") + &items.join(&format!(",{}", self.clause("    "))));
         }
         sql += &self.conditions(select, &targets)?;
-        sql += &self.ending(query, &targets)?;
+        sql += &self.ending(query, &targets, output)?;
 
         self.binder.selects.pop();
         self.binder.scopes.pop();
@@ -382,11 +393,11 @@ impl Printer<'_> {
     }
 
     /// From ORDER BY to FOR UPDATE.
-    fn ending(&mut self, query: &Query, targets: &Targets<'_>) -> Result<String> {
+    fn ending(&mut self, query: &Query, targets: &Targets<'_>, output: Output<'_>) -> Result<String> {
         let mut sql = String::new();
         for (at, item) in query.order_by.iter().enumerate() {
             let lead = if at == 0 { self.clause("  ORDER BY ") } else { ", ".to_owned() };
-            sql += &format!("{lead}{}{}", self.target_key(&item.expr, targets)?, direction(item));
+            sql += &format!("{lead}{}{}", self.order_key(&item.expr, targets, output)?, direction(item));
         }
         sql += &self.limit(query)?;
 
@@ -439,6 +450,29 @@ impl Printer<'_> {
         let is_input =
             matches!(&key.kind, ExprKind::Column(parts) if inputs.any(|c| *c.column.name == *parts[0]));
         if is_input { self.key(key) } else { self.target_key(key, targets) }
+    }
+
+    /// A key of ORDER BY or DISTINCT ON. A bare name there means a target first, so a column keeps its label if another has its name.
+    fn order_key(&mut self, key: &Expr, targets: &Targets<'_>, output: Output<'_>) -> Result<String> {
+        let sql = self.target_key(key, targets)?;
+        let is_same_column = |target: &Target, written: Option<&Expr>| {
+            let Scalar::Column { index, .. } = &target.expr else { return false };
+            written.is_none_or(|e| matches!(e.kind, ExprKind::Column(_)))
+                && self.labels.get(index).is_some_and(|label| quote_ident(&label.column) == sql)
+        };
+        let is_captured =
+            targets.bound.iter().zip(&targets.written).enumerate().any(|(at, (target, written))| {
+                quote_ident(output.names.get(at).unwrap_or(&target.name)) == sql
+                    && !is_same_column(target, *written)
+            });
+        if !self.is_bare() || !is_captured {
+            return Ok(sql);
+        }
+
+        let outer = std::mem::take(&mut self.bare_scopes);
+        let labelled = self.target_key(key, targets);
+        self.bare_scopes = outer;
+        labelled
     }
 
     /// A key that may name a target. It is printed as the target's expression, unless that would be read as something else.
