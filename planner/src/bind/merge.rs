@@ -308,18 +308,23 @@ impl Binder<'_> {
         matches: &Matches,
     ) -> Result<PlanKind> {
         // Binding an INSERT forgets what the statement has read so far.
-        let (into, has_read_target) = (&matches.into, self.reads.has_read_target);
+        let has_read_target = self.reads.has_read_target;
         let mut insert =
             self.within(matches.scopes(MatchKind::OnlyInSource), |binder| binder.insert(action))?;
+        // A new row of a parent lacks the columns that the rows of its scan carry.
+        let is_parent = spans_children(&matches.into.table.descriptor);
+        let narrowed = is_parent.then(|| self.write_target(&s.table, "insert into")).transpose()?;
         self.reads.has_read_target = has_read_target;
 
-        let (stored, row) = self.row_scope(&into.table, &matches.target.tables[0].alias, &matches.columns);
+        let into = narrowed.as_ref().unwrap_or(&matches.into);
+        let columns = written(&into.table);
+        let (stored, row) = self.row_scope(&into.table, &matches.target.tables[0].alias, &columns);
         self.mark_target(&into.table, &stored.columns);
         let target = self.target_scope(into, stored)?;
         let (returning, extras) = self.merged_returning(s, Operation::Insert, (&target, &row), matches)?;
         if returning.is_some() {
             insert.row_checks =
-                self.row_checks(&into.table, into.role(), Writing::Insert, &matches.columns)?;
+                self.row_checks(&into.table, into.role(), Writing::Insert, &columns)?;
         }
 
         let RelKind::Values(rows) = &mut insert.source.kind else {
