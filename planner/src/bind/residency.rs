@@ -43,13 +43,15 @@ impl Binder<'_> {
             })?;
         }
         let arguments = policy::arguments(&columns);
+        // A child has a residency of its own.
+        let only = if d.has_children() { "ONLY " } else { "" };
         // The module says a region, or `!` and why it refuses the row.
         let sql = format!(
             "SELECT region, CASE WHEN verdict LIKE '!%' THEN 'refused' WHEN verdict = region THEN 'stays' \
                  ELSE 'moves' END AS outcome, \
              CASE WHEN verdict NOT LIKE '!%' THEN verdict END AS destination, count(*) AS rows, \
              min(CASE WHEN verdict LIKE '!%' THEN substr(verdict, 2) END) AS example \
-             FROM (SELECT {} AS region, policy_verdict({module}{arguments}) AS verdict FROM {}) AS asked \
+             FROM (SELECT {} AS region, policy_verdict({module}{arguments}) AS verdict FROM {only}{}) AS asked \
              GROUP BY 1, 2, 3 ORDER BY 1, 2 DESC, 3",
             region(d),
             e.table.quoted()
