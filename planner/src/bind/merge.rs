@@ -323,8 +323,7 @@ impl Binder<'_> {
         let target = self.target_scope(into, stored)?;
         let (returning, extras) = self.merged_returning(s, Operation::Insert, (&target, &row), matches)?;
         if returning.is_some() {
-            insert.row_checks =
-                self.row_checks(&into.table, into.role(), Writing::Insert, &columns)?;
+            insert.row_checks = self.row_checks(&into.table, into.role(), Writing::Insert, &columns)?;
         }
 
         let RelKind::Values(rows) = &mut insert.source.kind else {

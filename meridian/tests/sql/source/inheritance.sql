@@ -110,6 +110,19 @@ select relname from pg_class where relname in ('cities', 'capitals', 'ports', 'c
 insert into visits values ('ZZ')
 select count(*) from ports
 
+-- Stored rows of children and partitions are numbered by the parent's sequence, and a primary key makes their columns NOT NULL
+create table numbered (v int)
+create table numbered_below () inherits (numbered)
+create table ranged (v int) partition by range (v)
+create table ranged_below partition of ranged default
+with own as (insert into numbered values (1)), below as (insert into numbered_below values (2), (3)) insert into ranged values (4), (5)
+alter table numbered add id serial
+alter table ranged add id bigserial
+select count(distinct id), max(id) from numbered union all select count(distinct id), max(id) from ranged
+alter table numbered add primary key (v)
+insert into numbered_below (v) values (null)
+drop table numbered, numbered_below, ranged
+
 -- A trigger creates a child for each month, and routes the rows
 create table readings (day date not null, value int)
 create function route() returns trigger language plpgsql as $$ declare child text := 'readings_' || to_char(new.day, 'YYYY_MM'); first date := date_trunc('month', new.day); begin if to_regclass(child) is null then execute format('create table %I (check (day >= %L and day < %L)) inherits (readings)', child, first, (first + interval '1 month')::date); end if; execute format('insert into %I select ($1).*', child) using new; return null; end $$

@@ -146,12 +146,12 @@ async fn missing_value(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<B
 async fn compute(edit: &mut Editor<'_>, id: u32, table: TableDescriptor, def: &ColumnDef) -> SqlResult<()> {
     let column = table.columns.last().expect("the column was just added");
     let value = match column.owned_sequence {
-        0 => bind(
-            edit,
-            &table.columns,
-            def,
-            column.generated_sql.clone().or(default_of(edit, def)?).as_deref(),
-        )?,
+        0 => {
+            let sql = column.generated_sql.clone().or(default_of(edit, def)?);
+            let mut value = bind(edit, &table.columns, def, sql.as_deref())?;
+            resolve_new_sequence(edit, column, &mut value);
+            value
+        }
         sequence => next_value(edit, def, sequence)?,
     };
     let column_id = column.id;
@@ -188,9 +188,26 @@ fn next_value(edit: &Editor<'_>, def: &ColumnDef, sequence: u32) -> SqlResult<Sc
     let mut value = bind(edit, &[next], def, Some("drawn"))?;
     value.transform(&mut |s| {
         if matches!(s, Scalar::Column { .. }) {
-            let args = vec![Scalar::constant(Datum::Oid(sequence), TypeId::REGCLASS)];
-            *s = Scalar::Call { function: &NEXT_IDENTITY, args, spread: false, ty: TypeId::INT8.plain() };
+            *s = next_of(sequence);
         }
     });
     Ok(value)
+}
+
+/// The session cannot name the sequence of a parent's new serial column either, which the defaults of its children use.
+fn resolve_new_sequence(edit: &Editor<'_>, column: &ColumnDescriptor, value: &mut Scalar) {
+    let [sequence] = tables::defaults::relations(&edit.catalog, column)[..] else { return };
+    if !edit.schema.has_made(sequence) || edit.session.catalog.snapshot.loaded(sequence).is_some() {
+        return;
+    }
+    value.transform(&mut |s| {
+        if matches!(s, Scalar::Call { function, .. } if function.name == "nextval") {
+            *s = next_of(sequence);
+        }
+    });
+}
+
+fn next_of(sequence: u32) -> Scalar {
+    let args = vec![Scalar::constant(Datum::Oid(sequence), TypeId::REGCLASS)];
+    Scalar::Call { function: &NEXT_IDENTITY, args, spread: false, ty: TypeId::INT8.plain() }
 }
