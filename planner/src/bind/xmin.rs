@@ -44,6 +44,11 @@ impl Stamps {
             .then(|| Stamps { table_ids: self.missed_ids.clone(), ..Stamps::default() })
     }
 
+    /// Whether a table has lacked its stamp since the last call.
+    pub fn take_missed(&mut self) -> bool {
+        !std::mem::take(&mut self.missed_ids).is_empty()
+    }
+
     /// Adds the stamp to a table whose `xmin` the statement names.
     pub fn add_to(&self, relation: Relation) -> Relation {
         match relation {

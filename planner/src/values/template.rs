@@ -15,9 +15,6 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use datum::{Datum, EvalContext, SqlType, TypeId};
 
-/// A date or a time with one of these words depends on when it is read.
-const CLOCK_WORDS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
-
 /// How the parameters of a template's plan follow from the constants of a statement, which are the first of them.
 #[derive(Default)]
 pub struct Recipes(Vec<Recipe>);
@@ -56,11 +53,8 @@ impl Recipes {
 }
 
 fn read(text: &str, ty: SqlType, view: &dyn CatalogView, session: &EvalContext) -> Option<Datum> {
-    if ty.id.innermost().category() == 'D' {
-        let text = text.to_ascii_lowercase();
-        if CLOCK_WORDS.iter().any(|word| text.contains(word)) {
-            return None;
-        }
+    if ty.id.innermost().category() == 'D' && datum::datetime::has_clock_word(text) {
+        return None;
     }
     if ty.id.catalog_type().is_some() {
         let ctx = EvalContext { enums: view.enums(), ..session.clone() };

@@ -78,3 +78,7 @@ WITH w AS (INSERT INTO xm_parent VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n 
 SELECT name, id, count(*), count(v.version) FROM xm_history LEFT JOIN xm_versions v USING (name, id, version) GROUP BY name, id
 UPDATE xm_child SET own = 1
 SELECT name, id FROM xm_history NATURAL JOIN xm_versions
+-- A function that could become a subquery of its caller.
+CREATE FUNCTION xm_all() RETURNS SETOF xid LANGUAGE sql STABLE AS 'SELECT xmin FROM xm_plain'
+INSERT INTO xm_seen SELECT 'called', v FROM xm_all() v
+SELECT step FROM xm_seen JOIN xm_plain p ON p.xmin = version

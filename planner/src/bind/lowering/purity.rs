@@ -5,9 +5,10 @@ use crate::pure::{OF_CHANCE, OF_SESSION, Reads};
 use crate::routine::Impure;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
-use datum::Function;
+use datum::datetime::has_clock_word;
 use datum::function::Volatility;
 use datum::search::reads_default_configuration;
+use datum::{Datum, Function, SqlType};
 
 /// What has been found in a body so far.
 #[derive(Clone, Copy)]
@@ -50,6 +51,9 @@ impl Purity {
                 self.calls_wasm |= routine.calls_wasm;
                 routine.reads
             }
+            Scalar::Cast { arg, ty, .. } | Scalar::CastViaText { arg, ty } if reads_clock(arg, *ty) => {
+                Reads::Session
+            }
             Scalar::Checked { rules, .. } => self.add_rules(rules).map(|()| Reads::Arguments)?,
             _ => Reads::Arguments,
         };
@@ -76,6 +80,13 @@ impl Purity {
             Reads::Chance => Volatility::Volatile,
         }
     }
+}
+
+/// Whether a cast makes a date, a time or a range of a constant such as `'today'`.
+fn reads_clock(text: &Scalar, ty: SqlType) -> bool {
+    matches!(ty.id.innermost().category(), 'D' | 'R')
+        && matches!(text.ty().id.category(), 'S' | 'X')
+        && text.any(&mut |part| part.as_const().and_then(Datum::as_str).is_some_and(has_clock_word))
 }
 
 fn reads_of(function: &Function) -> Result<Reads, Impure> {

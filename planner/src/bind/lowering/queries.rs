@@ -137,7 +137,7 @@ impl Binder<'_> {
             .access
             .iter()
             .all(|access| before.0.contains(access) || self.view.check_access(access).is_ok());
-        let is_whole = self.ctes.len() == before.2 && self.markers == before.3;
+        let is_whole = !self.stamps.take_missed() && self.ctes.len() == before.2 && self.markers == before.3;
         let Some(mut tree) =
             tree.filter(|_| is_allowed && is_whole).and_then(|tree| with_arguments(tree, &query, args))
         else {

@@ -24,7 +24,7 @@ pub use parse::time_of_day::{parse_time, parse_timetz};
 pub use parse::{parse_date, parse_timestamp, parse_timestamptz};
 pub use print::{DAYS, MONTHS, write_date, write_timestamp, write_timestamptz};
 pub use time::Timetz;
-pub use words::{Unit, unit_by_name};
+pub use words::{Unit, has_clock_word, unit_by_name};
 pub use zone::Zone;
 
 /// Why text is not a date, time or interval.

@@ -2,6 +2,14 @@
 
 use super::DateError;
 
+/// Whether the text has a word by which a date or a time depends on when it is read.
+pub fn has_clock_word(text: &str) -> bool {
+    let is_of_clock = |word: &str| {
+        ["now", "today", "tomorrow", "yesterday"].iter().any(|own| own.eq_ignore_ascii_case(word))
+    };
+    text.split(|c: char| !c.is_ascii_alphabetic()).any(is_of_clock)
+}
+
 /// What a field looks like.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
