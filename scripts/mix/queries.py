@@ -2,7 +2,7 @@
 
 from .draw import Draw, Features, need
 from .model import Index, Table
-from .script import HOMES, REGIONS, listed, marker, ours
+from .script import HOMES, REGIONS, listed, marker, ours, theirs
 
 query: Features[[Table], list[str]] = Features()
 
@@ -64,6 +64,19 @@ def prepared(draw: Draw, table: Table) -> list[str]:
     name, column = draw.name("q"), table.column(draw.one(searchable(table)).columns[0])
     prepare = f"prepare {name} ({column.type.name}) as select count(*), sum(id) from {table.name} where {column.name} = $1"
     return [prepare, *(f"execute {name} ({column.value(draw.number(table))})" for _ in range(2))]
+
+
+@query(1)
+def sql_json(draw: Draw, table: Table) -> list[str]:
+    """PostgreSQL 15 gets the older functions. Two statements are never put into a view, which it could not restore."""
+    rows, document = f"{table.name} t", "jsonb_build_array(t.id, t.id + 1)"
+    value = ours(f"json_value({document}, '$[1]' returning bigint)") + theirs("t.id + 1")
+    elements = ours(f"json_table({document}, '$[*]' columns (v text path '$', n for ordinality))")
+    elements += theirs(f"jsonb_array_elements_text({document}) with ordinality")
+    return [
+        f"select count(*), sum(id) from {rows} where ({value}) % 7 = 0",
+        f"select sum(j.v::bigint * j.n) from {rows}, {elements} j (v, n) where {draw.old_rows(table).condition()}",
+    ]
 
 
 @query(1)

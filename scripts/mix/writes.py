@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from .draw import Draw, Features, Window, need
 from .model import Column, Table
 from .queries import FETCHED_ROWS_MAX, search, searchable
-from .script import SEVERAL_ROWS, may, theirs
+from .script import SEVERAL_ROWS, may, ours, theirs
 
 Values = dict[str, str]
 LITERAL_ROWS_MAX = 8
@@ -229,6 +229,16 @@ def update(draw: Draw, target: Target) -> list[str]:
     window, condition = chosen_rows(draw, target)
     values = assignment.draw(draw, target, window)
     return finish(draw, target, window, f"update {target.name} t set {set_list(values)} where {condition}")
+
+
+@write(1)
+def returning_old(draw: Draw, target: Target) -> list[str]:
+    """PostgreSQL 15 has no name for the old row, so it shows the new values of columns that stay the same."""
+    window, changed = draw.old_rows(target.table), set_plain_columns(draw, target, Window(0, 0))
+    need(window.size <= FETCHED_ROWS_MAX)
+    kept = ", ".join(ours(f"old.{name}") + theirs(f"t.{name}") for name in ("id", "tenant") if target.has([name]))
+    update = f"update {target.name} t set {set_list(changed)} where {window.condition()}"
+    return [f"{SEVERAL_ROWS} {update} returning t.id, {kept}"]
 
 
 @write(1)
