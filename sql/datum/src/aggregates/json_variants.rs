@@ -6,6 +6,7 @@ use super::json::{json, jsonb, key};
 use crate::function::{Accumulator, Aggregate};
 use crate::functions::args::get;
 use crate::json::Kind;
+use crate::json::convert::is_json_null;
 use crate::json::unique_keys::Keys;
 use crate::{Array, Datum, DatumError, EvalContext, Jsonb, Release, TypeId as T};
 
@@ -28,7 +29,9 @@ impl Accumulator for Variant {
             self.keys.as_mut().map_or(Ok(()), |keys| keys.add(&key))?;
         }
 
-        if self.is_strict && args.last().is_some_and(Datum::is_null) {
+        let makes_jsonb_object = self.kind == Kind::Object && self.result == T::JSONB;
+        let is_absent = |value: &Datum| value.is_null() || makes_jsonb_object && is_json_null(value);
+        if self.is_strict && args.last().is_some_and(is_absent) {
             return Ok(());
         }
         self.plain.add(ctx, args)

@@ -73,7 +73,7 @@ fn json_object(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
         }
         let key = convert::key(ctx, &pair[0])?;
         keys.as_mut().map_or(Ok(()), |keys| keys.add(&key))?;
-        if !(skips_nulls && pair[1].is_null()) {
+        if !(skips_nulls && (pair[1].is_null() || is_jsonb && convert::is_json_null(&pair[1]))) {
             members.push((key, &pair[1]));
         }
     }

@@ -8,6 +8,15 @@ use crate::jsonb::{Jsonb, build};
 use crate::{Cast, Datum, DatumError, EvalContext, Numeric, Record, TypeId};
 use std::borrow::Cow;
 
+/// Whether a value is the document `null`. ABSENT ON NULL leaves that out of a `jsonb` object too, as in PostgreSQL.
+pub(crate) fn is_json_null(value: &Datum) -> bool {
+    match value {
+        Datum::Jsonb(document) => document.root().kind() == super::Kind::Null,
+        Datum::Json(text) => text.trim_ascii() == "null",
+        _ => false,
+    }
+}
+
 /// The text of a value that is neither array nor row, without quotes. Times are spelled as ISO 8601 has them.
 fn scalar_text<'a>(ctx: &EvalContext, value: &'a Datum) -> Result<Cow<'a, str>, DatumError> {
     let iso = || output(&EvalContext { date_style: DateStyle::Iso, ..ctx.clone() }, value);
