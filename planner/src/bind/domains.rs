@@ -35,6 +35,14 @@ pub fn check_type(view: &dyn CatalogView, ty: TypeId) -> Result<()> {
     Binder::new(view, Vec::new()).rules_of(view.enums().sql_type(ty)?).map(drop)
 }
 
+/// Finds the type that a text such as `varchar(5)[]` names.
+///
+/// # Errors
+/// The text is no type name, or there is no such type.
+pub fn type_named(view: &dyn CatalogView, text: &str) -> Result<SqlType> {
+    Binder::new(view, Vec::new()).resolve_type(&crate::parse::parse_type_name(text)?)
+}
+
 /// Over a row that holds only a value of the base type of `ty`: that value, checked.
 ///
 /// # Errors

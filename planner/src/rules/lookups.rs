@@ -52,7 +52,8 @@ const SIZE_FUNCTIONS: [&str; 6] = [
 const OF_PARTITIONS: [&str; 3] =
     ["pg_get_partition_constraintdef", "pg_get_partkeydef", "satisfies_hash_partition"];
 
-const OF_TYPES: [&str; 2] = ["format_type", "pg_type_is_visible"];
+const OF_TYPES: [&str; 5] =
+    ["format_type", "pg_input_error_info", "pg_input_is_valid", "pg_type_is_visible", "to_regtypemod"];
 
 fn is_type(ty: SqlType) -> bool {
     matches!(ty.id, TypeId::REGTYPE | TypeId::REGTYPE_ARRAY)
@@ -98,6 +99,7 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
 /// A function over the replicas or the sequences counts as a view of its name, because the router reads them beforehand.
 fn add_set_call(lookups: &mut Lookups, call: &SetCall) {
     let SetFunction::Table(function) = call.function else { return };
+    lookups.prints_types |= OF_TYPES.contains(&function.name);
     lookups.by_rows |= function.name.starts_with("pg_partition_");
     lookups.by_rows |= function.name == "pg_get_publication_tables";
     if function.name == datum::table_functions::SEQUENCE_DATA {

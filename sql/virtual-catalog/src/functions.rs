@@ -62,6 +62,15 @@ fn description(catalog: &SessionCatalog, oid: u32, class: &str) -> Datum {
     })
 }
 
+/// The type below all domains. An array of a domain is a type of its own.
+fn base_type(catalog: &SessionCatalog, ty: T) -> Result<Datum, DatumError> {
+    Ok(match names::reg_out(catalog, T::REGTYPE.0, ty.0) {
+        None => Datum::Null,
+        Some(_) if ty.is_domain() => Datum::Oid(planner::CatalogView::enums(catalog).sql_type(ty)?.id.0),
+        Some(_) => Datum::Oid(ty.0),
+    })
+}
+
 /// `VirtualCatalog::function`.
 ///
 /// # Errors
@@ -117,6 +126,11 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             super::information_schema::facet(name, datum::SqlType::new(T(first), typmod))
                 .map_or(Datum::Null, Datum::Int4)
         }
+        "pg_basetype" => base_type(catalog, T(first))?,
+        "to_regtypemod" => match planner::bind::domains::type_named(catalog, arg_text(args, 0)) {
+            Ok(ty) => Datum::Int4(if ty.domain.0 == 0 { ty.typmod } else { -1 }),
+            Err(_) => Datum::Null,
+        },
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
             let (text, pretty) = (arg_text(args, 0), arg_bool(args, 2));

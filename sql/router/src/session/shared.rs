@@ -10,10 +10,13 @@ use crate::session::monitoring::activity::Activity;
 use crate::session::monitoring::backends::Others;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
 use datum::context::SessionInfo;
+use datum::error::Raised;
 use datum::functions::lsn;
 use datum::table_functions::slots;
-use datum::{Datum, DatumError};
+use datum::text_format::number_forms::input_in;
+use datum::{Datum, DatumError, EvalContext};
 use parking_lot::Mutex;
+use planner::bind::domains;
 use rand::{Rng, SeedableRng};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -21,7 +24,7 @@ use tables::SessionCatalog;
 use tables::activity::Encryption;
 use tables::activity::listing::{CursorRow, Listing, StatementRow};
 use tables::compiled::row_ids::RowIds;
-use tables::error::{SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tables::origin::Origin;
 use tables::rights::{Allowed, SequenceId};
 use tables::sequence::Sequences;
@@ -218,6 +221,17 @@ fn sleep(micros: i64) -> Result<Datum, DatumError> {
     if micros > 0 { Err(DatumError::Sleep(micros.unsigned_abs())) } else { Ok(Datum::Void) }
 }
 
+fn raised(error: SqlError) -> Raised {
+    let fields = *error.0;
+    Raised {
+        code: fields.code.bytes(),
+        message: fields.message,
+        detail: fields.detail,
+        hint: fields.hint,
+        ..Raised::default()
+    }
+}
+
 impl SessionInfo for SessionShared {
     fn setting(&self, name: &str) -> Option<String> {
         let depth = self.pinned.as_ref().map_or(usize::MAX, |pinned| pinned.settings_depth);
@@ -266,6 +280,24 @@ impl SessionInfo for SessionShared {
     fn reg_out(&self, type_oid: u32, oid: u32) -> Option<String> {
         let catalog = self.catalog();
         catalog.virtuals.reg_out(&catalog, type_oid, oid)
+    }
+    fn input_error(
+        &self,
+        ctx: &EvalContext,
+        text: &str,
+        type_name: &str,
+    ) -> Result<Option<Raised>, DatumError> {
+        let catalog = self.catalog();
+        let unbound = |error: planner::PlanError| DatumError::Raised(Box::new(raised(error.into())));
+        let ty = domains::type_named(&*catalog, type_name).map_err(unbound)?;
+        let checked = domains::checked_value(&*catalog, ty).map_err(unbound)?;
+
+        let value = input_in(catalog.postgres_version(), ty.base(), text, ctx);
+        match value.and_then(|value| planner::eval(&checked, &[value], &[], &[], ctx)) {
+            Ok(_) => Ok(None),
+            Err(error) if error.is_about_input() => Ok(Some(raised(error.into()))),
+            Err(error) => Err(error),
+        }
     }
     fn catalog_function_of_rows(&self, name: &str, rows: &[&[Datum]]) -> Result<Vec<Datum>, DatumError> {
         rows.first().map_or(Ok(()), |args| self.catalog().may_call(name, args))?;
@@ -334,6 +366,11 @@ impl SessionInfo for SessionShared {
             datum::table_functions::SEQUENCE_DATA => self.sequence_data(args),
             "pg_export_snapshot" => self.export_snapshot(),
             "meridian_commit_timestamp" => Ok(self.commit_timestamp()),
+            "system_user" => {
+                let catalog = self.catalog();
+                let (_, name) = identity::log_in_user(&self.settings.lock(), &catalog.snapshot);
+                Ok(Datum::text(format!("scram-sha-256:{name}")))
+            }
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),
             "pg_postmaster_start_time" | "pg_conf_load_time" => {
