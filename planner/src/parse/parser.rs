@@ -397,8 +397,18 @@ impl Parser<'_> {
         if self.is_op("%") && self.is_at(1, "type") {
             return Err(PlanError::not_supported("%TYPE").at(self.at()));
         }
-        let modifiers = self.type_modifiers()?;
+        let modifiers =
+            if self.is_punct('(') { self.paren_list(|p| p.generic_modifier(at))? } else { vec![] };
         Ok(TypeName { schema, name, modifiers, interval_fields: None, array: false, at })
+    }
+    /// A modifier of a type whose name is no key word. It may be quoted, as in `vector('3')`. `at`: the position of the type.
+    fn generic_modifier(&mut self, at: usize) -> Result<i64> {
+        if !matches!(self.peek(), Tok::String(_)) {
+            return self.integer();
+        }
+        let text = self.string()?;
+        let number = text.trim().parse::<i64>();
+        number.map_err(|_| PlanError::from(datum::DatumError::invalid_text("integer", text)).at(at))
     }
     fn type_modifiers(&mut self) -> Result<Vec<i64>> {
         if self.is_punct('(') { self.paren_list(Self::integer) } else { Ok(vec![]) }

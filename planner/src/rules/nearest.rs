@@ -245,9 +245,12 @@ fn limited(input: Rel, rows: Scalar) -> Rel {
 pub(super) fn settle(rel: &mut Rel) {
     rel.inputs_mut().into_iter().for_each(settle);
     let RelKind::Append(append) = &mut rel.kind else { return };
-    let (AppendOrder::Fallback(_), [attempt, exact]) = (&append.order, &mut append.inputs[..]) else {
+    let (AppendOrder::Fallback(enough), [attempt, exact]) = (&append.order, &mut append.inputs[..]) else {
         return;
     };
+    if let RelKind::Sort { fetch, .. } = &mut attempt.kind {
+        *fetch = Some(enough.clone());
+    }
 
     let mut bounds = Vec::new();
     add_bounds(attempt, &mut bounds);

@@ -727,8 +727,12 @@ impl From<planner::PlanError> for SqlError {
             K::Datum(e) => SqlError::from(e.clone()).code(),
             K::Internal(_) => SqlState::INTERNAL_ERROR,
         };
-        if let K::Datum(of_routine @ (DatumError::Raised(_) | DatumError::InRoutine { .. })) = detail.kind {
-            return of_routine.into();
+        if let K::Datum(whole @ (DatumError::Raised(_) | DatumError::InRoutine { .. })) = detail.kind {
+            // An error inside a routine has no position in the statement.
+            let position = detail.position.filter(|_| matches!(whole, DatumError::Raised(_)));
+            let mut out = SqlError::from(whole);
+            out.0.position = position;
+            return out;
         }
 
         let mut out = SqlError::new(code, detail.kind.to_string());

@@ -18,6 +18,8 @@ SELECT ARRAY['[1,2]']::vector(3)[]
 SELECT '[1]'::vector(0)
 SELECT '[1]'::vector(16001)
 SELECT '[1]'::vector(1, 1)
+SELECT '[1]'::vector('1')
+SELECT '[1]'::vector('one')
 SELECT ARRAY[1, 2]::vector, ARRAY[0.1, 2]::vector(2), ARRAY[0.1::real]::vector, ARRAY[1e-60::float8]::vector, '[0.1,2]'::vector::real[], array_to_vector(ARRAY[1], 1, true)
 SELECT ARRAY[1, NULL]::vector
 SELECT ARRAY[[1]]::vector
