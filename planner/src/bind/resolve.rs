@@ -371,7 +371,10 @@ fn make_concrete(declared: &[TypeId], result: TypeId, actual: &[TypeId]) -> Opti
 /// `select_common_type`: of UNION, CASE, VALUES, ARRAY. `None`: they do not match.
 pub fn common_type(types: &[TypeId]) -> Option<TypeId> {
     let mut current = UNKNOWN;
-    for ty in types.iter().copied().filter(|t| *t != UNKNOWN) {
+    // The domain of an extension counts as its base type, unless all have it.
+    let is_mixed = types.iter().any(|ty| *ty != types[0]);
+    let based = types.iter().map(|ty| ty.extension_base().filter(|_| is_mixed).unwrap_or(*ty));
+    for ty in based.filter(|t| *t != UNKNOWN) {
         if current == UNKNOWN {
             current = ty;
             continue;
@@ -382,8 +385,7 @@ pub fn common_type(types: &[TypeId]) -> Option<TypeId> {
         if category(ty) != category(current) {
             return None;
         }
-        if current.extension_base() == Some(ty)
-            || !preferred(current)
+        if !preferred(current)
                 && can_coerce(current, ty, CastContext::Implicit)
                 && !can_coerce(ty, current, CastContext::Implicit)
         {

@@ -61,6 +61,16 @@ const ENUM_ARRAY: Layout = Layout {
 const COMPOSITE: Layout =
     Layout { align: b'd', functions: [0, 2290, 2291, 2402, 2403, 0, 0, 0], ..ENUM_ARRAY };
 
+/// The position of the send function in `Layout::functions`.
+const SEND: usize = 4;
+
+/// The send function of an extension's type. Some drivers choose their decoder by its name.
+fn send_function(ty: T) -> Option<u32> {
+    let base = ty.extension_base().unwrap_or(ty);
+    let mut functions = base.extension()?.functions.iter();
+    functions.find(|own| own.name.ends_with("_send") && *own.args == [base]).map(|own| own.oid)
+}
+
 /// The layout of a type; of an unknown one: that of a varying type.
 pub fn layout(ty: T) -> Layout {
     if ty.info().is_none() && ty.range_type().is_some() {
@@ -71,7 +81,11 @@ pub fn layout(ty: T) -> Layout {
     }
     if ty.is_of_extension() {
         let like = if ty.is_of_citext() { T::TEXT } else { T::BYTEA };
-        return layout(like.array().filter(|_| ty.element().is_some()).unwrap_or(like));
+        let mut own = layout(like.array().filter(|_| ty.element().is_some()).unwrap_or(like));
+        if ty.codec().is_some() {
+            own.functions[SEND] = send_function(ty).unwrap_or(0);
+        }
+        return own;
     }
     if ty.info().is_none() {
         return if ty.is_enum() { ENUM } else { ENUM_ARRAY };

@@ -23,7 +23,8 @@ SELECT nlevel('a.b'::ext.ltree)
 SELECT ext.nlevel('a.b'), pg_typeof('a.b'::ext.ltree), pg_typeof('{a.b}'::ext.ltree[]), 'a.b'::ext.ltree OPERATOR(ext.<@) 'a'
 SET search_path = public, ext; SELECT nlevel('a.b'), pg_typeof('a'::ltree), ltree('a.b'), 'a.b'::ltree ~ 'a.*'::lquery
 SET search_path = public, ext; CREATE TABLE nodes (path ltree PRIMARY KEY CHECK (nlevel(path) < 4), depth int GENERATED ALWAYS AS (nlevel(path)) STORED, others ltree[] DEFAULT '{a}')
-SET search_path = public, ext; CREATE INDEX below ON nodes USING gist (path gist_ltree_ops (siglen = 16))
+SET search_path = public, ext; CREATE INDEX below ON nodes USING gist (path gist_ltree_ops)
+CREATE INDEX tuned ON nodes USING gist (path ext.gist_ltree_ops (siglen = 16))
 SET search_path = public, ext; CREATE INDEX tails ON nodes (subpath(path, 0, 1))
 SET search_path = public, ext; CREATE INDEX among ON nodes USING gin (others)
 SET search_path = public, ext; CREATE VIEW tops AS SELECT path, index(path, 'b') AS place FROM nodes WHERE path <@ 'a'
@@ -70,10 +71,13 @@ INSERT INTO strict VALUES ('{2,NULL}') RETURNING *
 -- One extension requires another.
 CREATE EXTENSION earthdistance
 CREATE EXTENSION earthdistance CASCADE
-SELECT extname, extversion FROM pg_extension WHERE extname <> 'pg_stat_statements'
+SELECT extname, extversion FROM pg_extension WHERE extname NOT IN ('meridian', 'pg_stat_statements')
 SELECT requires FROM pg_available_extension_versions WHERE name = 'earthdistance' AND version = '1.1'
 SELECT typtype, typbasetype::regtype FROM pg_type WHERE typname = 'earth'
 SELECT '(1,2,3)'::earth
+SELECT ll_to_earth(1, 2) IN ('(1)', '(2)'), pg_typeof(coalesce(ll_to_earth(1, 2), '(1)')), pg_typeof(ARRAY[ll_to_earth(1, 2)])
+SELECT typname, typsend FROM pg_type WHERE typname IN ('ltree', '_ltree', 'cube', 'earth')
+SELECT count(*) FROM pg_opclass WHERE opcname LIKE '%cube%' AND amvalidate(oid)
 SELECT a, count(*) FROM (VALUES (1)) v (a) GROUP BY CUBE (a)
 SELECT cube(a), count(*) FROM (VALUES (1.0::float8)) v (a) GROUP BY (cube(a))
 -- Equal values differ in their bytes.
@@ -83,6 +87,8 @@ INSERT INTO boxes VALUES ('(1),(2)', NULL)
 INSERT INTO boxes VALUES ('(0)', NULL)
 INSERT INTO boxes VALUES ('(5)', '(1,1),(1.5,1.5)')
 SELECT box FROM boxes ORDER BY box
+CREATE INDEX ON boxes USING hash (box)
+CREATE INDEX ON boxes USING brin (box)
 SELECT box FROM boxes WHERE box = '(1),(2)'
 SELECT count(DISTINCT c), count(*) FROM (SELECT box FROM boxes UNION ALL VALUES ('(1),(2)'::cube), ('(0)')) u (c)
 SELECT box FROM boxes JOIN (VALUES ('(1),(2)'::cube), ('(0)')) v (c) ON c = box
@@ -90,7 +96,7 @@ SELECT 'a'::lquery UNION SELECT 'b'
 CREATE TABLE patterns (pattern lquery PRIMARY KEY)
 DROP EXTENSION cube
 DROP EXTENSION cube CASCADE
-SELECT extname FROM pg_extension WHERE extname <> 'pg_stat_statements'
+SELECT extname FROM pg_extension WHERE extname NOT IN ('meridian', 'pg_stat_statements')
 -- Subscripts, rows and JSON.
 CREATE EXTENSION hstore
 CREATE DOMAIN small AS int CHECK (VALUE < 10)

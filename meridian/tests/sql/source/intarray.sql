@@ -29,3 +29,8 @@ SET enable_seqscan = off; SELECT count(*) FROM sets WHERE b @> '{}'
 SET enable_seqscan = off; SELECT n FROM sets WHERE a @@ '1&12&!-16|-7'
 SET enable_seqscan = off; SELECT count(*) FROM sets WHERE c @@ '-1|!2'
 SET enable_seqscan = off; SELECT count(*) FROM sets WHERE '(1|2)&(10|11)'::query_int ~~ b
+CREATE TABLE teams (members int[], EXCLUDE USING gist (members WITH &&))
+INSERT INTO teams VALUES ('{1,2}'), ('{3}'), ('{}'), ('{}')
+INSERT INTO teams VALUES ('{4,2}')
+SELECT members FROM teams WHERE members @@ '2 | 3'
+SET search_path = ''; SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'public.teams'::regclass

@@ -23,7 +23,12 @@ const fn class(oid: u32, name: &'static str, method: &'static str) -> Class {
         commutators: &[("~~", "@@")],
         search: index::search,
     };
-    Class { is_default: false, inverted: Some(inverted), ..Class::new(oid, name, method, INTS) }
+    Class {
+        is_default: false,
+        exclusion_operators: &["&&"],
+        inverted: Some(inverted),
+        ..Class::new(oid, name, method, INTS)
+    }
 }
 
 const CLASSES: &[Class] = &[

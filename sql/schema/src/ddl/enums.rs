@@ -97,6 +97,12 @@ pub fn find(edit: &Editor<'_>, name: &ObjectName) -> Option<(u32, Arc<EnumDescri
     Some((id, edit.snapshot().enum_by_id(id)?.clone()))
 }
 
+/// The name of the extension that has a type of this name.
+fn extension_of(edit: &Editor<'_>, name: &ObjectName) -> Option<&'static str> {
+    let ty = planner::CatalogView::extension_type_named(&edit.catalog, name.schema.as_deref(), &name.name)?;
+    Some(ty.extension()?.name)
+}
+
 /// Whether a type of any kind has the name.
 pub fn exists(edit: &Editor<'_>, name: &ObjectName) -> bool {
     builtin(name).is_some()
@@ -319,6 +325,11 @@ pub async fn drop_all(
                     SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
                     format!("cannot drop type {system} because it is required by the database system"),
                 ));
+            }
+            if let Some(extension) = extension_of(edit, name) {
+                let text = format!("cannot drop type {name} because extension {extension} requires it");
+                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+                    .with_hint(format!("You can drop extension {extension} instead.")));
             }
             if let Some((_, table)) = edit.find_relation(name).ok().flatten() {
                 let (kind, name) = (table.kind_name(), &table.name);

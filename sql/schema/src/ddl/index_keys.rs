@@ -209,7 +209,8 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
     let has_class = match method {
         Method::Btree => true,
         Method::Hash | Method::Brin if matches!(ty, TypeId::TSVECTOR | TypeId::TSQUERY) => false,
-        Method::Hash => true,
+        Method::Hash => ty.innermost().codec().is_none_or(|codec| codec.hash.is_some()),
+        Method::Brin if ty.codec().is_some() => false,
         Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E') && ty != TypeId::JSONB,
         Method::Gin | Method::Gist | Method::SpGist | Method::Hnsw | Method::Ivfflat => {
             key.listed_class(table, method).is_some()
