@@ -386,8 +386,8 @@ pub fn common_type(types: &[TypeId]) -> Option<TypeId> {
             return None;
         }
         if !preferred(current)
-                && can_coerce(current, ty, CastContext::Implicit)
-                && !can_coerce(ty, current, CastContext::Implicit)
+            && can_coerce(current, ty, CastContext::Implicit)
+            && !can_coerce(ty, current, CastContext::Implicit)
         {
             current = ty;
         }

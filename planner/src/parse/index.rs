@@ -139,7 +139,9 @@ impl Parser<'_> {
         let is_quoted = matches!(self.peek(), Tok::String(_));
         let value = if is_quoted { self.string()?.parse().unwrap_or(0) } else { self.integer()? };
         if !(option.min..=option.max).contains(&value) {
-            return invalid(format!("value {value} out of bounds for option \"{name}\""));
+            let text = format!("value {value} out of bounds for option \"{name}\"");
+            let detail = format!("Valid values are between \"{}\" and \"{}\".", option.min, option.max);
+            return Err(PlanError::from(datum::DatumError::InvalidParameterValue(text)).with_detail(detail));
         }
         if value % option.multiple_of != 0 {
             return invalid(format!("{name} value must be a multiple of {}", option.multiple_of));
