@@ -58,11 +58,12 @@ pub fn resolve_or_defer(name: TypeName) -> Result<(SqlType, Option<TypeName>)> {
 pub fn rename_types(sql: &str, rename: &dyn Fn(&TypeName) -> Option<String>) -> Result<String> {
     let mut names: Vec<(usize, String)> = Vec::new();
     super::parse_expr(sql)?.walk(&mut |e| {
-        if let ExprKind::Cast { ty, .. } = &e.kind
-            && let Some(name) = rename(ty)
-        {
-            names.push((ty.at, name));
-        }
+        let written = match &e.kind {
+            ExprKind::Cast { ty, .. } => Some(ty),
+            ExprKind::Call(call) => call.json.as_ref().and_then(|json| json.returning.as_ref()),
+            _ => None,
+        };
+        names.extend(written.and_then(|ty| Some((ty.at, rename(ty)?))));
     });
     replace_names(sql, names)
 }

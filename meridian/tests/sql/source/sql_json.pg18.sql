@@ -44,6 +44,13 @@ INSERT INTO kept VALUES ('1')
 SELECT n FROM kept WHERE JSON_VALUE(doc, '$.s') = 'x'
 CREATE INDEX ON kept (JSON_QUERY(doc, '$.d.timestamp_tz() ? (@ < "2024-01-01".datetime())'))
 SELECT pg_get_indexdef('kept_s'::regclass), (SELECT string_agg(pg_get_expr(adbin, adrelid), '; ' ORDER BY adnum) FROM pg_attrdef WHERE adrelid = 'kept'::regclass)
+CREATE DOMAIN amount AS int CHECK (VALUE < 10)
+CREATE TABLE typed (doc jsonb CHECK (JSON_VALUE(doc, '$' RETURNING amount) IS NOT NULL), n int DEFAULT JSON_VALUE('1', '$' RETURNING amount))
+CREATE VIEW amounts AS SELECT JSON_VALUE(doc, '$' RETURNING amount) AS a, b FROM typed, JSON_TABLE(doc, '$' COLUMNS (b amount PATH '$'))
+ALTER DOMAIN amount RENAME TO quantity
+INSERT INTO typed VALUES ('2') RETURNING n
+INSERT INTO typed VALUES ('20')
+SELECT *, (SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'typed_doc_check') FROM amounts
 CREATE VIEW shown AS SELECT raw IS NOT JSON ARRAY AS a, JSON_ARRAY(id, raw NULL ON NULL) AS b, JSON_QUERY(doc, '$.a' PASSING id AS x WITH WRAPPER EMPTY OBJECT ON ERROR) AS c FROM docs
 SELECT regexp_replace(pg_get_viewdef('shown'), '\s+', ' ', 'g')
 -- JSON_TABLE.
