@@ -142,6 +142,14 @@ impl Binder<'_> {
         if let Some(cast) = self.cast_by_name(name, &args, at)? {
             return Ok(cast);
         }
+        // `pg_lsn('0/0')` is a literal of that type, although a function has the name too.
+        if let [arg] = args.as_slice()
+            && arg.ty().id == TypeId::UNKNOWN
+            && arg.as_const().is_some()
+            && let Some(info) = datum::types::TYPES.iter().find(|t| t.name == name && t.category != 'P')
+        {
+            return self.coerce(arg.clone(), info.id.plain(), CastContext::Explicit, at);
+        }
         // `AT LOCAL` is syntax, and so works in both versions. Its operand stands before it.
         let is_at_local = name == "timezone" && matches!(exprs, [operand] if operand.at < at);
         let functions =

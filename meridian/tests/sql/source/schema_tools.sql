@@ -15,3 +15,4 @@ SELECT 0::information_schema.sql_identifier, 'x'::information_schema.character_d
 SELECT NULL::information_schema.absent
 SELECT ev_class::regclass::text, origin[1]::oid::regclass::text, origin[2] FROM pg_rewrite, regexp_matches(substring(ev_action::text FROM '^.* :targetList (.*)$'), ':resorigtbl (\d+) :resorigcol (\d+)', 'g') origin WHERE ev_class::regclass::text LIKE 'st_api.%'
 SELECT (SELECT count(*) FROM pg_stat_bgwriter WHERE buffers_alloc >= 0), (SELECT count(*) FROM pg_stat_archiver WHERE failed_count = 0), (SELECT count(*) FROM pg_ls_waldir() WHERE name = '' AND size < 0), (SELECT count(*) FROM pg_stat_get_progress_info('CLUSTER') WHERE param20 > 0)
+SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), pg_lsn('0/0'))::float > 0, pg_lsn('1/A'), point('(1,2)'), date('2020-01-01 23:00-05'), int4multirange('{[1,3)}')
