@@ -123,6 +123,14 @@ alter table numbered add primary key (v)
 insert into numbered_below (v) values (null)
 drop table numbered, numbered_below, ranged
 
+-- A rewrite that fails in a large parent leaves the children as they were
+create table large (v text)
+create table large_below () inherits (large)
+insert into large select n::text from generate_series(1, 1100) n union all select 'x'
+alter table large alter v type int using v::int
+select attrelid::regclass, atttypid::regtype from pg_attribute where attname = 'v' and attrelid in ('large'::regclass, 'large_below'::regclass)
+drop table large, large_below
+
 -- A trigger creates a child for each month, and routes the rows
 create table readings (day date not null, value int)
 create function route() returns trigger language plpgsql as $$ declare child text := 'readings_' || to_char(new.day, 'YYYY_MM'); first date := date_trunc('month', new.day); begin if to_regclass(child) is null then execute format('create table %I (check (day >= %L and day < %L)) inherits (readings)', child, first, (first + interval '1 month')::date); end if; execute format('insert into %I select ($1).*', child) using new; return null; end $$

@@ -124,7 +124,9 @@ fn changes_only_shape(edit: &Editor<'_>, draft: &TableRef) -> bool {
             && (&stored.foreign_keys, &stored.locality, stored.owner)
                 == (&own.foreign_keys, &own.locality, own.owner)
     });
-    keeps_rest && edit.schema.changes().len() == 1 && endangered(edit.snapshot(), draft).is_empty()
+    // The statement goes on to the partitions or children, and all must switch to their new shapes together.
+    let is_alone = own.all_child_ids().next().is_none() && edit.schema.changes().len() == 1;
+    keeps_rest && is_alone && endangered(edit.snapshot(), draft).is_empty()
 }
 
 /// The table stays a draft until the commit, which follows at once.
