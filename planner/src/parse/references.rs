@@ -4,6 +4,7 @@ use super::ast::{
     Assignment, Distinct, Expr, ExprKind, GroupItem, JoinConstraint, JoinType, Query, Select, SelectItem,
     SetExpr, SetOperator, TableExpr, With, Write,
 };
+use super::merge::MergeAction;
 
 /// A name in FROM that has no schema, and that no WITH within the walked query declares.
 pub struct Reference {
@@ -139,8 +140,22 @@ impl Walk {
                 self.exprs(&delete.filter);
                 self.items(&delete.returning);
             }
-            // No stored statement can contain MERGE.
-            Write::Merge(_) => {}
+            Write::Merge(merge) => {
+                self.with(merge.with.as_ref(), None);
+                self.table(&merge.source, None);
+                self.exprs([&merge.on]);
+                for clause in &merge.clauses {
+                    self.exprs(&clause.condition);
+                    match &clause.action {
+                        MergeAction::Insert(insert) => {
+                            insert.source.iter().for_each(|row| self.query(row, None))
+                        }
+                        MergeAction::Update(list) => self.assignments(list),
+                        MergeAction::Delete | MergeAction::Nothing => {}
+                    }
+                }
+                self.items(&merge.returning);
+            }
         }
         self.hidden.truncate(hidden);
     }

@@ -26,6 +26,7 @@ MERGE INTO stock s USING counted c ON s.id < c.id WHEN NOT MATCHED BY SOURCE THE
 WITH m AS (MERGE INTO stock s USING (VALUES (4), (5)) v (k) ON id = k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (k, 50) RETURNING merge_action() AS did, k) SELECT *, (SELECT count(*) FROM stock WHERE id = 5) FROM m
 WITH m AS (MERGE INTO stock s USING (VALUES (5), (6)) v (k) ON id = k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (k, 60)) SELECT 1
 SELECT * FROM stock
+WITH RECURSIVE m AS (MERGE INTO stock s USING counted c ON s.id = c.id WHEN MATCHED THEN UPDATE SET n = s.n RETURNING s.id), counted AS (SELECT 6 AS id) SELECT * FROM m
 SELECT merge_action()
 -- With triggers, in a function, and through a view.
 CREATE FUNCTION capped() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN new.n := least(new.n, 100); RETURN new; END $$
