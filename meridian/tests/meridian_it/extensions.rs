@@ -114,6 +114,19 @@ async fn values_of_extensions_reach_regions_copies_streams_and_backups() {
              'publication_names', 'news') where get_byte(data, 0) = ascii('Y') and position('ltree' in data) > 0";
     until(&shop, types, "1").await;
 
+    // A binary stream sends a type without a binary format as text.
+    for statement in [
+        "create extension intarray; create table filters (id int primary key, query query_int)",
+        "alter publication news add table filters",
+        "insert into filters values (1, '1&2')",
+    ] {
+        run(&shop, statement).await;
+    }
+    let filters =
+        "select count(*) from pg_logical_slot_peek_binary_changes('news', null, null, 'proto_version', '1',
+             'publication_names', 'news', 'binary', 'true') where position('1 & 2' in data) > 0";
+    until(&shop, filters, "1").await;
+
     add_site(&admin, "", vault.path()).await;
     job(&admin, "backup database shop into location vault").await;
     job(&admin, "restore database shop from location vault with new_db_name = 'again'").await;

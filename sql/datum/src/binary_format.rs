@@ -82,13 +82,18 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
     }
 }
 
+/// Whether the type has a binary format. That of an extension may lack one.
+pub fn exists_for(ty: TypeId) -> bool {
+    !ty.is_of_extension() || ty.innermost().codec().is_none_or(|codec| codec.wire.is_some())
+}
+
 /// Before `output_into`, for a value that a statement has computed.
 ///
 /// # Errors
 /// As `budget::reserve`.
 pub fn reserve_output(datum: &Datum) -> Result<(), DatumError> {
     let own = datum.natural_type();
-    if own.is_of_extension() && own.innermost().codec().is_some_and(|codec| codec.wire.is_none()) {
+    if !exists_for(own) {
         return Err(crate::packed::extension::no_binary_format(own.innermost(), "output"));
     }
 

@@ -117,6 +117,7 @@ fn tuple(table: &Table, format: ValueFormat, row: &[Datum]) -> SqlResult<Tuple> 
         }
 
         let ty = column.ty.id;
+        let format = if datum::binary_format::exists_for(ty) { format } else { ValueFormat::Text };
         match format {
             ValueFormat::Text => put_text(&mut buffer, &mut scratch, &table.eval, ty, value)?,
             ValueFormat::Binary => put_binary(&mut buffer, &mut scratch, ty, value)?,
