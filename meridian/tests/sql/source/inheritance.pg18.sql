@@ -16,3 +16,10 @@ alter table parent drop constraint required
 select attname, attnotnull from pg_attribute where attrelid = 'child'::regclass and attname in ('a', 'c') order by 1
 update parent set a = 5 returning old.a, new.a, old.twice, new.twice, new.tableoid::regclass
 merge into parent p using (values (5, 'seen'), (6, 'unseen')) v (a, what) on p.a = v.a when matched then update set c = 2 when not matched then insert (a, b) values (v.a, 1) returning merge_action(), v.what, p.tableoid::regclass, p.twice, old.c
+create table base (id int not null, v int not null)
+create table keyed (primary key (id)) inherits (base)
+create table withheld (v int not null no inherit) inherits (base)
+create table withheld (id int not null, v int not null no inherit)
+alter table withheld inherit base
+alter table base alter id drop not null, alter v drop not null
+select conname, coninhcount, conislocal from pg_constraint where conrelid = 'keyed'::regclass and contype = 'n' order by 1

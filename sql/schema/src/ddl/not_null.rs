@@ -6,6 +6,7 @@
 use crate::attached::{self, Need};
 use crate::editor::Editor;
 use catalog::TableDescriptor;
+use catalog::inheritance::Part;
 use catalog::not_null::NotNull;
 use datum::functions::string_any::quote_ident;
 use planner::parse::ddl::{AlterTable, NotNullDef, TableConstraint};
@@ -80,10 +81,13 @@ fn position(table: &TableDescriptor, column: &str) -> SqlResult<usize> {
 pub fn declare(edit: &Editor<'_>, table: &mut TableDescriptor, all: &[TableConstraint]) -> SqlResult<()> {
     let mut earlier: Vec<&NotNullDef> = Vec::new();
     for constraint in all {
+        if let TableConstraint::PrimaryKey { columns, .. } = constraint {
+            columns.iter().for_each(|column| table.mark_local(Part::NotNull(column)));
+        }
         let TableConstraint::NotNull(def) = constraint else { continue };
         let at = position(table, &def.column)?;
         table.columns[at].not_null = true;
-        table.mark_local(catalog::inheritance::Part::NotNull(&def.column));
+        table.mark_local(Part::NotNull(&def.column));
         if !edit.catalog.postgres_version().is_18() {
             continue;
         }

@@ -3,6 +3,7 @@
 use super::{invalid_object, invalid_table, mismatch};
 use crate::editor::Editor;
 use catalog::inheritance::Part;
+use catalog::not_null::NotNull;
 use catalog::{ColumnDescriptor, ConstraintDescriptor, TableDescriptor};
 use planner::bind::partitions::is_same_check;
 use planner::parse::ddl::{AlterTable, TableConstraint};
@@ -99,6 +100,13 @@ pub fn check_strength(
         return Ok(());
     };
     Err(invalid_object(format!("constraint \"{}\" conflicts with {kind} constraint on {place}", own.name)))
+}
+
+/// Returns a NOT NULL constraint of `own` that is NO INHERIT, although `parent` passes it on.
+pub fn withheld_not_null<'t>(parent: &TableDescriptor, own: &'t TableDescriptor) -> Option<NotNull<'t>> {
+    own.not_nulls()
+        .into_iter()
+        .find(|it| it.not_inherited && parent.passes_on(Part::NotNull(&it.column.name)))
 }
 
 /// Checks that a new check may merge with the one of the same name that a table has, and tells the client that it does.

@@ -1,7 +1,7 @@
 //! Adds and removes the links between a child and its parents. Both ends list the other, and change in one transaction.
 
 use super::compatible::{self, inheritable_checks};
-use super::{parents, wrong_type};
+use super::{invalid_object, parents, wrong_type};
 use crate::editor::{Editor, undefined_table};
 use crate::rows::locks::Lock;
 use catalog::TableDescriptor;
@@ -74,6 +74,10 @@ pub async fn add(
     for wanted in inheritable_checks(&parent.descriptor) {
         let mut namesakes = table.checks.iter().filter(|own| own.name == wanted.name);
         namesakes.try_for_each(|own| compatible::check_strength(own, wanted, &place))?;
+    }
+    if let Some(own) = compatible::withheld_not_null(&parent.descriptor, &table) {
+        let text = format!("constraint \"{}\" conflicts with non-inherited constraint on {place}", own.name);
+        return Err(invalid_object(text));
     }
 
     table.inherits_from.push(parent.id);

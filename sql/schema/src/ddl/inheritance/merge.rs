@@ -164,6 +164,16 @@ impl Inherited {
 
     /// Call it when `table` has all its own constraints. It has no rows, so every inherited check is valid.
     pub async fn merge_checks(&self, edit: &mut Editor<'_>, table: &mut TableDescriptor) -> SqlResult<()> {
+        for parent in &self.parents {
+            if let Some(own) = compatible::withheld_not_null(&parent.descriptor, table) {
+                let name = &own.column.name;
+                return Err(mismatch(format!(
+                    "cannot define not-null constraint with NO INHERIT on column \"{name}\""
+                ))
+                .with_detail("The column has an inherited not-null constraint."));
+            }
+        }
+
         let mut merged: Vec<ConstraintDescriptor> = Vec::new();
         for check in self.parents.iter().flat_map(|parent| inheritable_checks(&parent.descriptor)) {
             compatible::check_names(table, check)?;
