@@ -2,16 +2,18 @@
 
 mod cursor;
 mod soundex;
+mod daitch_mokotoff;
 mod metaphone;
 mod double_metaphone;
 mod levenshtein;
 #[cfg(test)]
 mod tests;
 
+use daitch_mokotoff::daitch_mokotoff;
 use datum::extensions::Extension;
 use datum::functions::args::{eval, pure};
 use datum::functions::f;
-use datum::{DatumError, Function, TypeId as T};
+use datum::{Datum, DatumError, Function, TypeId as T};
 use double_metaphone::double_metaphone;
 use levenshtein::{Costs, levenshtein};
 use soundex::{difference, soundex};
@@ -33,6 +35,12 @@ fn checked_metaphone(text: &str, length_max: i32) -> Result<String, DatumError> 
         length_max @ 1..=METAPHONE_BYTES_MAX => Ok(metaphone::metaphone(text, length_max)),
         _ => Err(too_long("output")),
     }
+}
+
+/// NULL if the name has no code.
+fn daitch_mokotoff_codes(name: &str) -> Result<Option<Datum>, DatumError> {
+    let codes: Vec<Datum> = daitch_mokotoff(name)?.into_iter().map(Datum::text).collect();
+    Ok((!codes.is_empty()).then(|| Datum::array(T::TEXT, codes)))
 }
 
 const FUNCTIONS: &[Function] = &[
@@ -80,6 +88,7 @@ const FUNCTIONS: &[Function] = &[
             levenshtein(a, b, Costs::new(insertion, deletion, substitution), Some(bound))
         }),
     ),
+    f(15_410, "daitch_mokotoff", &[T::TEXT], T::TEXT_ARRAY, eval!(|name: &str| daitch_mokotoff_codes(name))),
 ];
 
 pub const EXTENSION: Extension = Extension {

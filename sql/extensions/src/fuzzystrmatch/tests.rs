@@ -31,6 +31,8 @@ proptest! {
         prop_assert_eq!(codes.primary, double_metaphone(&upper).primary);
 
         prop_assert!(matches!(soundex(&text).len(), 0 | 4));
+        prop_assert!(daitch_mokotoff(&text).unwrap().iter().all(|code| code.len() == 6));
+        prop_assert_eq!(daitch_mokotoff(&text), daitch_mokotoff(&upper));
         prop_assert_eq!(difference(&text, &upper), 4);
 
         let (short, long) = (checked_metaphone(&text, length).unwrap(), checked_metaphone(&upper, 255).unwrap());
