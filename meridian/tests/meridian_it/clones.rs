@@ -103,7 +103,7 @@ async fn a_clone_expires_and_is_not_backed_up_unless_it_is_kept() {
     run(&admin, "backup cluster into location main").await;
     run(&admin, "restore database kept from location main with new_db_name = restored").await;
     assert_eq!(rows(&session(&demo, 1, "restored").await.0, "table items").await, "7");
-    refused(&admin, "restore database brief from location main with new_db_name = x", "3D000", "brief").await;
+    refused(&admin, "restore database brief from location main with new_db_name = x", "58P01", "brief").await;
 
     let user = session(&demo, 2, "brief").await.0;
     run(&admin, "drop database brief with (force, expired)").await;
