@@ -19,7 +19,7 @@ theirs=$(new_database "$postgres_url" shop)
 for url in "$ours" "$theirs"; do sql "$url" -c 'set client_min_messages = error' -f scripts/postgres18/schema.sql >/dev/null; done
 
 for command in d da dA dAc dAf dAo dAp db dc dconfig dC dd ddp dD dE des det deu dew df dF dFd dFp dFt dg di dl dL dm dn \
-  'do' dO dp dP drds drg dRp dRs ds dt dT du dv dx dX dy l; do
+  'do' 'dO' dp dP drds drg dRp dRs ds dt dT du dv dx dX dy l; do
   sql "$ours" -c "\\$command" -c "\\$command+" >/dev/null 2>"$work/error" || fail "\\$command: $(cat "$work/error")"
 done
 ok "psql's lists"

@@ -40,7 +40,7 @@ pub(super) fn code(value: &Datum) -> Result<Vec<u8>, DatumError> {
 }
 
 fn probe(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let metric = args[1].as_str().and_then(|operator| operator.bytes().nth(1));
+    let metric = args[1].as_str().and_then(|operator| operator.as_bytes().get(1).copied());
     let mut out = vec![metric.unwrap_or(0)];
     append(&args[0], quantiser::prepare, &mut out)?;
     Ok(Datum::bytea(out))
