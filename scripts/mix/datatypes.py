@@ -90,7 +90,9 @@ TYPES = [
         is_ordered=False,
         searches=("{k} @> {v}", "{k} ? 'k1'", "{k} ?| '{k2,k3}'", "{k} ?& '{n,k4}'"),
     ),
-    Type("ltree", "'top.b' || {n} % 7 || '.n' || {n}", expression="subpath({v}, 1)", prefixes=("{k} <@ 'top.b1'",), has_hash=False),
+    Type(
+        "ltree", "'top.b' || {n} % 7 || '.n' || {n}", expression="subpath({v}, 1)", prefixes=("{k} <@ 'top.b1'",), has_hash=False
+    ),
     Type("cube", "cube(array[{n}, {n} % 3], array[{n} - 0.5, 1])", has_hash=False),
     Type("xml", "'<a n=\"' || {n} || '\">x</a>'", is_distinct=False, is_ordered=False),
     Type("point", "'(' || {n} || ',0.5)'", is_distinct=False, is_ordered=False),
