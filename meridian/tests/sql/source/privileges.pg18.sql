@@ -55,5 +55,5 @@ GRANT MAINTAIN ON SCHEMA own TO pv_ann
 ALTER DEFAULT PRIVILEGES FOR ROLE pv_bob GRANT MAINTAIN ON TABLES TO pv_keeper
 SET LOCAL ROLE pv_bob; CREATE TABLE own.later ()
 SELECT defaclacl, relacl FROM pg_default_acl, pg_class WHERE relname = 'later'
-DROP VIEW options; DROP OWNED BY pv_owner, pv_team, pv_ann, pv_bob, pv_keeper, pv_all CASCADE
+DROP VIEW options; DROP OWNED BY pv_bob; DROP OWNED BY pv_owner, pv_team, pv_ann, pv_keeper, pv_all CASCADE
 DROP ROLE pv_owner, pv_team, pv_ann, pv_bob, pv_keeper, pv_all
