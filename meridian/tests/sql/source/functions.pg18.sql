@@ -30,7 +30,7 @@ SELECT json_object_agg_unique(n % 2, n) FROM events
 -- Testing input, and types.
 CREATE DOMAIN small AS int CHECK (VALUE < 10)
 SELECT pg_input_is_valid('1', 'int'), pg_input_is_valid('x', 'int'), pg_input_is_valid('abc', 'varchar(2)'), pg_input_is_valid('10', 'small'), pg_input_is_valid('{1_0}', 'int[]')
-SELECT message, sql_error_code FROM pg_input_error_info('99999', 'smallint')
+SELECT message, sql_error_code FROM (VALUES ('smallint'), ('small')) v (t), pg_input_error_info('99999', t)
 SELECT pg_input_is_valid('(,1,)', 'events'), pg_input_is_valid('(x,1,)', 'events'), pg_input_is_valid('{10}', 'small[]'), pg_input_is_valid('absent', 'regclass')
 SELECT pg_input_is_valid('1', 'no_such_type')
 SELECT pg_basetype('small'::regtype), to_regtypemod('varchar(5)'), split_part(system_user, ':', 2) = session_user

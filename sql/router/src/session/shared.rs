@@ -295,7 +295,15 @@ impl SessionInfo for SessionShared {
         let value = input_in(catalog.postgres_version(), ty.base(), text, ctx);
         match value.and_then(|value| planner::eval(&checked, &[value], &[], &[], ctx)) {
             Ok(_) => Ok(None),
-            Err(error) if error.is_about_input() => Ok(Some(raised(error.into()))),
+            Err(error) if error.is_about_input() => {
+                let found = raised(error.into());
+                let named = |text: &str| catalog.name_types(text).into_owned();
+                Ok(Some(Raised {
+                    message: named(&found.message),
+                    detail: found.detail.as_deref().map(named),
+                    ..found
+                }))
+            }
             Err(error) => Err(error),
         }
     }
