@@ -147,7 +147,7 @@ def failing_change(draw: Draw, table: Table) -> list[Unit]:
 def vector_search(draw: Draw, table: Table) -> list[Unit]:
     """Searches a vector index after writes. Its vectors are short, so answers are exact. PostgreSQL lacks the extension."""
     need(not draw.schema.reshard)
-    key, n = "(array[id % 40, id / 40]::vector(2))", draw.number(table)
+    key, n = "(array[id % 40, id / 40]::real[]::vector(2))", draw.number(table)
     distance = ours(f"({key} <+> '[{n % 40},{n // 40}]')") + theirs(
         f"(abs(id % 40 - {n % 40}) + abs(id / 40 - {n // 40}))::float8"
     )
