@@ -148,7 +148,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_item_reads_back_from_its_text(grantee in "[a\"=/ é]{0,5}", grantor in "[a\"=/ é]{1,5}", granted: [Option<bool>; 14]) {
+        fn an_item_reads_back_from_its_text(grantee in "[a\"=/ é]{0,5}", grantor in "[a\"=/ é]{1,5}", granted: [Option<bool>; 15]) {
             let item = AclItem { grantee, grantor, granted };
             prop_assert_eq!(AclItem::parse(&item.to_string()), Ok(item));
         }
