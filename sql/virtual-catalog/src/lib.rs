@@ -91,6 +91,7 @@ mod gist;
 mod hash_classes;
 mod hot_ranges;
 mod information_schema;
+mod inheritance;
 mod key_oids;
 mod keys;
 mod layouts;

@@ -90,7 +90,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
     for (id, table) in rows.selected.tables(catalog) {
         for own in of_table(catalog, table) {
-            let origin = super::partitions::origin(
+            let origin = super::inheritance::origin(
                 catalog,
                 table,
                 catalog::inheritance::Part::NotNull(&own.column.name),

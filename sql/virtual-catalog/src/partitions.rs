@@ -6,7 +6,6 @@ use super::collations;
 use super::definition::{Rows, attnum, count, int2_vector, oid_vector, row};
 use super::print;
 use super::print::{shown, shown_key};
-use catalog::inheritance::{Part, inheritance_count};
 use catalog::partitioning::{LEVELS_MAX, Strategy};
 use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::partitions::SATISFIES_HASH;
@@ -76,23 +75,6 @@ pub fn parent_element(catalog: &SessionCatalog, table: &TableDescriptor, oid: u3
     let parent = catalog.snapshot.table(table.parent_id()?)?.descriptor;
     (parent.all_indexes().any(|index| index.oid == above) || parent.foreign_key(above).is_some())
         .then_some(above)
-}
-
-/// Where a column or a constraint comes from.
-#[derive(Clone, Copy, Default)]
-pub struct Origin {
-    /// The table has not declared it itself.
-    pub is_only_inherited: bool,
-    /// The parents that pass it on.
-    pub count: i32,
-}
-
-pub fn origin(catalog: &SessionCatalog, table: &TableDescriptor, part: Part<'_>) -> Origin {
-    let parents = catalog.snapshot.parents_of(table);
-    Origin {
-        is_only_inherited: !table.is_local(part, &parents),
-        count: i32::from(count(inheritance_count(part, &parents))),
-    }
 }
 
 /// Whether a partition has an index that stands for the one with this OID.

@@ -3,7 +3,7 @@
 use super::definition::{Rows, attnum, count, int2_vector, int2s, oid_vector, row};
 use super::print::shown;
 use super::statistics::Shown;
-use super::{defaults, hash_classes, key_oids, names, partitions, print, storage, types, views};
+use super::{defaults, hash_classes, inheritance, key_oids, names, partitions, print, storage, types, views};
 use catalog::descriptor::ElementState;
 use catalog::foreign_key::Timing;
 use catalog::inheritance::Part;
@@ -99,7 +99,7 @@ pub struct Attribute<'a> {
     pub has_default: bool,
     pub identity: u8,
     pub generated: u8,
-    pub origin: partitions::Origin,
+    pub origin: inheritance::Origin,
     /// 0: that of its type.
     pub collation: u32,
     pub access_list: Option<Datum>,
@@ -202,7 +202,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 number: attnum(c.id),
                 not_null: t.refuses_null(c),
                 has_default: has_default(c) || c.generated_sql.is_some(),
-                origin: partitions::origin(catalog, t, Part::Column(&c.name)),
+                origin: inheritance::origin(catalog, t, Part::Column(&c.name)),
                 identity: identity(c),
                 generated: generated(catalog, c),
                 collation: c.collation_id,
@@ -388,7 +388,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             });
         }
         for check in t.declared_checks() {
-            let origin = partitions::origin(catalog, t, Part::Check(&check.name));
+            let origin = inheritance::origin(catalog, t, Part::Check(&check.name));
             let columns = check_columns(t, &check.check_sql);
             row!(rows, {
                 oid: check.oid, conname: &check.name, connamespace: t.schema_id, contype: b'c',
