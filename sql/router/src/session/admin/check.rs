@@ -90,7 +90,7 @@ fn checkable_index(catalog: &SessionCatalog, oid: u32) -> SqlResult<(u32, String
         return Err(SqlError::unsupported("only B-Tree indexes are supported as targets for verification")
             .with_detail(format!("Relation \"{}\" is not a B-Tree index.", index.name)));
     }
-    if index.id != table.descriptor.primary.id && !index.is_public() {
+    if index.is_invalid() || (index.id != table.descriptor.primary.id && !index.is_public()) {
         return Err(SqlError::unsupported(format!("cannot check index \"{}\"", index.name))
             .with_detail("Index is not valid."));
     }
