@@ -234,6 +234,15 @@ impl Impure {
             _ => Impure::NeedsSession(text),
         }
     }
+
+    /// As `unbound`, for a body that was bound without tables.
+    pub fn unbound_body(error: &PlanError) -> Impure {
+        let text = match error.kind() {
+            PlanErrorKind::UndefinedTable(_) => "Its body reads a table.".to_owned(),
+            _ => format!("Its body reads a table, or has an error: {error}."),
+        };
+        Impure::unbound(error, text)
+    }
 }
 
 impl From<String> for Impure {

@@ -68,6 +68,12 @@ impl Parser<'_> {
             if *self.peek_at(1) == super::lexer::Tok::Punct('(') && self.eat("set") {
                 return Ok(Ddl::RetainDatabase { database: name, retention: self.retention()? });
             }
+            self.refuse_bare_retention("set")?;
+            if *self.peek_at(2) != super::lexer::Tok::Punct('.') && self.eat_all(&["set", "postgres_version"])
+            {
+                self.eat("to");
+                return Ok(Ddl::SetPostgresVersion { database: name, version: self.postgres_version()? });
+            }
             if self.eat_all(&["with", "postgres_version"]) || self.eat("postgres_version") {
                 return Ok(Ddl::SetPostgresVersion { database: name, version: self.postgres_version()? });
             }

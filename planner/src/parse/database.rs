@@ -104,7 +104,9 @@ impl Parser<'_> {
             retention: Retention::default(),
         });
 
-        self.eat("with");
+        if *self.peek_at(1) != Tok::Punct('(') {
+            self.eat("with");
+        }
         while self.word().is_some() {
             self.database_option(&mut create)?;
         }
@@ -136,6 +138,7 @@ impl Parser<'_> {
 
     /// Reads `name [=] value`.
     fn database_option_with_value(&mut self, create: &mut CreateDatabase) -> Result<()> {
+        self.refuse_bare_retention("with")?;
         let (at, option) = (self.at(), self.label()?);
         self.eat_op("=");
         let value = self.parameter_value()?;
@@ -153,6 +156,18 @@ impl Parser<'_> {
             _ => return Err(syntax_error(format!("option \"{option}\" not recognized"), at)),
         }
         Ok(())
+    }
+
+    /// Explains that the options of a clone need parentheses after `keyword`, if they follow without them.
+    pub(super) fn refuse_bare_retention(&self, keyword: &str) -> Result<()> {
+        let offset = usize::from(self.is(keyword));
+        if !(self.is_at(offset, "expires") || self.is_at(offset, "backup"))
+            || *self.peek_at(offset + 1) == Tok::Punct('.')
+        {
+            return Ok(());
+        }
+        Err(syntax_error("the options of a clone need parentheses".to_owned(), self.at())
+            .with_hint(format!("Write {} (expires = '3 days').", keyword.to_uppercase())))
     }
 
     /// Reads `(expires = ..., backup = ...)`.

@@ -27,6 +27,12 @@ pub fn differs(name: &str) -> bool {
         || oids.any(|oid| PostgresVersion::ALL.iter().any(|version| !version.has(oid)))
 }
 
+/// Whether only PostgreSQL 18 has a function, or syntax in the form of a call, of this name.
+pub fn is_new_in_18(name: &str) -> bool {
+    !PostgresVersion::V15.has_function(name)
+        && (PostgresVersion::V18.has_function(name) || SYNTAX_FUNCTIONS_OF_18.contains(&name))
+}
+
 pub fn calls(sql: &str) -> Vec<VersionedCall> {
     let tokens = tokenize(sql).unwrap_or_default();
     let mut found = Vec::new();

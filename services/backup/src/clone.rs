@@ -116,7 +116,12 @@ async fn find_source(
         Some((_, source)) if source.restoring_job_id != 0 => Err(schema::being_restored(&source)),
         Some(found) => Ok(found),
         None => {
-            let text = format!("template database \"{name}\" does not exist");
+            let text = match as_of.map(moment::text) {
+                None => format!("template database \"{name}\" does not exist"),
+                Some(at) => {
+                    format!("template database \"{name}\" does not exist at {at}; choose another time")
+                }
+            };
             Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, text))
         }
     }

@@ -115,9 +115,7 @@ impl Binder<'_> {
             Some(extension) if self.called_extensions(name).is_empty() => {
                 error.with_hint(self.extension_hint(extension))
             }
-            None if !self.view.postgres_version().has_function(name)
-                && datum::PostgresVersion::V18.has_function(name) =>
-            {
+            None if !self.view.postgres_version().is_18() && crate::parse::versioned::is_new_in_18(name) => {
                 error.with_hint("PostgreSQL 18 has added it. Run ALTER DATABASE ... POSTGRES_VERSION 18.")
             }
             _ => error,

@@ -20,9 +20,7 @@ pub struct Prepared {
 
 /// Plans a statement of a body, and adds what it reads to `purity`.
 pub fn prepare(sql: &Sql, view: &dyn CatalogView, purity: &mut Purity) -> Result<Arc<Prepared>, Impure> {
-    let mut plan = bind(&sql.statement, view, &sql.types).map_err(|error| {
-        Impure::unbound(&error, format!("Its body reads a table, or has an error: {error}."))
-    })?;
+    let mut plan = bind(&sql.statement, view, &sql.types).map_err(|error| Impure::unbound_body(&error))?;
     if !matches!(plan.kind, PlanKind::Query(_)) {
         return Err(format!("Its body needs a session for \"{}\".", sql.statement.text).into());
     }

@@ -141,9 +141,7 @@ impl Bound {
     /// Binds a body, and lists its open literals.
     pub fn of(callee: &Callee, view: &dyn CatalogView) -> Result<(Bound, Vec<OpenLiteral>), Impure> {
         let query = Query::of(callee, view).ok_or("Its body is not a single query.")?;
-        let unbound = |error: PlanError| {
-            Impure::unbound(&error, format!("Its body reads a table, or has an error: {error}."))
-        };
+        let unbound = |error: PlanError| Impure::unbound_body(&error);
         let (mut binder, kind) =
             unfinished(&query.statement, view, &query.types(), BindAs::Statement).map_err(unbound)?;
         let PlanKind::Query(rel) = kind else { return Err("Its body is not a single query.".into()) };

@@ -32,6 +32,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateExtension) -> SqlResul
             "postgres_fdw" | "dblink" => {
                 "To read another PostgreSQL server's tables, copy them with CREATE SUBSCRIPTION."
             }
+            "pgvector" => "Its name in SQL is vector. Run CREATE EXTENSION vector.",
             "file_fdw" => "Load the file into a table with COPY.",
             _ => "Meridian loads no C libraries. pg_available_extensions lists the built-in extensions.",
         };

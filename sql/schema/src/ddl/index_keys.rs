@@ -221,9 +221,15 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
     }
     let text =
         format!("data type {ty} has no default operator class for access method \"{}\"", method.name());
-    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text).with_hint(
-        "You must specify an operator class for the index or define a default operator class for the data type.",
-    ))
+    let hint = match method {
+        Method::Hnsw | Method::Ivfflat => {
+            "The last key must be a vector with an operator class, such as (embedding vector_cosine_ops)."
+        }
+        _ => {
+            "You must specify an operator class for the index or define a default operator class for the data type."
+        }
+    };
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text).with_hint(hint))
 }
 
 /// Binds the indexes of a table anew, whose columns have got other types.

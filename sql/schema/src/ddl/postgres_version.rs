@@ -54,9 +54,11 @@ pub async fn set(edit: &mut Editor<'_>, name: &str, version: PostgresVersion) ->
         let text = format!(
             "cannot change database \"{name}\" to PostgreSQL {version}, because stored SQL would break or change its meaning"
         );
+        let remedy =
+            if version.is_18() { "Call your own functions with their schema" } else { "Revoke any MAINTAIN" };
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
             .with_detail(listing(obstacles))
-            .with_hint("Call your own functions with their schema, and revoke MAINTAIN. Drop the other objects, and create them again afterwards."));
+            .with_hint(format!("{remedy}. Drop the other objects, and create them again afterwards.")));
     }
 
     let hidden = change.contested_routines();

@@ -252,7 +252,7 @@ parameters! {
     "search_path" = "\"$user\", public", Kind::Path, false, "Sets the schema search order for names that are not schema-qualified.";
     "seq_page_cost" = "1", COST, false, "Accepted; of no effect.";
     "server_encoding" = "UTF8", Kind::Fixed, true, "Shows the server (database) character set encoding.";
-    "server_version" = "15.8", Kind::Fixed, true, "Shows the server version.";
+    "server_version" = "15.8", Kind::Fixed, true, "Shows the server version, which is 18.6 in a database of PostgreSQL 18.";
     "server_version_num" = "150008", Kind::Fixed, false, "Shows the server version as an integer.";
     "session_authorization" = "", Kind::Fixed, true, "Sets the session user name.";
     "session_preload_libraries" = "", Kind::Several(crate::session::explaining::auto_explain::LIBRARIES), false, "Accepted; of no effect.";
