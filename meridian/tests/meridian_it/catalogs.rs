@@ -62,6 +62,7 @@ async fn what_is_absent_is_refused_by_name(client: &Client) {
         ("grant select on large object 1 to public", "LARGE OBJECT"),
         ("drop function if exists lower(text)", "built in"),
         ("create function one() returns int language c as 'one'", "LANGUAGE c"),
+        ("create table zones (shape public.geometry(Polygon, 4326))", "PostGIS"),
         ("create event trigger e on sql_drop execute function f()", "CREATE EVENT TRIGGER"),
     ] {
         refused(client, sql, "0A000", text).await;

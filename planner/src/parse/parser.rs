@@ -397,6 +397,11 @@ impl Parser<'_> {
         if self.is_op("%") && self.is_at(1, "type") {
             return Err(PlanError::not_supported("%TYPE").at(self.at()));
         }
+        let has_shape = self.is_punct('(') && matches!(self.peek_at(1), Tok::Ident { .. });
+        if has_shape && matches!(name.as_str(), "geometry" | "geography") {
+            let hint = "For places and distances, use the type point, or cube with earthdistance.";
+            return Err(PlanError::not_supported(format!("type {name} of PostGIS")).with_hint(hint).at(at));
+        }
         let modifiers =
             if self.is_punct('(') { self.paren_list(|p| p.generic_modifier(at))? } else { vec![] };
         Ok(TypeName { schema, name, modifiers, interval_fields: None, array: false, at })
