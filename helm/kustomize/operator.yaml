@@ -236,6 +236,16 @@ spec:
                       - Restricted
                       nullable: true
                       type: string
+                    postgresVersion:
+                      description: >-
+                        The version of PostgreSQL that it presents, 15 or 18. A change waits until the
+                        database has no sessions. Without it, SQL decides.
+                      format: int32
+                      nullable: true
+                      type: integer
+                      x-kubernetes-validations:
+                      - message: postgresVersion must be 15 or 18
+                        rule: self == 15 || self == 18
                     primaryRegion:
                       description: "Where rows live that do not say otherwise, one of `spec.regions`. The database gets regions with it, and this and the fields below belong to this manifest: what somebody changes of them in SQL is put back. Those left out are SQL's."
                       maxLength: 30
