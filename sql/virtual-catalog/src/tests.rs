@@ -366,6 +366,7 @@ fn functions_over_the_catalog_are_answered() {
         "pg_stat_statements_reset",
         "pg_terminate_backend",
         "setval",
+        "system_user",
         "txid_current",
         "txid_current_if_assigned",
         "pg_notify",

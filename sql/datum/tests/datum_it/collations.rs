@@ -31,6 +31,8 @@ fn sort_keys_are_those_of_their_version() {
         ["de-u-co-phonebk", "es-u-co-trad", "zh-u-co-stroke", "und-u-ka-shifted-kf-upper-kn-true-ks-identic"];
     let languages = predefined::all()
         .iter()
+        // It is another name for the root locale.
+        .filter(|own| own.name != "unicode")
         .map(|own| &*own.collation.locale)
         .filter(|tag| !tag.is_empty() && !tag.contains('-'));
     for locale in languages.chain(keywords).chain(["fr-CA", "sr-Latn", "zh-Hant"]) {

@@ -403,14 +403,17 @@ fn every_accumulator_with_a_bounded_state_merges_in_any_order() {
                 }
                 TypeId::ANYARRAY => (TypeId::INT4_ARRAY, ["{2}", "{1}", "{9,1}", "{4}"]),
                 TypeId::ANY | TypeId::ANYENUM => (TypeId::TEXT, ["b", "a", "z", "c"]),
+                // `any_value` may return any of its values.
+                TypeId::ANYELEMENT => (TypeId::TEXT, ["a"; 4]),
                 _ => (*ty, [["3", "1", "11", "7"], ["2", "5", "6", "9"]][at]),
             })
             .unzip();
         let part = |rows: std::ops::Range<usize>| {
             let mut accumulator = (function.create)(&types);
             for row in rows {
-                let value = |(ty, texts): (&TypeId, &[&str; 4])| {
-                    datum::text_format::input(ty.plain(), texts[row], &ctx)
+                let value = |(ty, texts): (&TypeId, &[&str; 4])| match *ty {
+                    TypeId::RECORD => Ok(Datum::Record([Datum::text(texts[row])].into())),
+                    _ => datum::text_format::input(ty.plain(), texts[row], &ctx),
                 };
                 let args: Row = types.iter().zip(&texts).map(value).collect::<Result<_, _>>().unwrap();
                 accumulator.add(&ctx, &args).unwrap();
