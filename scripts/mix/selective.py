@@ -22,8 +22,8 @@ def check(servers: Servers, seed: int, statements: int, counts: Counter[str]) ->
 
     layout = list(LAYOUTS)[seed % len(LAYOUTS)]
     with servers.postgres(DATABASE) as postgres, servers.meridian(1, DATABASE) as meridian:
-        # A busy machine measures distant regions, for which a scan is rightly cheaper than many look-ups.
-        meridian.execute("set meridian.region_round_trip = '1ms'")
+        # The planner assumes this distance on one machine. A busy one measures more, and a scan is then cheaper than look-ups.
+        meridian.execute("set meridian.region_round_trip = '50ms'")
         checker = Checker(Postgres(postgres), Meridian(meridian))
         drawn.load(checker, layout)
         drawn.run(checker, seed, range(statements))
