@@ -128,7 +128,7 @@ pub struct Binder<'a> {
     pub(crate) declared: steps::Declared,
     /// The expression at hand belongs to a table's definition, so its literals mean the same in every session.
     is_stored: bool,
-    /// What `merge_action()` gives, while the RETURNING list of MERGE is bound for one action.
+    /// The result of `merge_action()`, while the RETURNING list of MERGE is bound for one action.
     merge_action: Option<&'static str>,
     /// Kept while a text is bound only to learn the types of its literals.
     literal_notes: Option<literals::Notes>,

@@ -68,7 +68,7 @@ pub fn compute(w: &WindowRel, env: &Env<'_>, rows: &[Row]) -> Result<Vec<Row>, D
 struct Partition<'a> {
     env: &'a Env<'a>,
     rows: &'a [Sorted<'a>],
-    /// Of each row: the number of its peer group.
+    /// The number of each row's peer group.
     group: Vec<usize>,
     /// First row of each peer group, and the end of the last.
     starts: Vec<usize>,

@@ -514,7 +514,7 @@ pub struct Insert {
     pub at: usize,
 }
 
-/// What RETURNING calls the row before and after the write. A name that it cannot use is absent.
+/// The names that RETURNING has for the row before and after the write. A name that it cannot use is absent.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RowNames {
     pub old: Option<RowName>,

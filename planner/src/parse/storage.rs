@@ -220,7 +220,7 @@ impl Parser<'_> {
         Ok(IndexAction::Statistics { column, target: self.statistics_target()? })
     }
 
-    /// What follows SET STATISTICS.
+    /// Reads the value after SET STATISTICS.
     pub(super) fn statistics_target(&mut self) -> Result<i64> {
         if self.eat("default") { Ok(-1) } else { self.integer() }
     }

@@ -301,7 +301,7 @@ fn newest_type(kind: &DescriptorKind) -> Release {
     columns.iter().map(|column| TypeId(column.type_oid).since()).max().unwrap_or(Release::Earlier)
 }
 
-/// What releases from 0.7 on have added to roles and privileges.
+/// The features that releases from 0.7 on have added to roles and privileges.
 fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
     let mut used = Vec::new();
     match kind {

@@ -23,7 +23,7 @@ pub struct SeedOptions {
     pub verifier: String,
     /// The database's domicile, whose first range exists.
     pub domicile: DomicileId,
-    /// Of the first database and of `postgres`, from which later databases inherit it.
+    /// The version of the first database and of `postgres`, from which later databases inherit it.
     pub postgres_version: datum::PostgresVersion,
 }
 

@@ -345,7 +345,7 @@ fn home_of(catalog: &SessionCatalog, extension: Option<&Extension>) -> String {
     extension.and_then(|own| catalog.extension_schema(own.name)).unwrap_or_else(|| "pg_catalog".to_owned())
 }
 
-/// What precedes the name of such a member: its schema and a dot, unless the search path finds it.
+/// The prefix of an extension member's name: its schema and a dot, unless the search path finds it.
 fn qualifier_of(catalog: &SessionCatalog, extension: Option<&Extension>) -> String {
     let schema = extension.and_then(|own| catalog.qualifier_of_extension(own.name));
     schema.map(|schema| quote_ident(&schema) + ".").unwrap_or_default()

@@ -1,6 +1,6 @@
 //! Says which operators of extensions an operation may mean.
 //!
-//! Those of an operand's own type are always in sight, because sorts, joins and foreign keys need them under any search path.
+//! The operators of an operand's own type are always in sight, because sorts, joins and foreign keys need them under any search path.
 //! Others, such as intarray's on `integer[]`, need the search path. A stored expression has none: it tries them only if no other
 //! operator fits, or if it qualifies the operator. So a new stored expression gets a qualifier where one of them hides a built-in one.
 

@@ -285,7 +285,7 @@ impl<'a> Binder<'a> {
         Ok(lowered)
     }
 
-    /// What an index or a generated column stores must not depend on the settings of its writer. A query takes the settings of
+    /// The value that an index or a generated column stores must not depend on the settings of its writer. A query takes the settings of
     /// an index with the extended evaluator, and so gets the same rows with and without that index.
     fn as_stored(&self, id: u32, routine: &Arc<Pure>, evaluator: Evaluator) -> Arc<Pure> {
         let is_extended = evaluator == Evaluator::Extended;

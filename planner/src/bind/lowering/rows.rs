@@ -26,7 +26,7 @@ type Sink<'s> = &'s mut dyn FnMut(Row) -> Result<bool>;
 /// Types, and whether each is descending and has NULLs first.
 type Order = Vec<(TypeId, bool, bool)>;
 
-/// What an operator sees beside its input.
+/// The context in which an operator runs, apart from its input.
 #[derive(Clone, Copy)]
 struct Frame<'a> {
     env: Env<'a>,

@@ -61,7 +61,7 @@ pub struct JsonFormat {
     pub at: usize,
 }
 
-/// What stands before ON EMPTY or ON ERROR.
+/// The behaviour that precedes ON EMPTY or ON ERROR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JsonBehavior {
     Error,

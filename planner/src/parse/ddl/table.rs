@@ -143,7 +143,7 @@ pub struct NotNullDef {
     pub not_inherited: bool,
 }
 
-/// What ALTER CONSTRAINT changes.
+/// The attributes that ALTER CONSTRAINT changes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ConstraintChange {
     pub timing: Option<Timing>,

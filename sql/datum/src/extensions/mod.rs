@@ -1,4 +1,4 @@
-//! What an extension declares, and the extensions of this crate. The crate `extensions` has the others.
+//! The declaration of an extension, and the extensions of this crate. The crate `extensions` has the others.
 //!
 //! All come with the program. Their members exist in a database only once CREATE EXTENSION has named them.
 

@@ -21,7 +21,7 @@ const FLAG_LETTERS: &str = "ismxq";
 
 type Result<T> = std::result::Result<T, DatumError>;
 
-/// What occurs anywhere in a path.
+/// The constructs that occur anywhere in a path.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Uses {
     /// A method that makes dates or times.

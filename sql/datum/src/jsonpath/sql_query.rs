@@ -13,7 +13,7 @@ use crate::jsonb::{Jsonb, Node, build};
 use crate::text_format::number_forms::input_in;
 use crate::{Datum, DatumError, EvalContext, PostgresVersion, SqlType, Timetz, TypeId};
 
-/// What a query function makes of the items. Plans contain the numbers, so they must not change.
+/// The way in which a query function turns items into its result. Plans contain the numbers, so they must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
     Exists = 0,
@@ -87,7 +87,7 @@ impl Outcome {
 
 impl SqlQuery<'_> {
     /// # Errors
-    /// Those that the options ask for, and those that no clause catches, such as an unknown variable.
+    /// The errors that the options ask for, and those that no clause catches, such as an unknown variable.
     pub fn run(&self) -> Result<Outcome, DatumError> {
         self.with_query(|query| {
             let converted = if self.options.operation == Operation::Exists {

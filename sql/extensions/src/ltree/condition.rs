@@ -36,7 +36,7 @@ pub fn paths(value: &Datum) -> Result<Vec<Path<'_>>, DatumError> {
 }
 
 impl<'a> Condition<'a> {
-    /// What `path operator operand` asks, for `@>`, `<@`, `@`, `~` and `?`.
+    /// The condition of `path operator operand`, for `@>`, `<@`, `@`, `~` and `?`.
     pub fn of(operator: &str, operand: &'a Datum) -> Result<Condition<'a>, DatumError> {
         let path = || Path::from_datum(operand).ok_or_else(wrong_type);
         Ok(match operator {

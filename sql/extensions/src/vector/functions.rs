@@ -7,7 +7,7 @@ use super::value::{Vector, check_dimensions, collect, data_exception, element, o
 use datum::functions::args::get;
 use datum::{Array, Bits, Datum, DatumError, EvalContext, TypeId};
 
-/// What a function computes from two vectors of the same dimensions.
+/// The quantity that a function computes from two vectors of the same dimensions.
 #[derive(Clone, Copy)]
 pub(super) enum Measure {
     L1,

@@ -12,7 +12,7 @@ use planner::parse::ddl::RegionOptions;
 use planner::parse::ddl::backup::{Lifetime, Retention};
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// What CREATE DATABASE says about the text in a database, and about the version of its SQL.
+/// The options of CREATE DATABASE for the text in a database, and for the version of its SQL.
 pub struct Text<'a> {
     pub encoding: Option<&'a str>,
     pub locale: Option<Box<catalog::collation::CollationDescriptor>>,

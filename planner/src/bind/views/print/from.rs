@@ -273,7 +273,7 @@ impl Printer<'_> {
         Ok(format!("{left}{}     {words} {right}{condition}", line(self.indent - QUERY_INDENT)))
     }
 
-    /// What the binder has made of a name: a column, a system column or a whole row.
+    /// Prints a bound name: a column, a system column or a whole row.
     pub(super) fn named(&self, bound: &Scalar) -> Result<Text> {
         let unknown = || PlanError::internal("a column without a label");
         if let Some((name, [Scalar::Column { index, .. }, ..])) = system_column(bound) {

@@ -18,7 +18,7 @@ const LEVEL_MAX: f64 = 15.0;
 /// Level `n` stands for `n - MIDDLE`.
 const MIDDLE: f64 = LEVEL_MAX / 2.0;
 
-/// What a code and a query tell of their vectors.
+/// The properties of two vectors, as estimated from a code and a query.
 pub(super) struct Estimate {
     pub length: f64,
     pub query_length: f64,
