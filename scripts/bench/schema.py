@@ -75,6 +75,33 @@ def compare(options):
     return {name: (median(map(sum, theirs[name])), median(map(sum, ours[name]))) for name in ours}
 
 
+def dumped_schema(tables: int) -> list[str]:
+    """Five statements for each table, in the order of a dump."""
+    steps = [
+        "create table t{n} (id bigint not null, parent_id bigint, name text, created timestamptz default now())",
+        "comment on table t{n} is 'number {n}'",
+        "alter table t{n} add primary key (id)",
+        "create index on t{n} (parent_id)",
+        "alter table t{n} add foreign key (parent_id) references t{parent}",
+    ]
+    return [step.format(n=n, parent=n // 2) for step in steps for n in range(tables)]
+
+
+def install(url: str) -> dict[str, float]:
+    """Returns the milliseconds for loading an application's schema, and for cloning a test database."""
+    with connect(url) as admin:
+        run(admin, ["create database loaded", "create database small"])
+        with connect(psycopg.conninfo.make_conninfo(url, dbname="loaded")) as client:
+            load_ms = timed_ms(run, client, dumped_schema(200))
+        with connect(psycopg.conninfo.make_conninfo(url, dbname="small")) as client:
+            run(client, dumped_schema(100))
+            run(client, [f"insert into t{n} select id, 1, 'name' from generate_series(1, 100) id" for n in range(100)])
+
+        clone_ms = [timed_ms(admin.execute, f"create database clone{n} template small") for n in range(5)]
+        run(admin, [f"drop database {name}" for name in ("loaded", "small", *(f"clone{n}" for n in range(5)))])
+    return {"a schema of 1,000 statements": load_ms, "a clone of 100 tables, 10,000 rows": median(clone_ms)}
+
+
 def show(title, figures, before=None):
     print(f"\n{title:36} postgres_ms meridian_ms   rate" + ("  time_to_empty" if before else ""))
     for name, (theirs, ours) in figures.items():
@@ -122,7 +149,7 @@ def main():
     parser.add_argument("--work", type=Path, required=True)
     parser.add_argument("--postgres", nargs=2, required=True)
     parser.add_argument("--meridian", nargs="+", required=True)
-    parser.add_argument("--cases", default="quick,far,crowded,index")
+    parser.add_argument("--cases", default="quick,install,far,crowded,index")
     for name, default in ("--rounds", 90), ("--tables", 10_000), ("--databases", 300), ("--rows", 10_000_000):
         parser.add_argument(name, type=int, default=default)
     options = parser.parse_args()
@@ -133,6 +160,9 @@ def main():
 
     if cases & {"quick", "crowded"}:
         show("an empty cluster", empty := compare(options))
+    if "install" in cases:
+        theirs, ours = install(options.postgres[0]), install(options.meridian[0])
+        show("an application is installed", {name: (theirs[name], ours[name]) for name in ours})
     if "far" in cases:
         far(options)
     if "crowded" in cases:
