@@ -16,7 +16,8 @@ is "the operator gets Secrets by name, and only in its namespaces" "yes no no" "
 at=$SECONDS
 if [ "${E2E_SMALL:-}" = 1 ]; then
   kubectl create configmap shop-schema --from-literal=001.sql='create table books (id int primary key); insert into books values (1), (2)' >/dev/null
-  database shop "${small%\}}, schema: [{configMapName: shop-schema}], routers: {requireTls: true, requireSuperuserCertificate: true}}"
+  database shop "${small%\}}, databases: [{name: app, owner: app, postgresVersion: 18}],
+    schema: [{configMapName: shop-schema}], routers: {requireTls: true, requireSuperuserCertificate: true}}"
 else
   kubectl apply -f helm/samples/regions.yaml >/dev/null
 fi
@@ -29,6 +30,7 @@ client
 url=$(secret shop-app uri)
 until_true "the schema is there" 60 in_pod "$url" "select 1 from books"
 is "psql in another pod, by the Secret's uri" 2 "$(in_pod "$url" "select count(*) from books")"
+is "the database has the manifest's version of PostgreSQL" 180006 "$(in_pod "$url" "show server_version_num")"
 is "no range lacks a copy" 0 "$(in_pod "$url" "select count(*) from meridian_catalog.ranges where state <> 'ok'")"
 
 # forward PORT: for one session, because kubectl may end when a connection is reset.
