@@ -93,7 +93,7 @@ after_0_9=(
   "create table ancestors (id int); create table heirs () inherits (ancestors)"
   "create database cloned template postgres"
   "create database newer postgres_version 18"
-  "create table unchecked (a int check (a > 0) not enforced)"
+  "create table unenforced (a int check (a > 0) not enforced)"
   "create function total(a int[]) returns int language plpgsql immutable as 'begin return (select sum(n) from unnest(a) n); end';
    create table totals (a int[], total int generated always as (total(a)) stored)"
   "create function stale(int) returns boolean language sql immutable as 'select random() < 0.5'; create index on parents (stale(id))"
