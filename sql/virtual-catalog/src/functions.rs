@@ -18,6 +18,12 @@ fn arg_text(args: &[Datum], at: usize) -> &str {
 fn arg_bool(args: &[Datum], at: usize) -> bool {
     args.get(at).and_then(Datum::as_bool).unwrap_or(false)
 }
+
+fn is_operator_class(catalog: &SessionCatalog, oid: u32) -> bool {
+    datum::operator_class::CLASSES.iter().any(|class| class.oid == oid)
+        || super::hash_classes::contains(oid)
+        || super::gist::describe_class(catalog, oid).is_some()
+}
 fn text(value: Option<String>) -> Datum {
     value.map_or(Datum::Null, Datum::text)
 }
@@ -163,6 +169,11 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             .collation_by_oid(first)
             .map_or(Datum::Null, |own| Datum::Bool(catalog.is_collation_visible(&own))),
         "pg_collation_actual_version" => text(super::collations::version(catalog, first)),
+        // No user can define an operator class, so none is incomplete.
+        "amvalidate" if is_operator_class(catalog, first) => Datum::Bool(true),
+        "amvalidate" => {
+            return Err(DatumError::raised(*b"XX000", format!("cache lookup failed for operator class {first}")));
+        }
         // Classes and families are in pg_catalog only, which every search path has.
         "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
         "obj_description" => match args.get(1).and_then(Datum::as_str) {

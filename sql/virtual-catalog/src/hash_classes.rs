@@ -40,6 +40,10 @@ fn all() -> &'static [Listed] {
     })
 }
 
+pub fn contains(oid: u32) -> bool {
+    all().iter().any(|listed| listed.class.oid == oid)
+}
+
 /// The class of `method` that stands for a class of btree. It is that class itself if the method has none for its type.
 pub fn in_method(method: Method, btree_oid: u32) -> u32 {
     let Some(btree) = OperatorClass::by_oid(btree_oid) else { return btree_oid };

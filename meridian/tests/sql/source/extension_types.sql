@@ -132,3 +132,5 @@ SET enable_seqscan = off; SELECT id, pg_get_indexdef('by_tags'::regclass) FROM m
 ALTER TABLE moved ALTER tags TYPE hstore USING hstore('a', tags ->> 'a')
 SET enable_seqscan = off; SELECT id, pg_get_indexdef('by_tags'::regclass) FROM moved WHERE tags @> 'a=>1'
 ALTER TABLE moved ALTER tags TYPE point USING NULL
+SELECT bool_and(amvalidate(oid)) FROM pg_opclass
+SELECT amvalidate(1)

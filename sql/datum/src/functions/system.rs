@@ -119,8 +119,7 @@ pub static FUNCTIONS: &[Function] = &[
     fv(3830, "pg_last_xact_replay_timestamp", &[], T::TIMESTAMPTZ, pure!(|| Datum::Null)),
     fs(1349, "oidvectortypes", &[T::OIDVECTOR], T::TEXT, type_names),
     fs(1365, "makeaclitem", &[T::OID, T::OID, T::TEXT, T::BOOL], T::ACLITEM, catalog!("makeaclitem")),
-    // No user can define an operator class, so none is incomplete.
-    fv(338, "amvalidate", &[T::OID], T::BOOL, pure!(|_class: Oid| true)).since(Release::V0_10),
+    fv(338, "amvalidate", &[T::OID], T::BOOL, catalog!("amvalidate")).since(Release::V0_10),
     fs(636, "pg_indexam_has_property", &[T::OID, T::TEXT], T::BOOL, catalog!("pg_indexam_has_property")),
     fs(637, "pg_index_has_property", &[T::REGCLASS, T::TEXT], T::BOOL, catalog!("pg_index_has_property")),
     fs(13210, "_pg_truetypid", COLUMN_AND_TYPE, T::OID, |_, args| {
