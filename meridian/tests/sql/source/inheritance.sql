@@ -170,3 +170,7 @@ drop owned by inheritance_reader
 drop role inheritance_reader
 truncate readings
 select count(*) from readings_2026_02
+-- A function of the parent's row reads like a column of the child.
+CREATE TABLE shape (side int); CREATE TABLE tile (colour text) INHERITS (shape); INSERT INTO tile VALUES (3, 'red')
+CREATE FUNCTION surface(shape) RETURNS int LANGUAGE sql AS 'SELECT $1.side * $1.side'
+SELECT tile.surface, (tile).surface FROM tile

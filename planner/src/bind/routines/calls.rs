@@ -105,11 +105,15 @@ impl Binder<'_> {
             return Ok(None);
         }
 
-        let (row, notation) =
+        let (mut row, notation) =
             (row(self), Notation { names: vec![None], passes_array: false, calling: Calling::Function });
-        let Ok(chosen) = choose(self.candidates(&routines, (None, name), &notation), &[row.ty()]) else {
-            return Ok(None);
-        };
+        let candidates = self.candidates(&routines, (None, name), &notation);
+        let fits = |_: &Self, types: &[SqlType]| candidates.iter().any(|candidate| candidate.takes(types));
+        if !fits(self, &[row.ty()]) {
+            let cast = self.after_own_casts(std::slice::from_ref(&row), fits, at)?;
+            row = cast.and_then(|mut values| values.pop()).unwrap_or(row);
+        }
+        let Ok(chosen) = choose(candidates, &[row.ty()]) else { return Ok(None) };
         let Some(routine) = chosen.routine.clone() else { return Ok(None) };
         let bound = self.complete_call(routine, &chosen, vec![(row, at)])?;
         self.value_of_routine(bound, at).map(Some)
