@@ -11,10 +11,11 @@ use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::descriptor::privilege;
 use catalog::trigger::{Moment, Operation};
-use datum::TypeId;
+use datum::{PostgresVersion, TypeId};
 
 impl Binder<'_> {
     pub(super) fn copy(&mut self, s: &CopyStatement) -> Result<PlanKind> {
+        check_forced_columns(s, self.view.postgres_version())?;
         let mut options = s.options.clone();
         if !s.from {
             let source = match &s.source {
@@ -107,8 +108,6 @@ impl Binder<'_> {
         let mut forced = s.force_not_null.iter().chain(&s.force_null).flatten();
         forced.try_for_each(|name| self.writable(&table, name, 0).map(drop))?;
         let names: Vec<String> = input.iter().map(|i| columns[*i].name.clone()).collect();
-        options.force_quote =
-            s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
         options.force_not_null =
             positions("FORCE_NOT_NULL", s.force_not_null.as_ref().unwrap_or(&names), &names)?;
         options.force_null = positions("FORCE_NULL", s.force_null.as_ref().unwrap_or(&names), &names)?;
@@ -170,6 +169,36 @@ impl Binder<'_> {
         let denied = self.access.iter().find_map(|access| self.view.check_access(access).err());
         denied.map_or(refusal, PlanError::from)
     }
+}
+
+/// Refuses a FORCE option outside of CSV, or in the direction in which it has no effect.
+fn check_forced_columns(statement: &CopyStatement, version: PostgresVersion) -> Result<()> {
+    let options = [
+        ("FORCE_QUOTE", &statement.force_quote, false),
+        ("FORCE_NOT_NULL", &statement.force_not_null, true),
+        ("FORCE_NULL", &statement.force_null, true),
+    ];
+    let (given, other) = if statement.from { ("FROM", "TO") } else { ("TO", "FROM") };
+    for (option, columns, is_for_input) in options {
+        let is_csv = statement.options.format == CopyFormat::Csv;
+        if columns.as_ref().is_some_and(Vec::is_empty) || (is_csv && is_for_input == statement.from) {
+            continue;
+        }
+
+        let words = option.to_lowercase().replace('_', " ");
+        let what = match (version, is_csv) {
+            (PostgresVersion::V15, false) => format!("COPY {words} available only in CSV mode"),
+            (PostgresVersion::V15, true) => format!("COPY {words} only available using COPY {other}"),
+            (PostgresVersion::V18, false) => format!("COPY {option} requires CSV mode"),
+            (PostgresVersion::V18, true) => format!("COPY {option} cannot be used with COPY {given}"),
+        };
+        return Err(PlanError::new(if version.is_18() && is_csv && is_for_input {
+            PlanErrorKind::InvalidParameterValue(what)
+        } else {
+            PlanErrorKind::FeatureNotSupported(what)
+        }));
+    }
+    Ok(())
 }
 
 /// The columns that COPY reads or writes, with their places in the text: those given, or all that are not generated.

@@ -529,10 +529,16 @@ impl Binder<'_> {
         match expr {
             Scalar::Const { value: Datum::Null, .. } => Ok(Scalar::null(to)),
             Scalar::Const { value: Datum::Text(text), .. } => {
-                let text = self.literal_of_today(to.id, text)?;
+                let mut text = self.literal_of_today(to.id, text)?;
                 self.note_literal(&text, to, explicit);
                 if to.id.names_search_object() {
                     return self.search_object(text, to, at);
+                }
+                // Dates are read during execution, which does not know the version.
+                if self.view.postgres_version().is_18()
+                    && datum::text_format::number_forms::is_plus_infinity(to.id, &text)
+                {
+                    text = "infinity".into();
                 }
                 // A written cast cuts strings silently, the input function does not.
                 let input_ty = if explicit { to.id.plain() } else { to };

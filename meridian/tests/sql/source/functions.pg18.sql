@@ -34,3 +34,15 @@ SELECT message, sql_error_code FROM (VALUES ('smallint'), ('small')) v (t), pg_i
 SELECT pg_input_is_valid('(,1,)', 'events'), pg_input_is_valid('(x,1,)', 'events'), pg_input_is_valid('{10}', 'small[]'), pg_input_is_valid('absent', 'regclass')
 SELECT pg_input_is_valid('1', 'no_such_type')
 SELECT pg_basetype('small'::regtype), to_regtypemod('varchar(5)'), split_part(system_user, ':', 2) = session_user
+-- Each FORCE option needs CSV, and has one direction.
+CREATE TABLE forced (a text)
+COPY forced TO STDOUT (FORCE_QUOTE *)
+COPY forced FROM STDIN (FORMAT csv, FORCE_QUOTE (a))
+COPY forced FROM STDIN (FORCE_NOT_NULL (a))
+COPY forced TO STDOUT (FORMAT csv, FORCE_NOT_NULL (a))
+COPY forced FROM STDIN (FORCE_NULL (a))
+COPY forced TO STDOUT (FORMAT csv, FORCE_NULL (a))
+SELECT '+infinity'::date, ' +Infinity '::timestamp(0), timestamptz '+infinity' > now(), pg_input_is_valid('+infinity', 'date')
+SELECT v::date, v::timestamp(0), v::timestamptz = '+infinity' FROM (VALUES ('+infinity'), ('2020-01-02 03:04:05.6')) t (v)
+CREATE TABLE open_ended (id int PRIMARY KEY, until date DEFAULT '+infinity'); INSERT INTO open_ended VALUES (1)
+SELECT * FROM open_ended WHERE until = '+infinity'

@@ -8,6 +8,7 @@ SELECT * FROM pg_input_error_info('1', 'int')
 SELECT system_user
 SELECT 'a' COLLATE pg_c_utf8
 SELECT '1_000'::int
+SELECT '+infinity'::timestamp
 SELECT v::int FROM (VALUES ('0x1F')) t (v)
 SELECT 1::bytea
 SELECT 'null'::jsonb::int

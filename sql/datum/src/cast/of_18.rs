@@ -12,7 +12,12 @@ const fn explicit(from: T, to: T, eval: EvalFn) -> Cast {
     Cast { from, to, context: CastContext::Explicit, volatility: Volatility::Immutable, eval }
 }
 
-static CASTS: [Cast; 17] = [
+/// The session's date style and time zone decide what the text means.
+const fn text_to_time<const TO: u32>() -> Cast {
+    Cast { volatility: Volatility::Stable, ..explicit(T::TEXT, T(TO), read::<TO>) }
+}
+
+static CASTS: [Cast; 20] = [
     explicit(T::JSONB, T::BOOL, |ctx, args| unless_json_null(json::JSONB_TO_BOOL, ctx, args)),
     explicit(T::JSONB, T::INT2, |ctx, args| unless_json_null(json::JSONB_TO_INT2, ctx, args)),
     explicit(T::JSONB, T::INT4, |ctx, args| unless_json_null(json::JSONB_TO_INT4, ctx, args)),
@@ -20,10 +25,13 @@ static CASTS: [Cast; 17] = [
     explicit(T::JSONB, T::FLOAT4, |ctx, args| unless_json_null(json::JSONB_TO_FLOAT4, ctx, args)),
     explicit(T::JSONB, T::FLOAT8, |ctx, args| unless_json_null(json::JSONB_TO_FLOAT8, ctx, args)),
     explicit(T::JSONB, T::NUMERIC, |ctx, args| unless_json_null(json::JSONB_TO_NUMERIC, ctx, args)),
-    explicit(T::TEXT, T::INT2, read_number::<{ T::INT2.0 }>),
-    explicit(T::TEXT, T::INT4, read_number::<{ T::INT4.0 }>),
-    explicit(T::TEXT, T::INT8, read_number::<{ T::INT8.0 }>),
-    explicit(T::TEXT, T::NUMERIC, read_number::<{ T::NUMERIC.0 }>),
+    explicit(T::TEXT, T::INT2, read::<{ T::INT2.0 }>),
+    explicit(T::TEXT, T::INT4, read::<{ T::INT4.0 }>),
+    explicit(T::TEXT, T::INT8, read::<{ T::INT8.0 }>),
+    explicit(T::TEXT, T::NUMERIC, read::<{ T::NUMERIC.0 }>),
+    text_to_time::<{ T::DATE.0 }>(),
+    text_to_time::<{ T::TIMESTAMP.0 }>(),
+    text_to_time::<{ T::TIMESTAMPTZ.0 }>(),
     explicit(T::INT2, T::BYTEA, pure!(|n: i16| n.to_be_bytes().to_vec())),
     explicit(T::INT4, T::BYTEA, pure!(|n: i32| n.to_be_bytes().to_vec())),
     explicit(T::INT8, T::BYTEA, pure!(|n: i64| n.to_be_bytes().to_vec())),
@@ -43,7 +51,7 @@ pub fn contains(cast: &Cast) -> bool {
     CASTS.as_ptr_range().contains(&std::ptr::from_ref(cast))
 }
 
-fn read_number<const TO: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+fn read<const TO: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     input_in(PostgresVersion::V18, T(TO).plain(), get(args, 0)?, ctx)
 }
 

@@ -1,6 +1,6 @@
-//! The forms of numbers that PostgreSQL 16 added: `0x1F`, `0o17`, `0b101`, and underscores between digits.
+//! The forms of input that PostgreSQL 16 added: `0x1F`, `0o17`, `0b101`, underscores between digits, and the date `+infinity`.
 //!
-//! The lexers of SQL and of JSON paths accept them in every database. Input functions accept them only in version 18, through
+//! The lexers of SQL and of JSON paths accept the numbers in every database. Input functions accept them only in version 18, through
 //! [`input_in`]. Each reader first converts such a number to plain decimal text.
 
 use crate::{Datum, DatumError, EvalContext, PostgresVersion, SqlType, TypeId};
@@ -67,6 +67,13 @@ pub fn to_decimal(literal: &str) -> Result<String, DatumError> {
     Ok(BigUint::parse_bytes(digits.as_bytes(), radix).unwrap_or_default().to_string())
 }
 
+/// Whether a text is the date or timestamp `+infinity`, which version 18 reads as `infinity`.
+pub fn is_plus_infinity(ty: TypeId, text: &str) -> bool {
+    let is_infinity = |word: &str| word.trim_ascii_start().eq_ignore_ascii_case("infinity");
+    matches!(ty, TypeId::DATE | TypeId::TIMESTAMP | TypeId::TIMESTAMPTZ)
+        && text.trim_ascii().strip_prefix('+').is_some_and(is_infinity)
+}
+
 /// Reads a value as the input functions of a version do.
 ///
 /// # Errors
@@ -77,6 +84,7 @@ pub fn input_in(
     text: &str,
     ctx: &EvalContext,
 ) -> Result<Datum, DatumError> {
+    let text = if version.is_18() && is_plus_infinity(ty.id, text) { "infinity" } else { text };
     let read = super::input(ty, text, ctx);
     if !version.is_18() || !matches!(read, Err(DatumError::InvalidTextRepresentation { .. })) {
         return read;

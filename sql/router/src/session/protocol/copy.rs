@@ -102,6 +102,7 @@ impl Session {
                 known_unique: codec.indexes_over(&plan.made_unique()),
                 columns: &columns,
                 ctx,
+                version: catalog.postgres_version(),
                 txn,
                 rows: 0,
                 pending: Vec::new(),
@@ -343,6 +344,7 @@ struct CopyJob<'a> {
     /// Of the data.
     columns: &'a [(String, SqlType)],
     ctx: &'a EvalContext,
+    version: datum::PostgresVersion,
     txn: Transaction,
     /// Of the table's foreign keys, if it has some.
     scope: Option<&'a Scope>,
@@ -449,7 +451,7 @@ impl CopyJob<'_> {
                             self.has_ambiguous_date = true;
                             self.remarks.push(notices::of_date(text, line, self.ctx));
                         }
-                        datum::text_format::input(*ty, text, self.ctx)
+                        datum::text_format::number_forms::input_in(self.version, *ty, text, self.ctx)
                     }
                     // Escapes can make what was valid before them invalid; the decoder has looked at the whole record.
                     Err(_) => Err(DatumError::CharacterNotInRepertoire(
