@@ -70,6 +70,7 @@ impl Binder<'_> {
 
         let named = |c: &ColumnDescriptor| NamedColumn {
             name: if c.is_public() { c.name.clone() } else { String::new() },
+            hidden: false,
             ..c.into()
         };
         Ok(self.definition_scope(alias, &columns.iter().map(named).collect::<Vec<_>>()))

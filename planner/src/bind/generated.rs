@@ -26,6 +26,8 @@ pub(super) struct NamedColumn {
     pub ty: SqlType,
     pub collation_id: u32,
     pub generated: bool,
+    /// The table's whole row does not include it.
+    pub hidden: bool,
 }
 
 impl From<&ColumnDescriptor> for NamedColumn {
@@ -35,6 +37,7 @@ impl From<&ColumnDescriptor> for NamedColumn {
             ty: c.sql_type(),
             collation_id: c.collation_id,
             generated: c.generated_sql.is_some(),
+            hidden: c.hidden || !c.is_public(),
         }
     }
 }
@@ -45,6 +48,7 @@ impl From<&ColumnDef> for NamedColumn {
             ty: c.ty,
             collation_id: c.collate.id,
             generated: c.generated.is_some(),
+            hidden: false,
         }
     }
 }
@@ -66,6 +70,7 @@ impl Binder<'_> {
                     ty: *ty,
                     collation_id: 0,
                     generated: false,
+                    hidden: false,
                 };
                 table.columns.iter().map(named).collect()
             }
@@ -80,6 +85,7 @@ impl Binder<'_> {
                         ty: *ty,
                         collation_id: 0,
                         generated: false,
+                        hidden: false,
                     })
                     .collect()
             }
@@ -92,7 +98,7 @@ impl Binder<'_> {
         columns.iter().zip(&ids).for_each(|(c, id)| self.collations.declare(*id, c.collation_id));
         let shown = columns.iter().zip(&ids).map(|(c, id)| {
             let column = Column { id: *id, name: c.name.as_str().into(), ty: c.ty, source: None };
-            ScopeColumn { column, hidden: false, expr: None }
+            ScopeColumn { column, hidden: c.hidden, expr: None }
         });
         let scope = ScopeTable {
             alias: table.into(),

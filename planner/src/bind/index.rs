@@ -437,7 +437,8 @@ pub(super) fn bind_with<'v>(
     expr: &Expr,
     place: Place,
 ) -> Result<(Binder<'v>, Scalar, Vec<usize>)> {
-    let named = |c: &ColumnDescriptor| NamedColumn { name: name(c), generated: false, ..c.into() };
+    let named =
+        |c: &ColumnDescriptor| NamedColumn { name: name(c), generated: false, hidden: false, ..c.into() };
     let columns: Vec<NamedColumn> = table.columns.iter().map(named).collect();
     let (scope, ids) = binder.definition_scope(&table.name, &columns);
     binder.scopes.push(scope);

@@ -214,14 +214,21 @@ impl Binder<'_> {
             self.note_named(&first);
             return Ok(first.scalar());
         }
-        let unless_absent = |value: Scalar| {
-            if matches!(t.presence, Presence::Never) { Scalar::null(value.ty()) } else { value }
-        };
         if name == "tableoid" && t.oid != 0 {
-            return Ok(unless_absent(Scalar::constant(Datum::Oid(t.oid), TypeId::OID)));
+            let oid = Scalar::constant(Datum::Oid(t.oid), TypeId::OID);
+            // pg_dump reads it of catalogs in outer joins, where a marker would only slow the query down.
+            let witness = if matches!(t.presence, Presence::Unmarked) { None } else { self.witness(&t) };
+            return Ok(match witness {
+                Some(arg) => Scalar::Case {
+                    whens: vec![(Scalar::IsNull { arg, negated: false }, Scalar::null(TypeId::OID))],
+                    otherwise: Box::new(oid),
+                    ty: TypeId::OID.plain(),
+                },
+                None => oid,
+            });
         }
         if let Some(value) = self.computed_column(&t, name, at)? {
-            return Ok(unless_absent(value));
+            return Ok(if matches!(t.presence, Presence::Never) { Scalar::null(value.ty()) } else { value });
         }
         // Kept text must not turn into a call when its column is dropped.
         let is_kept = self.is_stored || self.views.is_inside() || self.views.binds_definition();

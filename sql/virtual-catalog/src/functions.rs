@@ -172,7 +172,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         // No user can define an operator class, so none is incomplete.
         "amvalidate" if is_operator_class(catalog, first) => Datum::Bool(true),
         "amvalidate" => {
-            return Err(DatumError::raised(*b"XX000", format!("cache lookup failed for operator class {first}")));
+            return Err(DatumError::raised(
+                *b"XX000",
+                format!("cache lookup failed for operator class {first}"),
+            ));
         }
         // Classes and families are in pg_catalog only, which every search path has.
         "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),

@@ -68,3 +68,5 @@ SET ROLE returning_writer; MERGE INTO secrets USING (SELECT) s ON false WHEN NOT
 SET ROLE returning_writer; MERGE INTO secrets USING (SELECT) s ON false WHEN NOT MATCHED THEN INSERT VALUES (3, 33, false) RETURNING pin
 SET ROLE returning_writer; MERGE INTO secrets USING (SELECT) s ON false WHEN NOT MATCHED THEN INSERT VALUES (3, 33, false)
 DROP TABLE secrets; DROP ROLE returning_writer
+CREATE TABLE homes (id int PRIMARY KEY); INSERT INTO homes VALUES (1)
+INSERT INTO homes VALUES (1), (2) ON CONFLICT (id) DO UPDATE SET id = excluded.id RETURNING id, old.tableoid::regclass, new.tableoid::regclass

@@ -27,3 +27,25 @@ INSERT INTO people (number, address, is_here) VALUES (3, 'a@x', true) ON CONFLIC
 INSERT INTO people (number, address, is_here) VALUES (3, 'a@x', true) ON CONFLICT (lower(address)) DO NOTHING
 INSERT INTO people (number) VALUES (1) ON CONFLICT (id) DO NOTHING
 INSERT INTO people (number) VALUES (1) ON CONFLICT (number) DO UPDATE SET visits = 9 RETURNING visits
+-- An outer join pads tableoid too.
+CREATE TABLE lone (id int PRIMARY KEY); CREATE TABLE partner (id int); INSERT INTO lone VALUES (1), (2); INSERT INTO partner VALUES (1)
+CREATE VIEW paired AS SELECT l.id, p.tableoid::regclass::text AS home FROM lone l LEFT JOIN partner p USING (id)
+SELECT * FROM paired
+SELECT pg_get_viewdef('paired') LIKE '%p.tableoid%'
+SELECT p.tableoid::regclass, count(*) FROM lone l LEFT JOIN partner p USING (id) GROUP BY p.tableoid
+-- The whole row of a CHECK has neither the hidden key nor dropped columns.
+CREATE TABLE keyless (gone int, a int, b int); ALTER TABLE keyless DROP gone; INSERT INTO keyless VALUES (1, 2)
+CREATE FUNCTION ascends(keyless) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT $1.a < $1.b'
+ALTER TABLE keyless ADD CHECK (NOT ascends(keyless))
+ALTER TABLE keyless ADD CHECK (ascends(keyless))
+INSERT INTO keyless VALUES (3, 4)
+INSERT INTO keyless VALUES (4, 3)
+SELECT conname FROM pg_constraint WHERE conrelid = 'keyless'::regclass AND contype = 'c'
+-- Each FORCE option needs CSV, and has one direction.
+CREATE TABLE forced (a text)
+COPY forced TO STDOUT (FORCE_QUOTE *)
+COPY forced FROM STDIN (FORMAT csv, FORCE_QUOTE (a))
+COPY forced FROM STDIN (FORCE_NOT_NULL (a))
+COPY forced TO STDOUT (FORMAT csv, FORCE_NOT_NULL (a))
+COPY forced FROM STDIN (FORCE_NULL (a))
+COPY forced TO STDOUT (FORMAT csv, FORCE_NULL (a))

@@ -278,7 +278,13 @@ pub async fn check_constraint(
                 Some(n) => super::keys::must_be_free(table, n).map(|()| n.clone())?,
                 None => {
                     let also: Vec<String> = table.checks.iter().map(|c| c.name.clone()).collect();
-                    let column = if columns.len() == 1 { columns[0].as_str() } else { "" };
+                    let column = match columns.as_slice() {
+                        // The table's name stands for its whole row, unless a column has it too.
+                        [only] if *only != table.name || table.column_by_name(only).is_some() => {
+                            only.as_str()
+                        }
+                        _ => "",
+                    };
                     edit.choose_name(table.schema_id, &table.name, column, "check", &also)
                 }
             };

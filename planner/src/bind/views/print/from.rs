@@ -334,10 +334,10 @@ impl Printer<'_> {
         label.map(quote_ident).ok_or_else(|| PlanError::internal("a table without a label"))
     }
 
-    /// `tableoid`, which is bound as a constant unless a column has that name.
+    /// `tableoid`, which is bound as a constant, or as a CASE in an outer join, unless a column has that name.
     pub(super) fn table_oid(&mut self, e: &Expr, parts: &[String]) -> Result<Text> {
         let bound = self.binder.expr(e)?;
-        if bound.as_const().is_none() {
+        if !matches!(bound, Scalar::Const { .. } | Scalar::Case { .. }) {
             return self.named(&bound);
         }
         Ok(Text::closed(self.label_of(parts.iter().rev().nth(1).map(String::as_str))? + ".tableoid"))
