@@ -24,4 +24,4 @@ pub use attach::{hold, is_allowed, is_lone, owns};
 pub use declared::{Effects, Need, declare, run_declared};
 pub use held::wait_for_holder;
 pub use in_place::{Unfilled, compute_column, reads_all_rows};
-pub use rewrite::{convert, convert_in_place, tries_in_place, volatile_key};
+pub use rewrite::{convert, convert_in_place, may_skip_rows, tries_in_place, volatile_key};

@@ -15,6 +15,8 @@ use tables::error::{SqlError, SqlResult};
 
 /// Who converts the rows.
 enum Converter {
+    /// The table is taken for empty, which the commit checks.
+    Nobody,
     Transaction,
     AttachedJob,
     DetachedJob,
@@ -33,6 +35,7 @@ pub async fn convert(edit: &mut Editor<'_>, draft: &TableRef, conversion: &Conve
 
     edit.txn.see_own_writes();
     match choose(edit, draft, conversion).await? {
+        Converter::Nobody => take_new_shape(edit, conversion).await?,
         Converter::Transaction => {
             let is_alone = is_lone(edit);
             edit.run.has_written_rows |= is_alone;
@@ -73,6 +76,15 @@ async fn choose(edit: &mut Editor<'_>, draft: &TableRef, conversion: &Conversion
     if !mirror::can_follow(edit, id, old.descriptor.primary.id)? {
         hold_for(edit, conversion).await?;
     }
+    if may_skip_rows(edit, old)? {
+        let spans = readable_spans(edit, old)?;
+        edit.defer_empty(id, spans);
+        return Ok(Converter::Nobody);
+    }
+    if edit.may_defer_locks() {
+        // A writer has come since the draft began without its locks. They must not be deferred once rows are read.
+        edit.lock(&[id]).await?;
+    }
     if tries_in_place(edit, old)? {
         if few_rows(edit.txn, readable_spans(edit, old)?, edit.desk.small_table_rows_max).await?.is_some() {
             return Ok(Converter::Transaction);
@@ -107,6 +119,16 @@ pub fn tries_in_place(edit: &Editor<'_>, table: &TableRef) -> SqlResult<bool> {
         && edit.desk.small_table_rows_max > 0
         && !edit.snapshot().is_published(table)
         && is_readable(edit, table)?)
+}
+
+/// Whether a rewrite may take the table for empty, and leave that check and its locks to the commit. A dump adds each primary key so.
+pub fn may_skip_rows(edit: &Editor<'_>, table: &TableRef) -> SqlResult<bool> {
+    Ok(edit.may_defer_locks()
+        && is_lone(edit)
+        && !owns(edit, table.id)
+        && edit.session.waiter.expects_empty(table.id)
+        && crate::jobs::jobs_of(&table.descriptor).is_empty()
+        && tries_in_place(edit, table)?)
 }
 
 /// Whether all rows may come to this region.

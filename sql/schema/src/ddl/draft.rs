@@ -24,7 +24,10 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     if edit.table_to_edit(id)?.is_draft() {
         return Ok(());
     }
-    edit.lock(&[id]).await?;
+    let may_defer = edit.snapshot().table(id).map(|table| attached::may_skip_rows(edit, &table)).transpose()?;
+    if may_defer != Some(true) {
+        edit.lock(&[id]).await?;
+    }
     attached::run_declared(edit, Effects::Several).await?;
 
     let old = edit.table_to_edit(id)?;

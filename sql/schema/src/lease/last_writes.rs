@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 /// Tables share these by their id, so a time may be later than the table's own.
 const SLOTS: usize = 1_024;
-/// New tables that are remembered.
-const UNWRITTEN_MAX: usize = 256;
+/// New tables that are remembered. A dump creates all its tables before the first key or index.
+const UNWRITTEN_MAX: usize = 16_384;
 
 pub struct LastWrites {
     ends: Vec<Timestamp>,

@@ -67,7 +67,17 @@ fn an_index_on_a_small_table_has_the_row_that_was_written_beside_it() {
 
 #[test]
 fn an_index_on_an_empty_table_has_the_row_that_came_before_its_fence() {
-    in_peace(ONE_REGION, async |world| {
+    change_empty_table_beside_insert("id int PRIMARY KEY, v int", "CREATE INDEX ON # (v)");
+}
+
+#[test]
+fn a_rewrite_of_an_empty_table_keeps_the_row_that_came_before_its_fence() {
+    change_empty_table_beside_insert("id int, v int", "ALTER TABLE # ADD PRIMARY KEY (id)");
+}
+
+/// In `change`, `#` stands for the table.
+fn change_empty_table_beside_insert(columns: &'static str, change: &'static str) {
+    in_peace(ONE_REGION, async move |world| {
         world.tuning.lock().question_delay = Some(Duration::from_millis(100));
         world.router(0).1.end();
         world.start_router(0, 1);
@@ -77,19 +87,20 @@ fn an_index_on_an_empty_table_has_the_row_that_came_before_its_fence() {
         // the fence, and behind the fence.
         for (maker, ms) in [0, 2].into_iter().flat_map(|maker| [0, 80, 200].map(|ms| (maker, ms))) {
             let (table, changer) = (format!("t{maker}_{ms}"), world.connect(0, "changer").await);
-            let create = format!("CREATE TABLE {table} (id int PRIMARY KEY, v int)");
+            let create = format!("CREATE TABLE {table} ({columns})");
             world.connect(maker, "maker").await.lines(&create).await;
             sleep(SETTLE * 12).await;
 
             let index = async {
                 sleep(Duration::from_millis(50)).await;
-                changer.lines(&format!("CREATE INDEX ON {table} (v)")).await;
+                changer.lines(&change.replace('#', &table)).await;
             };
             tokio::join!(index, async {
                 sleep(Duration::from_millis(ms)).await;
                 writer.lines(&format!("INSERT INTO {table} VALUES (1, 1)")).await;
             });
             assert_eq!(writer.problems(&table).await.unwrap(), [""; 0], "{table}");
+            assert_eq!(writer.lines(&format!("SELECT v FROM {table} WHERE id = 1")).await, ["1"], "{table}");
         }
     });
 }

@@ -198,6 +198,22 @@ fn steps_of_blocks_and_of_sessions_stay_within_their_round_trips() {
 }
 
 #[test]
+fn a_primary_key_on_a_new_table_takes_no_more_round_trips_than_an_index() {
+    in_peace(THREE_REGIONS, async |world| {
+        let client = far_apart(world).await;
+        let (create, drop) = ("CREATE TABLE fresh (id int)", "DROP TABLE fresh");
+
+        let mut of_index = u32::MAX;
+        for _ in 0..4 {
+            client.lines(create).await;
+            of_index = of_index.min(count(client.lines("CREATE INDEX ON fresh (id)")).await);
+            client.lines(drop).await;
+        }
+        assert_step(&client, [create, "ALTER TABLE fresh ADD PRIMARY KEY (id)", drop], of_index).await;
+    });
+}
+
+#[test]
 fn a_search_path_costs_no_round_trip_while_other_routers_change_the_schema() {
     in_peace(THREE_REGIONS, async |world| {
         let changer = far_apart(world).await;
