@@ -67,11 +67,14 @@ pub async fn create(
     };
 
     // Another router's clock may be ahead, and every commit that it has acknowledged belongs into the clone.
-    let present = moment::next(cx.now().add_ns(cx.db.clock().max_offset_ns()));
+    let at = match as_of {
+        Some(at) => at,
+        None => moment::next(cx.jobs.after_acknowledged_commits().await),
+    };
     let work = Work {
         kind: WorkKind::Clone as i32,
         database: statement.source.clone(),
-        moment: as_of.unwrap_or(present),
+        moment: at,
         restore: RestoreOptions {
             new_name: statement.name.clone(),
             has_rules_of_0_10: true,

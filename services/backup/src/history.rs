@@ -25,7 +25,7 @@ use prost::Message;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use tables::error::SqlResult;
-use txn::{ChangesReader, Db, ReaderOptions};
+use txn::{ChangesReader, Db, ReaderOptions, TxnOptions};
 
 /// Histories that a router remembers.
 const REMEMBERED_MAX: usize = 128;
@@ -307,8 +307,16 @@ impl History {
 
 /// Returns the descriptors of one database at a timestamp, and all roles by name.
 pub async fn descriptors_at(db: &Db, database_id: u32, at: Timestamp) -> SqlResult<Vec<Descriptor>> {
-    let stages = History::at(db, database_id, at).await?.objects.into_values();
-    Ok(stages.filter_map(|mut stages| stages.pop()?.descriptor).map(Arc::unwrap_or_clone).collect())
+    db.clock().reach(at).await;
+    let reader = db.begin(TxnOptions { name: "clone".to_owned(), start: Some(at), ..Default::default() });
+
+    let mut all = schema::read_database(&reader, database_id).await?;
+    for descriptor in &mut all {
+        if let Some(DescriptorKind::Role(role)) = &mut descriptor.kind {
+            *role = bare_role(role, database_id);
+        }
+    }
+    Ok(all)
 }
 
 fn is_temporary(kind: &DescriptorKind) -> bool {

@@ -77,7 +77,7 @@ pub use lease::{
 };
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
-pub use rows::check_catalog;
+pub use rows::{check_catalog, read_database};
 pub use seam::{Backups, CatalogStore, CheckedBy, DdlOutcome, DdlSession, Forecast, Obstacle};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::KvCatalogStore;

@@ -24,7 +24,8 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     if edit.table_to_edit(id)?.is_draft() {
         return Ok(());
     }
-    let may_defer = edit.snapshot().table(id).map(|table| attached::may_skip_rows(edit, &table)).transpose()?;
+    let may_defer =
+        edit.snapshot().table(id).map(|table| attached::may_skip_rows(edit, &table)).transpose()?;
     if may_defer != Some(true) {
         edit.lock(&[id]).await?;
     }

@@ -74,6 +74,11 @@ impl ServiceJobs {
         record::fence_off(&self.0.db, id).await
     }
 
+    /// See `Publisher::after_acknowledged_commits`.
+    pub fn after_acknowledged_commits(&self) -> BoxFuture<'_, Timestamp> {
+        self.0.publisher.after_acknowledged_commits()
+    }
+
     /// Lets this router look at once for jobs that nobody has claimed.
     pub fn wake(&self) {
         self.0.claims.changed.send_replace(());

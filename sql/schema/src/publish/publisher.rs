@@ -10,6 +10,8 @@ use crate::lease::{LOOKS_PER_TIMEOUT, Lease, Question, Use, User, Wait, Waiter, 
 use crate::rows;
 use catalog::Feature;
 use futures::FutureExt;
+use futures::future::BoxFuture;
+use kv::Timestamp;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -205,6 +207,22 @@ impl Publisher {
         let question = Question { uses, version: catalog.version, ..Default::default() };
         let wait = Wait::for_routers(&self.lease, waiter);
         Box::pin(wait.during(drain::older_users(&self.lease, question, &wait))).await
+    }
+
+    /// Returns a timestamp at or above every commit that any router had acknowledged when the call began.
+    ///
+    /// A router acknowledges a commit only once its clock has reached it, and the answers of the routers move this clock past theirs.
+    /// If one does not answer, the call waits for the maximum clock offset instead.
+    pub fn after_acknowledged_commits(&self) -> BoxFuture<'_, Timestamp> {
+        Box::pin(async move {
+            let (clock, question) = (self.db().clock(), Question::default());
+            let limit = self.lease.now().add_ns(clock.max_offset_ns());
+            tokio::select! {
+                biased;
+                Ok(_) = ask::all(&self.lease, &question, 0) => self.lease.now(),
+                () = clock.reach(limit) => limit,
+            }
+        })
     }
 
     /// The transactions for which these changes would wait now, and those with one of `further` uses. Routers tell only after the

@@ -10,6 +10,8 @@ mod wishes;
 mod write;
 mod verify;
 
-pub use read::{counter_value, ids_in, locked_version, read, read_all, read_named, stored_cluster_version};
+pub use read::{
+    counter_value, ids_in, locked_version, read, read_all, read_database, read_named, stored_cluster_version,
+};
 pub use verify::check_catalog;
 pub use write::{replaced_keys, write, write_over};

@@ -1,6 +1,8 @@
 //! Reads descriptors and counters past the cache.
 
-use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, names, reserved};
+use catalog::names::{self, NameKind};
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, reserved};
+use futures::future::BoxFuture;
 use kv::{Key, Span, reply::Row, request::WaitPolicy};
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult};
@@ -36,6 +38,20 @@ pub async fn read_named(txn: &Transaction, spans: &[Span]) -> SqlResult<Vec<Desc
 
     let ids = Vec::from_iter(ids_in(txn, spans).await?);
     Ok(read(txn, &ids).await?.into_iter().flatten().collect())
+}
+
+/// A database, the objects in it that are not dropped, and all roles, by ascending id. It reads nothing of other databases.
+///
+/// # Errors
+/// The system domicile cannot be read.
+pub fn read_database(txn: &Transaction, id: u32) -> BoxFuture<'_, SqlResult<Vec<Descriptor>>> {
+    Box::pin(async move {
+        let spans = [names::span(0, NameKind::Role, 0), names::database_span(id)];
+        let mut all = read_named(txn, &spans).await?;
+        all.extend(read(txn, &[id]).await?.into_iter().flatten());
+        all.sort_by_key(|descriptor| descriptor.id);
+        Ok(all)
+    })
 }
 
 /// The ids in the rows of names or of mentions that lie in `spans`.

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::world::{ONE_REGION, World, in_peace};
+use sim::wires::FIRST_CLIENT;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -150,5 +151,27 @@ fn a_deadlock_with_a_statement_that_holds_its_altered_table_is_broken() {
             assert_eq!(user.refusal("COMMIT").await, "40P01");
         };
         tokio::join!(changer.lines("UPDATE t SET v = 1 WHERE id = 1; COMMIT"), second);
+    });
+}
+
+#[test]
+fn the_timestamp_of_a_clone_covers_the_commits_of_a_router_whose_clock_is_ahead() {
+    in_peace(ONE_REGION, async |world| {
+        let (_changer, user) = changer_and_user(world).await;
+        let ((store, db), (_, fast_db)) = (world.store(0), world.store(1));
+        world.cluster.clocks.set_error_ms(FIRST_CLIENT + 1, 100);
+
+        for (id, is_paused) in [(2, false), (3, true)] {
+            user.lines(&format!("INSERT INTO t VALUES ({id})")).await;
+            let acknowledged = fast_db.clock().now().to_timestamp();
+            if is_paused {
+                world.router(1).1.pause(LONG);
+            }
+
+            let limit = db.clock().now().to_timestamp().add_ns(db.clock().max_offset_ns());
+            let at = timeout(SHORT, store.publisher().after_acknowledged_commits()).await.unwrap();
+            assert!(at >= acknowledged);
+            assert_eq!(at >= limit, is_paused, "only a silent router costs the maximum clock offset");
+        }
     });
 }
