@@ -140,9 +140,12 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
             let (text, pretty) = (arg_text(args, 0), arg_bool(args, 2));
+            let table_id = arg_oid(args, 1);
             let of_index =
-                pretty.then(|| relations::pretty_index_expression(catalog, arg_oid(args, 1), text)).flatten();
-            let shown = of_index.as_deref().unwrap_or_else(|| print::expression(text, pretty));
+                pretty.then(|| relations::pretty_index_expression(catalog, table_id, text)).flatten();
+            let printed =
+                of_index.or_else(|| print::check_expression(catalog, table_id, text, Style::of(pretty)));
+            let shown = printed.as_deref().unwrap_or_else(|| print::expression(text, pretty));
             Datum::text(catalog.qualify_functions(&catalog.name_types(shown)))
         }
         "pg_get_indexdef" => index_definition(catalog, args),

@@ -212,10 +212,22 @@ pub fn table_check(
     check: &ConstraintDescriptor,
     style: Style,
 ) -> String {
-    let printed = print_stored(catalog, &check.check_sql, StoredIn::Table(table), style);
+    let printed = print_stored(catalog, &check.check_sql, StoredIn::Check(table), style);
     let printed = printed.map(|check_sql| ConstraintDescriptor { check_sql, ..check.clone() });
     let text = check_constraint(printed.as_ref().unwrap_or(check), style == Style::Pretty);
     catalog.qualify_functions(&catalog.name_types(&text))
+}
+
+/// `pg_constraint.conbin` of a table's check. Listing constraints must stay cheap, so only `check_expression` binds it.
+pub fn listed_check(check: &ConstraintDescriptor) -> String {
+    whole_expression(&check.check_sql).unwrap_or_else(|| check.check_sql.clone())
+}
+
+/// `pg_get_expr` of a text that is `listed_check` of one of the table's checks.
+pub fn check_expression(catalog: &SessionCatalog, table_id: u32, text: &str, style: Style) -> Option<String> {
+    let table = catalog.snapshot.table(table_id)?.descriptor;
+    let check = table.declared_checks().find(|check| listed_check(check) == text)?;
+    print_stored(catalog, &check.check_sql, StoredIn::Check(&table), style)
 }
 
 /// An expression that is an operator's stands in parentheses, as PostgreSQL prints it. `None`: the text is no expression.

@@ -395,7 +395,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 conenforced: !check.not_enforced, convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
                 confmatchtype: b' ', conislocal: !origin.is_only_inherited, coninhcount: origin.count,
                 conkey: int2s(columns.iter().map(|c| attnum(c.id))),
-                connoinherit: check.not_inherited, conbin: print::whole_expression(&check.check_sql).unwrap_or_else(|| check.check_sql.clone()),
+                connoinherit: check.not_inherited, conbin: print::listed_check(check),
             });
         }
     }

@@ -55,3 +55,8 @@ SELECT obj_description(oid) FROM (SELECT oid FROM pg_trigger WHERE tgname = 'qui
 ALTER SCHEMA public RENAME TO other
 INSERT INTO other.restored VALUES ('ADMIN')
 INSERT INTO other.restored VALUES ('Q')
+-- A check reads as in PostgreSQL, however it was written.
+CREATE SCHEMA checked; CREATE TABLE checked.spelled (a int, n numeric(5, 2), v varchar(9), t text, CONSTRAINT k1 CHECK (a>0 or n is not null), CONSTRAINT k2 CHECK (v in ('a','b')), CONSTRAINT k3 CHECK (t != '' and t like 'a%'), CONSTRAINT k4 CHECK (n between 0 and 9.5) NO INHERIT)
+SELECT conname, pg_get_constraintdef(oid), pg_get_constraintdef(oid, true) FROM pg_constraint WHERE conrelid = 'checked.spelled'::regclass
+SELECT conname, pg_get_expr(conbin, conrelid), pg_get_expr(conbin, conrelid, true) FROM pg_constraint WHERE conrelid = 'checked.spelled'::regclass
+SELECT check_clause FROM information_schema.check_constraints WHERE constraint_name = 'k3'

@@ -16,27 +16,29 @@ use catalog::ColumnDescriptor;
 #[derive(Clone, Copy)]
 pub enum StoredIn<'a> {
     Table(&'a catalog::TableDescriptor),
+    /// A check of this table. It is always printed, because schema tools compare its text with PostgreSQL's.
+    Check(&'a catalog::TableDescriptor),
     /// A check of a domain over this type.
     Domain(datum::SqlType),
     Default,
 }
 
-/// Prints a stored expression as PostgreSQL does. `None`: it has neither an extension's operator or overload, nor a call with key
-/// words, or it cannot be printed. The caller then shows it in its usual way.
+/// Prints a stored expression as PostgreSQL does. `None`: it cannot be printed, or it is no table's check and has neither an
+/// extension's operator or overload, nor a call with key words. The caller then shows it in its usual way.
 pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, style: Style) -> Option<String> {
     let expr = parse_expr(sql).ok()?;
-    let mut has_key_words = false;
+    let mut is_needed = matches!(place, StoredIn::Check(_));
     expr.walk(&mut |part| {
-        has_key_words |= matches!(&part.kind, ExprKind::Call(call) if call.json.is_some() || super::call::has_key_words(call));
+        is_needed |= matches!(&part.kind, ExprKind::Call(call) if call.json.is_some() || super::call::has_key_words(call));
     });
     let mut with_operators =
         datum::extensions::all().filter(|own| !own.types.is_empty() || !own.operators.is_empty());
-    if !has_key_words && with_operators.all(|own| view.extension_schema(own.name).is_none()) {
+    if !is_needed && with_operators.all(|own| view.extension_schema(own.name).is_none()) {
         return None;
     }
 
     let (table, columns) = match place {
-        StoredIn::Table(table) => (
+        StoredIn::Table(table) | StoredIn::Check(table) => (
             table.name.as_str(),
             table.columns.iter().filter(|column| !column.is_leaving()).cloned().collect(),
         ),
@@ -56,6 +58,6 @@ pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, styl
     printer.is_domain_check = matches!(place, StoredIn::Domain(_));
     let text = printer.expr(&expr).ok()?.sql;
 
-    let is_needed = has_key_words || printer.uses_extension;
+    is_needed |= printer.uses_extension;
     (is_needed && Binder::keeping_calls(view).bind_at(&text, site).is_ok()).then_some(text)
 }
