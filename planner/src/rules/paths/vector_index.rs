@@ -31,6 +31,8 @@ const MARGIN: f64 = 4.0;
 const ENTRIES_PER_CANDIDATE_MIN: f64 = 10.0;
 /// The time for a code, as a share of that for its vector.
 const CODE_SHARE: f64 = 0.2;
+/// The time to rank and send each of the many entries that a search under a filter asks for.
+const RANKED_ENTRY_NS: f64 = 8_000.0;
 
 /// The two scans of a path.
 struct Scans {
@@ -90,7 +92,9 @@ impl Rules<'_, '_> {
         };
 
         let vectors = access.rows * CODE_SHARE + needed.min(entries);
-        let startup_ns = cost::scan(&access, 0.0, 0.0).total_ns + vectors * nearest.vector_ns();
+        let ranked = if has_filter { (needed * MARGIN).min(entries) } else { 0.0 };
+        let startup_ns =
+            cost::scan(&access, 0.0, 0.0).total_ns + vectors * nearest.vector_ns() + ranked * RANKED_ENTRY_NS;
         let price = Price::new(entries, Cost { startup_ns, total_ns: startup_ns, width_bytes: 0.0 });
         let price = price.looked_up(&Access::of(&scans.row, &facts), rows).in_order(1, rows);
 
