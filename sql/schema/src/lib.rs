@@ -33,6 +33,7 @@ mod two_phase;
 mod seam;
 pub mod statistics;
 mod inspect;
+mod cell_purge;
 mod cell_tasks;
 mod editor;
 mod attached;
@@ -51,6 +52,7 @@ mod store;
 
 pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use attached::wait_for_holder;
+pub use cell_purge::{CellPurge, CellPurgeProgress, CellPurgeStep, CellPurges};
 pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
 pub use ddl::truncate::tables_of as truncated_tables;
