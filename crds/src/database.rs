@@ -366,6 +366,11 @@ pub struct Routers {
     /// Cells also serve SQL, and the Service `NAME-leaseholder-REGION` leads to the one with most load. A change restarts the cells.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_cells: Option<bool>,
+    /// Gives each router a volume of this size, such as 20Gi, for the rows that large queries spill. It has the storage class of the
+    /// region's cells, and is deleted with its pod. Without it, they spill to the node's disk. A change restarts the routers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = "^[1-9][0-9]{0,5}(Gi|Ti)$"))]
+    pub spill_volume_size: Option<String>,
     /// Further labels of the pods, such as `azure.workload.identity/use`. They cannot replace the operator's own labels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_labels: Option<BTreeMap<String, String>>,
@@ -387,6 +392,7 @@ impl Default for Routers {
             log_connections: None,
             console: None,
             in_cells: None,
+            spill_volume_size: None,
             pod_labels: None,
         }
     }

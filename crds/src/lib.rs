@@ -6,6 +6,7 @@
 mod clusters;
 mod moves;
 mod migration;
+mod purge;
 mod status;
 mod backup_location;
 mod backup_schedule;
@@ -31,6 +32,7 @@ pub use module::{
     PolicyModuleStatus,
 };
 pub use moves::{Approval, MoveKind, MovePlan, ReshardStage, ReshardStatus, ShardBy};
+pub use purge::{Purge, PurgeStatus};
 pub use residency_report::{
     CONDITION_RESIDENCY_HOLDS, LastReport, ResidencyReport, ResidencyReportSpec, ResidencyReportStatus,
     ResidencyVerdict,

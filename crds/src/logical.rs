@@ -3,6 +3,7 @@
 use crate::backup_jobs::BackupSource;
 use crate::migration::MigrationSource;
 use crate::moves::ShardBy;
+use crate::purge::Purge;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,9 @@ pub struct LogicalDatabase {
     /// `meridian migrate cleanup`: the database's scripts and `tables` wait until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migrate_from: Option<MigrationSource>,
+    /// Removes deleted and overwritten data from the files of all cells, once or on a schedule. `status.purges` has the result.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub purge: Option<Purge>,
 }
 
 /// A set of regions within which rows may be replicated.

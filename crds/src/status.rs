@@ -4,6 +4,7 @@ use crate::clusters::ClusterStatus;
 use crate::logical::Survive;
 use crate::migration::MigrationStatus;
 use crate::moves::{MovePlan, ReshardStatus};
+use crate::purge::PurgeStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -98,6 +99,9 @@ pub struct DatabaseStatus {
     /// The stage and lag of each database with `migrateFrom`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrations: Vec<MigrationStatus>,
+    /// The newest purge of each database with `purge`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub purges: Vec<PurgeStatus>,
 }
 
 /// A super region as the catalog has it.

@@ -1,5 +1,5 @@
 # A ResidencyReport shows that rows are at home, in ConfigMaps that can be checked offline. Files of one region that are put on a volume
-# of the other turn the Database's condition, until they are gone.
+# of the other turn the Database's condition, until they are gone. The manifest schedules and requests purges.
 # shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
@@ -80,3 +80,36 @@ before=$(kept)
 kubectl delete residencyreport daily >/dev/null
 until_true "the condition follows" 60 says "Unknown NotScheduled"
 is "reports outlive their resource" "$before" "$(kept)"
+
+# Cells keep old versions for four hours, so the purge does not end here. scripts/test-purge.sh runs whole purges.
+requested=$(date -u +%FT%TZ)
+kubectl patch database shop --type=json -p "[
+  {\"op\": \"add\", \"path\": \"/spec/databases/0/purge\", \"value\": {\"deletedBefore\": \"$requested\"}},
+  {\"op\": \"add\", \"path\": \"/spec/routers/spillVolumeSize\", \"value\": \"1Gi\"}]" >/dev/null
+is_held_back() { [ -n "$(status shop '.purges[0].heldBackBy')" ]; }
+until_true "the purge waits for old versions to expire" 240 is_held_back
+is "the status shows the purge" "app running" "$(status shop '.purges[0].database') $(status shop '.purges[0].state')"
+settled shop 240
+for pod in $(kubectl get pods -l app.kubernetes.io/component=router -o name); do
+  is "$pod spills to a volume" Bound "$(kubectl get pvc "${pod#pod/}-tmp" -o 'jsonpath={.status.phase}')"
+done
+
+client
+answers() { [ "$(in_pod "$(secret shop-app uri)" "$1")" = "$2" ]; }
+set_every() {
+  kubectl patch database shop --type=json -p "[{\"op\": \"add\", \"path\": \"/spec/databases/0/purge/every\", \"value\": \"$1\"}]" >/dev/null
+}
+set_every 7d
+until_true "SQL has the schedule" 60 answers "select every_seconds from meridian_catalog.purge_schedules" 604800
+settled shop 120
+
+version() { kubectl get database shop -o 'jsonpath={.metadata.resourceVersion}'; }
+before=$(version)
+# The operator reads the purges every 30 seconds.
+sleep 70
+is "further passes write nothing" "$before" "$(version)"
+answers "select count(*) from meridian_catalog.purges" 1 || fail "further passes start no purge"
+
+set_every never
+until_true "the schedule is removed" 60 answers "select count(every_seconds) from meridian_catalog.purge_schedules" 0
+ok "the manifest sets and removes the schedule"

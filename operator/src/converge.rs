@@ -12,12 +12,13 @@ use crate::layout;
 use crate::names::Names;
 use crate::placed;
 use crate::places::{self, Places, Refusals};
+use crate::purges::{self, Role};
 use crate::residency::{self, Policies};
 use crate::secrets::{self, Keys, Login};
 use crate::shard_keys::{Pass, ShardKeys};
 use crate::sql::{self, Server, SqlProblem, Text};
 use crate::steward::Charge;
-use crds::{Database, DatabaseSpec, MovePlan, ReshardStatus, SuperRegionStatus};
+use crds::{Database, DatabaseSpec, MovePlan, PurgeStatus, ReshardStatus, SuperRegionStatus};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
 use proto::{Dialer, TlsFiles, wire};
@@ -68,6 +69,7 @@ struct State {
 pub struct Moves {
     pub reshards: Option<Vec<ReshardStatus>>,
     pub super_regions: Option<Vec<SuperRegionStatus>>,
+    pub purges: Option<Vec<PurgeStatus>>,
     /// Of the statements that wait for an approval.
     pub plans: Option<Vec<MovePlan>>,
     /// Worth another look soon.
@@ -166,9 +168,11 @@ async fn follow(work: Work) -> Result<Outcome, SqlProblem> {
     let (mut places, mut refusals) = (Places::default(), Refusals::new());
     let reshards = shard_keys.keep(Pass::Watch, &mut refusals, &mut places).await?;
     let super_regions = Some(layout::super_regions(&admin).await.map_err(not_now)?);
+    let purges = Some(purges::keep(&admin, &work.spec, Role::Follower, &mut places.problems).await?);
     *work.moves.lock() = Moves {
         reshards: Some(reshards),
         super_regions,
+        purges,
         plans: Some(Vec::new()),
         is_moving: places.is_moving,
     };
@@ -244,9 +248,11 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
     columnar::copy_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
     let reshards = shard_keys.keep(Pass::Begin, &mut work.refusals, &mut places).await?;
     let super_regions = Some(layout::super_regions(&admin).await.map_err(not_now)?);
+    let purges = Some(purges::keep(&admin, &work.spec, Role::Steward, &mut places.problems).await?);
     *work.moves.lock() = Moves {
         reshards: Some(reshards),
         super_regions,
+        purges,
         plans: Some(places.gate.plans),
         is_moving: places.is_moving,
     };
@@ -401,7 +407,7 @@ impl State {
         let is_right = self.right.is_some_and(|(hash, at)| hash == wanted && at.elapsed() < ALL_AGAIN);
         let moves = self.moves.lock();
         // A manifest that was taken back may say nothing of a reshard that is still open.
-        let is_kept = places::are_said(spec) || moves.reshards.as_ref().is_some_and(|all| !all.is_empty());
+        let is_kept = places::are_said(spec) || purges::are_wanted(spec) || moves.reshards.as_ref().is_some_and(|all| !all.is_empty());
         let again = if moves.is_moving { MOVING_AGAIN } else { PLACES_AGAIN };
         let is_placed = !is_kept || self.placed.is_some_and(|at| at.elapsed() < again);
         match (is_right, is_placed) {

@@ -22,6 +22,7 @@
 //!     where rows live                                      (layout, places, residency, placed)
 //!     their columnar copies                                (columnar)
 //!     their shard keys                                     (shard_keys)
+//!     purges of deleted data                               (purges)
 //!     statements that are not approved                     (gate, approval, widening)
 //!   backups     what can be restored                       (backup_status)
 //!   status      conditions for people and programs         (status, pure)
@@ -70,6 +71,7 @@ mod placed;
 mod columnar;
 mod shard_keys;
 mod backup_sql;
+mod purges;
 mod first_restore;
 mod backup_status;
 mod migrations;

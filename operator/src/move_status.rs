@@ -1,4 +1,4 @@
-//! Computes the status of reshards, super regions and plans, without I/O.
+//! Computes the status of reshards, super regions, purges and plans, without I/O.
 
 use crate::approval::{Approvals, is_statement};
 use crate::cell_moves::{AWAIT_APPROVAL, awaiting};
@@ -20,6 +20,7 @@ pub fn add_to(
     let old = database.status.clone().unwrap_or_default();
     status.reshards = moves.reshards.unwrap_or(old.reshards);
     status.super_regions = moves.super_regions.unwrap_or(old.super_regions);
+    status.purges = moves.purges.unwrap_or(old.purges);
 
     let approvals = Approvals::of(&database.spec);
     let statements = moves.plans.unwrap_or(old.plans).into_iter().filter(is_statement);

@@ -114,6 +114,9 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
         // An older image ignores the variable, but would refuse the flag.
         variables.push(json!({ "name": "MERIDIAN_CPU_REQUEST", "value": millicores.to_string() }));
     }
+    if let Some(class) = &zone.storage().storage_class_name {
+        variables.push(json!({ "name": "MERIDIAN_STORAGE_CLASS", "value": class }));
+    }
     let mut object = json!({
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",

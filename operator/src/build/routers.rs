@@ -138,6 +138,16 @@ fn pod_metadata(spec: &DatabaseSpec, names: &Names, region: &Region) -> Value {
     metadata
 }
 
+/// Spilled rows are stored here. A volume of the region's storage class puts them under the same key as the region's cells.
+fn temporary_volume(routers: &Routers, region: &Region) -> Value {
+    let Some(size) = &routers.spill_volume_size else { return json!({ "name": "tmp", "emptyDir": {} }) };
+    let mut claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": size } } });
+    if let Some(class) = &region.storage.storage_class_name {
+        claim["storageClassName"] = class.clone().into();
+    }
+    json!({ "name": "tmp", "ephemeral": { "volumeClaimTemplate": { "spec": claim } } })
+}
+
 pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i32) -> Value {
     let spec = &input.database.spec;
     let selector = selector(names, region);
@@ -154,7 +164,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
     let leave = |taint: &str| json!({ "key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 20 });
 
     let mut volumes = vec![
-        json!({ "name": "tmp", "emptyDir": {} }),
+        temporary_volume(&spec.routers, region),
         json!({ "name": "certs", "secret": { "secretName": names.router_tls(Some(&region.name)) } }),
     ];
     let mut mounts = vec![

@@ -150,3 +150,32 @@ fn columnar_cells_have_a_stateful_set_of_their_own_within_their_region() {
     assert_eq!(spec["template"]["spec"]["nodeSelector"]["pool"], "large");
     assert_eq!(spec["template"]["spec"]["nodeSelector"]["kubernetes.io/os"], "linux");
 }
+
+#[test]
+fn routers_spill_to_a_volume_of_their_regions_class() {
+    let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/regions.yaml")).unwrap();
+    database.spec.routers.spill_volume_size = Some("20Gi".to_owned());
+    let input = Input {
+        database: &database,
+        cluster: None,
+        cell_image: "meridian:1",
+        router_image: "meridian:1",
+        replicas: &BTreeMap::new(),
+        may_evict: true,
+        certificates: &Certificates { ca: "ca".to_owned(), pairs: BTreeMap::new() },
+        operator_namespace: "meridian-system",
+        has_pod_monitors: false,
+        backup_sites: &[],
+    };
+
+    let objects = objects(&input);
+    let deployments: Vec<_> = objects.iter().filter(|object| object["kind"] == "Deployment").collect();
+    assert_eq!(deployments.len(), database.spec.regions.len());
+    for (deployment, region) in deployments.iter().zip(&database.spec.regions) {
+        let volume = &deployment["spec"]["template"]["spec"]["volumes"][0];
+        let claim = &volume["ephemeral"]["volumeClaimTemplate"]["spec"];
+        assert_eq!(volume["name"], "tmp");
+        assert_eq!(claim["resources"]["requests"]["storage"], "20Gi");
+        assert_eq!(claim["storageClassName"].as_str(), region.storage.storage_class_name.as_deref());
+    }
+}

@@ -289,6 +289,8 @@ spec:
               resource: requests.memory
         - name: MERIDIAN_CPU_REQUEST
           value: "2000"
+        - name: MERIDIAN_STORAGE_CLASS
+          value: fast
         image: registry.example/meridian:2
         livenessProbe:
           failureThreshold: 6
@@ -445,6 +447,8 @@ spec:
               resource: requests.memory
         - name: MERIDIAN_CPU_REQUEST
           value: "2000"
+        - name: MERIDIAN_STORAGE_CLASS
+          value: fast
         image: registry.example/meridian:2
         livenessProbe:
           failureThreshold: 6
