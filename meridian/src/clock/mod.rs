@@ -21,8 +21,9 @@ use parking_lot::Mutex;
 use runtime::{Clock, ClockError, PhysicalClock, SystemClock};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -44,6 +45,9 @@ pub struct ClockOptions {
         default_value = "clockbound,kernel"
     )]
     clock_source: Vec<Source>,
+    /// For tests only: the clock runs ahead by the seconds in this file, which is read once a second; give all processes the same
+    #[arg(long, value_name = "FILE", env = "MERIDIAN_CLOCK_AHEAD_FILE", hide = true)]
+    clock_ahead_file: Option<PathBuf>,
 }
 
 impl ClockOptions {
@@ -52,6 +56,10 @@ impl ClockOptions {
         let (physical, max_offset_ns) = (Arc::new(MeasuredClock::default()), max_offset_ms * NS_PER_MS);
         let asking = keep_asking(Arc::downgrade(&physical), self.clock_source.clone(), max_offset_ns);
         runtime::watch::spawn("clock source", asking);
+        if let Some(file) = &self.clock_ahead_file {
+            physical.run_ahead(file);
+            runtime::watch::spawn("clock ahead", keep_ahead(Arc::downgrade(&physical), file.clone()));
+        }
         match faults {
             Some(faults) => Clock::guarded(Arc::new(SkewedClock { clock: physical, faults }), max_offset_ns),
             None => Clock::guarded(physical, max_offset_ns),
@@ -160,9 +168,17 @@ struct NoSample {
 #[derive(Default)]
 struct MeasuredClock {
     last: Mutex<Option<Sample>>,
+    /// Zero outside tests, which skip waits such as `--collect-after` with it.
+    ahead_ns: AtomicU64,
 }
 
 impl MeasuredClock {
+    /// A file that is missing or half written changes nothing, so the clock never steps back.
+    fn run_ahead(&self, file: &Path) {
+        let seconds = std::fs::read_to_string(file).ok().and_then(|text| text.trim().parse::<u32>().ok());
+        self.ahead_ns.fetch_max(u64::from(seconds.unwrap_or(0)) * 1_000 * NS_PER_MS, Relaxed);
+    }
+
     fn learn(&self, asked: &Result<Sample, NoSample>) {
         let mut last = self.last.lock();
         match asked {
@@ -174,7 +190,7 @@ impl MeasuredClock {
 
 impl PhysicalClock for MeasuredClock {
     fn wall_ns(&self) -> u64 {
-        SystemClock.wall_ns()
+        SystemClock.wall_ns() + self.ahead_ns.load(Relaxed)
     }
 
     fn steady_ns(&self) -> u64 {
@@ -184,6 +200,14 @@ impl PhysicalClock for MeasuredClock {
     fn error(&self) -> Option<ClockError> {
         let last = *self.last.lock();
         last.map(|sample| sample.error_at(Moment::now()))
+    }
+}
+
+async fn keep_ahead(clock: Weak<MeasuredClock>, file: PathBuf) {
+    loop {
+        runtime::beat::tick(ASK_EVERY).await;
+        let Some(clock) = clock.upgrade() else { return };
+        clock.run_ahead(&file);
     }
 }
 
