@@ -84,6 +84,9 @@ pub struct Options {
     /// Failure domain within the region
     #[arg(long)]
     zone: String,
+    /// The kind of the store's volume, such as a Kubernetes storage class; residency reports repeat it, unchecked
+    #[arg(long, value_name = "NAME", env = "MERIDIAN_STORAGE_CLASS")]
+    storage_class: Option<String>,
     /// Addresses of some cells, itself among them or not, separated by commas
     #[arg(long, value_delimiter = ',', required = true)]
     join: Vec<String>,
@@ -265,6 +268,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
     node.attest_by(DiskAttester::new(
         node.db.clone(),
         &options.region,
+        options.storage_class.clone(),
         &options.store,
         tls.clone(),
         traffic.clone(),

@@ -407,7 +407,9 @@ impl State {
         let is_right = self.right.is_some_and(|(hash, at)| hash == wanted && at.elapsed() < ALL_AGAIN);
         let moves = self.moves.lock();
         // A manifest that was taken back may say nothing of a reshard that is still open.
-        let is_kept = places::are_said(spec) || purges::are_wanted(spec) || moves.reshards.as_ref().is_some_and(|all| !all.is_empty());
+        let is_kept = places::are_said(spec)
+            || purges::are_wanted(spec)
+            || moves.reshards.as_ref().is_some_and(|all| !all.is_empty());
         let again = if moves.is_moving { MOVING_AGAIN } else { PLACES_AGAIN };
         let is_placed = !is_kept || self.placed.is_some_and(|at| at.elapsed() < again);
         match (is_right, is_placed) {

@@ -163,7 +163,9 @@ fn fault(status: &PurgeStatus) -> Option<Problem> {
         }),
         "failed" => Some(Problem {
             reason: "PurgeFailed",
-            message: format!("{purge} has failed: SHOW JOBS says why, and a later purge.deletedBefore starts another"),
+            message: format!(
+                "{purge} has failed: SHOW JOBS says why, and a later purge.deletedBefore starts another"
+            ),
         }),
         _ => None,
     }

@@ -30,6 +30,7 @@ const DIGEST_CHARS: usize = 64;
 pub struct DiskAttester {
     db: Db,
     region: String,
+    storage_class: Option<String>,
     tls: Arc<TlsFiles>,
     traffic: Traffic,
     auditor: Arc<Mutex<Auditor>>,
@@ -56,6 +57,7 @@ impl DiskAttester {
     pub fn new(
         db: Db,
         region: &str,
+        storage_class: Option<String>,
         store: &Path,
         tls: Arc<TlsFiles>,
         traffic: Traffic,
@@ -64,7 +66,7 @@ impl DiskAttester {
             Auditor::new(store.to_owned(), layout).with_module_check(tables::policy::is_cached_module);
         let auditor = Arc::new(Mutex::new(auditor));
         let (region, reports) = (region.to_owned(), Semaphore::new(REPORTS_MAX));
-        Arc::new(DiskAttester { db, region, tls, traffic, auditor, reports })
+        Arc::new(DiskAttester { db, region, storage_class, tls, traffic, auditor, reports })
     }
 
     fn now(&self) -> Time {
@@ -100,11 +102,19 @@ impl DiskAttester {
         }
     }
 
+    /// A router of the previous release would refuse an attestation with this field.
+    async fn stated_storage_class(&self) -> Option<String> {
+        let class = self.storage_class.clone()?;
+        let version = timeout(PREMISES_WAIT, schema::cluster_version(&self.db)).await.ok()?.ok()?;
+        version.allows(catalog::Feature::Of0_10("storage classes in residency reports")).then_some(class)
+    }
+
     async fn scan(&self, cell: &Cell, request: AttestRequest) -> Result<Scan, String> {
         self.check(cell, &request)?;
         let _turn =
             self.reports.try_acquire().map_err(|_| format!("it works on {REPORTS_MAX} other reports"))?;
         let premises = self.read_premises(&request).await?;
+        let storage_class = self.stated_storage_class().await;
 
         let forbidden = premises.forbidden_in(&self.region).into_iter().map(DomicileId).collect();
         let searched = cell.audit(self.auditor.clone(), forbidden).await;
@@ -137,6 +147,7 @@ impl DiskAttester {
             unexplained_files,
             odd_files: odd_files.into_iter().map(odd_file).collect(),
             counters: counters::read(&self.traffic),
+            storage_class,
         })
     }
 }

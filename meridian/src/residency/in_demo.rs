@@ -56,7 +56,8 @@ impl DemoReports {
             let tls = issue(&ca, Identity::Cell, &row.region).with_context(remedy)?;
             let (store, traffic) =
                 (data_dir.join(&row.region).join(&row.zone), cluster.peers.traffic().clone());
-            let attester = DiskAttester::new(cluster.db(&row.region), &row.region, &store, tls, traffic);
+            let attester =
+                DiskAttester::new(cluster.db(&row.region), &row.region, None, &store, tls, traffic);
             cells.insert(cell.store_id(), (cell.clone(), attester));
         }
         Ok(DemoReports { ca, cells: Arc::new(LocalCells(cells)) })

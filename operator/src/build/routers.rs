@@ -141,7 +141,8 @@ fn pod_metadata(spec: &DatabaseSpec, names: &Names, region: &Region) -> Value {
 /// Spilled rows are stored here. A volume of the region's storage class puts them under the same key as the region's cells.
 fn temporary_volume(routers: &Routers, region: &Region) -> Value {
     let Some(size) = &routers.spill_volume_size else { return json!({ "name": "tmp", "emptyDir": {} }) };
-    let mut claim = json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": size } } });
+    let mut claim =
+        json!({ "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": size } } });
     if let Some(class) = &region.storage.storage_class_name {
         claim["storageClassName"] = class.clone().into();
     }

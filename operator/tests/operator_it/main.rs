@@ -153,7 +153,8 @@ fn columnar_cells_have_a_stateful_set_of_their_own_within_their_region() {
 
 #[test]
 fn routers_spill_to_a_volume_of_their_regions_class() {
-    let mut database: crds::Database = serde_saphyr::from_str(include_str!("../scripts/regions.yaml")).unwrap();
+    let mut database: crds::Database =
+        serde_saphyr::from_str(include_str!("../scripts/regions.yaml")).unwrap();
     database.spec.routers.spill_volume_size = Some("20Gi".to_owned());
     let input = Input {
         database: &database,

@@ -70,6 +70,9 @@ pub struct Scan {
     /// The first of these, and of the left-over files.
     pub odd_files: Vec<OddFile>,
     pub counters: Counters,
+    /// The class of the cell's volume, as the cell was started. It is a claim that nothing checks, and needs format 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage_class: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

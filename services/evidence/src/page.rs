@@ -181,6 +181,10 @@ fn cells(html: &mut Html, report: &Report) {
         "p",
         "A cell is a server with a disk. Each has searched its own for the domiciles that its region may not hold, and has signed the result.",
     );
+    html.element(
+        "p",
+        "The storage class is the one that a cell was told at its start. It does not prove that the volume is encrypted, or with which key.",
+    );
 
     let row = |cell: &Cell| {
         let forbidden = premises.forbidden_in(&cell.region);
@@ -205,13 +209,14 @@ fn cells(html: &mut Html, report: &Report) {
             format!("s{}", cell.id),
             cell.region.clone(),
             cell.zone.clone(),
+            scan.and_then(|scan| scan.storage_class.clone()).unwrap_or_else(|| "not stated".to_owned()),
             joined(forbidden.iter().map(|id| domicile_name(premises, *id))),
             result,
             scan.map_or_else(String::new, |scan| scan.at.to_string()),
         ]
     };
     html.table(
-        ["cell", "region", "zone", "may not hold", "result", "signed at"],
+        ["cell", "region", "zone", "storage class (claimed)", "may not hold", "result", "signed at"],
         premises.cells.iter().map(row),
     );
 

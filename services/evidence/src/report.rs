@@ -9,7 +9,7 @@ use proto::TlsFiles;
 use proto::signature::SignatureError;
 use serde::{Deserialize, Serialize};
 
-/// The newest format, which adds `Subject::unverified`, slots and super regions. A report without them keeps format 1, so release 0.9 can verify it.
+/// The newest format, which adds `Subject::unverified`, slots, super regions and storage classes. A report without them keeps format 1, so release 0.9 can verify it.
 pub const FORMAT: u32 = 2;
 
 /// Why the router has no attestation of a cell.
@@ -44,7 +44,8 @@ impl Report {
     ) -> Result<Report, SignatureError> {
         let summary = judge::summarize(&subject, &attestations);
         let seal = Signature { certificates: Vec::new(), value: String::new() };
-        let format = if subject.needs_format_2() { FORMAT } else { 1 };
+        let has_classes = attestations.iter().any(|signed| signed.scan.storage_class.is_some());
+        let format = if has_classes || subject.needs_format_2() { FORMAT } else { 1 };
         Report { format, summary, subject, attestations, silences, seal }.sealed_by(tls)
     }
 

@@ -126,6 +126,7 @@ fn scan(subject: &Subject, cell: &Cell, places: &[Place]) -> Scan {
         unexplained_files: 0,
         odd_files: Vec::new(),
         counters: Counters { process: cell.id.to_string(), crossings: Vec::new() },
+        storage_class: None,
     }
 }
 
@@ -487,4 +488,22 @@ fn slots_need_format_2_and_cannot_be_removed_after_the_cells_have_signed() {
 
     report.subject.slots.clear();
     assert_eq!(world.verify(&world.judged_anew(report)), Err(Forgery::OtherReport(1)));
+}
+
+#[test]
+fn a_storage_class_needs_format_2_and_is_signed_by_its_cell() {
+    let (world, subject) = (World::new(), subject());
+    assert!(!world.report(subject.clone(), &[]).to_json().contains("storage_class"));
+
+    let attest = |cell: &Cell| {
+        let scan = Scan { storage_class: Some("own-key".into()), ..scan(&subject, cell, &[]) };
+        Attestation::sign(scan, &world.key(Identity::Cell, "shop", &cell.region)).unwrap()
+    };
+    let attestations = subject.premises.cells.iter().map(attest).collect();
+    let mut report = Report::new(subject, attestations, Vec::new(), &world.router()).unwrap();
+    let shown = page(&report, Some(&world.verify(&report).unwrap()));
+    assert!(report.format == 2 && shown.contains("<td>own-key</td>"));
+
+    report.attestations[0].scan.storage_class = None;
+    assert!(matches!(world.verify(&world.judged_anew(report)), Err(Forgery::Signature(1, _))));
 }
