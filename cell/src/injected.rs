@@ -221,6 +221,10 @@ impl LogStore for FaultyLog {
         self.log.groups()
     }
 
+    fn rewrite_files(&self) -> Result<(), StoreError> {
+        self.log.rewrite_files()
+    }
+
     fn used_bytes(&self) -> u64 {
         self.log.used_bytes()
     }

@@ -12,6 +12,7 @@ use kv::{
 };
 use smallvec::SmallVec;
 use std::iter::Peekable;
+use tokio_util::sync::CancellationToken;
 
 /// Why a store failed. Any of these stops the replica or the cell by name; none is retried.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -281,6 +282,13 @@ pub(crate) fn block_ends() -> impl FnMut(usize) -> bool {
     }
 }
 
+/// The kinds of files in which a state store keeps deleted rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StateFiles {
+    Journals,
+    Tables,
+}
+
 /// The state of all ranges of one cell. Reads see the newest writes.
 pub trait StateStore: StateReader {
     /// A reader that later writes do not change.
@@ -342,6 +350,15 @@ pub trait StateStore: StateReader {
     /// Frees the space of rows of this size, whose deletions are persisted, if that is worth a compaction. It may take seconds.
     fn compact_deleted(&self, _keyspace: Keyspace, _bytes: u64) -> Result<(), StoreError> {
         Ok(())
+    }
+
+    /// Replaces all files of a kind. Afterwards none of them holds a row that was deleted or overwritten before the last `persist`.
+    /// It may take minutes, and needs as much free space as the store uses. Cancelling it may leave files for the next start to remove.
+    ///
+    /// # Errors
+    /// Old files may be left. The store stays usable unless it is poisoned.
+    fn rewrite_files(&self, _files: StateFiles, _cancelled: &CancellationToken) -> Result<(), StoreError> {
+        Err(StoreError::Refused("this store cannot rewrite its files".to_owned()))
     }
 
     /// Bytes on the disk.
@@ -413,6 +430,13 @@ pub trait LogStore: Send + Sync {
     fn get(&self, group: RangeId, name: &'static str) -> Result<Option<Bytes>, StoreError>;
     /// Groups with anything in the log.
     fn groups(&self) -> Vec<RangeId>;
+    /// Replaces all files. Afterwards none holds an entry whose purge or removal was synced before. It may take seconds.
+    ///
+    /// # Errors
+    /// Old files may be left.
+    fn rewrite_files(&self) -> Result<(), StoreError> {
+        Err(StoreError::Refused("this log cannot rewrite its files".to_owned()))
+    }
     /// Bytes on the disk.
     fn used_bytes(&self) -> u64;
 }

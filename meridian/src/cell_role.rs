@@ -7,7 +7,7 @@ use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::load_history::{self, OwnLinks};
 use crate::own_relay::OwnRelay;
-use crate::residency::{DiskAttester, Reporter};
+use crate::residency::{DiskAttester, Purger, Reporter};
 use crate::traffic::{Counted, Meter};
 use crate::wiring::{CellSettings, SqlCatalog};
 use crate::{cell_tasks, faults, metrics, remote, sql, store, wan};
@@ -503,6 +503,7 @@ async fn serve_sql(
         traffic: Counted::Everywhere(node.peers.clone()),
         relays: Arc::new(OwnRelay { cell, relay, peers: node.peers.clone() }),
         backup_sites: if options.no_backups { SiteAccess::Unavailable } else { SiteAccess::Available },
+        cell_purges: Purger::remote(node.db.clone(), tls.clone(), &node.peers),
         spill_directory: Some(options.store.join(sql::SPILL)),
         query_memory: crate::queries::shared_memory(options.memory / 4),
     };

@@ -1,7 +1,7 @@
-//! `meridian cell list|compare|drain|decommission|pin|unpin|password|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
+//! `meridian cell list|compare|drain|decommission|pin|unpin|password|purge|search|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
 
 use crate::progress::{self, Step};
-use crate::{compare_task, remote, repair_task};
+use crate::{compare_task, purge_task, remote, repair_task};
 use anstream::println;
 use anyhow::Context;
 use clap::{Args, Subcommand};
@@ -81,6 +81,23 @@ pub enum Task {
         password_file: PathBuf,
         #[command(flatten)]
         cluster: Cluster,
+    },
+    /// Has one cell replace all files of its log and store, which removes the remains of replicas that it no longer has
+    Purge {
+        /// host:port of the cell
+        address: String,
+        /// Directory with ca.crt, node.crt and node.key of an admin
+        #[arg(long)]
+        certs: PathBuf,
+    },
+    /// Lists the files of a cell that hold a text, also in compressed form; exits with 3 if there are any
+    Search {
+        /// The texts, each exactly as it was stored
+        #[arg(value_name = "TEXT", required = true)]
+        texts: Vec<String>,
+        /// The cell's directory; stop the cell first, or a text that moves to a new file may be missed
+        #[arg(long)]
+        store: PathBuf,
     },
     /// Brings back ranges whose majority was on cells that are gone for good; shows first what it would do
     Repair(repair_task::Options),
@@ -174,6 +191,10 @@ pub async fn run(task: Task) -> anyhow::Result<()> {
             cluster.connect().await?.set_password(request).await?;
             println!("{role} has a new password");
             Ok(())
+        }
+        Task::Purge { address, certs } => purge_task::purge(&address, &certs).await,
+        Task::Search { texts, store } => {
+            tokio::task::spawn_blocking(move || purge_task::search(&store, &texts)).await?
         }
         Task::Repair(options) => repair_task::run(options).await,
         Task::Quarantine(task) => crate::quarantine::run(task).await,

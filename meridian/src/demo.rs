@@ -250,6 +250,7 @@ async fn start(
             backup_sites: backup::SiteAccess::Available,
             spill_directory: Some(options.data_dir.join(region).join("spill")),
             query_memory: query_memory.clone(),
+            cell_purges: reports.purger(&cluster, region)?,
         };
         let router_options = RouterOptions {
             router_id: id,

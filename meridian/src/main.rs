@@ -46,6 +46,7 @@ mod wiring;
 mod repair_task;
 mod restart;
 mod compare_task;
+mod purge_task;
 mod cell_tasks;
 mod cell_role;
 mod init_role;

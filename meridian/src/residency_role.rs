@@ -3,6 +3,7 @@
 use anstream::{eprintln, println};
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use evidence::purge::{PURGE_LIMITS, PurgeAttestation, PurgeVerdict};
 use evidence::{Forgery, Report, Verdict, Verified, printable};
 use proto::signature::Authorities;
 use std::collections::HashMap;
@@ -40,9 +41,9 @@ enum What {
         #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
         url: Option<String>,
     },
-    /// Checks the signatures of a report without a connection; fails unless it is genuine and its verdict is clean
+    /// Checks the signatures of a report, or of a purge's attestation, without a connection; fails unless it is genuine and its verdict is clean or complete
     Verify {
-        /// The report, as JSON
+        /// The report or the attestation, as JSON
         file: PathBuf,
         /// The certificate of the cluster's CA, or of several
         #[arg(long, value_name = "FILE")]
@@ -80,6 +81,14 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         }
         What::Verify { file, ca, region, html } => {
             are_apart(&[("the report", Some(&file)), ("--ca", Some(&ca)), ("--html", html.as_deref())])?;
+            // An unreadable file is reported below.
+            let purge =
+                PurgeAttestation::from_json(&read(&file).unwrap_or_default()).map_err(anyhow::Error::msg);
+            if let Some(attestation) = purge.with_context(|| file.display().to_string())? {
+                anyhow::ensure!(html.is_none(), "--html shows only residency reports; leave it out");
+                return verify_purge(&attestation, &authorities(&ca)?, &region);
+            }
+
             let (report, verified) =
                 verify_file(&file, &ca, &region).inspect_err(|_| warn_of_old_page(html.as_deref()))?;
 
@@ -141,13 +150,52 @@ fn verify_file(file: &Path, ca: &Path, regions: &[String]) -> anyhow::Result<(Re
 }
 
 fn verify(report: &Report, authorities: &Authorities, regions: &[String]) -> anyhow::Result<Verified> {
-    let refused = |forgery: Forgery| {
-        // The cause may also be a misspelt region, or certificates that name none.
-        let is_unsigned = matches!(forgery, Forgery::UnsignedRegion { .. });
-        let fault = if is_unsigned { "does not satisfy --region" } else { "is not genuine" };
-        anyhow::anyhow!("the report {fault}: {}", printable(&forgery.to_string()))
-    };
-    evidence::verify(report, authorities, regions).map_err(refused)
+    evidence::verify(report, authorities, regions).map_err(|forgery| refusal("report", &forgery))
+}
+
+fn refusal(document: &str, forgery: &Forgery) -> anyhow::Error {
+    // The cause may also be a misspelt region, or certificates that name none.
+    let is_unsigned = matches!(forgery, Forgery::UnsignedRegion { .. });
+    let fault = if is_unsigned { "does not satisfy --region" } else { "is not genuine" };
+    anyhow::anyhow!("the {document} {fault}: {}", printable(&forgery.to_string()))
+}
+
+fn verify_purge(
+    attestation: &PurgeAttestation,
+    authorities: &Authorities,
+    regions: &[String],
+) -> anyhow::Result<()> {
+    let verified =
+        attestation.verify(authorities, regions).map_err(|forgery| refusal("attestation", &forgery))?;
+    let (purge, is_complete) = (&attestation.purge, attestation.verdict == PurgeVerdict::Complete);
+    let of_cluster = verified.cluster.as_ref().map_or_else(String::new, |name| format!(" of cluster {name}"));
+
+    let mut lines = vec![
+        format!(
+            "purge of database {}{of_cluster}, begun at {}",
+            purge.scope.database, purge.scope.deleted_before
+        ),
+        format!(
+            "{} of {} cells have signed; the attestation is genuine",
+            purge.statements.len(),
+            purge.cells.len()
+        ),
+        format!("regions that have signed: {}", verified.signers()),
+    ];
+    lines.extend(purge.retired_cells.iter().map(|cell| {
+        format!("caution: nobody has cleaned the disk of the retired cell s{} in {}", cell.id, cell.region)
+    }));
+    lines.push(match is_complete {
+        true => "verdict: complete. No file of a cell holds what was deleted or overwritten before the purge began.".to_owned(),
+        false => "verdict: incomplete. Deleted data may be left.".to_owned(),
+    });
+    lines.extend(purge.gaps().iter().map(|gap| format!("  {gap}")));
+    lines.extend(verified.cautions().iter().map(|caution| format!("caution: {caution}")));
+    lines.extend(PURGE_LIMITS.map(|limit| format!("limit: {limit}")));
+
+    lines.iter().for_each(|line| println!("{}", printable(line)));
+    anyhow::ensure!(is_complete, "the verdict is incomplete");
+    Ok(())
 }
 
 fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {

@@ -6,7 +6,7 @@ use crate::clock::ClockOptions;
 use crate::consoles::ConsolePort;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
-use crate::residency::Reporter;
+use crate::residency::{Purger, Reporter};
 use crate::traffic::{Counted, Meter};
 use crate::{remote, sql, wan};
 use anyhow::Context;
@@ -126,6 +126,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let domiciles = Domiciles { db: db.clone(), transport, seeder };
     let proving = runtime::watch::spawn("readiness", prove(db.clone(), readiness));
     let parts = sql::Parts {
+        cell_purges: Purger::remote(db.clone(), tls.clone(), &peers),
         db,
         domiciles: Arc::new(CatalogDomiciles { domiciles: Arc::new(domiciles), driven_cells: None }),
         local_cells: None,

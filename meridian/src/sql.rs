@@ -46,6 +46,7 @@ pub struct Parts {
     /// The way to other routers.
     pub relays: Arc<dyn Relays>,
     pub backup_sites: backup::SiteAccess,
+    pub cell_purges: Arc<dyn schema::CellPurges>,
 }
 
 /// A router, and the upkeep that must run beside it.
@@ -184,7 +185,10 @@ mod tests {
         region: &str,
         router_id: u64,
     ) -> (Router, std::net::SocketAddr, tokio::task::JoinHandle<()>) {
+        let certs = tempfile::tempdir().unwrap();
+        let reports = crate::residency::DemoReports::open(cluster, certs.path()).unwrap();
         let parts = Parts {
+            cell_purges: reports.purger(cluster, region).unwrap(),
             db: cluster.db(region),
             domiciles: Arc::new(CatalogDomiciles { domiciles: cluster.domiciles(), driven_cells: None }),
             spill_directory: None,

@@ -12,8 +12,8 @@ use crate::{
         install,
         state::{LeaseState, LocalState},
     },
-    seam::{LogChange, LogEntry, StateStore},
-    store::{FjallStore, StoreOptions},
+    seam::{LogChange, LogEntry, LogStore, StateFiles, StateReader, StateStore},
+    store::{FjallStore, StoreOptions, tests::copy_as_on_disk},
 };
 use kv::{
     DomicileId, Key, RangeDescriptor, RangeId, ReplicaDescriptor, ReplicaId, ReplicaKind, StoreId, Timestamp,
@@ -32,6 +32,7 @@ use std::{
     sync::Arc,
     time::{Duration, SystemTime},
 };
+use tokio_util::sync::CancellationToken;
 
 const STORE: StoreId = StoreId(1);
 /// The forbidden domicile lies between two that are permitted.
@@ -340,4 +341,110 @@ fn a_search_that_is_given_up_has_no_result() {
     let searched =
         disk.auditor.search_files(&forbidden, &BTreeSet::new(), &mut audit, &mut Pace::new(&is_abandoned));
     assert!(searched.is_err());
+}
+
+/// The kinds of file that hold a text.
+fn holders_of(directory: &Path, text: &[u8]) -> BTreeSet<&'static str> {
+    let kind = |(_, path): (usize, PathBuf)| match path.extension().and_then(|ending| ending.to_str()) {
+        Some("jnl") => "journal",
+        Some("raftlog" | "rewrite" | "reserved") => "log",
+        Some("segment") => "segment",
+        _ => "table",
+    };
+    super::search_bytes(directory, &[text]).unwrap().into_iter().map(kind).collect()
+}
+
+/// A text that LZ4 does not leave whole, because it repeats itself.
+const ERASED: &[u8] = b"erased-erased-erased-erased-erased-erased-person";
+
+#[test]
+fn a_rewrite_of_the_store_removes_deleted_keys_and_values_and_keeps_the_rest() {
+    let (disk, cancelled) = (Disk::new(), CancellationToken::new());
+    let (erased_key, kept_key) = ([&row(BEFORE)[..], ERASED].concat(), row(BEHIND));
+    let (mut rows, mut deletions) = (WriteBatch::default(), WriteBatch::default());
+    for keyspace in install::DATA {
+        rows.put(keyspace, &erased_key, b"value");
+        rows.put(keyspace, &kept_key, ERASED);
+        deletions.delete(keyspace, &erased_key);
+        deletions.put(keyspace, &kept_key, b"corrected");
+    }
+    disk.write(&rows);
+    disk.state.rewrite_files(StateFiles::Tables, &cancelled).unwrap();
+    disk.write(&deletions);
+    disk.state.persist().unwrap();
+    assert_eq!(holders_of(disk.dir.path(), ERASED), BTreeSet::from(["journal", "table"]));
+
+    disk.state.rewrite_files(StateFiles::Journals, &cancelled).unwrap();
+    assert!(!holders_of(disk.dir.path(), ERASED).contains("journal"));
+    disk.state.rewrite_files(StateFiles::Tables, &cancelled).unwrap();
+    assert_eq!(holders_of(disk.dir.path(), ERASED), BTreeSet::new());
+
+    let crashed = tempfile::tempdir().unwrap();
+    copy_as_on_disk(&disk.dir.path().join("state"), crashed.path());
+    let restarted = FjallStore::open(crashed.path(), &StoreOptions::small()).unwrap();
+    for keyspace in install::DATA {
+        assert_eq!(restarted.get(keyspace, &erased_key).unwrap(), None);
+        assert_eq!(restarted.get(keyspace, &kept_key).unwrap().unwrap(), &b"corrected"[..]);
+    }
+}
+
+#[test]
+fn a_rewrite_of_the_tables_does_not_end_while_a_snapshot_reads_deleted_rows() {
+    let (disk, cancelled) = (Disk::new(), CancellationToken::new());
+    let (erased_key, mut deletion) = ([&row(BEFORE)[..], ERASED].concat(), WriteBatch::default());
+    disk.write(&writes(&erased_key));
+    let snapshot = disk.state.snapshot();
+    deletion.delete(Keyspace::Versions, &erased_key);
+    disk.write(&deletion);
+
+    std::thread::scope(|scope| {
+        let rewrite = scope.spawn(|| disk.state.rewrite_files(StateFiles::Tables, &cancelled));
+        while !rewrite.is_finished() && !holders_of(disk.dir.path(), ERASED).contains("table") {
+            std::thread::yield_now();
+        }
+        assert!(!rewrite.is_finished() && snapshot.get(Keyspace::Versions, &erased_key).unwrap().is_some());
+
+        drop(snapshot);
+        rewrite.join().unwrap().unwrap();
+    });
+    assert_eq!(holders_of(disk.dir.path(), ERASED), BTreeSet::from(["journal"]));
+}
+
+#[test]
+fn a_rewrite_of_the_log_removes_purged_entries_and_loses_none_that_come_meanwhile() {
+    let disk = Disk::new();
+    let append = |index, data: &'static [u8]| {
+        disk.change_log(LogChange::Append(vec![LogEntry { index, data: data.into() }]));
+    };
+    append(1, ERASED);
+    append(2, b"kept");
+    disk.log.rewrite_files().unwrap();
+    fs::write(disk.dir.path().join("log/data/0000000000000001.raftlog.reserved"), ERASED).unwrap();
+    disk.change_log(LogChange::PurgeThrough { through: 1 });
+    assert_eq!(super::search_bytes(disk.dir.path(), &[ERASED]).unwrap().len(), 2);
+
+    std::thread::scope(|scope| {
+        scope.spawn(|| (0..5).for_each(|_| disk.log.rewrite_files().unwrap()));
+        (3..=60).for_each(|index| append(index, b"kept"));
+    });
+    assert_eq!(holders_of(disk.dir.path(), ERASED), BTreeSet::new());
+
+    let crashed = tempfile::tempdir().unwrap();
+    copy_as_on_disk(&disk.dir.path().join("log"), crashed.path());
+    let restarted = RaftEngineLog::open(crashed.path(), LogOptions::small()).unwrap();
+    let entries = restarted.read(RangeId(7), 1, 100, usize::MAX).unwrap();
+    assert!(entries.iter().map(|entry| entry.index).eq(2..=60));
+}
+
+#[test]
+fn a_search_for_bytes_undoes_the_compression_of_commands_and_segments() {
+    let (disk, erased_key) = (Disk::new(), [&row(BEFORE)[..], ERASED].concat());
+    let mut command = Command { writes: writes(&erased_key).into_bytes(), ..Default::default() };
+    compress::compress_command(&mut command);
+    disk.append(&command);
+    fs::write(disk.dir.path().join("1.segment"), segment_with(erased_key.into())).unwrap();
+
+    assert_eq!(holders_of(disk.dir.path(), ERASED), BTreeSet::from(["log", "segment"]));
+    assert!(super::search_bytes(disk.dir.path(), &[&[]]).is_err());
+    assert!(super::search_bytes(&disk.dir.path().join("missing"), &[ERASED]).is_err());
 }

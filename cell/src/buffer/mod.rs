@@ -275,6 +275,14 @@ impl<S: StateStore> StateStore for BufferedStore<S> {
         self.inner.store.drop_cleared(keyspace, span)
     }
 
+    fn rewrite_files(
+        &self,
+        files: crate::seam::StateFiles,
+        cancelled: &tokio_util::sync::CancellationToken,
+    ) -> Result<(), StoreError> {
+        self.inner.store.rewrite_files(files, cancelled)
+    }
+
     fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {
         self.inner.store.compact_deleted(keyspace, bytes)
     }

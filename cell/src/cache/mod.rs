@@ -291,6 +291,14 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         dropped
     }
 
+    fn rewrite_files(
+        &self,
+        files: crate::seam::StateFiles,
+        cancelled: &tokio_util::sync::CancellationToken,
+    ) -> Result<(), StoreError> {
+        self.store.rewrite_files(files, cancelled)
+    }
+
     fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {
         self.store.compact_deleted(keyspace, bytes)
     }

@@ -15,6 +15,7 @@ use kv::{
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io,
     ops::Bound,
     sync::{
         Arc,
@@ -245,6 +246,21 @@ impl Copies {
     pub fn drop_all(&self) {
         self.state.lock().segments.clear();
         self.sweep();
+    }
+
+    /// Removes all files with rows of these spans. Newer ones go too, because the bounds of a file may be the keys of deleted rows.
+    ///
+    /// # Errors
+    /// A file is left.
+    pub fn purge(&self, spans: &[Span]) -> io::Result<()> {
+        let is_purged = |span: &Span| spans.iter().any(|purged| purged.overlaps(span));
+        self.state.lock().segments.retain(|_, segment| !is_purged(&segment.span));
+        self.sweep();
+
+        // A sweep forgets the files that it fails to remove.
+        let used = self.file_numbers();
+        let mut unused = self.home.files.list()?.into_iter().filter(|number| !used.contains(number));
+        unused.try_for_each(|number| self.home.files.remove(number))
     }
 
     /// Removes the files that no segment needs.

@@ -217,6 +217,11 @@ impl SegmentFile {
         self.home.files.remove(self.number)
     }
 
+    /// The keys and all columns, past the cache.
+    pub(super) fn read_all(&self) -> io::Result<Vec<Bytes>> {
+        self.head.columns.iter().chain([&self.head.keys]).map(|extent| self.read(extent)).collect()
+    }
+
     fn extent_of(&self, id: u32) -> Option<&Extent> {
         let found = self.head.columns.binary_search_by_key(&id, |extent| extent.column_id);
         found.ok().map(|at| &self.head.columns[at])

@@ -1,11 +1,11 @@
-//! Reads the head of a segment from wherever its file lies, for `audit`.
+//! Reads a segment from wherever its file lies, for `audit`.
 
 use super::file::{CachedFiles, SegmentFile};
 use super::files::SegmentFiles;
 use kv::Span;
 use std::{fs::File, io, os::unix::fs::FileExt, sync::Arc};
 
-/// No column is read.
+/// No column is cached.
 const CACHE_BYTES: u64 = 1 << 20;
 
 /// Stands for every number.
@@ -33,6 +33,12 @@ impl SegmentFiles for OneFile {
 pub(crate) fn span_of_segment(file: File) -> Option<Span> {
     let home = Arc::new(CachedFiles::new(Arc::new(OneFile(file)), CACHE_BYTES));
     SegmentFile::open(&home, 0).ok().map(|segment| segment.origin().span.clone())
+}
+
+/// The keys and all columns of a file, decompressed. `None`: it is no whole segment.
+pub(crate) fn columns_of_segment(file: File) -> Option<Vec<kv::Bytes>> {
+    let home = Arc::new(CachedFiles::new(Arc::new(OneFile(file)), CACHE_BYTES));
+    SegmentFile::open(&home, 0).and_then(|segment| segment.read_all()).ok()
 }
 
 /// The bytes of a segment with one row.

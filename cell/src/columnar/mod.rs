@@ -22,6 +22,6 @@ pub(crate) use copies::{Copies, Kept};
 pub use files::{MemoryFiles, SegmentDirectory, SegmentFiles};
 #[cfg(test)]
 pub(crate) use inspect::segment_with;
-pub(crate) use inspect::span_of_segment;
+pub(crate) use inspect::{columns_of_segment, span_of_segment};
 pub(crate) use segment::Segment;
 pub(crate) use upkeep::Outlook;

@@ -23,6 +23,7 @@ mod group;
 mod fetch;
 pub(crate) mod inspect;
 mod purge;
+mod rewrite;
 mod writer;
 
 use crate::{
@@ -157,6 +158,10 @@ struct Inner {
     /// Bytes of the items in the queue.
     queued_bytes: AtomicUsize,
     was_last_write_slow: AtomicBool,
+    /// Held while the writer hands a batch to the engine; see `rewrite`.
+    writing: Mutex<()>,
+    /// Held during a purge, because raft-engine panics if a forced one meets another.
+    purging: Mutex<()>,
     /// Wakes the purging thread when the log closes.
     purge: (Mutex<bool>, Condvar),
     poisoned: Mutex<Option<String>>,
@@ -214,6 +219,8 @@ impl RaftEngineLog {
             filled: Arc::default(),
             queued_bytes: AtomicUsize::new(0),
             was_last_write_slow: AtomicBool::new(false),
+            writing: Mutex::default(),
+            purging: Mutex::default(),
             purge: (Mutex::new(false), Condvar::new()),
             poisoned: Mutex::new(None),
             next_submission: AtomicU64::new(1),
@@ -281,6 +288,7 @@ fn purge_regularly(inner: &Inner) {
 impl Inner {
     /// raft-engine panics when a sync fails. That ends the log, as it does in the writer.
     fn purge_by(&self, purge: impl FnOnce(&Engine) -> raft_engine::Result<Vec<u64>>) {
+        let _only_purge = self.purging.lock();
         if self.poisoned.lock().is_some() {
             return;
         }
@@ -395,6 +403,11 @@ impl LogStore for RaftEngineLog {
         let groups = self.inner.groups.read();
         groups.iter().filter(|(_, g)| !g.lock().is_empty()).map(|(id, _)| *id).collect()
     }
+
+    fn rewrite_files(&self) -> Result<(), StoreError> {
+        rewrite::run(&self.inner, &self.directory.data())
+    }
+
     fn used_bytes(&self) -> u64 {
         self.inner.engine.get_used_size() as u64
     }

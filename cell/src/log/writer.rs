@@ -115,6 +115,7 @@ fn write(inner: &Inner, items: &mut [Item]) -> Result<(), StoreError> {
     }
 
     let _wait = watch::begin(Kind::LogSync, "Raft log");
+    let _writing = inner.writing.lock();
     // raft-engine panics when a sync fails: that is this log's end, and not the process's before it has said so.
     match panics::catch(|| inner.engine.write(&mut batch, inner.options.sync)) {
         Ok(written) => written.map(|_| ()).map_err(super::log_error),

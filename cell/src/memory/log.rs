@@ -205,6 +205,11 @@ impl LogStore for MemoryLog {
         let in_use = |g: &Group| g.bounds != LogBounds::default() || !g.values.is_empty();
         state.newest.iter().filter(|(_, g)| in_use(g)).map(|(id, _)| *id).collect()
     }
+
+    fn rewrite_files(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     fn used_bytes(&self) -> u64 {
         let state = self.state.lock();
         state.newest.values().flat_map(|g| g.entries.values()).map(Bytes::len).sum::<usize>() as u64

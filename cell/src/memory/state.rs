@@ -197,6 +197,15 @@ impl StateStore for MemoryStore {
         self.state.lock().tables.push(block.clone());
         Ok(())
     }
+
+    fn rewrite_files(
+        &self,
+        _: crate::seam::StateFiles,
+        _: &tokio_util::sync::CancellationToken,
+    ) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     fn used_bytes(&self) -> u64 {
         let state = self.state.lock();
         let row = |(key, versions): (&Bytes, &Versions)| {

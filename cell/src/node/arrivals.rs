@@ -21,7 +21,7 @@ use crate::{
 };
 use bytes::Bytes;
 use kv::{RangeDescriptor, RangeId, ReplicaId, Span};
-use std::{sync::Arc, time::Duration};
+use std::{collections::btree_map::Entry, sync::Arc, time::Duration};
 use tokio::{sync::OwnedMutexGuard, time::Instant};
 
 /// Snapshots that may come in at the same time.
@@ -41,6 +41,12 @@ pub(super) struct Arrival {
     since: Option<Instant>,
     /// Held while the parts are installed or discarded. An installation goes on when its group stops, and must find them all.
     parts_in_use: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Arrival {
+    fn is_alive(&self) -> bool {
+        self.since.is_none_or(|at| at.elapsed() < GIVEN_UP_AFTER)
+    }
 }
 
 fn refused(e: impl std::fmt::Display) -> TransportError {
@@ -127,7 +133,7 @@ impl Inner {
         self.check_place(&head.descriptor, replica)?;
         {
             let mut arrivals = self.arrivals.lock();
-            arrivals.retain(|_, a| a.since.is_none_or(|at| at.elapsed() < GIVEN_UP_AFTER));
+            arrivals.retain(|_, a| a.is_alive());
             if arrivals.get(&range).is_some_and(|a| a.since.is_none()) {
                 return Err(refused(format_args!("a snapshot of range {range} is being installed")));
             }
@@ -249,6 +255,38 @@ impl Inner {
         let (parts, _held) = self.hold_parts(range).await?;
         let state = self.config.state.clone();
         self.config.blocking.run(move || install::install(&*state, range, parts, before, absorbed)).await
+    }
+
+    /// The spans of the snapshots that are coming in. One that has stalled is given up, so no later part can complete it.
+    pub(super) fn arriving_spans(&self) -> Vec<Span> {
+        let mut arrivals = self.arrivals.lock();
+        arrivals.retain(|_, arrival| arrival.is_alive());
+        arrivals.values().map(|arrival| arrival.span.clone()).collect()
+    }
+
+    /// Deletes the parts of the snapshots that were given up. They would stay until the range's next snapshot, or a restart.
+    pub(super) async fn discard_abandoned_snapshots(&self) -> Result<(), StoreError> {
+        let state = self.config.state.clone();
+        for range in self.config.blocking.run(move || install::staged_ranges(&*state)).await? {
+            // A placeholder refuses a new snapshot of the range meanwhile.
+            match self.arrivals.lock().entry(range) {
+                Entry::Occupied(_) => continue,
+                Entry::Vacant(place) => place.insert(Arrival {
+                    snapshot: 0,
+                    next: 0,
+                    span: Span::default(),
+                    bytes: 0,
+                    since: None,
+                    parts_in_use: Arc::default(),
+                }),
+            };
+
+            let state = self.config.state.clone();
+            let discarded = self.config.blocking.run(move || install::discard(&*state, range)).await;
+            self.arrivals.lock().remove(&range);
+            discarded?;
+        }
+        Ok(())
     }
 
     /// Waits until nobody else uses the parts that have come, and counts them.

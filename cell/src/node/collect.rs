@@ -192,7 +192,7 @@ impl Inner {
         Ok(())
     }
 
-    async fn collect(&self, slot: &Slot, next_record: &mut Key) -> Result<(), KvError> {
+    pub(super) async fn collect(&self, slot: &Slot, next_record: &mut Key) -> Result<(), KvError> {
         self.config.clock.check()?;
         let replica: &dyn RangeReplica = &*slot.replica;
         let range = replica.descriptor();
@@ -214,7 +214,11 @@ impl Inner {
     }
 
     /// Deletes the stored locks of those among `holders` that have ended.
-    async fn collect_locks(&self, slot: &Slot, holders: BTreeMap<TxnId, Timestamp>) -> Result<(), KvError> {
+    pub(super) async fn collect_locks(
+        &self,
+        slot: &Slot,
+        holders: BTreeMap<TxnId, Timestamp>,
+    ) -> Result<(), KvError> {
         let (Some(sender), range) = (self.sender(), slot.replica.descriptor()) else { return Ok(()) };
         let begun = tokio::time::Instant::now();
         for (id, start) in holders.into_iter().take_while(|_| begun.elapsed() < RECORDS_TIME_MAX) {

@@ -6,9 +6,10 @@ use crate::{
     execute::RangeReplica,
     panics,
     replica::Replica,
+    seam::StoreError,
 };
 use kv::{
-    RangeId, Timestamp,
+    RangeId, Span, Timestamp,
     report::{CopyObstacle, CopyReport},
 };
 use parking_lot::Mutex;
@@ -36,11 +37,17 @@ const ROOM_TIMES: u64 = 3;
 pub(super) struct Columnar {
     pub copies: Arc<Copies>,
     obstacles: Mutex<BTreeMap<RangeId, (CopyObstacle, Instant)>>,
+    /// Held while the task loads, builds or removes files.
+    upkeep: tokio::sync::Mutex<()>,
 }
 
 impl Columnar {
     pub fn new(config: ColumnarConfig) -> Columnar {
-        Columnar { copies: Arc::new(Copies::new(config)), obstacles: Mutex::default() }
+        Columnar {
+            copies: Arc::new(Copies::new(config)),
+            obstacles: Mutex::default(),
+            upkeep: Default::default(),
+        }
     }
 
     fn note(&self, range: RangeId, obstacle: Option<CopyObstacle>) {
@@ -76,8 +83,10 @@ struct Keeper {
 
 pub(super) async fn run(cell: Weak<Inner>) {
     let Some(inner) = cell.upgrade() else { return };
-    let Some(copies) = inner.columnar.as_ref().map(|columnar| columnar.copies.clone()) else { return };
-    inner.config.blocking.run(move || copies.load()).await;
+    if let Some(columnar) = &inner.columnar {
+        let (_upkeep, copies) = (columnar.upkeep.lock().await, columnar.copies.clone());
+        inner.config.blocking.run(move || copies.load()).await;
+    }
     drop(inner);
 
     let mut keeper = Keeper::default();
@@ -97,6 +106,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
 impl Keeper {
     /// Says whether more is to be built at once.
     async fn round(&mut self, cell: &Inner, columnar: &Columnar) -> bool {
+        let _upkeep = columnar.upkeep.lock().await;
         let kept = self.look_at_wishes(cell);
         columnar.obstacles.lock().retain(|range, _| kept.contains_key(range));
         if kept.is_empty() && columnar.copies.is_empty() {
@@ -219,6 +229,15 @@ impl Inner {
         tracing::warn!(%store, bytes, "the disk is short of room, so its columnar copies are given up");
         self.config.blocking.run(move || copies.drop_all()).await;
         true
+    }
+
+    /// Removes the columnar files of these spans. The task builds them again from the present rows.
+    pub(super) async fn purge_columnar_files(&self, spans: Vec<Span>) -> Result<(), StoreError> {
+        let Some(columnar) = &self.columnar else { return Ok(()) };
+        let (_upkeep, copies) = (columnar.upkeep.lock().await, columnar.copies.clone());
+        let purged = self.config.blocking.run(move || copies.purge(&spans)).await;
+        self.shared.note_activity();
+        purged.map_err(|error| StoreError::Io(format!("cannot remove a columnar file: {error}")))
     }
 
     /// `None`: this cell keeps no copy of the range.

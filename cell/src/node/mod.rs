@@ -26,6 +26,7 @@
 //! orders to reshape     -> orders: loads, merges         absorbed: replicas that a merge has ended
 //! a dropped table       -> orders: clear                 reclaim:  frees the space of cleared spans
 //! a residency report    -> audit                         quiet:    fewer looks while nothing happens
+//! PURGE DATABASE        -> purge
 //! ```
 
 mod absorbed;
@@ -64,6 +65,7 @@ mod outsiders;
 pub mod persist;
 mod programs;
 pub mod publish;
+mod purge;
 mod quarantine;
 mod rebuild;
 mod repair;
@@ -84,6 +86,7 @@ pub use injection::FAULT_MAX;
 pub use loads::MergeLimits;
 pub use merges::MERGE_AFTER;
 pub use programs::ProgramLimits;
+pub use purge::PurgeStep;
 pub use quarantine::QuarantinedRow;
 pub use slot::RangeStatus;
 pub(crate) use slot::Slot;
@@ -156,6 +159,9 @@ pub(crate) struct Inner {
     range_ids: tokio::sync::Mutex<std::ops::Range<u64>>,
     /// What the last look for old versions found in a range.
     collected: Mutex<BTreeMap<RangeId, collect::Looked>>,
+    purges: purge::Purges,
+    /// Held while the rows of cleared spans are removed.
+    reclaiming: tokio::sync::Mutex<()>,
     to_publish: Mutex<BTreeSet<RangeId>>,
     publish_now: Notify,
     closing: closing::Closing,
@@ -230,6 +236,8 @@ impl Cell {
                 sender: config.sender.clone(),
                 range_ids: tokio::sync::Mutex::new(0..0),
                 collected: Mutex::default(),
+                purges: purge::Purges::default(),
+                reclaiming: tokio::sync::Mutex::default(),
                 to_publish: Mutex::default(),
                 publish_now: Notify::new(),
                 closing: closing::Closing::default(),

@@ -38,7 +38,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
     }
 }
 
-pub(super) async fn once(inner: &Arc<Inner>) -> Result<(), StoreError> {
+pub(super) async fn once(inner: &Inner) -> Result<(), StoreError> {
     // A replica that sleeps without a log needs nothing.
     let has_work = |r: &&Arc<Replica>| r.asleep_at().is_none_or(|at| r.log().purged() != Some(at));
     let replicas: Vec<_> =
@@ -124,8 +124,12 @@ impl Replica {
 
     /// Purges the log up to what all replicas have, but not above what is durable here, nor above `limit`.
     async fn purge_matched(&self, limit: u64) {
-        let through =
-            self.matched_everywhere.load(Ordering::Relaxed).min(self.log().durable_index()).min(limit);
+        self.purge_through(self.matched_everywhere.load(Ordering::Relaxed).min(limit)).await;
+    }
+
+    /// Tells the running group to purge its log up to an index, but not above what is durable here. The purge follows later.
+    pub(super) async fn purge_through(&self, index: u64) {
+        let through = index.min(self.log().durable_index());
         let Some(raft) = self.raft() else { return };
         if through <= self.log().purged().map_or(0, |p| p.index) {
             return;

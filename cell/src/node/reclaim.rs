@@ -36,7 +36,8 @@ pub(super) async fn run(cell: Weak<Inner>) {
 }
 
 impl Inner {
-    async fn reclaim_all(&self) -> Result<(), StoreError> {
+    pub(super) async fn reclaim_all(&self) -> Result<(), StoreError> {
+        let _only_one = self.reclaiming.lock().await;
         let (state, blocking) = (self.config.state.clone(), self.config.blocking);
         if blocking.run(move || cleared::list(&*state)).await?.is_empty() {
             return Ok(());

@@ -215,6 +215,14 @@ impl StateStore for PagedStore {
         self.inner.drop_cleared(keyspace, span)
     }
 
+    fn rewrite_files(
+        &self,
+        files: crate::seam::StateFiles,
+        cancelled: &tokio_util::sync::CancellationToken,
+    ) -> Result<(), StoreError> {
+        self.inner.rewrite_files(files, cancelled)
+    }
+
     fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {
         self.inner.compact_deleted(keyspace, bytes)
     }

@@ -70,6 +70,21 @@ pub fn discard(store: &dyn StateStore, range: RangeId) -> Result<(), StoreError>
     let (start, end) = staged_span(range);
     delete(store, Keyspace::Store, start.into(), &end)
 }
+
+/// The ranges that have staged parts, and whose installation has not begun.
+pub(crate) fn staged_ranges(store: &dyn StateReader) -> Result<Vec<RangeId>, StoreError> {
+    let (mut ranges, mut rest) = (Vec::new(), Span::prefix(STAGED));
+    while let Some((stored_key, _)) = store.first(Keyspace::Store, &rest.start, &rest.end)? {
+        let (range, _) =
+            staged_part(&stored_key).ok_or_else(|| corrupt("staged snapshot", "it has no range"))?;
+        if store.get(Keyspace::Local, &row(range, TAG_INSTALL))?.is_none() {
+            ranges.push(range);
+        }
+        rest.start = staged_span(range).1.into();
+    }
+    Ok(ranges)
+}
+
 /// The head of a snapshot that has come whole.
 ///
 /// # Errors

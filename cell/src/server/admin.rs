@@ -72,6 +72,10 @@ pub trait AdminHandler: Send + Sync {
         Err(no_registry())
     }
     /// Refused by a cell without a registry.
+    async fn purge(&self, _: wire::PurgeRequest) -> Result<wire::PurgeReply, AdminError> {
+        Err(no_registry())
+    }
+    /// Refused by a cell without a registry.
     async fn quarantine(&self, _: wire::QuarantineRequest) -> Result<wire::QuarantineReply, AdminError> {
         Err(no_registry())
     }
@@ -221,6 +225,11 @@ impl Admin for AdminService {
     async fn attest(&self, r: Request<wire::AttestRequest>) -> Result<Response<wire::AttestReply>, Status> {
         let request = from(r, Call::Attest)?;
         self.0.attest(request).await.map(Response::new).map_err(status)
+    }
+
+    async fn purge(&self, r: Request<wire::PurgeRequest>) -> Result<Response<wire::PurgeReply>, Status> {
+        let request = from(r, Call::Purge)?;
+        self.0.purge(request).await.map(Response::new).map_err(status)
     }
 
     async fn repair(&self, r: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {

@@ -19,7 +19,7 @@ const LEVEL_0_RUNS_MAX: usize = 24;
 /// Journals pass their bound in ordinary work by the open one and by one that is about to go.
 const JOURNAL_SLACK_BYTES: u64 = 128 << 20;
 /// No keyspace has a row with this key.
-const UNUSED_KEY: &[u8] = b"\0";
+pub(super) const UNUSED_KEY: &[u8] = b"\0";
 
 impl FjallStore {
     /// See `StateStore::backlog`.

@@ -14,13 +14,16 @@ use fjall::compaction::filter::{
 use lsm_tree::{SequenceNumberCounter, TableId, file::TABLES_FOLDER};
 use runtime::background::{self, Class, Paced};
 use std::{
+    cell::RefCell,
     fs::File,
+    io,
     path::PathBuf,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
 };
+use tokio_util::sync::CancellationToken;
 
 /// A few milliseconds of work.
 const PIECE_ROWS: u32 = 2_048;
@@ -31,6 +34,19 @@ const SPARE_THREADS: usize = 3;
 
 /// Smaller files are synced quickly enough under the lock.
 const EARLY_SYNC_BYTES_MIN: u64 = 4 << 20;
+
+thread_local! {
+    /// See `cancellable`.
+    static CANCELLED: RefCell<Option<CancellationToken>> = const { RefCell::new(None) };
+}
+
+/// Runs a compaction on this thread, and makes it fail once `cancelled` is. Its unfinished tables stay until the next start.
+pub(super) fn cancellable<T>(cancelled: &CancellationToken, compact: impl FnOnce() -> T) -> T {
+    CANCELLED.set(Some(cancelled.clone()));
+    let outcome = compact();
+    CANCELLED.set(None);
+    outcome
+}
 
 /// Counts the runs of level 0. `None`: the tree is closed.
 type LookAtTree = Box<dyn Fn() -> Option<usize> + Send + Sync>;
@@ -124,6 +140,9 @@ impl CompactionFilter for Compaction {
 
         self.rows = (self.rows + 1) % PIECE_ROWS;
         if self.rows == 0 {
+            if CANCELLED.with_borrow(|token| token.as_ref().is_some_and(CancellationToken::is_cancelled)) {
+                return Err(io::Error::other("the compaction was cancelled").into());
+            }
             let class = self.class();
             self.paced.next_piece(class);
         }

@@ -23,6 +23,7 @@ mod drafts;
 mod tables;
 mod scrub;
 mod reclaim;
+mod rewrite;
 mod boundaries;
 pub(crate) mod inspect;
 
@@ -361,6 +362,14 @@ impl StateStore for FjallStore {
 
     fn drop_cleared(&self, keyspace: Keyspace, span: &kv::Span) -> Result<bool, StoreError> {
         self.drop_cleared_tables(keyspace, span)
+    }
+
+    fn rewrite_files(
+        &self,
+        files: seam::StateFiles,
+        cancelled: &tokio_util::sync::CancellationToken,
+    ) -> Result<(), StoreError> {
+        rewrite::Rewrite { store: self, cancelled }.run(files)
     }
 
     fn compact_deleted(&self, keyspace: Keyspace, bytes: u64) -> Result<(), StoreError> {

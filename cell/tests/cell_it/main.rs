@@ -26,6 +26,7 @@ mod placement_load;
 mod placement_rebuild;
 mod quarantine;
 mod past_reads;
+mod purge;
 mod queueing;
 mod quiet;
 mod raft_executor;

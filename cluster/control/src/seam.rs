@@ -73,7 +73,7 @@ pub trait CellPolicies: Send + Sync {
     fn apply(&self, config: CellConfig, db: &Db) -> CellConfig;
 }
 
-/// Answers for a cell in a residency report.
+/// Answers for a cell in a residency report, and in a purge.
 #[async_trait]
 pub trait Attester: Send + Sync {
     async fn attest(
@@ -81,4 +81,7 @@ pub trait Attester: Send + Sync {
         cell: &Cell,
         request: wire::AttestRequest,
     ) -> Result<wire::AttestReply, AdminError>;
+
+    /// Passes the request to `Cell::purge`, and adds the cell's signed statement to the reply.
+    fn purge(&self, cell: &Cell, request: &wire::PurgeRequest) -> Result<wire::PurgeReply, AdminError>;
 }

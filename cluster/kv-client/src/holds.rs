@@ -103,6 +103,13 @@ impl Held {
         let owned = self.owned.iter().filter(|hold| hold.covers(domicile)).map(|hold| hold.at);
         owned.chain(self.oldest_pass).min().unwrap_or(Timestamp::MAX)
     }
+
+    /// Names the owners that hold a timestamp before `at` in a domicile.
+    pub fn holders_before(&self, domicile: DomicileId, at: Timestamp) -> Vec<&str> {
+        let owned = self.owned.iter().filter(|hold| hold.covers(domicile) && hold.at < at);
+        let pass = self.oldest_pass.filter(|held| *held < at).map(|_| "a job that reads a whole table");
+        owned.map(|hold| hold.owner.as_str()).chain(pass).collect()
+    }
 }
 
 /// The key of a pass's hold.

@@ -155,6 +155,10 @@ impl AdminClient {
         within(self.way.with(&request), self.client.attest(request)).await
     }
 
+    pub async fn purge(&mut self, request: wire::PurgeRequest) -> Result<wire::PurgeReply, AdminError> {
+        within(self.way.with(&request), self.client.purge(request)).await
+    }
+
     pub async fn repair(&mut self, request: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
         within(self.way.with(&request), self.client.repair(request)).await
     }

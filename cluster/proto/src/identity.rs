@@ -88,6 +88,7 @@ pub enum Call {
     FinishUpgrade,
     InjectFault,
     Attest,
+    Purge,
     Repair,
 }
 
@@ -171,6 +172,8 @@ impl Claims {
             Call::InjectFault => &[Cell, Router],
             // The router has checked that the role may monitor the cluster.
             Call::Attest => &[Cell, Router],
+            // A purge removes only what garbage collection may remove anyway.
+            Call::Purge => &Identity::ALL,
             Call::Enlist | Call::Join | Call::Raft | Call::AdoptVersion => &[Cell],
             Call::Overview => &[Admin, Cell],
             // Scripts for earlier releases may give these orders with a cell's certificate.

@@ -1,17 +1,18 @@
-//! A cell's part of a report: it reads the rules, searches its disk, and signs what it has found.
+//! A cell's part of a report: it reads the rules, searches its disk, and signs what it has found. It also signs for purges.
 
 use super::{counters, premises};
 use crate::sql::{FRAGMENT_SPILL, POLICY_CACHE, SPILL};
 use async_trait::async_trait;
 use cell::audit::{self, Audit, Auditor, FileRole};
-use cell::node::Cell;
+use cell::node::{Cell, PurgeStep};
 use control::seam::Attester;
 use evidence::Time;
 use evidence::attestation::{Attestation, Find, OddFile, Place, Scan};
+use evidence::purge::{Scope, SignedStatement, Statement};
 use evidence::subject::Premises;
 use kv::DomicileId;
 use proto::admin::AdminError;
-use proto::wire::{AttestReply, AttestRequest};
+use proto::wire::{AttestReply, AttestRequest, PurgeReply, PurgeRequest};
 use proto::{TlsFiles, Traffic};
 use std::path::Path;
 use std::sync::Arc;
@@ -26,6 +27,9 @@ const REPORTS_MAX: usize = 16;
 const MOMENT_AGE_MAX: Duration = Duration::from_secs(300);
 const PREMISES_WAIT: Duration = Duration::from_secs(20);
 const DIGEST_CHARS: usize = 64;
+/// Environment variable with the steps that a test leaves out of every purge, separated by commas. The cell's statement lists them,
+/// which makes the attestation incomplete. No help text names it.
+const SKIP_STEPS: &str = "MERIDIAN_PURGE_SKIP";
 
 pub struct DiskAttester {
     db: Db,
@@ -173,6 +177,44 @@ impl Attester for DiskAttester {
             Attestation::sign(scan, &self.tls).map_err(|error| AdminError::Refused(error.to_string()))?;
         Ok(AttestReply { attestation: signed.to_json().into() })
     }
+
+    fn purge(&self, cell: &Cell, request: &PurgeRequest) -> Result<PurgeReply, AdminError> {
+        let skipped = skipped_steps();
+        let reply = cell.purge(request, &skipped)?;
+        let Some(subject) = request.subject.as_ref().filter(|_| reply.cleaned_at_ns > 0) else {
+            return Ok(reply);
+        };
+
+        let scope = Scope {
+            database: subject.database.clone(),
+            database_id: subject.database_id,
+            domiciles: request.domicile_ids.clone(),
+            deleted_before: Time(subject.started_ms),
+            horizon: Time(request.horizon_ns / 1_000_000),
+        };
+        if scope.deleted_before > scope.horizon {
+            return Err(AdminError::Refused("a purge cannot start after its horizon".to_owned()));
+        }
+
+        let statement = Statement {
+            cell: request.store_id,
+            region: self.region.clone(),
+            scope,
+            rewritten_since: Time::of_ns(reply.cleaned_since_ns),
+            rewritten_at: Time::of_ns(reply.cleaned_at_ns),
+            skipped_steps: skipped.iter().map(|step| step.name().to_owned()).collect(),
+            signed_at: self.now(),
+        };
+        let signed = SignedStatement::sign(statement, &self.tls)
+            .map_err(|error| AdminError::Refused(error.to_string()))?;
+        Ok(PurgeReply { statement: signed.to_json().into(), ..reply })
+    }
+}
+
+/// The variable may also name steps of the job, which cells do not know.
+fn skipped_steps() -> Vec<PurgeStep> {
+    let names = std::env::var(SKIP_STEPS).unwrap_or_default();
+    PurgeStep::ALL.into_iter().filter(|step| names.split(',').any(|name| name == step.name())).collect()
 }
 
 #[cfg(test)]

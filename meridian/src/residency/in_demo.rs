@@ -1,6 +1,7 @@
 //! Reports of the demo. Its cells speak by function calls and need no certificates, so it keeps a CA only to sign reports.
 
 use super::attester::DiskAttester;
+use super::purger::Purger;
 use super::reporter::{Cells, Reporter};
 use crate::local::LocalCluster;
 use anyhow::Context;
@@ -13,7 +14,7 @@ use proto::TlsFiles;
 use proto::admin::AdminError;
 use proto::certs::{self, CA_CERT, CA_KEY, Pair};
 use proto::identity::{Claims, Identity, Scope};
-use proto::wire::{AttestReply, AttestRequest};
+use proto::wire::{AttestReply, AttestRequest, PurgeReply, PurgeRequest};
 use router::residency::ResidencyReports;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,12 +26,23 @@ const CLUSTER: &str = "demo";
 
 struct LocalCells(BTreeMap<StoreId, (Cell, Arc<DiskAttester>)>);
 
+impl LocalCells {
+    fn find(&self, store_id: u64) -> Result<&(Cell, Arc<DiskAttester>), AdminError> {
+        let unknown = || AdminError::Unreachable("it is no cell of this process".to_owned());
+        self.0.get(&StoreId(store_id)).ok_or_else(unknown)
+    }
+}
+
 #[async_trait]
 impl Cells for LocalCells {
     async fn attest(&self, request: AttestRequest) -> Result<AttestReply, AdminError> {
-        let unknown = || AdminError::Unreachable("it is no cell of this process".to_owned());
-        let (cell, attester) = self.0.get(&StoreId(request.store_id)).ok_or_else(unknown)?;
+        let (cell, attester) = self.find(request.store_id)?;
         attester.attest(cell, request).await
+    }
+
+    async fn purge(&self, request: PurgeRequest) -> Result<PurgeReply, AdminError> {
+        let (cell, attester) = self.find(request.store_id)?;
+        attester.purge(cell, &request)
     }
 }
 
@@ -78,6 +90,19 @@ impl DemoReports {
             traffic: cluster.peers.traffic().clone(),
             cells: self.cells.clone(),
         }))
+    }
+
+    /// For the router of a region.
+    ///
+    /// # Errors
+    /// The CA cannot sign.
+    pub fn purger(
+        &self,
+        cluster: &LocalCluster,
+        region: &str,
+    ) -> anyhow::Result<Arc<dyn schema::CellPurges>> {
+        let tls = issue(&self.ca, Identity::Router, region)?;
+        Ok(Arc::new(Purger { db: cluster.db(region), tls, cells: self.cells.clone() }))
     }
 }
 

@@ -103,7 +103,7 @@ pub async fn ranges(db: &Db, premises: &Premises) -> SqlResult<(Vec<Range>, Vec<
 }
 
 /// A domicile that was removed or given up has none.
-async fn ranges_of(db: &Db, id: DomicileId) -> SqlResult<Option<Vec<RangeDescriptor>>> {
+pub async fn ranges_of(db: &Db, id: DomicileId) -> SqlResult<Option<Vec<RangeDescriptor>>> {
     if registry::domicile(db, id).await.map_err(unavailable)?.is_none_or(|row| row.abandoned) {
         return Ok(Some(Vec::new()));
     }

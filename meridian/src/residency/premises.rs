@@ -35,16 +35,7 @@ pub async fn read(db: &Db, database_id: u32, at: Time) -> SqlResult<(DatabaseDes
         _ => return Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, "the database does not exist")),
     };
 
-    let (mut all, orders) = registry::cells_and_orders(&reader).await.map_err(unavailable)?;
-    if all.is_empty() {
-        // Cells that all run in one process have no registry.
-        all = db.sender().transport().map(|transport| transport.cells()).unwrap_or_default();
-    }
-    let cell = |row: CellDescriptor| Cell { id: row.store_id, region: row.region, zone: row.zone };
-    let is_retired = |cell: &Cell| orders.get(&StoreId(cell.id)) == Some(&Order::Gone);
-    let (retired_cells, cells): (Vec<Cell>, Vec<Cell>) =
-        all.into_iter().filter(|row| row.store_id != 0).map(cell).partition(is_retired);
-
+    let (cells, retired_cells) = cells(db, &reader).await?;
     let domiciles = domiciles(&reader, &database).await?;
     let premises = Premises {
         at,
@@ -59,6 +50,22 @@ pub async fn read(db: &Db, database_id: u32, at: Time) -> SqlResult<(DatabaseDes
         separated_members: database.separated_members().into_iter().map(separated_member).collect(),
     };
     Ok((database, premises))
+}
+
+/// The cluster's cells, and the retired ones.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub async fn cells(db: &Db, reader: &Transaction) -> SqlResult<(Vec<Cell>, Vec<Cell>)> {
+    let (mut all, orders) = registry::cells_and_orders(reader).await.map_err(unavailable)?;
+    if all.is_empty() {
+        // Cells that all run in one process have no registry.
+        all = db.sender().transport().map(|transport| transport.cells()).unwrap_or_default();
+    }
+
+    let cell = |row: CellDescriptor| Cell { id: row.store_id, region: row.region, zone: row.zone };
+    let is_member = |cell: &Cell| orders.get(&StoreId(cell.id)) != Some(&Order::Gone);
+    Ok(all.into_iter().filter(|row| row.store_id != 0).map(cell).partition(is_member))
 }
 
 /// Those that take the database's rows now.

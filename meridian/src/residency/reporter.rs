@@ -11,7 +11,7 @@ use evidence::{Report, Silence, Time};
 use futures::future::join_all;
 use kv::{Key, StoreId};
 use proto::admin::AdminError;
-use proto::wire::{AttestReply, AttestRequest};
+use proto::wire::{AttestReply, AttestRequest, PurgeReply, PurgeRequest};
 use proto::{AdminClient, Peers, TlsFiles, Traffic};
 use router::residency::{OtherRouters, ResidencyReports};
 use std::sync::Arc;
@@ -30,16 +30,27 @@ const REASON_BYTES_MAX: usize = 300;
 #[async_trait]
 pub trait Cells: Send + Sync {
     async fn attest(&self, request: AttestRequest) -> Result<AttestReply, AdminError>;
+    async fn purge(&self, request: PurgeRequest) -> Result<PurgeReply, AdminError>;
 }
 
-struct RemoteCells(Arc<Peers>);
+pub struct RemoteCells(pub Arc<Peers>);
+
+impl RemoteCells {
+    async fn connect(&self, store_id: u64) -> Result<AdminClient, AdminError> {
+        let unknown = || AdminError::Unreachable("its address is not known".to_owned());
+        let cell = self.0.cell(StoreId(store_id)).ok_or_else(unknown)?;
+        AdminClient::connect(self.0.dialer(), &cell.address, SEARCH_WAIT).await
+    }
+}
 
 #[async_trait]
 impl Cells for RemoteCells {
     async fn attest(&self, request: AttestRequest) -> Result<AttestReply, AdminError> {
-        let unknown = || AdminError::Unreachable("its address is not known".to_owned());
-        let cell = self.0.cell(StoreId(request.store_id)).ok_or_else(unknown)?;
-        AdminClient::connect(self.0.dialer(), &cell.address, SEARCH_WAIT).await?.attest(request).await
+        self.connect(request.store_id).await?.attest(request).await
+    }
+
+    async fn purge(&self, request: PurgeRequest) -> Result<PurgeReply, AdminError> {
+        self.connect(request.store_id).await?.purge(request).await
     }
 }
 

@@ -1,4 +1,5 @@
-//! The residency report: its form, its verdict, its check without a connection, and its page for an auditor.
+//! The residency report: its form, its verdict, its check without a connection, and its page for an auditor. `purge` has the
+//! attestation of a purge, which is signed in the same way.
 //!
 //! ```text
 //! subject        what a router has read: cells, rules, tables, ranges, backups, replication slots
@@ -22,6 +23,7 @@ mod report;
 mod words;
 mod verify;
 mod page;
+pub mod purge;
 
 pub use judge::{Finding, Verdict};
 pub use page::page;

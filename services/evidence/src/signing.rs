@@ -18,11 +18,13 @@ pub struct Signature {
     pub value: String,
 }
 
-/// What a signature is for. One of either kind is no signature of the other, nor of a TLS handshake.
+/// What a signature is for. One of any kind is no signature of another, nor of a TLS handshake.
 #[derive(Clone, Copy)]
 pub enum Purpose {
     Attestation,
     Seal,
+    PurgeStatement,
+    PurgeSeal,
 }
 
 pub fn to_json(part: &impl Serialize) -> Vec<u8> {
@@ -38,6 +40,8 @@ fn message(purpose: Purpose, part: &impl Serialize) -> Vec<u8> {
     let label = match purpose {
         Purpose::Attestation => "Meridian residency report, attestation of a cell\n",
         Purpose::Seal => "Meridian residency report, seal of the whole\n",
+        Purpose::PurgeStatement => "Meridian purge, statement of a cell\n",
+        Purpose::PurgeSeal => "Meridian purge, seal of the whole\n",
     };
     [label.as_bytes(), &to_json(part)].concat()
 }

@@ -177,18 +177,22 @@ pub fn verify(report: &Report, authorities: &Authorities, required: &[String]) -
     }
 }
 
-/// The signer must be a cell of the scan's region, with which the sealer could have had a connection.
 fn signer(attestation: &Attestation, sealer: &Claims, authorities: &Authorities) -> Result<Claims, Forgery> {
     let Attestation { scan, signature } = attestation;
     let claims = signature.check(authorities, Purpose::Attestation, scan, scan.at);
     let claims = claims.map_err(|error| Forgery::Signature(scan.cell, error))?;
-    if claims.role != Some(Identity::Cell) {
-        return Err(Forgery::Role(scan.cell));
+    check_cell(scan.cell, &scan.region, &claims, sealer)?;
+    Ok(claims)
+}
+
+/// The signer must be a cell of the region that it names, with which the sealer could have had a connection.
+pub(crate) fn check_cell(cell: u64, region: &str, signer: &Claims, sealer: &Claims) -> Result<(), Forgery> {
+    if signer.role != Some(Identity::Cell) {
+        return Err(Forgery::Role(cell));
     }
 
-    let scoped = sealer.admit(&claims).and(claims.admit(sealer)).and(claims.may_stand_in(&scan.region));
-    scoped.map_err(|refusal| Forgery::Scope(scan.cell, refusal))?;
-    Ok(claims)
+    let scoped = sealer.admit(signer).and(signer.admit(sealer)).and(signer.may_stand_in(region));
+    scoped.map_err(|refusal| Forgery::Scope(cell, refusal))
 }
 
 fn shares_process(attestations: &[Attestation]) -> bool {

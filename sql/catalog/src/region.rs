@@ -311,6 +311,21 @@ mod tests {
     }
 
     #[test]
+    fn a_purge_forgets_only_the_departures_from_before_its_start() {
+        let mut d = database(&["a", "b", "london"]);
+        set_eu(&mut d, &["a", "b", "london"], None);
+        set_eu(&mut d, &["a", "b"], None);
+        let at_start = d.former_members();
+        set_eu(&mut d, &["a"], None);
+        assert!(d.forget_former_members(&at_start) && !d.forget_former_members(&at_start));
+        assert_eq!(d.super_region("eu").unwrap().leaving, ["b"]);
+
+        drop_eu(&mut d);
+        assert_eq!(d.separated_members(), [("eu", "b")]);
+        assert!(d.forget_former_members(&d.former_members()) && d.separated_members().is_empty());
+    }
+
+    #[test]
     fn a_drop_separates_all_members_only_under_restricted_placement() {
         let mut d = database(&["a", "b", "us"]);
         for _ in 0..2 {

@@ -11,6 +11,11 @@ pub fn quoted_list(names: &[String]) -> String {
     format!("\"{}\"", names.join("\", \""))
 }
 
+/// No name has a zero byte.
+fn departure(super_region: &str, region: &str) -> String {
+    format!("{super_region}\0{region}")
+}
+
 impl SuperRegion {
     pub fn contains(&self, region: &str) -> bool {
         self.regions.iter().any(|member| member == region)
@@ -217,6 +222,39 @@ impl DatabaseDescriptor {
                 .retain(|old| old.leaving.iter().any(|it| !dropped.leaving.contains(it)));
             self.dropped_super_regions.push(dropped);
         }
+    }
+
+    /// The regions that have left a super region, or were members of a dropped one, as (super region, region).
+    fn departures(&self) -> impl Iterator<Item = (&String, &String)> {
+        let all = self.super_regions.iter().chain(&self.dropped_super_regions);
+        all.flat_map(|own| own.leaving.iter().map(move |region| (&own.name, region)))
+    }
+
+    /// Identifies the departures from super regions whose old replicas a purge removes if it starts now.
+    pub fn former_members(&self) -> Vec<String> {
+        // A dropped super region may leave no border, and then its members go on storing each other's rows.
+        let separated = self.separated_members();
+        let is_over = |name: &String| {
+            self.super_region(name).is_some()
+                || separated.iter().any(|(dropped, _)| *dropped == name.as_str())
+        };
+        self.departures()
+            .filter(|(name, _)| is_over(name))
+            .map(|(name, region)| departure(name, region))
+            .collect()
+    }
+
+    /// Forgets the departures that `former_members` has returned at the start of a purge, which is now complete.
+    /// Returns whether the descriptor has changed.
+    pub fn forget_former_members(&mut self, purged: &[String]) -> bool {
+        let before = self.departures().count();
+        for own in &mut self.super_regions {
+            own.leaving.retain(|region| !purged.contains(&departure(&own.name, region)));
+        }
+
+        self.dropped_super_regions
+            .retain(|own| own.leaving.iter().any(|region| !purged.contains(&departure(&own.name, region))));
+        self.departures().count() != before
     }
 
     /// Returns each former member of a dropped super region whose border now excludes another one, as (super region, member).

@@ -168,6 +168,12 @@ impl AdminHandler for Node {
         attester.attest(self.cell().ok_or(ControlError::NotMember)?, request).await
     }
 
+    async fn purge(&self, request: wire::PurgeRequest) -> Result<wire::PurgeReply, AdminError> {
+        let attester =
+            self.attester.get().ok_or_else(|| AdminError::Refused("this cell signs no purges".into()))?;
+        attester.purge(self.cell().ok_or(ControlError::NotMember)?, &request)
+    }
+
     async fn repair(&self, request: wire::RepairRequest) -> Result<wire::RepairReply, AdminError> {
         self.take_repair_step(request).await
     }
