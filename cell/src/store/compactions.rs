@@ -40,7 +40,7 @@ thread_local! {
     static CANCELLED: RefCell<Option<CancellationToken>> = const { RefCell::new(None) };
 }
 
-/// Runs a compaction on this thread, and makes it fail once `cancelled` is. Its unfinished tables stay until the next start.
+/// Runs a full compaction on this thread, and makes it fail once `cancelled` is. Its unfinished tables stay until the next start.
 pub(super) fn cancellable<T>(cancelled: &CancellationToken, compact: impl FnOnce() -> T) -> T {
     CANCELLED.set(Some(cancelled.clone()));
     let outcome = compact();
@@ -122,7 +122,9 @@ impl Compaction {
         };
         self.fewest_runs = self.fewest_runs.min(runs);
 
-        let has_room = runs < self.fewest_runs + NEW_RUNS_MAX && runs <= RUNS_MAX;
+        // After one flush all of fjall's threads wait for a full compaction, so no other keyspace is compacted either.
+        let new_runs_max = if CANCELLED.with_borrow(Option::is_some) { 1 } else { NEW_RUNS_MAX };
+        let has_room = runs < self.fewest_runs + new_runs_max && runs <= RUNS_MAX;
         let has_threads = self.all.running.load(Relaxed) <= self.all.waiting_max;
         if has_room && has_threads { Class::Background } else { Class::Awaited }
     }

@@ -1,16 +1,15 @@
 //! A purge removes old versions and log entries from every replica, waits for what protects them, and names what is in its way.
 
-use crate::raft_cluster::{Cluster, FIRST, key};
+use crate::raft_cluster::{Cluster, FIRST, key, until};
 use crate::raft_executor::{Client, cluster};
-use crate::witnesses;
 use cell::{
     node::PurgeStep,
     seam::{LogStore, StateReader},
 };
 use kv::{
-    Bytes, DomicileId, Request, Timestamp,
+    Bytes, DomicileId, ReplicaChange, ReplicaKind, Request, StoreId, Timestamp,
     command::Keyspace,
-    request::{AdminSplit, Delete, Put},
+    request::{AdminChangeReplicas, AdminSplit, Delete, Put},
 };
 use kv_client::holds::Hold;
 use prost::Message;
@@ -169,12 +168,19 @@ async fn a_quarantined_replica_and_a_full_disk_are_named() {
 
 #[tokio::test(start_paused = true)]
 async fn a_witness_keeps_its_log_until_every_full_voter_has_collected() {
-    let c = witnesses::started().await;
-    c.crash(2).await;
-    c.put(1, ERASED).await.unwrap();
+    let (c, client) = cluster().await;
+    c.start(4).await;
+    client.put(0, "before").await.unwrap();
+    let witness = ReplicaChange { is_witness: true, ..ReplicaChange::new(StoreId(4), ReplicaKind::Voter) };
+    let changes = vec![witness, ReplicaChange::new(StoreId(3), ReplicaKind::Leaving)];
+    let change = AdminChangeReplicas { key: key(0), generation: 0, changes };
+    client.send(Request::AdminChangeReplicas(change)).await.unwrap();
+    until("the witness votes", 60, || !c.statuses(FIRST)[&1].descriptor.is_changing()).await;
 
-    // The plain evaluator collects nothing.
-    let mut driver = Driver { skipped: vec![PurgeStep::Records, PurgeStep::Collect], ..Driver::start(&c) };
+    c.crash(2).await;
+    client.put(1, ERASED).await.unwrap();
+    client.put(1, "corrected").await.unwrap();
+    let mut driver = Driver::start(&c);
     driver.until("the leader finishes", |all| all[&1].cleaned_at_ns > 0).await;
     assert!(traces(&c, 4).1 && driver.replies[&4].obstacles.iter().any(|why| why.ends_with("for s2")));
 

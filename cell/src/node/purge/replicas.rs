@@ -190,7 +190,8 @@ impl Replicas {
 
         self.log_once(cell, PurgeStep::Records);
         self.log_once(cell, PurgeStep::Collect);
-        let (begun, mut has_collected, mut blocked) = (Instant::now(), false, Vec::new());
+        let (begun, mut has_collected, mut blocked, mut failed) =
+            (Instant::now(), false, Vec::new(), Vec::new());
         for slot in led {
             if begun.elapsed() >= COLLECTING_TIME_MAX {
                 break;
@@ -206,13 +207,17 @@ impl Replicas {
                 Ok(Some(_)) => {}
                 Ok(None) => blocked.push(range.id()),
                 Err(error) => {
-                    tracing::debug!(range = %range.id(), %error, "a purge collects the range later")
+                    tracing::debug!(range = %range.id(), %error, "a purge collects the range later");
+                    failed.push(range.id());
                 }
             }
         }
 
         if !blocked.is_empty() {
             status.waiting_for.push(format!("{}, in {}", PurgeStep::Records.activity(), named(&blocked)));
+        }
+        if !failed.is_empty() {
+            status.waiting_for.push(format!("another attempt to collect {}", named(&failed)));
         }
         has_collected && begun.elapsed() >= COLLECTING_TIME_MAX
     }
