@@ -72,11 +72,11 @@ async fn each_role_makes_only_its_own_calls() {
     let member = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, in_eu("shop")), CLUSTER).await;
     let waiting = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, in_eu("shop")), b"").await;
     let table = [
-        (Identity::Cell, "status peers kv create attest enlist join raft adopt overview"),
-        (Identity::Router, "status peers kv create attest"),
+        (Identity::Cell, "status peers kv create attest purge enlist join raft adopt overview"),
+        (Identity::Router, "status peers kv create attest purge"),
         (
             Identity::Admin,
-            "status peers overview init decommission plan configure pin quarantine permits password drain finish",
+            "status peers purge overview init decommission plan configure pin quarantine permits password drain finish",
         ),
     ];
 
@@ -92,6 +92,7 @@ async fn each_role_makes_only_its_own_calls() {
             ("kv", refusal(cells.send(StoreId(2), batch_from("eu")).await)),
             ("create", refusal(admin.create_range(Default::default()).await)),
             ("attest", refusal(admin.attest(Default::default()).await)),
+            ("purge", refusal(admin.purge(Default::default()).await)),
             ("enlist", refusal(founder.create_range(Default::default()).await)),
             ("join", refusal(admin.join(join_from("eu")).await)),
             ("raft", refusal(raft(&streams).call(StoreId(2), message(1, "")).await)),
