@@ -253,6 +253,11 @@ impl ClusterInfo for ClusterTables {
     ) -> Result<SubscriptionStatus, QueryError> {
         replication::subscription::status(&self.db, database, subscription).await.map_err(QueryError::Sql)
     }
+    async fn expiry_passes(&self) -> Result<(Vec<catalog::scheduler::Passes>, kv::Timestamp), QueryError> {
+        let passes =
+            crate::scheduler::records::all(&self.db, catalog::scheduler::SchedulerIndex::Passes).await;
+        Ok((passes.map_err(QueryError::Sql)?, self.db.clock().now().to_timestamp()))
+    }
     async fn reshard_jobs(&self) -> Result<Vec<Job>, QueryError> {
         let mut jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;
         jobs.retain(|job| job.reshard().is_some());

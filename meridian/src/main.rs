@@ -20,6 +20,7 @@ mod traffic;
 mod load_history;
 mod clients;
 mod range_holders;
+mod scheduler;
 mod cluster_info;
 mod fragment_sender;
 mod languages;

@@ -7,6 +7,7 @@ use crate::domiciles::CatalogDomiciles;
 use crate::fragment_reader::FragmentReader;
 use crate::load_history::{self, OwnLinks};
 use crate::queries::Queries;
+use crate::scheduler::{self, Scheduler};
 use crate::slot_metrics;
 use crate::subscription_metrics;
 use crate::traffic::Counted;
@@ -90,6 +91,10 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let lags = subscription_metrics::gauges();
     metrics.further.extend(lags.clone());
     let lags = subscription_metrics::follow(parts.db.clone(), catalog.clone(), lags);
+    let expiry_gauges = scheduler::metrics::gauges();
+    metrics.further.extend(expiry_gauges.clone());
+    let expiry_gauges =
+        Box::pin(scheduler::metrics::follow(parts.db.clone(), catalog.clone(), expiry_gauges));
 
     let links = parts.traffic.of_router().map(|traffic| OwnLinks { traffic, region: options.region.clone() });
     let queries = Arc::new(Queries::new(parts.spill_directory, parts.query_memory));
@@ -105,6 +110,8 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     if parts.backup_sites == backup::SiteAccess::Available {
         catalog.serve(ServiceKind::Subscription, Arc::new(subscription::Workers(router.services().clone())));
     }
+    let scheduler = Arc::new(Scheduler { services: router.services().clone(), jobs: catalog.service_jobs() });
+    catalog.serve(ServiceKind::Scheduler, scheduler.clone());
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
@@ -124,6 +131,8 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
             gauges,
             slots,
             lags,
+            expiry_gauges,
+            Box::pin(scheduler.keep_running()),
             distances,
             load
         );

@@ -30,8 +30,8 @@ async fn safeguards_without_effect_warn(demo: &Demo) {
     assert!(heard.try_recv().expect("a warning about the startup option").contains("pgaudit"));
 
     for (sql, subject) in [
-        ("create table expiring (a int) with (ttl_expire_after = '1 day')", "ttl_expire_after"),
-        ("alter table expiring set (ttl_expire_after = '2 days')", "ttl_expire_after"),
+        ("create table expiring (a int) with (schema_locked = true)", "schema_locked"),
+        ("alter table expiring set (ttl_job_cron = '@daily')", "ttl options are ignored"),
         ("vacuum full expiring", "VACUUM FULL"),
         ("vacuum (full true) expiring", "VACUUM FULL"),
         ("set pgaudit.log = 'all'", "pgaudit"),

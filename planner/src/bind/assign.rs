@@ -50,6 +50,14 @@ impl Binder<'_> {
                 out.push((i, value));
             }
         }
+
+        // Under `ttl_expire_after`, each update renews the row.
+        if table.descriptor.expiry().is_some_and(|expiry| expiry.has_column())
+            && let Some(i) = columns.iter().position(|c| c.name == catalog::expiry::COLUMN)
+            && out.iter().all(|(assigned, _)| *assigned != i)
+        {
+            out.push((i, self.default_value(&columns[i])?));
+        }
         Ok(out)
     }
 

@@ -9,7 +9,6 @@
 //! most the catalog. docs/internals/backup.md says why a backup is whole.
 
 mod moment;
-mod cron;
 mod failure;
 mod remarks;
 mod options;

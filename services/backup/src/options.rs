@@ -1,9 +1,9 @@
 //! From the options of a statement to what is stored of it.
 
-use crate::cron::{self, Cron};
 use crate::failure::invalid;
 use crate::moment::{DAY_S, HOUR_S, MINUTE_S};
 use catalog::backup::{RestoreOptions, RestoredGoal, Schedule, TableName, VerifyLevel, Work, WorkKind};
+use catalog::cron::{self, Cron};
 use planner::parse::ddl::backup::Scope;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

@@ -135,7 +135,7 @@ impl Service {
             S::CreateSchedule { name, scope, location, options, if_taken } => {
                 let schedule = Given::new(options)?.schedule(name, scope, location)?;
                 let times = [&schedule.full_cron, &schedule.incremental_cron, &schedule.verify_cron];
-                if times.iter().any(|text| crate::cron::Cron::needs_0_10(text)) {
+                if times.iter().any(|text| catalog::cron::Cron::needs_0_10(text)) {
                     schema::cluster_version(&cx.db).await?.require(Feature::Of0_10("this cron syntax"))?;
                 }
                 noted(definitions::create_schedule(cx, session, schedule, *if_taken).await?)

@@ -291,6 +291,7 @@ pub struct BuildCopies {
 pub enum ServiceKind {
     Backup = 0,
     Subscription = 1,
+    Scheduler = 4,
 }
 
 /// A job that a service above the catalog does (`schema::JobService`).

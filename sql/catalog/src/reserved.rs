@@ -29,6 +29,7 @@
 //! /domicile/78/1/ number                 -> an isolated tenant, in the domicile of its rows
 //! /domicile/78/2/                        -> no row: the lock of whoever changes them
 //! /domicile/81/ index / subscription     -> its password, last error and progress, in the database's primary domicile
+//! /system/84/                            -> the scheduler (see `scheduler`)
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 
@@ -49,6 +50,7 @@ pub const TABLE_UNUSED_DOMICILES: u32 = 72;
 pub const TABLE_STATISTICS: u32 = 73;
 pub const TABLE_TENANTS: u32 = 78;
 pub const TABLE_SUBSCRIPTIONS: u32 = 81;
+pub const TABLE_SCHEDULER: u32 = 84;
 pub const TABLE_ROSTER: u32 = 63;
 pub const TABLE_ROUTER_MAIL: u32 = 64;
 

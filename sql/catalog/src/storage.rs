@@ -1,8 +1,10 @@
 //! What PostgreSQL is told about storing a table: parameters, the index to cluster on, the replica identity, options of columns.
 //!
-//! The catalog keeps it for tools and dumps, and publications use the replica identity. Nothing here changes how rows are stored or read.
+//! The catalog keeps it for tools and dumps, publications use the replica identity, and the scheduler uses the options of
+//! expiry. Nothing here changes how rows are stored or read.
 
 use crate::descriptor::{ColumnDescriptor, IndexDescriptor, TableDescriptor};
+use crate::expiry::Expiry;
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -42,6 +44,9 @@ pub struct TableStorage {
     /// By the id of the column.
     #[prost(btree_map = "uint32, message", tag = "5")]
     pub columns: BTreeMap<u32, ColumnStorage>,
+    /// It has a field of its own so that no parameter stored by an earlier release starts deleting rows.
+    #[prost(message, optional, tag = "1840")]
+    pub expiry: Option<Expiry>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -91,6 +96,10 @@ impl TableDescriptor {
     pub fn identity_columns(&self) -> impl Iterator<Item = &ColumnDescriptor> {
         let keys = self.identity_index().into_iter().flat_map(|index| &index.columns);
         keys.filter_map(|key| self.column(key.declared_column_id()))
+    }
+
+    pub fn expiry(&self) -> Option<&Expiry> {
+        self.storage.as_ref()?.expiry.as_ref()
     }
 
     pub fn column_storage(&self, column_id: u32) -> Option<&ColumnStorage> {

@@ -135,6 +135,7 @@ impl Feature {
     pub const TEMPLATES: Feature = Feature::Of0_10("template databases");
     pub const POSTGRES_18: Feature = Feature::Of0_10("POSTGRES_VERSION 18");
     pub const SUBSCRIPTIONS: Feature = Feature::Of0_10("subscriptions");
+    pub const SCHEDULER: Feature = Feature::Of0_10("rows that expire");
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
@@ -394,6 +395,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::StatisticsComments);
     }
     used.extend(table.has_storage_options().then_some(Feature::StorageOptions));
+    used.extend(table.expiry().map(|_| Feature::SCHEDULER));
     if crate::range_types::are_used_by(table) {
         used.push(Feature::RangeTypes);
     }
@@ -482,6 +484,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::Service(job) => Some(match job.kind() {
             ServiceKind::Backup => Feature::Of0_9("this kind of job"),
             ServiceKind::Subscription => Feature::SUBSCRIPTIONS,
+            ServiceKind::Scheduler => Feature::SCHEDULER,
         }),
     }
 }

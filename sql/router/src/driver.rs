@@ -4,8 +4,20 @@ use futures::future::BoxFuture;
 use tables::error::{SqlError, SqlResult};
 use txn::Transaction;
 
+/// The kind of work that an internal session does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Other,
+    /// Deletes expired rows. Its transactions are background work.
+    Expiry,
+}
+
 /// The job behind a session that `internal::serve` has opened.
 pub trait Driver: Send + Sync {
+    fn purpose(&self) -> Purpose {
+        Purpose::Other
+    }
+
     /// Adds the job's own reads and writes to a transaction block or a COPY that is about to commit. An error rolls it back.
     /// Other statements may commit without this call.
     fn before_commit(&self, txn: Transaction) -> BoxFuture<'_, SqlResult<()>>;

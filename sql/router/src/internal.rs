@@ -3,7 +3,7 @@
 //! The job speaks the ordinary protocol over a stream in memory. Its start-up parameters are trusted, and the stored settings of the
 //! role and the database do not apply. No connection limit counts the session.
 
-use crate::driver::Driver;
+use crate::driver::{Driver, Purpose};
 use crate::server::Services;
 use crate::session::config::identity;
 use crate::session::config::settings::{BackendType, Settings};
@@ -55,7 +55,10 @@ async fn log_in(services: &Services, startup: &Startup, wanted: &InternalLogIn) 
     let database: Arc<str> = snapshot.database_by_id(database_id).ok_or_else(missing)?.name.as_str().into();
 
     let mut settings = Settings::new();
-    settings.backend_type = BackendType::Worker;
+    settings.backend_type = match wanted.driver.purpose() {
+        Purpose::Other => BackendType::Worker,
+        Purpose::Expiry => BackendType::Expiry,
+    };
     settings.set_initial("session_authorization", user.to_string());
     identity::log_in(&mut settings, &snapshot.within(database_id), user_id)?;
     for (name, value) in &startup.parameters {

@@ -98,6 +98,11 @@ pub trait ClusterInfo: Send + Sync {
     }
     /// # Errors
     /// The system domicile cannot be read.
+    async fn expiry_passes(&self) -> Result<(Vec<catalog::scheduler::Passes>, kv::Timestamp), QueryError> {
+        Ok((Vec::new(), kv::Timestamp::ZERO))
+    }
+    /// # Errors
+    /// The system domicile cannot be read.
     async fn reshard_jobs(&self) -> Result<Vec<Job>, QueryError> {
         Ok(Vec::new())
     }

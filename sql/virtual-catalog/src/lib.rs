@@ -43,6 +43,7 @@
 //! sizes               of tables, indexes and databases
 //! statements          what has run, how long it took, and by which plan
 //! storage             storage parameters and their kin
+//! expiry              the tables whose rows expire
 //! subscriptions       pg_subscription and its kin, and their progress
 //! tenants             which cause the load
 //! time                meridian_catalog: clocks, round trips, the lag of replicas
@@ -81,6 +82,7 @@ mod definition;
 mod describe;
 mod collations;
 mod text_search;
+mod expiry;
 mod extensions;
 mod keywords;
 mod figures;
@@ -261,6 +263,10 @@ impl VirtualCatalog for Virtuals {
                     figures::table_traffic(&mut rows, catalog, &ranges, &cells, &(catalog.survey)().routers)
                 }
                 "domiciles" => regions::domiciles(&mut rows, catalog, self.cluster.domiciles().await?),
+                "row_expiry" => {
+                    let (passes, now) = self.cluster.expiry_passes().await?;
+                    expiry::row_expiry(&mut rows, catalog, &passes, now)
+                }
                 "round_trips" => time::round_trips(&mut rows, &(catalog.survey)().routers),
                 "replica_lag" => {
                     // A range that has had no lease yet gets one when its holder is asked for.

@@ -81,10 +81,10 @@ pub(crate) fn shown(catalog: &Arc<SessionCatalog>, selected: &Selection) -> Arc<
             .iter()
             .map(|c| plain_column(catalog, id, table, c, &database.primary_region))
             .collect();
-        snapshot.put(Descriptor::new(
-            id,
-            DescriptorKind::Table(TableDescriptor { columns, ..(**table).clone() }),
-        ));
+        let mut plain = TableDescriptor { columns, ..(**table).clone() };
+        // PostgreSQL refuses storage parameters that it does not know.
+        plain.edit_storage(|storage| storage.expiry = None);
+        snapshot.put(Descriptor::new(id, DescriptorKind::Table(plain)));
     }
     Arc::new(SessionCatalog { snapshot: Arc::new(snapshot), ..(**catalog).clone() })
 }

@@ -26,7 +26,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
             | "watched_policies" | "columnar_replicas",
         ) => Source::AllDatabases,
         (_, "pg_replication_slots" | "pg_stat_replication" | "replication_slots") => Source::Outline,
-        ("meridian_catalog", "table_traffic" | "subscriptions") => Source::Database,
+        ("meridian_catalog", "row_expiry" | "table_traffic" | "subscriptions") => Source::Database,
         ("meridian_catalog", "domiciles" | "publications" | "super_regions") => Source::Outline,
         ("meridian_catalog", "hot_ranges" | "hot_tenants" | "placement" | "whatif" | layout::WHATIF) => {
             Source::AllDatabases

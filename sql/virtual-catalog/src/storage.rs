@@ -3,7 +3,7 @@
 use super::definition::texts;
 use super::{print, relations, views};
 use catalog::descriptor::VoterWish;
-use catalog::storage::ReplicaIdentity;
+use catalog::storage::{ReplicaIdentity, TableStorage};
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::Datum;
 use datum::functions::string_any::{quote_ident, quote_literal};
@@ -15,7 +15,12 @@ pub fn options(parameters: &[String]) -> Datum {
 
 /// `reloptions` of a table or a view.
 pub fn table_options(table: &TableDescriptor) -> Datum {
-    table.storage.as_ref().map_or_else(|| views::options(table), |storage| options(&storage.parameters))
+    table.storage.as_ref().map_or_else(|| views::options(table), |storage| options(&parameters(storage)))
+}
+
+fn parameters(storage: &TableStorage) -> Vec<String> {
+    let of_expiry = storage.expiry.iter().flat_map(|expiry| expiry.parameters());
+    storage.parameters.iter().cloned().chain(of_expiry).collect()
 }
 
 /// `relreplident`.
@@ -79,7 +84,7 @@ pub fn statements(table: &TableDescriptor, schema: &str, name: &str) -> Vec<Stri
 fn table_actions(table: &TableDescriptor) -> Vec<String> {
     let Some(storage) = &table.storage else { return Vec::new() };
     let set = |parameters: &[String]| (!parameters.is_empty()).then(|| format!("SET ({})", list(parameters)));
-    let mut actions = Vec::from_iter(set(&storage.parameters));
+    let mut actions = Vec::from_iter(set(&parameters(storage)));
     match storage.replica_identity() {
         ReplicaIdentity::Full => actions.push("REPLICA IDENTITY FULL".to_owned()),
         ReplicaIdentity::Nothing => actions.push("REPLICA IDENTITY NOTHING".to_owned()),

@@ -3,12 +3,12 @@
 //! A backup stays due until one has succeeded. Only one runs at a time, and one that is stuck gives way to the next.
 
 use super::following::Following;
-use crate::cron::Cron;
 use crate::history::domiciles_of;
 use crate::moment::{self, MINUTE_S};
 use crate::records::{self, Subject};
 use crate::submit::new_job;
 use catalog::backup::{Schedule, Status, Turns, Work, WorkKind};
+use catalog::cron::Cron;
 use catalog::job::{Job, JobState};
 use kv::{DomicileId, Timestamp};
 use std::collections::BTreeMap;

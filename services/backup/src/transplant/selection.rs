@@ -71,6 +71,7 @@ pub fn select(
     }
     let required = shared.keys().copied().collect();
     settle::unfinished_changes(&mut objects, &database, &mut notes);
+    settle::pause_scheduled_work(&mut objects, &mut notes);
     if options.into_database.is_empty() {
         settle::detach_subscriptions(&mut objects, database_id, &mut notes);
     }

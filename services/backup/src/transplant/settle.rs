@@ -86,6 +86,20 @@ pub fn detach_subscriptions(objects: &mut Objects, database_id: u32, notes: &mut
     notes.extend(listing("subscriptions are disabled, and have no slot or password", names));
 }
 
+/// Expiry would delete the rows that the restore was for.
+pub fn pause_scheduled_work(objects: &mut Objects, notes: &mut Vec<String>) {
+    let mut names = Vec::new();
+    for object in objects.values_mut() {
+        if let DescriptorKind::Table(table) = object
+            && let Some(expiry) = table.storage.as_mut().and_then(|storage| storage.expiry.as_mut())
+        {
+            expiry.set(catalog::expiry::PAUSE, "true");
+            names.push(table.name.clone());
+        }
+    }
+    notes.extend(listing("expiry is paused until ALTER TABLE ... RESET (ttl_pause)", names));
+}
+
 fn settle_table(table: &mut TableDescriptor, database: &DatabaseDescriptor) {
     table.remove_scaffolds(|_| true);
     for (id, job_id) in std::mem::take(&mut table.unproven_not_null) {

@@ -4,13 +4,16 @@ use super::defaults::{self, Dropped};
 use super::inheritance::links;
 use super::views::{self, Going};
 use super::{
-    add_column, alter_column, alter_constraint, distribution, in_steps, index, keys, locality, moving, owner,
-    policy_column, publication, references, row_security, storage, table as create_table, triggers, wishes,
+    add_column, alter_column, alter_constraint, distribution, expiry, in_steps, index, keys, locality,
+    moving, owner, policy_column, publication, references, row_security, storage, table as create_table,
+    triggers, wishes,
 };
 use crate::editor::{Editor, rewrite_must_rest};
+use catalog::expiry::{COLUMN, EXPIRE_AFTER, EXPRESSION, Expiry, TTL};
 use catalog::rights::Dependents;
-use catalog::{ColumnDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, Feature, TableDescriptor};
 use planner::parse::ddl::AlterTable;
+use planner::parse::storage::{ParameterChange, StorageAction};
 use planner::parse::stored::names_column;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy::{self, Purpose};
@@ -112,6 +115,13 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
             edit.put_table(id, table).await
         }
         A::Triggers(switch) => triggers::switch::switch(edit, id, table, switch).await,
+        A::Storage(StorageAction::Parameters(change)) => {
+            let (of_expiry, rest) = expiry::split(change);
+            storage::alter_table(edit, &mut table, &StorageAction::Parameters(rest))?;
+            edit.put_table(id, table).await?;
+            let Some(change) = of_expiry else { return Ok(()) };
+            Box::pin(change_expiry(edit, id, &change)).await
+        }
         A::Storage(action) => {
             storage::alter_table(edit, &mut table, action)?;
             edit.put_table(id, table).await
@@ -125,6 +135,40 @@ async fn apply(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, actio
         A::SetResidency { call, monitor } => policy_column::set_residency(edit, id, table, call, *monitor).await,
         A::DropResidency(call) => policy_column::drop_residency(edit, id, table, call.as_ref()).await,
     }
+}
+
+/// Sets or resets options of expiry, and adds, changes or drops the column of `ttl_expire_after`.
+pub async fn change_expiry(edit: &mut Editor<'_>, id: u32, change: &ParameterChange) -> SqlResult<()> {
+    let mut table = edit.table_to_edit(id)?;
+    let old = table.expiry().cloned();
+    let new = expiry::changed(old.as_ref(), change)?;
+    if new.is_some() {
+        edit.snapshot().cluster_version.require(Feature::SCHEDULER)?;
+        expiry::check_table(&edit.catalog, &table)?;
+    } else if old.is_none() && matches!(change, ParameterChange::Set(_)) {
+        let hint = format!("Set {EXPRESSION} or {EXPIRE_AFTER}.");
+        edit.warn(format!("the {TTL} options are ignored, because none says when a row expires"), &hint);
+    }
+
+    let interval = new.as_ref().and_then(|new| new.get(EXPIRE_AFTER)).map(str::to_owned);
+    let loses_column = interval.is_none() && old.as_ref().is_some_and(Expiry::has_column);
+    table.edit_storage(|storage| storage.expiry = new);
+    match interval.as_deref().map(expiry::column) {
+        // The output of SHOW CREATE TABLE, and a dump, define the column first.
+        Some(column) => match table.columns.iter().position(|own| own.name == COLUMN) {
+            Some(at) => {
+                table.columns[at].default_sql = column.default_sql;
+                edit.put_table(id, table).await?
+            }
+            None => add_column::add(edit, id, table, &column).await?,
+        },
+        None if loses_column => {
+            edit.put_table(id, table.clone()).await?;
+            drop_column(edit, id, table, COLUMN, true, false).await?
+        }
+        None => edit.put_table(id, table).await?,
+    }
+    expiry::check_expression(&edit.catalog, &edit.table_to_edit(id)?)
 }
 
 async fn rename_table(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, to: &str) -> SqlResult<()> {
@@ -167,6 +211,9 @@ pub async fn drop_column(
             return Ok(());
         }
         return Err(no_column(&table, name));
+    }
+    if !cascade {
+        expiry::refuse_drop(&table, name)?;
     }
     references::release_column(edit, id, table.columns[position(&table, name)?].id, Dependents::of(cascade))
         .await?;
@@ -236,6 +283,10 @@ fn droppable(table: &TableDescriptor, name: &str) -> SqlResult<ColumnDescriptor>
 async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()> {
     let mut table = (*edit.snapshot().table(id).expect("its column is being dropped").descriptor).clone();
     let column = droppable(&table, name)?;
+    if expiry::needs_column(&table, name)? {
+        edit.notice(format!("drop cascades to the expiry of the rows of table {}", table.name));
+        table.edit_storage(|storage| storage.expiry = None);
+    }
     // Constraints over the column go with it, as in PostgreSQL.
     if table.primary.holds_column(column.id) {
         keys::drop_primary_key(edit, &mut table)?;

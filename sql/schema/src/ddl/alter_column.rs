@@ -290,6 +290,7 @@ pub async fn rename(
         *sql = rename_columns(sql, |name| (name == from).then(|| to.to_owned()))?;
     }
     table.columns[at].name = to.to_owned();
+    super::expiry::follow_rename(&mut table, from, to)?;
 
     if let Some(attribute) = super::types::Attribute::of_column(id, &table, from) {
         let followers = attribute.followers(edit, to)?;

@@ -184,6 +184,9 @@ async fn run(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResul
             column_type::change(edit, id, &before.columns, &std::mem::take(&mut changes)).await?;
         }
     }
+    if actions.iter().any(|action| phase(action) == Phase::ChangeType) {
+        super::expiry::check_expression(&edit.catalog, &edit.table_to_edit(id)?)?;
+    }
     Ok(())
 }
 

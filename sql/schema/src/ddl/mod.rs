@@ -20,6 +20,7 @@ mod operator_class;
 mod search;
 mod gist;
 mod vector_index;
+mod expiry;
 mod storage_parameters;
 mod storage;
 mod statistics_object;

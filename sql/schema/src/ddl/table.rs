@@ -20,6 +20,7 @@ use datum::TypeId;
 use planner::parse::ddl::{
     ColumnDef, CreateTable, ForeignKeyDef, LocalityClause, ObjectName, TableConstraint,
 };
+use planner::parse::storage::ParameterChange;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 
@@ -49,7 +50,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         ..Default::default()
     };
     let holder = if create.partitioning.by.is_some() { Holder::PartitionedTable } else { Holder::Table };
-    super::storage::set_parameters(edit, &mut table, holder, &create.storage_parameters)?;
+    let (of_expiry, parameters) = super::expiry::partition(&create.storage_parameters);
+    super::storage::set_parameters(edit, &mut table, holder, &parameters)?;
     edit.schema.created.insert(id);
     let parents = Inherited::of(edit, create, &mut table)?;
     let mut copied = Vec::new();
@@ -152,6 +154,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     parents.merge_checks(edit, &mut table).await?;
     edit.put_table(id, table).await?;
     parents.link(edit, id).await?;
+    if !of_expiry.is_empty() {
+        Box::pin(super::alter::change_expiry(edit, id, &ParameterChange::Set(of_expiry))).await?;
+    }
     if let Some(clause) = &create.layout.interleave {
         interleave::join(edit, id, clause).await?;
     }

@@ -16,6 +16,23 @@ use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Entry;
 
+/// A table may join a tree of partitions or of inheritance after it has got its options.
+fn check_expiry(table: &TableDescriptor) -> SqlResult<()> {
+    let Some(expiry) = table.expiry() else { return Ok(()) };
+    if table.is_partitioned() {
+        return Err(SqlError::unsupported("the rows of a partitioned table cannot expire")
+            .with_hint("Set ttl_expiration_expression on each partition, or drop old partitions."));
+    }
+    // An UPDATE of the parent would not renew the rows of the child.
+    if expiry.has_column() && (table.is_in_partition_tree() || table.is_in_inheritance_tree()) {
+        return Err(SqlError::unsupported(
+            "ttl_expire_after is not supported with partitions or inheritance",
+        )
+        .with_hint("Use ttl_expiration_expression."));
+    }
+    Ok(())
+}
+
 impl Editor<'_> {
     /// As `put`, with the members of the enum types that the table uses.
     ///
@@ -30,6 +47,7 @@ impl Editor<'_> {
                     "storage options are not kept until the cluster's upgrade is finished".to_owned(),
                 );
             }
+            check_expiry(&table)?;
             // Whatever copies or creates an unenforced constraint, nothing may rely on it.
             table.checks.iter_mut().for_each(|check| check.not_valid |= check.not_enforced);
             table.foreign_keys.iter_mut().for_each(|key| key.not_valid |= key.not_enforced);

@@ -7,6 +7,7 @@ pub mod garbage;
 pub mod statistics;
 pub mod mentions;
 mod wishes;
+mod expiry;
 mod write;
 mod verify;
 

@@ -46,6 +46,7 @@ pub async fn write_over(
         }
         mentions::write(txn, change).await?;
         wishes::write(txn, change).await?;
+        super::expiry::write(txn, change).await?;
     }
 
     // The upgrade may have been finished since the caller looked.

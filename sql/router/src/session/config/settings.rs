@@ -70,6 +70,8 @@ pub enum BackendType {
     Sender,
     /// Applies the changes of a subscription.
     Worker,
+    /// Deletes expired rows.
+    Expiry,
 }
 
 impl BackendType {
@@ -79,6 +81,7 @@ impl BackendType {
             BackendType::Client => None,
             BackendType::Sender => Some("walsender"),
             BackendType::Worker => Some("logical replication worker"),
+            BackendType::Expiry => Some("expiry worker"),
         }
     }
 }

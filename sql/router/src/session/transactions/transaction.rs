@@ -1,6 +1,7 @@
 //! A session's transaction: implicit or explicit, its savepoints, and what its commit has to see to.
 
 use crate::session::Session;
+use crate::session::config::settings::BackendType;
 use crate::session::cursors::portal_view::PortalView;
 use crate::wire::backend::TxnState;
 use futures::FutureExt;
@@ -121,6 +122,7 @@ impl Session {
             Some((_, catalog)) if self.loading.is_confirmed => Some(catalog.snapshot.version),
             _ => self.services.catalog.current().map(|catalog| catalog.version),
         };
+        let is_background = self.shared.settings.lock().backend_type == BackendType::Expiry;
         let txn = self.services.db.begin(TxnOptions {
             name: "sql".to_owned(),
             read_only: self.writes_nothing(),
@@ -131,7 +133,7 @@ impl Session {
             catalog_version: self.txn.catalog_version.max(present.unwrap_or(0)),
             start: self.txn.as_of,
             follower_read: self.txn.as_of.is_some(),
-            is_background: false,
+            is_background,
             is_external: self.wants_external(),
         });
         if txn.is_external() {

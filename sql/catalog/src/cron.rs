@@ -1,8 +1,12 @@
 //! When something is due: cron's five fields in UTC, or a fixed interval. Also lengths of time as options give them.
 
-use crate::moment::{DAY_S, HOUR_S, MINUTE_S, SECOND_NS};
 use datum::datetime::{UNIX_EPOCH_DAYS, civil_from_days};
 use kv::Timestamp;
+
+const SECOND_NS: u64 = 1_000_000_000;
+const MINUTE_S: u64 = 60;
+const HOUR_S: u64 = 60 * MINUTE_S;
+const DAY_S: u64 = 24 * HOUR_S;
 
 /// The longest time between two leap days. A text that is not due within it never is.
 const SEARCHED_DAYS_MAX: u64 = 8 * 366;
@@ -181,11 +185,16 @@ pub fn seconds(text: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::moment;
-    use runtime::{Entropy, SeededEntropy};
 
     /// 2027-01-01 12:30:00 UTC, a Friday.
     const START: Timestamp = Timestamp::new(1_798_806_600 * SECOND_NS, 0);
+
+    fn shown(at: Timestamp) -> String {
+        let second = at.wall_ns / SECOND_NS;
+        let (year, month, day) = civil_from_days(UNIX_EPOCH_DAYS + (second / DAY_S) as i64);
+        let (hour, minute) = (second % DAY_S / HOUR_S, second % HOUR_S / MINUTE_S);
+        format!("{year}-{month:02}-{day:02} {hour:02}:{minute:02}:{:02}+00", second % MINUTE_S)
+    }
 
     #[test]
     fn the_next_turn_is_the_first_that_matches() {
@@ -203,7 +212,7 @@ mod tests {
             ("0 2 * Mar,may mon-fri", "2027-03-01 02:00:00+00"),
             ("0 0 29 2 *", "2028-02-29 00:00:00+00"),
         ] {
-            assert_eq!(moment::text(Cron::parse(text).unwrap().after(START)), next, "{text}");
+            assert_eq!(shown(Cron::parse(text).unwrap().after(START)), next, "{text}");
         }
     }
 
@@ -234,10 +243,14 @@ mod tests {
     fn random_text_is_refused_or_has_a_later_turn() {
         const PIECES: [&str; 12] =
             ["*", "*", "1", "2", "7", "31", "/", "-", ",", "é", "@every ", "18446744073709551615"];
-        let (entropy, mut accepted) = (SeededEntropy::new(1), 0);
-        let pick = || PIECES[entropy.below(PIECES.len() as u64) as usize];
+        let (state, mut accepted) = (std::cell::Cell::new(1u64), 0);
+        let below = |bound: usize| {
+            state.set(state.get().wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
+            (state.get() >> 33) as usize % bound
+        };
+        let pick = || PIECES[below(PIECES.len())];
         for _ in 0..20_000 {
-            let word = || (0..=entropy.below(4) / 3 * 2).map(|_| pick()).collect::<String>();
+            let word = || (0..=below(4) / 3 * 2).map(|_| pick()).collect::<String>();
             let text = [word(), word(), word(), word(), word()].join(" ");
             if let Some(cron) = Cron::parse(&text) {
                 assert!(cron.after(START) > START, "{text}");
