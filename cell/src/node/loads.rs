@@ -104,11 +104,13 @@ impl Inner {
             (self.config.clock.now().to_timestamp(), self.config.split_sizes.merged_bytes_max());
         let is_mergeable = |replica: &Replica| {
             let range = replica.descriptor();
+            let is_small_and_cold = || {
+                replica.applied().bytes <= bytes_max / 2 && replica.load.cold_for() >= self.config.merge_after
+            };
             !range.is_kept_at(now)
                 && range.domicile() != DomicileId::SYSTEM
-                && replica.applied().bytes <= bytes_max / 2
+                && (range.is_retired() || is_small_and_cold())
                 && replica.is_in_charge()
-                && replica.load.cold_for() >= self.config.merge_after
         };
         let slots = self.slots.read();
         let all: Vec<u64> =

@@ -101,6 +101,7 @@ impl Inner {
             () if own.is_changing() || other.is_changing() || !own.lies_as(&other) => {
                 Err("the replicas of the ranges lie apart, or are moving")
             }
+            () if other.is_retired() => Ok(()),
             () if bytes > self.config.split_sizes.merged_bytes_max() => Err("the ranges are too large"),
             () if left.load.cold_for() < self.config.merge_after => Err("the left range is in use"),
             () => Ok(()),
@@ -196,7 +197,7 @@ impl Inner {
         if seen.is_kept_at(self.config.clock.now().to_timestamp()) {
             return Err(KvError::invalid("the cut is kept"));
         }
-        if right.load.cold_for() < self.config.merge_after {
+        if !seen.is_retired() && right.load.cold_for() < self.config.merge_after {
             return Err(KvError::invalid("the right range is in use"));
         }
         right.check_locks_fit_handover()?;

@@ -56,6 +56,7 @@ impl Inner {
                 let is_meant = replica.descriptor().span.start == reshape.key && release.covers(&reshape.key);
                 if is_meant { replica.keep_cut(lease, Some(Timestamp::ZERO)).await } else { Ok(()) }
             }
+            Some(Order::Retire(generation)) => replica.retire(lease, *generation).await,
             Some(Order::CutByLoad(generation)) => self.cut_by_load(slot, *generation).await.map_err(refusal),
             Some(Order::Absorb(order)) => self.absorb_neighbour(replica, *order).await.map_err(refusal),
             Some(Order::Freeze(order)) => self.freeze(replica, *order).await,

@@ -134,6 +134,15 @@ impl Replica {
         self.describe(lease, &range, |next| next.edit_wishes(|wishes| wishes.kept_until = until)).await
     }
 
+    /// Marks the range for a merge into its left neighbour, unless it has changed since `generation`.
+    pub(crate) async fn retire(&self, lease: &Lease, generation: u64) -> Result<(), KvError> {
+        let range = self.descriptor();
+        if range.generation != generation || range.is_retired() || range.is_first() {
+            return Ok(());
+        }
+        self.describe(lease, &range, |next| next.edit_wishes(|wishes| wishes.is_retired = true)).await
+    }
+
     /// The caller holds `describing`.
     fn check_at_rest(&self, seen: &RangeDescriptor) -> Result<(), KvError> {
         let is_same = self.descriptor().generation == seen.generation && !seen.is_changing();

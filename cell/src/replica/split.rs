@@ -291,7 +291,9 @@ impl Replica {
             end_made_at: range.end_made_at,
             frozen: None,
         };
-        right.edit_wishes(|wishes| wishes.kept_until = kept_until.filter(|_| !range.is_first()));
+        right.edit_wishes(|wishes| {
+            (wishes.kept_until, wishes.is_retired) = (kept_until.filter(|_| !range.is_first()), false);
+        });
 
         // The right half inherits the expiration in the log, which should last until it has a leader.
         if lease.is_renewable() {

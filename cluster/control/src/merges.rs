@@ -24,6 +24,8 @@ use txn::Db;
 const PAIRS_MAX: usize = 32;
 /// How long the replicas of a pair may take to meet.
 const ALIGN_MAX: Duration = Duration::from_secs(600);
+/// The pause before the merge of a retired range is tried again. A purge waits for it.
+const RETIRED_RETRY: Duration = Duration::from_secs(2);
 /// How long a merge may take.
 const ORDER_MS: u64 = 8_000;
 
@@ -64,7 +66,10 @@ impl Merges {
 
     /// Takes each merge a step further. The view must know the groups.
     pub(crate) async fn round(&mut self, db: &Db, view: &View, pins: &Pins, limits: MergeLimits) {
-        self.declined.retain(|_, at| at.elapsed() < limits.cold_for / 2);
+        let retired: BTreeSet<RangeId> =
+            view.ranges.iter().filter(|range| range.is_retired()).map(|range| range.id()).collect();
+        let pause = |right: &RangeId| if retired.contains(right) { RETIRED_RETRY } else { limits.cold_for / 2 };
+        self.declined.retain(|right, at| at.elapsed() < pause(right));
         let mut named: BTreeSet<RangeId> = BTreeSet::new();
         for (_, load) in view.loads() {
             named.extend(load.mergeable.iter().copied().map(RangeId));
@@ -128,7 +133,7 @@ impl Merges {
 
 /// It wakes no range. One that does not answer counts as large.
 async fn are_small(db: &Db, pairs: &[Pair<'_>], limits: MergeLimits) -> bool {
-    for pair in pairs {
+    for pair in pairs.iter().filter(|pair| !pair.right.is_retired()) {
         let left = registry::peek_at_range(db, pair.left.span.start.clone());
         let right = registry::peek_at_range(db, pair.right.span.start.clone());
         let Ok((left, right)) = futures::try_join!(left, right) else { return false };
@@ -163,8 +168,7 @@ impl<'a> Neighbours<'a> {
             && !right.is_kept_at(self.now)
             && left.wishes_voters_as(right)
             && copies(left) == copies(right)
-            && !self.hot.contains(&left.id())
-            && !self.hot.contains(&right.id());
+            && (right.is_retired() || !self.hot.contains(&left.id()) && !self.hot.contains(&right.id()));
         may_merge.then_some(Pair { left, right })
     }
 

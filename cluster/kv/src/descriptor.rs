@@ -351,6 +351,11 @@ impl RangeDescriptor {
 
 /// Merges.
 impl RangeDescriptor {
+    /// See `Wishes::is_retired`.
+    pub fn is_retired(&self) -> bool {
+        self.wishes.as_ref().is_some_and(|wishes| wishes.is_retired)
+    }
+
     /// Whether the cut at its start must stay at this time.
     pub fn is_kept_at(&self, now: Timestamp) -> bool {
         self.kept_until().is_none_or(|until| now <= until)

@@ -10,7 +10,7 @@ pub struct Reshape {
     /// A key of the range: routes the request.
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Key,
-    #[prost(oneof = "Order", tags = "2,3,4,5,6,7,1150")]
+    #[prost(oneof = "Order", tags = "2,3,4,5,6,7,1150,1880")]
     pub order: Option<Order>,
 }
 
@@ -36,6 +36,9 @@ pub enum Order {
     /// Since release 0.10.
     #[prost(message, tag = "1150")]
     Clear(Box<Clear>),
+    /// Sets `Wishes::is_retired` in the range of this generation. Since release 0.10.
+    #[prost(uint64, tag = "1880")]
+    Retire(u64),
 }
 
 /// Ends the keeping of the cut at the key, if a range begins there.

@@ -39,6 +39,10 @@ pub struct Wishes {
     /// It holds only the rows of one tenant. The placement driver leaves this as it is.
     #[prost(message, optional, tag = "5")]
     pub tenant: Option<TenantWish>,
+    /// The range begins at the key of a deleted row, which a purge must remove. It merges into its left neighbour however large or
+    /// busy they are.
+    #[prost(bool, tag = "1880")]
+    pub is_retired: bool,
 }
 
 /// What an isolated tenant wishes for. It comes before the wishes of the range's table.
