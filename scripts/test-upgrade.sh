@@ -92,6 +92,8 @@ after_0_9=(
   "create view versions as select id, xmin as version from parents"
   "create table ancestors (id int); create table heirs () inherits (ancestors)"
   "create database cloned template postgres"
+  "purge database postgres with detached"
+  "alter database postgres set purge every '30 days'; alter database postgres reset purge"
   "create database newer postgres_version 18"
   "create table unenforced (a int check (a > 0) not enforced)"
   "create function total(a int[]) returns int language plpgsql immutable as 'begin return (select sum(n) from unnest(a) n); end';

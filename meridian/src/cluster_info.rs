@@ -21,8 +21,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
-use virtual_catalog::cluster::SlotRows;
 use virtual_catalog::cluster::{CellAnswer, micros};
+use virtual_catalog::cluster::{PurgeRows, SlotRows};
 use virtual_catalog::{
     BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeDetail, RangeRow, TrafficRow,
 };
@@ -241,6 +241,18 @@ impl ClusterInfo for ClusterTables {
             tokio::try_join!(records::all_sites(db), records::all_schedules(db), records::all_statuses(db));
         let (sites, schedules, statuses) = read.map_err(QueryError::Sql)?;
         Ok(BackupRows { sites, schedules, statuses })
+    }
+    async fn purges(&self) -> Result<PurgeRows, QueryError> {
+        let purges = schema::purge::all_purges(&self.db).await.map_err(QueryError::Sql)?;
+        let mut paused_job_ids = Vec::new();
+        for purge in &purges {
+            if purge.finished.is_none() {
+                let job = schema::claim::read_row::<Job>(&self.db, reserved::job_key(purge.job_id)).await;
+                let job = job.map_err(QueryError::Sql)?;
+                paused_job_ids.extend(job.filter(|job| job.state() == JobState::Paused).map(|job| job.id));
+            }
+        }
+        Ok(PurgeRows { purges, paused_job_ids })
     }
     async fn slots(&self) -> Result<SlotRows, QueryError> {
         let now = self.db.clock().now().to_timestamp();

@@ -33,6 +33,7 @@ mod backup_metrics;
 mod subscription_metrics;
 mod slot_metrics;
 mod clone_expiry;
+mod purge_schedules;
 mod sql;
 mod residency;
 mod metrics;

@@ -6,6 +6,7 @@ use crate::cluster_info::ClusterTables;
 use crate::domiciles::CatalogDomiciles;
 use crate::fragment_reader::FragmentReader;
 use crate::load_history::{self, OwnLinks};
+use crate::purge_schedules;
 use crate::queries::Queries;
 use crate::scheduler::{self, Scheduler};
 use crate::slot_metrics;
@@ -71,6 +72,9 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let options =
         RouterOptions { backups: Some(backups), subscriptions: Some(Arc::new(subscriptions)), ..options };
 
+    let purges = schema::purge::Purges { db: parts.db.clone(), jobs: catalog.service_jobs() };
+    let options = RouterOptions { purges: Some(purges.clone()), ..options };
+
     let source = Source {
         db: parts.db.clone(),
         catalog: catalog.clone(),
@@ -88,6 +92,8 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let slot_gauges = slot_metrics::gauges();
     metrics.further.extend(slot_gauges.clone());
     let slots = Box::pin(slot_metrics::follow(slots, slot_readings, slot_gauges));
+    let purge_gauges = purge_schedules::gauges();
+    metrics.further.extend(purge_gauges.clone());
     let lags = subscription_metrics::gauges();
     metrics.further.extend(lags.clone());
     let lags = subscription_metrics::follow(parts.db.clone(), catalog.clone(), lags);
@@ -112,6 +118,9 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     }
     let scheduler = Arc::new(Scheduler { services: router.services().clone(), jobs: catalog.service_jobs() });
     catalog.serve(ServiceKind::Scheduler, scheduler.clone());
+    let purge_service = purge_schedules::service(router.services(), &purges, parts.cell_purges);
+    catalog.serve(ServiceKind::Purge, Arc::new(purge_service));
+    let purges = Box::pin(purge_schedules::follow(router.services().clone(), purges, purge_gauges));
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
@@ -128,6 +137,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
             statistics,
             notifications,
             clones,
+            purges,
             gauges,
             slots,
             lags,

@@ -251,6 +251,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         | Ddl::SetPostgresVersion { database: name, .. }
         | Ddl::MarkTemplate { database: name, .. }
         | Ddl::RetainDatabase { database: name, .. }
+        | Ddl::SchedulePurges { database: name, .. }
         | Ddl::RecordScript { database: name, .. }
         | Ddl::DropDatabase { name, .. } => vec![Own(Database(name))],
         Ddl::AlterDatabaseSet { database, variable, .. }
@@ -401,6 +402,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
                 name.as_deref().map_or(CurrentDatabase, Database)
             }
         })],
+        Ddl::Purge(purge) => vec![Own(Database(&purge.database))],
         Ddl::Subscription(_) => vec![Superuser("change subscriptions")],
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
         // It skips the tables of others with a warning.

@@ -68,7 +68,8 @@ impl Merges {
     pub(crate) async fn round(&mut self, db: &Db, view: &View, pins: &Pins, limits: MergeLimits) {
         let retired: BTreeSet<RangeId> =
             view.ranges.iter().filter(|range| range.is_retired()).map(|range| range.id()).collect();
-        let pause = |right: &RangeId| if retired.contains(right) { RETIRED_RETRY } else { limits.cold_for / 2 };
+        let pause =
+            |right: &RangeId| if retired.contains(right) { RETIRED_RETRY } else { limits.cold_for / 2 };
         self.declined.retain(|right, at| at.elapsed() < pause(right));
         let mut named: BTreeSet<RangeId> = BTreeSet::new();
         for (_, load) in view.loads() {

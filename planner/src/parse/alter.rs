@@ -68,6 +68,9 @@ impl Parser<'_> {
             if *self.peek_at(1) == super::lexer::Tok::Punct('(') && self.eat("set") {
                 return Ok(Ddl::RetainDatabase { database: name, retention: self.retention()? });
             }
+            if let Some(schedule) = self.purge_schedule(&name)? {
+                return Ok(schedule);
+            }
             self.refuse_bare_retention("set")?;
             if *self.peek_at(2) != super::lexer::Tok::Punct('.') && self.eat_all(&["set", "postgres_version"])
             {

@@ -62,7 +62,7 @@ impl Parser<'_> {
             *option = !is_listed || self.option_value().and_then(|value| boolean(&value)) != Some(false);
         }
         if is_full {
-            let text = "VACUUM FULL has no effect: deleted rows stay on disk until garbage collection and compaction remove them";
+            let text = "VACUUM FULL has no effect: use PURGE DATABASE to remove deleted rows and the values of dropped columns from disk";
             self.warnings.push(text.to_owned());
         }
         Ok(Ddl::Analyze(Analyze { is_vacuum: true, gathers, verbose, tables: self.analyzed_tables()? }))

@@ -135,6 +135,13 @@ impl std::fmt::Display for ObjectName {
     }
 }
 
+#[derive(Clone, Debug)]
+pub struct PurgeDatabase {
+    pub database: String,
+    /// The statement does not wait for the job.
+    pub is_detached: bool,
+}
+
 /// ANALYZE or VACUUM.
 #[derive(Clone, Debug)]
 pub struct Analyze {
@@ -188,6 +195,12 @@ pub enum Ddl {
     MarkTemplate {
         database: String,
         is_template: bool,
+    },
+    Purge(PurgeDatabase),
+    /// ALTER DATABASE ... SET PURGE EVERY, or without an interval RESET PURGE.
+    SchedulePurges {
+        database: String,
+        every_seconds: Option<u64>,
     },
     /// ALTER DATABASE ... SET (expires = ..., backup = ...).
     RetainDatabase {

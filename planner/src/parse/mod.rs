@@ -34,6 +34,7 @@ mod parser;
 pub mod partitions;
 mod policy;
 mod procedure;
+mod purge;
 mod query;
 pub mod range_type;
 pub mod redact;

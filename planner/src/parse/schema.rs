@@ -41,6 +41,7 @@ impl Parser<'_> {
             "grant" => self.grant()?,
             "revoke" => self.revoke()?,
             "comment" => self.comment()?,
+            "purge" => self.purge_statement()?,
             "vacuum" => self.vacuum_statement()?,
             "analyze" | "analyse" => self.analyze_statement()?,
             "reindex" => self.reindex()?,

@@ -400,6 +400,7 @@ fn apply_options(descriptors: &mut [Descriptor], options: CloneOptions) {
                     connection_limit: options.connection_limit,
                     is_template: options.is_template,
                     expires_ns: options.expires_ns,
+                    purge_every_seconds: None,
                     is_excluded_from_backups: options.is_excluded_from_backups,
                     settings: Vec::new(),
                     comment: None,

@@ -198,6 +198,9 @@ pub struct DatabaseDescriptor {
     /// Backups of the whole cluster skip this clone. It can only change to false, so the rows in a backup never have a gap.
     #[prost(bool, tag = "645")]
     pub is_excluded_from_backups: bool,
+    /// PURGE EVERY: the time between the starts of two purges.
+    #[prost(uint64, optional, tag = "1880")]
+    pub purge_every_seconds: Option<u64>,
     /// Its advisory locks are stored in its primary domicile instead of the system domicile.
     #[prost(bool, tag = "770")]
     pub stores_advisory_locks: bool,

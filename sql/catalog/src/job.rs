@@ -292,6 +292,7 @@ pub enum ServiceKind {
     Backup = 0,
     Subscription = 1,
     Scheduler = 4,
+    Purge = 8,
 }
 
 /// A job that a service above the catalog does (`schema::JobService`).

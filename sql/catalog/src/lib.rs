@@ -54,6 +54,7 @@ pub mod rights;
 pub mod backup;
 pub mod slot;
 pub mod scheduler;
+pub mod purge;
 pub mod job;
 pub mod not_null;
 pub mod version;

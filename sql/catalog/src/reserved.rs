@@ -30,6 +30,7 @@
 //! /domicile/78/2/                        -> no row: the lock of whoever changes them
 //! /domicile/81/ index / subscription     -> its password, last error and progress, in the database's primary domicile
 //! /system/84/                            -> the scheduler (see `scheduler`)
+//! /system/88/                            -> purges (see `purge`)
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 

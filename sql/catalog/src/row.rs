@@ -675,6 +675,16 @@ pub fn keep_columns(value: &[u8], ids: &[u32]) -> Option<Bytes> {
     Some(out.into())
 }
 
+/// A row's value without these columns (ids, ascending); `None`: it has none of them, or is no row.
+pub fn without_columns(value: &[u8], ids: &[u32]) -> Option<Bytes> {
+    let (mut kept, mut has_any) = (Vec::new(), false);
+    visit_columns(value, |id, _| match ids.binary_search(&id) {
+        Ok(_) => has_any = true,
+        Err(_) => kept.push(id),
+    })?;
+    if has_any { keep_columns(value, &kept) } else { None }
+}
+
 /// Implements `TravelPolicy::large_columns`.
 pub fn large_columns(value: &[u8]) -> Vec<(u32, Range<usize>)> {
     let mut large = Vec::new();
@@ -807,6 +817,10 @@ mod tests {
         assert_eq!(out.iter().map(Datum::is_null).collect::<Vec<_>>(), [false, true, false, false]);
         assert_eq!((show(&out[2]), show(&out[3])), (show(&row[2]), show(&row[3])));
         assert_eq!(keep_columns(b"\x09", &ids), None);
+
+        let others: Vec<u32> = (1..=4).filter(|id| !ids.contains(id)).collect();
+        assert_eq!(without_columns(&whole, &others), Some(part.clone()));
+        assert_eq!(without_columns(&part, &others), None, "a clean row is not written again");
     }
 
     #[test]

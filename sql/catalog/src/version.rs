@@ -133,6 +133,7 @@ impl Feature {
     /// An older release would drop the field from the descriptor, and spread the rows.
     pub const SUPER_REGIONS: Feature = Feature::Of0_10("super regions");
     pub const TEMPLATES: Feature = Feature::Of0_10("template databases");
+    pub const PURGES: Feature = Feature::Of0_10("purges");
     pub const POSTGRES_18: Feature = Feature::Of0_10("POSTGRES_VERSION 18");
     pub const SUBSCRIPTIONS: Feature = Feature::Of0_10("subscriptions");
     pub const SCHEDULER: Feature = Feature::Of0_10("rows that expire");
@@ -248,6 +249,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
         used.extend(database.is_template.then_some(Feature::TEMPLATES));
+        used.extend(database.purge_every_seconds.map(|_| Feature::PURGES));
         used.extend(database.postgres_version().is_18().then_some(Feature::POSTGRES_18));
         used.extend((!database.subscriptions.is_empty()).then_some(Feature::SUBSCRIPTIONS));
         if !database.other_language_grants.is_empty() {
@@ -483,6 +485,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::MoveReplicas(_) => Some(Feature::SUPER_REGIONS),
         JobDetails::Service(job) => Some(match job.kind() {
             ServiceKind::Backup => Feature::Of0_9("this kind of job"),
+            ServiceKind::Purge => Feature::PURGES,
             ServiceKind::Subscription => Feature::SUBSCRIPTIONS,
             ServiceKind::Scheduler => Feature::SCHEDULER,
         }),

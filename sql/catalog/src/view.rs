@@ -72,6 +72,9 @@ pub struct FillSources {
     /// The system views that show values of rows, such as `pg_stats`.
     #[prost(string, repeated, tag = "2")]
     pub system_views: Vec<String>,
+    /// They were read at this time or later.
+    #[prost(message, optional, tag = "1880")]
+    pub read_at: Option<kv::Timestamp>,
 }
 
 /// A composite type of which the query has a literal, with the numbers of the attributes that it had then.

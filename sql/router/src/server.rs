@@ -63,6 +63,8 @@ pub struct RouterOptions {
     pub drain_timeout: Duration,
     /// Absent: statements on backups are refused.
     pub backups: Option<Arc<dyn schema::Backups>>,
+    /// Absent: PURGE DATABASE is refused.
+    pub purges: Option<schema::purge::Purges>,
     /// Absent: statements on subscriptions are refused.
     pub subscriptions: Option<Arc<dyn crate::subscriptions::Subscriptions>>,
     /// `None`: replication connections are refused.
@@ -91,6 +93,7 @@ impl Default for RouterOptions {
             authentication_timeout: Duration::from_secs(60),
             drain_timeout: Duration::from_secs(10),
             backups: None,
+            purges: None,
             subscriptions: None,
             replication: None,
             slots: None,

@@ -9,6 +9,7 @@
 //! publish   commits descriptors, and waits for the users of the old ones
 //! jobs      changes that need the stored rows
 //! statistics  ANALYZE, and where its results lie
+//! purge     PURGE DATABASE
 //! attached  runs them within a statement
 //! ddl       statements, which edit the private descriptors of their transaction
 //! store     wires these together for a router
@@ -32,6 +33,7 @@ mod transaction;
 mod two_phase;
 mod seam;
 pub mod statistics;
+pub mod purge;
 mod inspect;
 mod cell_purge;
 mod cell_tasks;

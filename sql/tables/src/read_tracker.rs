@@ -123,6 +123,7 @@ impl Fill {
         Ok(FillSources {
             table_ids,
             system_views: reads.system_views.iter().map(ToString::to_string).collect(),
+            read_at: None,
         })
     }
 }

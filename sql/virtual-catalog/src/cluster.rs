@@ -7,6 +7,7 @@ use catalog::backup::{Schedule, Site, Status, Work};
 use catalog::copies::CopySurvey;
 use catalog::job::Job;
 use catalog::layout::{Detail, Layout};
+use catalog::purge::Purge;
 use catalog::slot::Slot;
 use catalog::subscription::{Subscription, SubscriptionStatus};
 use datum::Datum;
@@ -21,6 +22,13 @@ use tables::query::QueryError;
 pub struct SlotRows {
     pub slots: Vec<Slot>,
     pub now: Timestamp,
+}
+
+#[derive(Default)]
+pub struct PurgeRows {
+    /// The oldest first.
+    pub purges: Vec<Purge>,
+    pub paused_job_ids: Vec<u64>,
 }
 
 /// Tells of cells, ranges and jobs. Implemented by `meridian`.
@@ -85,6 +93,11 @@ pub trait ClusterInfo: Send + Sync {
     /// The system domicile cannot be read.
     async fn backups(&self) -> Result<BackupRows, QueryError> {
         Ok(BackupRows::default())
+    }
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn purges(&self) -> Result<PurgeRows, QueryError> {
+        Ok(PurgeRows::default())
     }
     /// # Errors
     /// The system domicile cannot be read.

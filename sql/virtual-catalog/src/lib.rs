@@ -14,6 +14,7 @@
 //! built_in            what pg_dump must take for part of the system
 //! extensions          pg_extension and its kin
 //! cluster             meridian_catalog: what the cluster tells
+//! purges              meridian_catalog: purges and their schedules
 //! copies              meridian_catalog: how far columnar copies are
 //! figures             meridian_catalog: the last hour of load, and traffic by table
 //! range_index         the ranges that hold a span
@@ -71,6 +72,7 @@ mod access_lists;
 mod audience;
 mod backends;
 mod backups;
+mod purges;
 mod built_in;
 pub mod cluster;
 mod comments;
@@ -302,6 +304,8 @@ impl VirtualCatalog for Virtuals {
                 "backup_schedules" => backups::schedules(&mut rows, &self.cluster.backups().await?),
                 "backup_status" => backups::statuses(&mut rows, &self.cluster.backups().await?),
                 "backup_jobs" => backups::jobs(&mut rows, &self.cluster.backup_jobs().await?),
+                "purges" => purges::purges(&mut rows, catalog, &self.cluster.purges().await?),
+                "purge_schedules" => purges::schedules(&mut rows, catalog, &self.cluster.purges().await?),
                 "zones" => cluster::zones(&mut rows, self.cluster.cells().await?),
                 "traffic" => cluster::traffic(&mut rows, self.cluster.traffic().await),
                 _ => {}

@@ -18,4 +18,5 @@ mod retyped;
 pub use automatic::upkeep;
 pub(crate) use cache::Cache;
 pub(crate) use changes::Changes;
+pub use exchange::publish;
 pub(crate) use retyped::Retyped;

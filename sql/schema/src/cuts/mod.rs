@@ -28,5 +28,6 @@ pub(crate) use committed::NewCuts;
 pub use keys::{CUTS_MAX, Cut, convert_key_value, cuts_at, too_many_cuts};
 pub use lasting::must_last;
 pub use release::{permanent_split_points, release, release_within};
+pub(crate) use send::range_at;
 pub use send::{split, split_until};
 pub use shard_key::with_shard_key;

@@ -59,22 +59,29 @@ pub fn split_until<'a>(
     })
 }
 
+/// The descriptor of the range that holds a key, from that range itself.
+///
+/// # Errors
+/// The range does not answer.
+pub async fn range_at(db: &Db, key: &Key) -> SqlResult<RangeDescriptor> {
+    let request = Request::RangeInfo(RangeInfo { key: key.clone() });
+    let answer = db.send(vec![request], SPLIT_MS).await.map_err(TxnError::from)?;
+    match answer.replies.into_iter().next().and_then(|reply| reply.reply) {
+        Some(Reply::RangeInfo(info)) => Ok(info.range),
+        _ => Err(SqlError::internal("a range did not say what it is")),
+    }
+}
+
 /// Whether the addressing rows have both ranges that meet at a key. It compares ids, which outlines have too.
 async fn is_published(db: &Db, key: &Key) -> SqlResult<bool> {
     let domicile = domicile_of(key)?;
-    let info = db
-        .send(vec![Request::RangeInfo(RangeInfo { key: key.clone() })], SPLIT_MS)
-        .await
-        .map_err(TxnError::from)?;
-    let Some(Reply::RangeInfo(info)) = info.replies.into_iter().next().and_then(|reply| reply.reply) else {
-        return Err(SqlError::internal("a range did not say what it is"));
-    };
+    let range = range_at(db, key).await?;
 
     let next = db
         .scan(key::meta_lookup_span(domicile, key), ScanOptions { keys_max: 1, ..Default::default() })
         .await?;
     let right = next.rows.into_iter().find_map(|row| RangeDescriptor::decode(row.value).ok());
-    Ok(right.is_some_and(|right| right.id() == info.range.id())
+    Ok(right.is_some_and(|right| right.id() == range.id())
         && db.get(key::meta(domicile, key)).await?.is_some())
 }
 

@@ -193,6 +193,13 @@ pub async fn mark_template(edit: &mut Editor<'_>, name: &str, is_template: bool)
     edit.put(id, DescriptorKind::Database(new)).await
 }
 
+/// Sets or removes the schedule of purges.
+pub async fn schedule_purges(edit: &mut Editor<'_>, name: &str, every_seconds: Option<u64>) -> SqlResult<()> {
+    let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;
+    let new = DatabaseDescriptor { purge_every_seconds: every_seconds, ..(**old).clone() };
+    edit.put(id, DescriptorKind::Database(new)).await
+}
+
 /// Changes when a clone expires, or includes it in backups. No statement makes an existing database disposable.
 pub async fn retain(edit: &mut Editor<'_>, name: &str, retention: Retention) -> SqlResult<()> {
     let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;

@@ -119,6 +119,8 @@ fn edits<'a>(
         Ddl::RenameDatabase { name, to } => tagged("ALTER DATABASE", database::rename(edit, name, to)),
         Ddl::RecordScript { database, name, sha256 } =>
             tagged("ALTER DATABASE", database::record_script(edit, database, name, sha256)),
+        Ddl::SchedulePurges { database, every_seconds } =>
+            tagged("ALTER DATABASE", database::schedule_purges(edit, database, *every_seconds)),
         Ddl::RetainDatabase { database, retention } => tagged("ALTER DATABASE", database::retain(edit, database, *retention)),
         Ddl::DropDatabase { name, if_exists, if_expired: true, .. } =>
             tagged("DROP DATABASE", database::drop_if_expired(edit, name, *if_exists)),
@@ -222,7 +224,7 @@ fn edits<'a>(
         Ddl::Comment { on, text } => tagged("COMMENT", comment::comment(edit, on, text.as_deref())),
 
         // These are the session's.
-        Ddl::CreateTableAs(_) | Ddl::CreateSchemaWith { .. } | Ddl::Analyze(_) | Ddl::SetAutovacuum { .. } =>
+        Ddl::CreateTableAs(_) | Ddl::CreateSchemaWith { .. } | Ddl::Analyze(_) | Ddl::Purge(_) | Ddl::SetAutovacuum { .. } =>
             return Err(SqlError::internal("this statement does not change the catalog")),
     })
 }

@@ -38,7 +38,7 @@ pub(crate) async fn pause_jobs_in_doubt(db: &Db) -> SqlResult<()> {
 fn is_in_doubt(job: &Job) -> bool {
     let writes_rows = match job.service() {
         Some(service) if service.kind() == ServiceKind::Subscription => true,
-        Some(service) if service.kind() == ServiceKind::Scheduler => false,
+        Some(service) if matches!(service.kind(), ServiceKind::Scheduler | ServiceKind::Purge) => false,
         Some(service) => Work::decode(&service.state[..])
             .is_ok_and(|work| matches!(work.kind(), WorkKind::Restore | WorkKind::Clone)),
         None => kind_of_job(job).is_ok_and(|kind| kind.row_work() >= RowWork::Index),

@@ -9,7 +9,7 @@
 //! the commit of an open transaction, and is taken back if that commit does not come. The job of a *service* is no schema change, and a
 //! crate above does its work (`service_worker`).
 
-mod failure;
+pub(crate) mod failure;
 pub mod claim;
 mod record;
 mod progress;
@@ -34,7 +34,7 @@ mod run;
 mod attach;
 mod follow;
 mod adopt;
-mod clear;
+pub(crate) mod clear;
 mod erase;
 mod commands;
 pub(crate) mod after_loss;

@@ -1,9 +1,12 @@
 //! How a service files its jobs, and looks at them from outside.
 
 use super::context::Context;
-use super::{record, run};
+use super::service_worker::ServiceWorker;
+use super::{record, run, step};
+use crate::lease::Waiter;
+use crate::publish::Manner;
 use catalog::job::{Job, JobDetails, JobState, ServiceJob, ServiceKind};
-use catalog::{reserved, version};
+use catalog::{DescriptorKind, reserved, version};
 use futures::future::BoxFuture;
 use kv::Timestamp;
 use std::sync::Arc;
@@ -62,6 +65,38 @@ impl ServiceJobs {
         let mut jobs = record::recent(&self.0.db).await?;
         jobs.retain(|job| job.service_kind() == Some(kind) && !job.state().has_ended());
         Ok(jobs)
+    }
+
+    /// Whether a job still waits for replicas to follow a change of the database's super regions.
+    pub(crate) async fn is_moving_replicas(&self, database_id: u32) -> SqlResult<bool> {
+        let jobs = record::recent(&self.0.db).await?;
+        Ok(jobs.iter().any(|job| {
+            !job.state().has_ended()
+                && matches!(&job.details, Some(JobDetails::MoveReplicas(moved)) if moved.database_id == database_id)
+        }))
+    }
+
+    /// Forgets departures from super regions that a purge has cleaned up after, as a step of its job.
+    pub(crate) fn forget_former_members<'a>(
+        &'a self,
+        worker: &'a ServiceWorker,
+        database_id: u32,
+        purged: &'a [String],
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (cx, ids) = (&*self.0, [database_id]);
+            let job = Job { state: worker.state as i32, ..worker.job() };
+            step::run(cx, &job, &ids, move |mut step| async move {
+                if let Some(DescriptorKind::Database(database)) = step.descriptors.0.get_mut(&database_id) {
+                    database.forget_former_members(purged);
+                }
+                let changes = step.changes();
+                step.secure(&changes).await?;
+                Box::pin(cx.publisher.publish(&step.txn, &changes, Manner::Announce, &Waiter::default()))
+                    .await
+            })
+            .await
+        })
     }
 
     /// As CANCEL JOB. It does nothing to a job that has ended or is being taken back.

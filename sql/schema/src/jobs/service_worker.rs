@@ -148,6 +148,11 @@ impl ServiceWorker {
         self.progress.lock().trouble = text;
     }
 
+    /// Lets SHOW JOBS name an ordinary wait until the next call; empty: it is over.
+    pub fn set_waiting_for(&self, what: String) {
+        self.progress.lock().waiting_for = what;
+    }
+
     /// Lets SHOW JOBS name an ordinary wait while it lasts.
     pub async fn waiting<T>(&self, what: &str, wait: impl Future<Output = T>) -> T {
         self.progress.lock().waiting_for = what.to_owned();

@@ -142,6 +142,7 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
                 connection_limit: None,
                 is_template: false,
                 expires_ns: None,
+                purge_every_seconds: None,
                 is_excluded_from_backups: false,
                 comment: None,
                 has_isolation_levels: false,
@@ -173,6 +174,9 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.defined_statistics.clear();
         table.forget_storage_options();
         table.used_by_views.clear();
+        if let Some(sources) = table.view.as_mut().and_then(|view| view.filled_from.as_mut()) {
+            sources.read_at = None;
+        }
         table.used_by_row_policies.clear();
         table.used_by_triggers.clear();
         table.triggers.iter_mut().for_each(|trigger| trigger.comment = None);

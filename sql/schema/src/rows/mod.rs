@@ -11,6 +11,9 @@ mod expiry;
 mod write;
 mod verify;
 
-pub use read::{counter_value, ids_in, locked_version, read, read_all, read_named, stored_cluster_version};
+pub use read::{
+    counter_value, ids_in, locked_version, read, read_all, read_named, reader_at_present, scan_all,
+    stored_cluster_version,
+};
 pub use verify::check_catalog;
 pub use write::{replaced_keys, write, write_over};

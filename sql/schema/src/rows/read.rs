@@ -4,10 +4,15 @@ use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, names, reserv
 use kv::{Key, Span, reply::Row, request::WaitPolicy};
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult};
-use txn::{ScanOptions, Transaction};
+use txn::{Db, ScanOptions, Transaction, TxnOptions};
 
 /// Rows that one read brings.
 const PAGE_ROWS: u64 = 2_000;
+
+/// A reader at the clock's present time. It never restarts, but may miss a commit that a faster clock has dated.
+pub fn reader_at_present(db: &Db) -> Transaction {
+    db.begin(TxnOptions { start: Some(db.clock().now().to_timestamp()), ..Default::default() })
+}
 
 /// The stored descriptors with these ids, in their order.
 pub async fn read(txn: &Transaction, ids: &[u32]) -> SqlResult<Vec<Option<Descriptor>>> {

@@ -2,6 +2,7 @@
 
 pub(super) mod context;
 pub(super) mod backup;
+pub(super) mod purge;
 pub(super) mod check;
 pub(super) mod vacuum;
 pub(super) mod layouts;

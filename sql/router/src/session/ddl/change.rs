@@ -40,6 +40,11 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<String> {
         self.warn_of_ignored_clauses(bound);
+        // It may wait for hours, so it registers no use of the catalog.
+        if let Ddl::Purge(statement) = ddl {
+            catalog.allow_change(ddl)?;
+            return Box::pin(self.purge_database(catalog, statement, mode)).await;
+        }
         if mode.autocommit {
             self.consider_deferring(std::slice::from_ref(&bound.prepared));
         }

@@ -8,7 +8,7 @@ use crate::session::execution::run::{Bound, Mode};
 use crate::session::plans::planning;
 use crate::session::plans::prepared::Prepared;
 use crate::wire::Wire;
-use catalog::view::ViewKind;
+use catalog::view::{FillSources, ViewKind};
 use planner::parse::Statement;
 use planner::parse::ast::{Refill, StatementKind};
 use planner::parse::ddl::Ddl;
@@ -103,16 +103,17 @@ impl Session {
         let view = view.ok_or_else(|| SqlError::internal("a materialized view is gone after its change"))?;
         let (id, _as_owner) = (view.id, AsOwner::begin(&self.shared, view.descriptor.owner));
         let reads = self.reads.fill_view(&view.descriptor.name);
+        let read_at = Some(self.transaction().read_ts());
         let ViewStatement::Refresh { with_data, concurrently, .. } = statement else {
             let inserted = self.refill(wire, bound, id, Refill::Load).await?;
-            self.txn.schema.record_fill(id, reads.sources(id)?);
+            self.txn.schema.record_fill(id, FillSources { read_at, ..reads.sources(id)? });
             return Ok(format!("SELECT {}", inserted.rsplit(' ').next().unwrap_or("0")));
         };
         self.refill(wire, bound, id, Refill::Clear).await?;
         if *with_data {
             let loaded = self.refill(wire, bound, id, Refill::Load).await;
             loaded.map_err(|error| if *concurrently { error } else { as_if_rebuilt(error) })?;
-            self.txn.schema.record_fill(id, reads.sources(id)?);
+            self.txn.schema.record_fill(id, FillSources { read_at, ..reads.sources(id)? });
         }
         Ok(tag)
     }

@@ -4,7 +4,7 @@ use super::run::{Bound, Mode};
 use crate::session::Session;
 use crate::session::admin::context::AdminContext;
 use crate::session::admin::distribute::{Arguments, SHARD_COUNT_SETTING, change_of};
-use crate::session::admin::{backup, forecast, rebalance, split, tenants, vacuum};
+use crate::session::admin::{backup, forecast, purge, rebalance, split, tenants, vacuum};
 use crate::session::plans::prepared::Prepared;
 use crate::session::transactions::transaction::Block;
 use catalog::moves::MovePlan;
@@ -12,7 +12,7 @@ use datum::{Datum, SqlType};
 use planner::parse::Statement;
 use planner::parse::ast::Expr;
 use planner::parse::ddl::backup::BackupStatement;
-use planner::parse::ddl::{Analyze, Ddl};
+use planner::parse::ddl::{Analyze, Ddl, PurgeDatabase};
 use planner::parse::distribute::{CitusCall, CitusFunction, Split, TenantFunction};
 use planner::plan::PlanKind;
 use schema::cuts::CUTS_MAX;
@@ -20,6 +20,7 @@ use schema::{DdlOutcome, DdlSession};
 use std::sync::Arc;
 use tables::compiled::CompiledKind;
 use tables::compiled::{confined::reads_of, eval::Env};
+use tables::error::Retry;
 use tables::snapshot::Lack;
 use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 use tokio_util::sync::CancellationToken;
@@ -50,6 +51,25 @@ impl Session {
         }
         let as_of = as_of.map(|expr| self.read_time(expr)).transpose()?;
         backup::execute(&self.admin_context(), session, statement, as_of).await
+    }
+
+    /// Runs PURGE DATABASE, and returns its tag. No other attempt may follow an error, since the job may have begun.
+    pub(crate) async fn purge_database(
+        &mut self,
+        catalog: &SessionCatalog,
+        statement: &PurgeDatabase,
+        mode: Mode,
+    ) -> SqlResult<String> {
+        self.stand_alone(purge::TAG)?;
+        let outcome = purge::execute(&self.admin_context(), catalog, statement).await;
+        if let Some(notice) = outcome.map_err(|error| error.with_retry(Retry::Never))? {
+            self.notice(notice);
+        }
+
+        if mode.autocommit {
+            self.commit().await?;
+        }
+        Ok(purge::TAG.to_owned())
     }
 
     /// Runs ANALYZE or VACUUM, and returns its tag.
