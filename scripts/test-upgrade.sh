@@ -94,6 +94,7 @@ after_0_9=(
   "create database cloned template postgres"
   "purge database postgres with detached"
   "alter database postgres set purge every '30 days'; alter database postgres reset purge"
+  "create table forgotten (id int primary key); insert into forgotten values (1); set meridian.erasure = 'upgrade'; delete from forgotten"
   "create database newer postgres_version 18"
   "create table unenforced (a int check (a > 0) not enforced)"
   "create function total(a int[]) returns int language plpgsql immutable as 'begin return (select sum(n) from unnest(a) n); end';

@@ -254,6 +254,17 @@ impl ClusterInfo for ClusterTables {
         }
         Ok(PurgeRows { purges, paused_job_ids })
     }
+    async fn erasures(
+        &self,
+        database_id: u32,
+        database: &catalog::DatabaseDescriptor,
+    ) -> Result<(Vec<(kv::Timestamp, String)>, BackupRows), QueryError> {
+        let db = &self.db;
+        let requests = backup::ledger::requests(db, database).await.map_err(QueryError::Sql)?;
+        let statuses = backup::ledger::statuses_of(db, database_id, database).await.map_err(QueryError::Sql)?;
+        let schedules = records::all_schedules(db).await.map_err(QueryError::Sql)?;
+        Ok((requests, BackupRows { schedules, statuses, ..Default::default() }))
+    }
     async fn slots(&self) -> Result<SlotRows, QueryError> {
         let now = self.db.clock().now().to_timestamp();
         Ok(SlotRows { slots: schema::slots::all(&self.db).await.map_err(QueryError::Sql)?, now })

@@ -101,6 +101,11 @@ impl Transaction {
         self.inner.id
     }
 
+    /// The sequence number of its last write. Each write gets a greater one, also in a remote task.
+    pub fn write_sequence(&self) -> u32 {
+        self.inner.state.lock().sequences.last()
+    }
+
     /// See `Db::allows_fast_writes`.
     pub fn allows_fast_writes(&self) -> bool {
         self.inner.allows_fast_writes()

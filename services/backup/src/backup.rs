@@ -169,7 +169,7 @@ pub fn note_success(status: &mut Status, sites: &Sites<'_>, kind: WorkKind, at: 
         turns.incremental_due_since = Timestamp::ZERO;
     }
     if kind == WorkKind::Full {
-        status.last_full.forward(at);
+        status.note_full_backup(at);
         status.damage.take_if(|damage| damage.moment < at);
         if turns.full_due_since <= at {
             turns.full_due_since = Timestamp::ZERO;

@@ -71,6 +71,7 @@ pub async fn create(
     let work = Work {
         kind: WorkKind::Clone as i32,
         database: statement.source.clone(),
+        asked_moment: as_of.unwrap_or_default(),
         moment: as_of.unwrap_or(present),
         restore: RestoreOptions {
             new_name: statement.name.clone(),
@@ -333,6 +334,8 @@ impl CloneJob<'_> {
         let database = database.ok_or_else(schema::dropped_meanwhile)?;
         let (sites, at) = (Sites::without_location(self.cx, self.worker), self.cx.now());
 
+        let erasures = Box::pin(crate::erasure::of_clone(&sites, &mut self.work, destination, &database)).await?;
+
         let mut copies = Vec::new();
         for (&old, &new) in &destination.domiciles {
             let regions = layout::restoring_regions(&database, DomicileId(new), &Site::default())?;
@@ -344,6 +347,7 @@ impl CloneJob<'_> {
                 job_id: self.worker.job().id,
                 at,
                 roles: self.work.roles.clone(),
+                erasures: erasures.clone(),
             };
             let (sites, order) = (&sites, Order { task: Some(Task::Copy(part)), ..Default::default() });
             copies.push(async move { sites.ask_in(&regions, new, order).await });

@@ -26,6 +26,7 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
     // A job that was paused checks again, because the series may have come into use meanwhile.
     let locations = locations_sharing(&sites).await?;
     require_unused(cx, &work.series, &locations, &statuses).await?;
+    let mut ledger_origin = None;
     if !work.is_checked {
         let answers = sites.ask_all(&work.series, Task::FindSeries(expected.clone())).await?;
         let found: Vec<Found> = answers.into_iter().flat_map(|answer| answer.found).collect();
@@ -41,12 +42,16 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
         }
 
         let about = found.into_iter().find_map(|own| own.about);
+        ledger_origin = about.as_ref().filter(|about| about.has_erasures).map(|about| about.origin);
         (work.database, work.is_checked) = (about.unwrap_or_default().database, true);
         records::save(worker, &work).await?;
     }
 
     forget_statuses(cx, &work.series, &locations).await?;
     let answers = sites.ask_all(&work.series, Task::DeleteSeries(expected)).await?;
+    if let Some(origin) = ledger_origin {
+        Box::pin(crate::ledger::expire_files(&sites, origin)).await?;
+    }
     work.detail = format!("{} files were deleted", answers.iter().map(|answer| answer.files).sum::<u64>());
     records::save(worker, &work).await
 }
@@ -132,9 +137,20 @@ async fn require_no_other_writer(cx: &Context, found: &[Found]) -> SqlResult<()>
 async fn forget_statuses(cx: &Context, series: &str, locations: &BTreeSet<String>) -> SqlResult<()> {
     records::transact(&cx.db, |txn| {
         Box::pin(async move {
-            for (key, status) in records::scan_in::<Status>(&txn, BackupIndex::Statuses.span(&[])).await? {
-                if status.series == series && locations.contains(&status.location) {
+            for (key, mut status) in records::scan_in::<Status>(&txn, BackupIndex::Statuses.span(&[])).await? {
+                let is_named = status.series == series || status.former_series.iter().any(|former| former == series);
+                if !is_named || !locations.contains(&status.location) {
+                    continue;
+                }
+
+                if status.series == series {
+                    records::turn_to(&mut status, "");
+                }
+                status.former_series.retain(|former| former != series);
+                if status.series.is_empty() && status.former_series.is_empty() {
                     txn.delete(key).await?;
+                } else {
+                    txn.put(key, prost::Message::encode_to_vec(&status)).await?;
                 }
             }
             Ok(())

@@ -5,8 +5,8 @@
 //!                 chooses the moment, and           answer     reads or ingests the rows
 //!                 puts the sites' work in order
 //! ```
-//! Rows pass only through the right half. Orders and answers lie in the system domicile, so they hold ids, times and counts, and at
-//! most the catalog. docs/internals/backup.md says why a backup is whole.
+//! Rows pass only through the right half. Orders and answers lie in the system domicile, so they hold ids, times, counts, the
+//! keyed hashes of erased rows, and at most the catalog. docs/internals/backup.md says why a backup is whole.
 
 mod moment;
 mod failure;
@@ -26,13 +26,15 @@ mod site;
 mod sites;
 mod chain;
 mod damage;
+mod source;
+pub mod ledger;
+mod erasure;
 mod step;
 mod drop_series;
 mod standby;
 mod backup;
 mod borders;
 mod forecast;
-mod source;
 mod catch_up;
 mod roles;
 mod existing;

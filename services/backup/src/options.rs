@@ -210,6 +210,7 @@ impl<'a> Given<'a> {
             tables: tables.iter().cloned().map(|(schema, name)| TableName { schema, name }).collect(),
             regions: self.take("region_map").map(region_map).transpose()?.unwrap_or_default(),
             accepts_problems: self.is_set("accept_problems")?,
+            keeps_erased: self.is_set("keep_erased")?,
             ..self.reductions()?
         };
         match scope {

@@ -28,6 +28,9 @@ pub struct About {
     /// The drops and the largest deletions within the root's window, in all regions.
     #[prost(message, repeated, tag = "6")]
     pub events: Vec<Event>,
+    /// The cluster has an erasure ledger, and the backup has copied its share of it.
+    #[prost(bool, tag = "7")]
+    pub has_erasures: bool,
 }
 
 /// A commit that has destroyed data. It is stored in roots, and holds only names from the catalog, a time and a count.
@@ -86,7 +89,7 @@ pub struct Order {
     /// Empty in a survey of all.
     #[prost(string, tag = "2")]
     pub series: String,
-    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 30, 31")]
+    #[prost(oneof = "Task", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 30, 31, 32, 33, 34, 35")]
     pub task: Option<Task>,
 }
 
@@ -130,6 +133,92 @@ pub enum Task {
     /// Ingests the rows of a domicile from another database, for a clone. Its order names no site.
     #[prost(message, tag = "31")]
     Copy(Part),
+    /// Answers with the hashes of the ledger's entries after a time.
+    #[prost(message, tag = "32")]
+    ReadLedger(LedgerScope),
+    /// Deletes the ledger's entries up to a time.
+    #[prost(message, tag = "33")]
+    ExpireLedger(LedgerScope),
+    /// Answers with the entries that match a row of the domicile. For a clone, its order names no site.
+    #[prost(message, tag = "34")]
+    FindErased(Part),
+    /// Answers with the keys by which other rows may refer to the deleted ones.
+    #[prost(message, tag = "35")]
+    FindReferences(Part),
+}
+
+/// A part of the erasure ledger.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct LedgerScope {
+    /// Identifies the cluster in a bucket.
+    #[prost(fixed64, tag = "1")]
+    pub origin: u64,
+    #[prost(uint32, tag = "2")]
+    pub database_id: u32,
+    /// The domicile of this cluster that has the entries. `None`: the order's site has them.
+    #[prost(uint32, optional, tag = "3")]
+    pub domicile_id: Option<u32>,
+    #[prost(message, required, tag = "4")]
+    pub at: Timestamp,
+}
+
+/// The erasures that a restore repeats, in the form that may cross a border. Tables and domiciles have their ids in the backup.
+#[derive(Clone, PartialEq, Message)]
+pub struct Erasures {
+    #[prost(fixed64, tag = "1")]
+    pub origin: u64,
+    /// The keys of the hashes; usually one. References are hashed with the first.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub secrets: Vec<Bytes>,
+    #[prost(message, repeated, tag = "3")]
+    pub rows: Vec<Erased>,
+    #[prost(message, repeated, tag = "4")]
+    pub references: Vec<Reference>,
+    /// The tables that the task searches or changes.
+    #[prost(uint32, repeated, tag = "5")]
+    pub table_ids: Vec<u32>,
+    /// The original domiciles that this cluster still has.
+    #[prost(uint32, repeated, tag = "6")]
+    pub live_domicile_ids: Vec<u32>,
+    /// In an answer, the number of rows that refer to a deleted one, by table.
+    #[prost(btree_map = "uint32, uint64", tag = "7")]
+    pub dependent_rows: BTreeMap<u32, u64>,
+}
+
+/// An entry of the ledger without its values. Entries sort by their time.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub struct Erased {
+    #[prost(message, required, tag = "1")]
+    pub at: Timestamp,
+    #[prost(uint32, tag = "2")]
+    pub sequence: u32,
+    #[prost(uint32, tag = "3")]
+    pub table_id: u32,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub hash: Bytes,
+    /// The domicile that has the entry.
+    #[prost(uint32, tag = "5")]
+    pub domicile_id: u32,
+    /// The columns that an update has written.
+    #[prost(uint32, repeated, tag = "6")]
+    pub column_ids: Vec<u32>,
+}
+
+impl Erased {
+    pub fn is_deletion(&self) -> bool {
+        self.column_ids.is_empty()
+    }
+}
+
+/// The hash of the values by which one foreign key of a table would refer to a deleted row.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub struct Reference {
+    #[prost(uint32, tag = "1")]
+    pub table_id: u32,
+    #[prost(uint32, tag = "2")]
+    pub key_oid: u32,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub hash: Bytes,
 }
 
 /// The sites that earlier backups were written to. If the folder of one is missing, its volume is probably not mounted.
@@ -276,6 +365,8 @@ pub struct Part {
     /// `Work::roles`.
     #[prost(btree_map = "uint32, uint32", tag = "7")]
     pub roles: BTreeMap<u32, u32>,
+    #[prost(message, optional, boxed, tag = "8")]
+    pub erasures: Option<Box<Erasures>>,
 }
 
 /// CHECK TABLE in one domicile.
@@ -324,6 +415,8 @@ pub struct Answer {
     pub remarks: Vec<String>,
     #[prost(message, repeated, tag = "11")]
     pub deletions: Vec<Deletion>,
+    #[prost(message, optional, boxed, tag = "12")]
+    pub erasures: Option<Box<Erasures>>,
 }
 
 /// What a survey has found in one series. A time is zero where there is none.

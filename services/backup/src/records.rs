@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::failure::malformed;
-use catalog::backup::{BackupIndex, Schedule, Site, Status, Work};
+use catalog::backup::{BackupIndex, STATUS_LIST_MAX, Schedule, Site, Status, Work};
 use catalog::job::Job;
 use catalog::names::{self, Name};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
@@ -32,6 +32,12 @@ impl Subject {
             0 => format!("{number:016x}"),
             epoch => format!("{number:016x}-{epoch}"),
         }
+    }
+
+    /// Returns the database of a series, or 0 for the cluster. `None`: the series is another cluster's.
+    pub fn database_id_in(series: &str, origin: u64) -> Option<u32> {
+        let number = u64::from_str_radix(series.split('-').next()?, 16).ok()?;
+        u32::try_from(number.wrapping_sub(origin)).ok()
     }
 
     /// As `named`, with every change that was acknowledged before the call.
@@ -231,7 +237,11 @@ pub(crate) async fn update_status_in(
 /// Lets a status report on `series`. It forgets what it knew of another one.
 pub(crate) fn turn_to(status: &mut Status, series: &str) {
     if status.series != series {
-        let Status { location, database, turns, swept_before, site_urls, .. } = std::mem::take(status);
+        if !status.last_backup.is_zero() && status.former_series.len() < STATUS_LIST_MAX {
+            status.former_series.push(status.series.clone());
+        }
+        status.former_series.retain(|former| former != series);
+        let Status { location, database, turns, swept_before, site_urls, former_series, .. } = std::mem::take(status);
         *status = Status {
             location,
             database,
@@ -239,6 +249,7 @@ pub(crate) fn turn_to(status: &mut Status, series: &str) {
             turns,
             swept_before,
             site_urls,
+            former_series,
             ..Default::default()
         };
     }

@@ -3,7 +3,8 @@
 //! ```text
 //! choose   series and moment, which the job keeps
 //! make     roles, domiciles, and each database with all its descriptors, closed       taken back by dropping it
-//! fill     each region ingests its own rows from its own bucket
+//! search   finds the rows that were erased since the moment (`erasure`)
+//! fill     each region ingests its other rows from its own bucket
 //! check    each region compares them with their indexes, while the cluster's own log copies them
 //! open     all databases in one commit
 //! ```
@@ -11,11 +12,12 @@
 //! Tables for an existing database get their descriptors only in the last step (`existing`).
 
 use crate::context::Context;
+use crate::erasure::Search;
 use crate::existing::Existing;
 use crate::failure::{invalid, name_taken, not_now};
 use crate::history::database_of;
 use crate::layout::{self, has_higher_goal, lower, moved};
-use crate::order::{Answer, Check, Order, Part, Task};
+use crate::order::{Answer, Check, Erasures, Order, Part, Task};
 use crate::roles::{Roles, roles_in};
 use crate::selection::{self, omitted_regions, region_here};
 use crate::sites::{Asker, Sites};
@@ -77,6 +79,8 @@ pub struct Restore<'a> {
     sites: &'a Sites<'a>,
     catalog: Restoring,
     lineage: Lineage,
+    /// The erasures to repeat in the database that is being filled.
+    erasures: Option<Box<Erasures>>,
     pub source: Source,
     pub work: Work,
 }
@@ -110,7 +114,7 @@ impl<'a> Restore<'a> {
 
         let lineage = if is_own { Lineage::SameCluster } else { Lineage::OtherCluster };
         let restore =
-            Restore { sites, catalog: Restoring::new(&cx.jobs, sites.worker), lineage, source, work };
+            Restore { sites, catalog: Restoring::new(&cx.jobs, sites.worker), lineage, erasures: None, source, work };
         restore.check_regions()?;
         Ok(restore)
     }
@@ -128,6 +132,10 @@ impl<'a> Restore<'a> {
         for position in 0..self.work.destinations.len() {
             let destination = self.work.destinations[position].clone();
             if !destination.is_filled {
+                // A verification compares the rows with those of the moment, and opens no database.
+                if self.work.kind() == WorkKind::Restore {
+                    Box::pin(self.find_erased(&destination)).await?;
+                }
                 for answer in self.pass(&destination, Pass::Fill).await? {
                     self.work.rows += answer.rows;
                     self.work.bytes += answer.bytes;
@@ -150,6 +158,18 @@ impl<'a> Restore<'a> {
             self.note_differences(&destination)?;
         }
         self.work.detail = self.work.remarks.join("; ");
+        Ok(())
+    }
+
+    async fn find_erased(&mut self, destination: &Destination) -> SqlResult<()> {
+        let database = self.catalog.database(destination.database_id).await?;
+        let database = database.ok_or_else(schema::dropped_meanwhile)?;
+        let domiciles = self.parts(destination)?.into_iter().map(|(site, part)| (site, part.domicile_id)).collect();
+
+        let search = Search { sites: self.sites, work: &self.work, destination, database: &database, domiciles };
+        let (erasures, notes) = search.of_restore(&self.source).await?;
+        self.erasures = erasures;
+        self.note(destination, notes);
         Ok(())
     }
 
@@ -658,7 +678,7 @@ impl<'a> Restore<'a> {
                 site.regions().to_vec()
             };
             let task = match pass {
-                Pass::Fill => Task::Fill(part),
+                Pass::Fill => Task::Fill(Part { erasures: self.erasures.clone(), ..part }),
                 Pass::Compare => Task::Compare(part),
                 Pass::Check => Task::Check(Check {
                     domicile_id: new,
@@ -701,7 +721,7 @@ impl<'a> Restore<'a> {
             let (options, destination, roles) = (options.clone(), destination.clone(), roles.clone());
             parts.push((
                 site.clone(),
-                Part { moment: *moment, options, destination, domicile_id: old.0, job_id, at, roles },
+                Part { moment: *moment, options, destination, domicile_id: old.0, job_id, at, roles, erasures: None },
             ));
         }
         Ok(parts)

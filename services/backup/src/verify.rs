@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::damage;
 use crate::history::domiciles_of;
+use crate::ledger;
 use crate::moment::{self, HOUR_S};
 use crate::order::{Task, Verify};
 use crate::records;
@@ -23,6 +24,11 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
         work.restore.new_name = format!("meridian_verify_{}", worker.job().id);
         let sites = Sites::read(cx, worker, &work.location, Asker::Job).await?;
         let mut restore = Restore::begin(&sites, work).await?;
+        if restore.work.restore.has_rules_of_0_10 {
+            for (database_id, _) in &restore.source.databases {
+                Box::pin(ledger::read_buckets(&sites, &restore.source, &restore.work.restore, *database_id)).await?;
+            }
+        }
         match restore.work.level() {
             VerifyLevel::Restore => rehearse(&sites, &mut restore).await?,
             VerifyLevel::Hashes | VerifyLevel::Decode => read_files(&sites, &mut restore).await?,

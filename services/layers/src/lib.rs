@@ -31,12 +31,14 @@ mod root;
 mod timeline;
 mod inspect;
 mod retention;
+mod ledger;
 pub mod memory;
 
 pub use bucket::Bucket;
 pub use check::{Checked, Depth, check};
 pub use error::{Error, ErrorKind, Result};
 pub use keys::Keys;
+pub use ledger::{Ledger, LedgerFile};
 pub use location::{Credentials, Location, Service};
 pub use merge::{Page, Rows};
 pub use names::{Kind, LayerRef, RootName};

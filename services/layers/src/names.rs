@@ -107,11 +107,11 @@ pub(crate) fn layer_of(file: &str) -> Option<(Timestamp, u64)> {
     (own == file).then_some((window.to, id))
 }
 
-fn time(at: Timestamp) -> String {
+pub(crate) fn time(at: Timestamp) -> String {
     format!("{:016x}{:08x}", at.wall_ns, at.logical)
 }
 
-fn parse_time(text: &str) -> Option<Timestamp> {
+pub(crate) fn parse_time(text: &str) -> Option<Timestamp> {
     let (wall_ns, logical) = text.split_at_checked(16)?;
     Some(Timestamp::new(u64::from_str_radix(wall_ns, 16).ok()?, u32::from_str_radix(logical, 16).ok()?))
 }

@@ -44,6 +44,7 @@ pub(crate) enum Content {
     Root = 1,
     Manifest = 2,
     Data = 3,
+    Ledger = 4,
 }
 
 #[derive(Clone, Copy)]

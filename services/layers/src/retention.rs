@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 /// Objects of one request to delete.
-const DELETIONS_MAX: usize = 250;
+pub(crate) const DELETIONS_MAX: usize = 250;
 
 #[derive(Clone, Debug, Default)]
 pub struct Retention {

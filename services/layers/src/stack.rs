@@ -69,6 +69,15 @@ impl Stack {
         })
     }
 
+    /// The files of all layers, whether or not a chain leads to them.
+    pub(crate) fn all_sources(&self) -> Vec<Source> {
+        let mut sources = Vec::new();
+        for layer in self.layers.iter() {
+            sources.extend(layer.files.iter().map(|file| Source { file: file.clone(), counts: layer.window }));
+        }
+        sources
+    }
+
     /// Keys that cut the rows of `spans` into pieces of about `piece_bytes`, in order. It judges by the copies, and reads nothing.
     ///
     /// # Errors

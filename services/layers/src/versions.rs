@@ -5,7 +5,7 @@ use crate::error::Result;
 use crate::stack::{Source, Stack};
 use futures::future::BoxFuture;
 use kv::changes::Version;
-use kv::{Bytes, Span, Timestamp};
+use kv::{Bytes, Key, Span, Timestamp};
 use runtime::background::Class;
 
 impl Stack {
@@ -30,6 +30,25 @@ impl Stack {
             }
             versions.sort_by(|a: &Version, b: &Version| a.key.cmp(&b.key).then(a.at.cmp(&b.at)));
             Ok(versions)
+        })
+    }
+
+    /// The versions that some sorted keys got after `from`, in any order and with empty values. Layers may overlap or have gaps.
+    pub fn changes_of<'a>(&'a self, keys: &'a [Key], from: Timestamp) -> BoxFuture<'a, Result<Vec<Version>>> {
+        Box::pin(async move {
+            let mut changes = Vec::new();
+            for source in self.all_sources() {
+                let start = keys.partition_point(|key| *key < source.file.meta.first);
+                let within = &keys[start..keys.partition_point(|key| *key <= source.file.meta.last).max(start)];
+                let Some((first, last)) = within.first().zip(within.last()) else { continue };
+
+                for version in read(source, Span::new(first.clone(), kv::key::next(last)), from).await? {
+                    if within.binary_search(&version.key).is_ok() {
+                        changes.push(Version { value: version.value.map(|_| Bytes::new()), ..version });
+                    }
+                }
+            }
+            Ok(changes)
         })
     }
 }

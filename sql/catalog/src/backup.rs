@@ -1,4 +1,4 @@
-//! What the system domicile holds of backups. All regions have these rows, so they hold neither secrets nor values of rows.
+//! What the system domicile holds of backups. All regions have these rows, so they hold neither credentials nor values of rows.
 //!
 //! ```text
 //! /system/74/1/ location, site id    -> Site
@@ -6,6 +6,7 @@
 //! /system/74/3/ location, database   -> Status
 //! /system/74/4/ label                -> Label
 //! /system/74/5/                      -> the random number from which this cluster's series have their names
+//! /system/74/6/                      -> the secret of the erasure ledger's hashes (see `erasure`)
 //! ```
 //! A database's name is empty where the whole cluster is meant. The buckets are the authority on what can be restored, and a `Status`
 //! only reports on them.
@@ -24,6 +25,7 @@ pub enum BackupIndex {
     Statuses = 3,
     Labels = 4,
     Origin = 5,
+    LedgerSecret = 6,
 }
 
 impl BackupIndex {
@@ -150,6 +152,16 @@ pub struct Schedule {
     pub created: Timestamp,
 }
 
+impl Schedule {
+    /// The length of a consolidated log segment, and the time between two deletions: an hour, unless retention or hold are short.
+    pub fn upkeep_period_s(&self) -> u64 {
+        (self.retention_s.min(self.hold_s) / 4).clamp(2, 3_600)
+    }
+}
+
+/// Bounds `Status::full_backups` and `Status::former_series`.
+pub const STATUS_LIST_MAX: usize = 64;
+
 /// How the backups of one database into one location stand. A time is zero where there is none.
 #[derive(Clone, PartialEq, Message)]
 pub struct Status {
@@ -204,6 +216,12 @@ pub struct Status {
     /// The URLs of the sites that the last backup wrote to. A folder among them is never created again.
     #[prost(string, repeated, tag = "21")]
     pub site_urls: Vec<String>,
+    /// The moments of the retained full backups, the oldest first. Some may be left out.
+    #[prost(message, repeated, tag = "22")]
+    pub full_backups: Vec<Timestamp>,
+    /// The series that this status has reported on before. No retention applies to them, so they stay until they are dropped.
+    #[prost(string, repeated, tag = "23")]
+    pub former_series: Vec<String>,
 }
 
 /// A failure to read the newest chain of backups.
@@ -270,6 +288,42 @@ impl Status {
         let mut errors: Vec<&str> = errors.map(String::as_str).filter(|e| !e.is_empty()).collect();
         errors.dedup();
         errors.join("; ")
+    }
+
+    /// Records a full backup.
+    pub fn note_full_backup(&mut self, at: Timestamp) {
+        self.last_full.forward(at);
+        self.full_backups.retain(|full| *full >= self.first_restorable && *full != at);
+        self.full_backups.insert(self.full_backups.partition_point(|full| *full < at), at);
+
+        // Leaving one out can only make `series_holds_until` later. The one that is nearest to its successor changes it least.
+        if self.full_backups.len() > STATUS_LIST_MAX {
+            let gaps = self.full_backups.windows(2).map(|pair| pair[1].wall_ns - pair[0].wall_ns);
+            let nearest = gaps.enumerate().min_by_key(|(_, gap)| *gap).map_or(0, |(position, _)| position);
+            self.full_backups.remove(nearest);
+        }
+    }
+
+    /// Estimates when the last backup goes that may hold rows from before `at`. `None`: there is none. `Timestamp::MAX`: it stays
+    /// until somebody drops its series.
+    pub fn older_rows_until(&self, at: Timestamp, schedule: Option<&Schedule>) -> Option<Timestamp> {
+        if self.former_series.is_empty() { self.series_holds_until(at, schedule) } else { Some(Timestamp::MAX) }
+    }
+
+    /// As `older_rows_until`, for the present series alone. Every retained moment needs the full backup before it, so the older rows
+    /// go only when the first full backup since `at` has itself reached the age of the retention.
+    pub fn series_holds_until(&self, at: Timestamp, schedule: Option<&Schedule>) -> Option<Timestamp> {
+        if self.first_restorable.is_zero() || self.first_restorable >= at {
+            return None;
+        }
+        let Some(schedule) = schedule.filter(|schedule| !schedule.is_paused) else {
+            return Some(Timestamp::MAX);
+        };
+
+        let taken = self.full_backups.iter().copied().chain([self.last_full]).find(|full| *full >= at);
+        let full = taken.unwrap_or(self.turns.next_full.max(at));
+        let kept_s = schedule.retention_s + schedule.upkeep_period_s();
+        Some(full.add_ns(kept_s * 1_000_000_000))
     }
 
     /// The newest moment that views and metrics call restorable; zero while its chain is known to be damaged.
@@ -431,6 +485,9 @@ pub struct RestoreOptions {
     /// all sites must follow the same rules.
     #[prost(bool, tag = "10")]
     pub has_rules_of_0_10: bool,
+    /// The erasure ledger is not read, so erased rows come back.
+    #[prost(bool, tag = "11")]
+    pub keeps_erased: bool,
 }
 
 /// The survival goal of a restored database, from the strongest to the weakest.
@@ -484,4 +541,29 @@ pub struct Destination {
     pub table_ids: Vec<u32>,
     #[prost(uint32, repeated, tag = "11")]
     pub sequence_ids: Vec<u32>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn older_rows_stay_until_the_next_full_backup_has_reached_the_retention() {
+        let t = |seconds: u64| Timestamp::new(seconds * 1_000_000_000, 0);
+        let schedule = Schedule { retention_s: 1_000, hold_s: 40, ..Default::default() };
+        let mut status = Status { first_restorable: t(100), ..Default::default() };
+        status.turns.next_full = t(400);
+        for full in [100, 300, 200] {
+            status.note_full_backup(t(full));
+        }
+
+        let until = |at| status.older_rows_until(t(at), Some(&schedule));
+        assert_eq!([until(100), until(150), until(350)], [None, Some(t(1_210)), Some(t(1_410))]);
+        assert_eq!(status.older_rows_until(t(150), None), Some(Timestamp::MAX));
+
+        (301..900).for_each(|full| status.note_full_backup(t(full)));
+        assert_eq!((status.full_backups.len(), status.full_backups[0]), (STATUS_LIST_MAX, t(100)));
+        status.former_series.push("old".to_owned());
+        assert_eq!(status.older_rows_until(t(100), Some(&schedule)), Some(Timestamp::MAX));
+    }
 }

@@ -52,6 +52,7 @@ pub mod names;
 pub mod locks;
 pub mod rights;
 pub mod backup;
+pub mod erasure;
 pub mod slot;
 pub mod scheduler;
 pub mod purge;

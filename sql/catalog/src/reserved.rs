@@ -31,6 +31,7 @@
 //! /domicile/81/ index / subscription     -> its password, last error and progress, in the database's primary domicile
 //! /system/84/                            -> the scheduler (see `scheduler`)
 //! /system/88/                            -> purges (see `purge`)
+//! /domicile/86/                          -> the erasure ledger (see `erasure`)
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 

@@ -1,6 +1,6 @@
 //! The views of backups in `meridian_catalog`. They show the system domicile's rows, and never ask a bucket.
 //!
-//! Their rows are for those who may observe a superuser.
+//! Their rows are for those who may observe a superuser. Erasures are also for the owner of their database.
 
 use super::cluster::{BackupRows, micros};
 use super::definition::{Rows, row, texts};
@@ -54,8 +54,7 @@ pub(super) fn schedules(rows: &mut Rows<'_>, all: &BackupRows) {
 
 pub(super) fn statuses(rows: &mut Rows<'_>, all: &BackupRows) {
     for s in &all.statuses {
-        let schedule =
-            all.schedules.iter().find(|own| own.database == s.database && own.location == s.location);
+        let schedule = all.schedule_of(s);
         let (error, level) = (s.error(), (!s.verified_at.is_zero()).then(|| s.verified_level().name()));
         rows.owners.push(ROOT_ROLE_ID);
         row!(rows, {
@@ -65,6 +64,41 @@ pub(super) fn statuses(rows: &mut Rows<'_>, all: &BackupRows) {
             error: text(&error), verified_at: time(s.verified_at), verified_moment: time(s.verified_moment), verify_level: level,
             verify_error: text(&s.verify_error),
         });
+    }
+}
+
+/// `Timestamp::MAX` is shown as infinity.
+fn deadline(at: Timestamp) -> Datum {
+    Datum::Timestamptz(if at == Timestamp::MAX { i64::MAX } else { micros(at) })
+}
+
+pub(super) fn series(rows: &mut Rows<'_>, all: &BackupRows) {
+    for s in &all.statuses {
+        let until = s.series_holds_until(s.first_restorable.add_ns(1), all.schedule_of(s));
+        let current = (!s.series.is_empty()).then_some((&s.series, true, s.first_restorable, until));
+        let former = s.former_series.iter().map(|name| (name, false, Timestamp::ZERO, Some(Timestamp::MAX)));
+        for (name, is_current, first, until) in former.chain(current) {
+            rows.owners.push(ROOT_ROLE_ID);
+            row!(rows, {
+                database: text(&s.database), location: &s.location, series: name, is_current: is_current,
+                first_restorable: time(first), oldest_backup_until: until.map(deadline),
+            });
+        }
+    }
+}
+
+/// Gives each request a row for each series of backups, or one row if there is none.
+pub(super) fn erasures(rows: &mut Rows<'_>, owner: u32, requests: &[(Timestamp, String)], all: &BackupRows) {
+    for (at, request) in requests {
+        for status in all.statuses.iter().map(Some).chain(all.statuses.is_empty().then_some(None)) {
+            let is_backed_up = status.is_some_and(|s| s.restorable_until() >= *at);
+            let until = status.and_then(|s| s.older_rows_until(*at, all.schedule_of(s)));
+            rows.owners.push(owner);
+            row!(rows, {
+                request: request, committed: time(*at), location: status.map(|s| &s.location),
+                series: status.map(|s| &s.series), backed_up: is_backed_up, older_backups_until: until.map(deadline),
+            });
+        }
     }
 }
 

@@ -94,6 +94,17 @@ pub trait ClusterInfo: Send + Sync {
     async fn backups(&self) -> Result<BackupRows, QueryError> {
         Ok(BackupRows::default())
     }
+    /// Returns the commit times and labels of a database's erasures, and the backups that hold its rows.
+    ///
+    /// # Errors
+    /// One of its domiciles or the system domicile cannot be read.
+    async fn erasures(
+        &self,
+        _database_id: u32,
+        _: &catalog::DatabaseDescriptor,
+    ) -> Result<(Vec<(Timestamp, String)>, BackupRows), QueryError> {
+        Ok((Vec::new(), BackupRows::default()))
+    }
     /// # Errors
     /// The system domicile cannot be read.
     async fn purges(&self) -> Result<PurgeRows, QueryError> {
@@ -139,6 +150,10 @@ pub struct BackupRows {
 }
 
 impl BackupRows {
+    pub fn schedule_of(&self, status: &Status) -> Option<&Schedule> {
+        self.schedules.iter().find(|own| own.database == status.database && own.location == status.location)
+    }
+
     pub fn status_of(&self, schedule: &Schedule) -> Option<&Status> {
         self.statuses
             .iter()

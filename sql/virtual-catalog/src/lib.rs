@@ -303,6 +303,13 @@ impl VirtualCatalog for Virtuals {
                 "backup_locations" => backups::locations(&mut rows, &self.cluster.backups().await?),
                 "backup_schedules" => backups::schedules(&mut rows, &self.cluster.backups().await?),
                 "backup_status" => backups::statuses(&mut rows, &self.cluster.backups().await?),
+                "backup_series" => backups::series(&mut rows, &self.cluster.backups().await?),
+                "erasures" => {
+                    if let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) {
+                        let (requests, all) = self.cluster.erasures(catalog.database_id, database).await?;
+                        backups::erasures(&mut rows, database.owner, &requests, &all);
+                    }
+                }
                 "backup_jobs" => backups::jobs(&mut rows, &self.cluster.backup_jobs().await?),
                 "purges" => purges::purges(&mut rows, catalog, &self.cluster.purges().await?),
                 "purge_schedules" => purges::schedules(&mut rows, catalog, &self.cluster.purges().await?),

@@ -23,13 +23,8 @@ use tokio::time::Instant;
 /// A wide piece is worth its writing if it replaces so many.
 const PIECES_MIN: u64 = 3;
 
-/// The length of a wide piece, and the time between two deletions: an hour, unless retention or hold are short.
-fn period_s(schedule: &Schedule) -> u64 {
-    (schedule.retention_s.min(schedule.hold_s) / 4).clamp(2, HOUR_S)
-}
-
 pub async fn run(following: &Following<'_>) -> Infallible {
-    let period = period_s(&following.schedule);
+    let period = following.schedule.upkeep_period_s();
     let (tick, mut expired) = (Duration::from_secs((period / 4).clamp(1, MINUTE_S)), None::<Instant>);
     loop {
         runtime::beat::pause(tick).await;
@@ -59,7 +54,7 @@ async fn sites<'a>(following: &Following<'a>) -> SqlResult<Sites<'a>> {
 
 /// Writes the next wide piece, if the log has come far enough.
 async fn merge(following: &Following<'_>) -> SqlResult<()> {
-    let (schedule, period) = (&following.schedule, period_s(&following.schedule));
+    let (schedule, period) = (&following.schedule, following.schedule.upkeep_period_s());
     let frontier = following.frontier.lock().clone();
     let Some(frontier) = frontier else { return Ok(()) };
     let (status, series) = (following.status().await?, frontier.subject.series());
@@ -104,7 +99,7 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
     };
     let mut asked = Expire {
         keep_from: moment::seconds_before(now, schedule.retention_s).min(full),
-        replace_before: moment::seconds_before(now, period_s(schedule)),
+        replace_before: moment::seconds_before(now, schedule.upkeep_period_s()),
         sweep_before: sweep_before(schedule, &status, now),
         spared_layer_ids: Vec::new(),
     };
@@ -122,7 +117,8 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
         return Ok(());
     }
     spare_copies(&mut asked, &later.standby_copies);
-    sites.ask_all(series, Task::Expire(asked)).await.map(drop)
+    sites.ask_all(series, Task::Expire(asked)).await?;
+    Box::pin(crate::ledger::expire(&sites, series)).await
 }
 
 /// Updates the oldest restorable moment. For a schedule without a log, nothing else looks at the buckets between two backups.

@@ -4,8 +4,10 @@
 //! layers -> merged to the moment -> new ids -> sorted blocks -> ingested, some at a time
 //! ```
 //! Secondary indexes that the layers lack, or that are computed from OIDs, are built from the restored rows afterwards.
+//! So are those of the tables from which erased rows are left out.
 
 use super::counters::Counter;
+use super::eraser::Eraser;
 use super::origin::{Medium, Origin, Row};
 use super::stored::Stored;
 use super::write::split_at;
@@ -51,6 +53,7 @@ struct Filling<'a> {
     origin: Origin,
     transplant: Arc<Transplant>,
     new: DomicileId,
+    eraser: Option<Arc<Eraser>>,
 }
 
 /// Fills a domicile from a backup.
@@ -64,7 +67,7 @@ pub async fn fill(cx: &Context, order: &Order, part: &Part, report: &Report) -> 
     report.set_left(layers.iter().map(|layer| layer.versions).sum());
     let medium = Medium::Backup { stack: Box::new(stored.stack(old).await?), stored: Box::new(stored) };
 
-    let answer = Filling::new(cx, part, medium, transplant)?.run(descriptors, report).await?;
+    let answer = Filling::new(cx, part, medium, transplant)?.run(order, descriptors, report).await?;
     Ok(Answer { bytes: layers.iter().map(|layer| layer.stored_bytes).sum(), ..answer })
 }
 
@@ -74,7 +77,7 @@ pub async fn copy(cx: &Context, order: &Order, part: &Part, report: &Report) -> 
     let descriptors = history::descriptors_at(&cx.db, part.destination.source_id, part.moment).await?;
     let transplant = selection::transplant(&descriptors, &part.destination, &part.options, &part.roles)?.1;
     let filling = Filling::new(cx, part, Medium::Database(cx.db.clone()), Arc::new(transplant))?;
-    filling.run(descriptors, report).await
+    filling.run(order, descriptors, report).await
 }
 
 /// How far a restore has come with a domicile.
@@ -98,10 +101,11 @@ impl<'a> Filling<'a> {
         let new = part.destination.domiciles.get(&part.domicile_id);
         let new = new.ok_or_else(|| SqlError::internal("a domicile without its new one"))?;
         let origin = Origin { domicile: DomicileId(part.domicile_id), moment: part.moment, medium };
-        Ok(Filling { cx, part, origin, transplant, new: DomicileId(*new) })
+        Ok(Filling { cx, part, origin, transplant, new: DomicileId(*new), eraser: None })
     }
 
-    async fn run(self, descriptors: Vec<Descriptor>, report: &Report) -> SqlResult<Answer> {
+    async fn run(mut self, order: &Order, descriptors: Vec<Descriptor>, report: &Report) -> SqlResult<Answer> {
+        self.eraser = Box::pin(Eraser::with_values(self.cx, order, self.part, &descriptors)).await?;
         let (db, at) = (&self.cx.db, self.part.at);
         db.clock().reach(at).await;
         let filled = async {
@@ -121,8 +125,11 @@ impl<'a> Filling<'a> {
             records::get(&self.cx.db, self.position_key()).await?.unwrap_or_default();
 
         // The bucket may have got a copy of an index since an earlier attempt has passed it by.
+        let has_erased = |span: &Span| {
+            self.eraser.as_ref().is_some_and(|eraser| eraser.concerns(span)) && self.transplant.secondary_index(span).is_some()
+        };
         let is_absent =
-            |span: &Span| position.absent.contains(span) || self.origin.lacks_index(&self.transplant, span);
+            |span: &Span| position.absent.contains(span) || self.origin.lacks_index(&self.transplant, span) || has_erased(span);
         let (absent, spans): (Vec<Span>, Vec<Span>) =
             self.transplant.spans(self.origin.domicile).into_iter().partition(is_absent);
         if absent != position.absent {
@@ -182,8 +189,8 @@ impl<'a> Filling<'a> {
             let is_last = gathered.is_none();
             if let Some((old, end)) = gathered {
                 let (passed, count) = (cuts.partition_point(|cut| *cut <= old[0].0), old.len() as u64);
-                let (transplant, at) = (self.transplant.clone(), self.part.at);
-                let lot = Class::Background.run(move || pack(&transplant, old, at)).await?;
+                let (transplant, eraser, at) = (self.transplant.clone(), self.eraser.clone(), self.part.at);
+                let lot = Class::Background.run(move || pack(&transplant, eraser.as_deref(), old, at)).await?;
                 if passed > 0 {
                     cuts.drain(..passed);
                     self.cut_before(&lot).await?;
@@ -223,9 +230,9 @@ impl<'a> Filling<'a> {
         Ok(())
     }
 
-    /// Copies the common values and histograms, which are row data. A backup has none.
+    /// Copies the common values and histograms, which are row data. A backup has none, and they could show erased rows.
     async fn statistics(&self, descriptors: &[Descriptor]) -> SqlResult<()> {
-        let Medium::Database(db) = &self.origin.medium else { return Ok(()) };
+        let (Medium::Database(db), None) = (&self.origin.medium, &self.eraser) else { return Ok(()) };
         let mut tables = self.transplant.table_pairs(descriptors);
         tables.retain(|table| table.keeps_values_in(self.origin.domicile));
 
@@ -312,7 +319,10 @@ impl Closed {
     }
 }
 
-fn pack(transplant: &Transplant, old: Vec<Row>, at: Timestamp) -> SqlResult<Lot> {
+fn pack(transplant: &Transplant, eraser: Option<&Eraser>, mut old: Vec<Row>, at: Timestamp) -> SqlResult<Lot> {
+    if let Some(eraser) = eraser {
+        old = eraser.filter(old)?;
+    }
     let mut rows = Vec::with_capacity(old.len());
     for (key, value) in &old {
         rows.extend(transplant.row(key, value)?);

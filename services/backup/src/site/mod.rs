@@ -2,21 +2,30 @@
 //!
 //! ```text
 //! survey    which moments a bucket can restore
+//! ledger    copies, reads and deletes the entries of the erasure ledger
 //! write     layers and roots
 //! stored    the backups that lead to one moment: their catalog, and the check of their files
 //! counters  chooses the values of restored sequences
 //! origin    reads a domicile's rows from a backup, or from the source of a clone
+//! eraser    repeats erasures on these rows
+//! search    finds the rows that erasures concern
 //! fill      ingests the rows of a domicile
 //! compare   checks restored rows against their indexes, and against their originals
 //! ```
 
 mod survey;
+mod ledger;
 mod write;
 mod stored;
 mod counters;
 mod origin;
+mod eraser;
+mod search;
 mod fill;
 mod compare;
+
+pub use eraser::child_keys;
+pub use ledger::{ENTRIES_MAX, REFERENCES_MAX, too_many};
 
 use crate::context::Context;
 use crate::failure::{is_collected, of_bucket};
@@ -47,6 +56,10 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
             Task::Measure(part) => Box::pin(stored::measure(cx, order, part)),
             Task::Fill(part) => Box::pin(fill::fill(cx, order, part, report)),
             Task::Copy(part) => Box::pin(fill::copy(cx, order, part, report)),
+            Task::ReadLedger(scope) => Box::pin(ledger::read_hashes(cx, order, *scope)),
+            Task::ExpireLedger(scope) => Box::pin(ledger::expire(cx, order, *scope)),
+            Task::FindErased(part) => Box::pin(search::find_erased(cx, order, part)),
+            Task::FindReferences(part) => Box::pin(search::find_references(cx, order, part)),
             Task::Check(asked) => Box::pin(compare::check(cx, order, asked, report)),
             Task::Compare(part) => Box::pin(compare::compare(cx, order, part, report)),
         };

@@ -8,7 +8,8 @@ use crate::placement::site_name;
 use crate::selection;
 use crate::transplant::Transplant;
 use catalog::{Descriptor, reserved};
-use kv::{DomicileId, Timestamp, key};
+use kv::changes::Version;
+use kv::{DomicileId, Key, Timestamp, key};
 use layers::{Depth, ErrorKind, LayerRef, Root, Series, Stack, Timeline};
 use schema::Report;
 use std::sync::Arc;
@@ -106,7 +107,33 @@ impl Stored {
         Err(SqlError::new(of_bucket(error).code(), text))
     }
 
-    async fn descriptors(&self) -> SqlResult<Vec<Descriptor>> {
+    /// Returns the changes that the later log segments and incremental backups have of some sorted keys, at least up to `until`.
+    pub async fn later_versions(&self, domicile: DomicileId, keys: &[Key], until: Timestamp) -> SqlResult<Vec<Version>> {
+        let mut names = self.timeline.names().to_vec();
+        names.retain(|name| !name.window.is_copy() && name.window.to > self.moment && name.window.from < until);
+        let read = async {
+            let mut layers = Vec::new();
+            for root in self.series.roots(&names).await? {
+                layers.extend(root.layers_of(domicile));
+            }
+            layers.retain(|layer| !layer.window.is_copy());
+            let stack = Stack::load(&self.series, &layers).await?;
+            stack.changes_of(keys, self.moment).await
+        };
+
+        let error = match read.await {
+            Ok(versions) => return Ok(versions),
+            Err(error) => error,
+        };
+        let now = self.series.timeline().await.map_err(of_bucket)?;
+        if names.iter().any(|name| !now.names().contains(name)) {
+            let text = "a piece of the log was replaced while it was read";
+            return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+        }
+        Err(of_bucket(error))
+    }
+
+    pub async fn descriptors(&self) -> SqlResult<Vec<Descriptor>> {
         let mut rows =
             self.stack(DomicileId::SYSTEM).await?.rows(vec![reserved::descriptor_span()], self.moment);
         let mut all = Vec::new();

@@ -104,6 +104,9 @@ pub async fn write(cx: &Context, order: &Order, step: &Step, report: &Report) ->
     };
     report.set_left(0);
 
+    let domiciles = shares.iter().map(|(domicile, _)| *domicile).collect();
+    Box::pin(super::ledger::copy(cx, &order.site, step, domiciles)).await?;
+
     let rows = layers.iter().map(|layer| layer.versions).sum();
     layers.push(writing.catalog().await?);
     let deletions = writing.deletions.lock().largest();

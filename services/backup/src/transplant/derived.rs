@@ -98,6 +98,17 @@ pub struct Generator {
 }
 
 impl Generator {
+    /// Computes all generated columns that do not determine a row's key. `None`: the table has none.
+    pub fn outside_key(table_id: u32, table: &TableDescriptor) -> SqlResult<Option<Generator>> {
+        let is_computed = |column: &ColumnDescriptor| {
+            let is_in_key = column.id == table.primary.region_column_id
+                || table.primary.columns.iter().any(|key| key.declared_column_id() == column.id);
+            column.generated_sql.is_some() && !column.hidden && !is_in_key
+        };
+        let recomputed = (0..table.columns.len()).filter(|at| is_computed(&table.columns[*at])).collect();
+        Derived { table, inputs: Vec::new(), recomputed, stale: Vec::new() }.generator(table_id)
+    }
+
     pub fn apply(&self, row: &mut [Datum]) -> SqlResult<()> {
         let inputs: Vec<Datum> = self.positions.iter().map(|position| row[*position].clone()).collect();
         for generated in &self.columns {

@@ -28,6 +28,7 @@ mod graft;
 mod tests;
 
 pub use counterparts::{Lineage, Owners, counterparts};
+pub use derived::Generator;
 pub use graft::{Graft, graft};
 pub use regions::rename_in_database;
 pub use selection::{Selection, select};

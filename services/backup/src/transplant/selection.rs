@@ -197,6 +197,11 @@ fn take_foreign_keys(
 }
 
 impl Selection {
+    /// The restored tables and views, with their old ids.
+    pub fn tables(&self) -> impl Iterator<Item = (u32, &TableDescriptor)> {
+        settle::tables(&self.objects)
+    }
+
     /// The domiciles of its tables and sequences.
     pub fn domiciles(&self) -> BTreeSet<u32> {
         let of_object = |object: &DescriptorKind| match object {

@@ -7,6 +7,7 @@ mod buckets;
 pub mod changed_rows;
 pub mod confined;
 pub mod entries;
+pub mod erasure;
 pub mod eval;
 pub mod exclusion;
 mod levels;

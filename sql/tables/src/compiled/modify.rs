@@ -14,6 +14,7 @@ pub(super) use large::skip_large_values;
 pub use triggered::{begin_statement, end_statement};
 
 use super::changed_rows::ChangedRows;
+use super::erasure::Recorder;
 use super::eval::{Env, eval_all_hosted, eval_hosted, passes_hosted};
 use super::exclusion::Checker;
 use super::foreign_key::Changes;
@@ -54,6 +55,8 @@ pub struct WriteContext {
     pub queries: Option<Arc<dyn CheckQueries>>,
     /// Present within a trigger whose rows may not leave their region.
     pub confined: Option<Arc<Origin>>,
+    /// Present while `meridian.erasure` is set.
+    pub erasure: Option<Arc<Recorder>>,
 }
 
 impl WriteContext {
@@ -437,6 +440,9 @@ impl Write {
                         continue;
                     }
                     cx.check_unchanged(&self.codec, &full, "deleted")?;
+                    if let Some(erasure) = &cx.erasure {
+                        erasure.deleted(&cx.txn, &self.codec, &full).await?;
+                    }
                     self.codec.delete(&cx.txn, &full).await?;
                     progress.changes.deleted(&full)?;
                     if let Some(fired) = &fired {
@@ -475,6 +481,9 @@ impl Write {
 
         let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
         cx.check_unchanged(&self.codec, &old_full, "updated")?;
+        if let Some(erasure) = &cx.erasure {
+            erasure.updated(&cx.txn, &self.codec, (&old_full[..], &new_full[..]), self.assigned_positions()).await?;
+        }
         self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
         rekeyed.note(&self.codec, &old_full, &new_full)?;
         progress.changes.updated(&old_full, &new_full)?;
@@ -492,6 +501,11 @@ impl Write {
             Box::pin(progress.moved.write(&cx.txn)).await?;
         }
         give(returning.as_ref(), &new, cx, returned).await
+    }
+
+    /// The positions in the descriptor of the columns that SET names.
+    fn assigned_positions(&self) -> Vec<usize> {
+        self.assignments().into_iter().flatten().map(|(at, _)| self.positions[*at]).collect()
     }
 
     /// From the plan's row to the descriptor's positions; a missing row id is made.
@@ -682,6 +696,9 @@ impl Write {
                 self.check_views(cx, &new, &new_full).await?;
                 let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
                 cx.check_unchanged(&self.codec, &existing, "updated")?;
+                if let Some(erasure) = &cx.erasure {
+                    erasure.updated(&cx.txn, &self.codec, (&existing[..], &new_full[..]), self.assigned_positions()).await?;
+                }
                 self.codec.update_deferring(&cx.txn, &existing, &new_full, moved, unsettled).await?;
                 moved.write(&cx.txn).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;

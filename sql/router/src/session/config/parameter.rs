@@ -219,6 +219,7 @@ parameters! {
     "max_wal_senders" = "100", Kind::Fixed, false, "Shows the maximum number of change streams, which is one for each slot.";
     "meridian.advisory_locks" = "cluster", ADVISORY_LOCKS, false, "Says where a database stores its advisory locks. A change applies to all its sessions at once.";
     "meridian.consistency" = "standard", Kind::Enum(&["standard", "external"]), false, "With external, the order of commits agrees with real time, and each waits out the clock's error.";
+    "meridian.erasure" = "", Kind::Text, false, "Marks deletions and updates as an erasure with this label, so that a restore repeats them.";
     "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";
     "meridian.may_export" = "off", Kind::Bool, false, "In the SET clause of a trigger's function: lets it store values outside the region of its rows.";

@@ -33,6 +33,8 @@ pub struct Derived {
     pub idle_session_timeout: Option<Duration>,
     pub connection_check_interval: Option<Duration>,
     pub keepalive: Keepalive,
+    /// The label of the request, while deletions and updates are marked as an erasure.
+    pub erasure: Option<Arc<str>>,
     pub query_memory_bytes: usize,
     pub region_round_trip_ms: u32,
     pub vector_candidates_min: u32,
@@ -477,6 +479,7 @@ impl Settings {
                 count: count("tcp_keepalives_count"),
                 user_timeout: timeout("tcp_user_timeout"),
             },
+            erasure: Some(get(catalog::erasure::SETTING)).filter(|label| !label.is_empty()).map(Arc::from),
             query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
             region_round_trip_ms: count("meridian.region_round_trip"),
             vector_candidates_min: count("hnsw.ef_search"),

@@ -20,6 +20,21 @@ use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 
+/// Refuses the statements that can destroy rows without visiting them, since the erasure ledger would have no entries for these.
+fn refuse_in_erasure(ddl: &Ddl) -> SqlResult<()> {
+    let statement = match ddl {
+        Ddl::Truncate { .. } => "TRUNCATE",
+        Ddl::DropTable { .. } => "DROP TABLE",
+        Ddl::AlterTable { .. } | Ddl::AlterPartition(_) => "ALTER TABLE",
+        Ddl::DropSchema { .. } => "DROP SCHEMA",
+        Ddl::DropDatabase { .. } => "DROP DATABASE",
+        Ddl::DropOwned { .. } => "DROP OWNED",
+        _ => return Ok(()),
+    };
+    Err(SqlError::unsupported(format!("{statement} cannot be recorded as an erasure"))
+        .with_hint("Erase the rows with DELETE or UPDATE, and run this statement without meridian.erasure."))
+}
+
 impl Session {
     pub(crate) fn warn_of_ignored_clauses(&mut self, bound: &Bound) {
         for warning in &bound.prepared.statement.warnings {
@@ -60,6 +75,9 @@ impl Session {
         }
 
         self.check_read_only_change(ddl)?;
+        if self.shared.settings.lock().derived().erasure.is_some() {
+            refuse_in_erasure(ddl)?;
+        }
         let _eviction = Box::pin(evict_sessions(&self.services, catalog, ddl)).await?;
 
         let emptied = if matches!(ddl, Ddl::Truncate { .. }) {

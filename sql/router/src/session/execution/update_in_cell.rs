@@ -36,7 +36,9 @@ impl<'a> UpdateInCell<'a> {
         // A value that the client's encoding lacks must fail the statement before it commits.
         let may_fail_late = write.returns_rows() && shortcut.eval.client_encoding.is_some();
         let is_profiled = session.watch.as_ref().is_some_and(|watch| watch.profile.is_some());
-        (is_alone && !may_fail_late && !is_profiled).then_some(UpdateInCell {
+        // A cell writes only the row, and an erasure also needs its entry in the ledger.
+        let is_erasure = session.shared.settings.lock().derived().erasure.is_some();
+        (is_alone && !may_fail_late && !is_profiled && !is_erasure).then_some(UpdateInCell {
             shortcut,
             program,
             source,

@@ -9,6 +9,7 @@ use crate::wire::Wire;
 use datum::{Datum, EvalContext};
 use futures::TryFutureExt;
 use std::sync::Arc;
+use tables::compiled::erasure::Recorder;
 use tables::compiled::Compiled;
 use tables::compiled::exclusion::Commit;
 use tables::compiled::foreign_key::{self, Changes, Checks, Scope};
@@ -41,7 +42,10 @@ impl Session {
         queries: Option<Arc<dyn CheckQueries>>,
     ) -> WriteContext {
         let (txn, row_ids) = (self.transaction().for_checks(), self.services.row_ids.clone());
-        WriteContext { eval, params, slots, txn, row_ids, queries, confined: self.shared.within().confined() }
+        let request = self.shared.settings.lock().derived().erasure.clone();
+        let erasure = request.map(|request| Arc::new(Recorder::new(request, &eval)));
+        let confined = self.shared.within().confined();
+        WriteContext { eval, params, slots, txn, row_ids, queries, confined, erasure }
     }
 
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.

@@ -6,6 +6,7 @@ use super::fired::Fired;
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
 use super::updates::{Arrivals, Effects, Updates, may_move};
+use crate::compiled::erasure::{Recorder, refuse_move};
 use crate::compiled::row_locks::Rekeyed;
 use crate::compiled::table::TableCodec;
 use crate::compiled::write::MovedEntries;
@@ -104,7 +105,7 @@ pub async fn act_in(
         is_preceded && updates.as_ref().is_some_and(|own| own.declared.descriptor.is_partitioned());
     let mut arrivals = arrivals.as_mut().filter(|_| is_rerouted || may_move(scope, link, event));
     let strength = if event.deletes(link) { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate };
-    let all = vec![true; codec.columns_len()];
+    let (all, erasure) = (vec![true; codec.columns_len()], Recorder::of(&scope.eval));
 
     let mut moved = MovedEntries::default();
     let mut children = Children::of(scope, link, domicile, Side::Parent, keys)?;
@@ -137,6 +138,9 @@ pub async fn act_in(
             if let Some((updates, new)) = updates.as_mut().zip(new.as_mut()) {
                 let destination = if arrivals.is_some() { updates.moved(new)? } else { None };
                 if let Some((to, arrivals)) = destination.zip(arrivals.as_deref_mut()) {
+                    if erasure.is_some() {
+                        return Err(refuse_move(codec));
+                    }
                     let leaving = Move { scope, link, fired: fired.as_ref(), row, old: &old };
                     Box::pin(leaving.run(to, updates, changes, arrivals)).await?;
                     rekeyed.note_gone(row.clone());
@@ -149,11 +153,17 @@ pub async fn act_in(
                 } else {
                     updates.own.complete(new, &scope.links.catalog, &scope.eval)?;
                 }
+                if let Some(erasure) = &erasure {
+                    erasure.updated(txn, codec, (&old[..], &new[..]), Vec::new()).await?;
+                }
                 codec.update_among(txn, &old, new, &mut moved).await?;
                 rekeyed.note(codec, &old, new)?;
                 codec.show_written(new, &scope.eval);
                 changes.followed(link, &old, new)?;
             } else {
+                if let Some(erasure) = &erasure {
+                    erasure.deleted(txn, codec, &old).await?;
+                }
                 codec.delete(txn, &old).await?;
                 changes.deleted(&old)?;
             }

@@ -340,6 +340,9 @@ impl<'a> Pass<'a> {
     ) -> SqlResult<()> {
         self.label(to, &mut new)?;
         let (cx, own, from, to) = (self.cx, self.routes.carried.own, self.leaf(from)?, self.leaf(to)?);
+        if cx.erasure.is_some() {
+            return Err(crate::compiled::erasure::refuse_move(&from.write.codec));
+        }
         keep_region((from, &old[own]), (to, &mut new[own]));
 
         let fired = from.write.fired(cx, self.progress).zip(to.write.fired(cx, self.progress));

@@ -26,7 +26,7 @@ pub struct TaskSession {
     gateway_region: String,
     #[prost(int32, tag = "10")]
     backend_pid: i32,
-    /// The settings that a literal in the table's defaults and checks names.
+    /// The settings that a literal in the table's defaults and checks names, and the mark of an erasure.
     #[prost(btree_map = "string, string", tag = "11")]
     settings: BTreeMap<String, String>,
 }
@@ -39,6 +39,7 @@ impl TaskSession {
         let defaults = table.columns.iter().filter_map(|column| column.default_sql.as_ref());
         let pieces =
             defaults.chain(table.checks.iter().map(|check| &check.check_sql)).flat_map(|sql| sql.split('\''));
+        let pieces = pieces.chain([catalog::erasure::SETTING]);
         TaskSession {
             clock_micros: session.clock_micros(),
             current_user: session.current_user(),

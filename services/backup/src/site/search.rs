@@ -1,0 +1,175 @@
+//! Searches the rows of a backup or of a clone's source for those that erasures concern. Only hashes and counts leave the region.
+
+use super::eraser::Eraser;
+use super::origin::{Medium, Origin};
+use super::stored::Stored;
+use crate::context::Context;
+use crate::failure::is_collected;
+use crate::history;
+use crate::order::{Answer, Erased, Erasures, Order, Part, Reference};
+use crate::remarks::listing;
+use catalog::Descriptor;
+use kv::changes::Version;
+use kv::{DomicileId, Key, Span, Timestamp, key};
+use runtime::background::Class;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult};
+use txn::{ChangesReader, ReaderOptions};
+
+/// The times of the later versions of some keys, each with whether it is a deletion.
+type LaterVersions = BTreeMap<Key, BTreeSet<(Timestamp, bool)>>;
+
+async fn open(cx: &Context, order: &Order, part: &Part) -> SqlResult<(Vec<Descriptor>, Origin)> {
+    let (domicile, moment) = (DomicileId(part.domicile_id), part.moment);
+    if order.series.is_empty() {
+        let descriptors = history::descriptors_at(&cx.db, part.destination.source_id, moment).await?;
+        return Ok((descriptors, Origin { domicile, moment, medium: Medium::Database(cx.db.clone()) }));
+    }
+
+    let stored = Stored::open(cx, order, moment).await?;
+    let (descriptors, stack) = (stored.descriptors().await?, Box::new(stored.stack(domicile).await?));
+    Ok((descriptors, Origin { domicile, moment, medium: Medium::Backup { stack, stored: Box::new(stored) } }))
+}
+
+fn no_erasures() -> SqlError {
+    SqlError::internal("a search for erased rows has no hashes")
+}
+
+/// Answers with the entries that match a row.
+///
+/// A key may have been deleted without a mark and then given to somebody else. Later entries for that key are not about the restored row,
+/// so they are left out as far as the log or the old versions show the reuse.
+pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<Answer> {
+    let _turn = cx.turn_at(&order.site).await;
+    let erasures = part.erasures.as_deref().ok_or_else(no_erasures)?;
+    let (descriptors, origin) = open(cx, order, part).await?;
+    let eraser = Arc::new(Eraser::new(part, erasures, &descriptors)?);
+
+    let mut matched = BTreeMap::<Key, Vec<Erased>>::new();
+    let mut rows = origin.read(eraser.spans(origin.domicile));
+    while let Some((batch, _)) = rows.next_batch().await? {
+        let eraser = eraser.clone();
+        let find = move || -> SqlResult<Vec<(Key, Vec<Erased>)>> {
+            let mut found = Vec::new();
+            for row in batch {
+                let entries: Vec<Erased> = eraser.entries_for(&row)?.into_iter().cloned().collect();
+                if !entries.is_empty() {
+                    found.push((row.0, entries));
+                }
+                runtime::background::step();
+            }
+            Ok(found)
+        };
+        matched.extend(Class::Background.run(find).await?);
+    }
+
+    let is_live = erasures.live_domicile_ids.contains(&part.domicile_id);
+    let mut later: LaterVersions = matched.keys().map(|key| (key.clone(), BTreeSet::new())).collect();
+    let mut remarks = Vec::new();
+    let newest = matched.values().flatten().map(|entry| entry.at).max();
+    if let Some(until) = newest {
+        if let Medium::Backup { stored, .. } = &origin.medium {
+            let keys: Vec<Key> = matched.keys().cloned().collect();
+            match stored.later_versions(origin.domicile, &keys, until).await {
+                Ok(versions) => note(&mut later, versions),
+                Err(error) if error.is_transient() => return Err(error),
+                Err(_) => remarks.push("later backups cannot be read, so they do not show whether an erased key was reused".to_owned()),
+            }
+        }
+        if is_live {
+            read_live(cx, &mut later, part.moment, until).await?;
+        }
+    }
+
+    let mut found = Erasures::default();
+    for (key, entries) in matched {
+        let reused_at = later.get(&key).and_then(first_reuse).unwrap_or(Timestamp::MAX);
+        found.rows.extend(entries.into_iter().filter(|entry| entry.at < reused_at));
+    }
+    let moved = found.rows.iter().filter(|entry| !entry.is_deletion() && entry.domicile_id != part.domicile_id);
+    let moved_ids: BTreeSet<u32> = moved.map(|entry| entry.table_id).collect();
+    let tables = descriptors.iter().filter(|own| moved_ids.contains(&own.id)).filter_map(Descriptor::table);
+    remarks.extend(listing(
+        "some rows were erased in another region, so their erased columns are blank in",
+        tables.map(|table| &table.name),
+    ));
+    Ok(Answer { erasures: Some(Box::new(found)), remarks, ..Default::default() })
+}
+
+fn note(later: &mut LaterVersions, versions: Vec<Version>) {
+    for version in versions {
+        if let Some(times) = later.get_mut(&version.key) {
+            times.insert((version.at, version.value.is_none()));
+        }
+    }
+}
+
+/// Adds the versions that the original database still has.
+async fn read_live(cx: &Context, later: &mut LaterVersions, from: Timestamp, to: Timestamp) -> SqlResult<()> {
+    let spans = later.keys().map(|key| Span::new(key.clone(), key::next(key))).collect();
+    let mut reader = ChangesReader::new(cx.db.clone(), spans, from, to, ReaderOptions::default());
+    loop {
+        match reader.next_page().await.map_err(SqlError::from) {
+            Ok(Some(page)) => note(later, page),
+            Err(error) if !is_collected(&error) => return Err(error),
+            _ => return Ok(()),
+        }
+    }
+}
+
+/// Returns when a key first got a row again after a deletion.
+fn first_reuse(versions: &BTreeSet<(Timestamp, bool)>) -> Option<Timestamp> {
+    let mut since_deletion = versions.iter().skip_while(|(_, is_deletion)| !is_deletion);
+    since_deletion.find(|(_, is_deletion)| !is_deletion).map(|(at, _)| *at)
+}
+
+/// Answers with the keys by which others may refer to the deleted rows, and counts the rows that refer to one themselves.
+pub async fn find_references(cx: &Context, order: &Order, part: &Part) -> SqlResult<Answer> {
+    let _turn = cx.turn_at(&order.site).await;
+    let (descriptors, origin) = open(cx, order, part).await?;
+    let eraser = Eraser::with_values(cx, order, part, &descriptors).await?.ok_or_else(no_erasures)?;
+
+    let mut found = Erasures::default();
+    let mut rows = origin.read(eraser.spans(origin.domicile));
+    while let Some((batch, _)) = rows.next_batch().await? {
+        let eraser = eraser.clone();
+        let find = move || -> SqlResult<(Vec<Reference>, Vec<u32>)> {
+            let (mut references, mut dependents) = (Vec::new(), Vec::new());
+            for row in batch {
+                runtime::background::step();
+                let Some(outcome) = eraser.outcome(&row)? else { continue };
+                references.extend(outcome.references);
+                if outcome.is_dependent {
+                    dependents.extend(key::split_prefix(&row.0).ok().map(|(_, table_id, _, _)| table_id));
+                }
+            }
+            Ok((references, dependents))
+        };
+
+        let (references, dependents) = Class::Background.run(find).await?;
+        found.references.extend(references);
+        for table_id in dependents {
+            *found.dependent_rows.entry(table_id).or_default() += 1;
+        }
+        if found.references.len() > super::ledger::REFERENCES_MAX {
+            return Err(super::ledger::too_many());
+        }
+    }
+    Ok(Answer { erasures: Some(Box::new(found)), ..Default::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_reused_by_the_first_row_after_a_deletion() {
+        let reuse = |history: &str| {
+            let versions = (1..).zip(history.chars()).map(|(at, kind)| (Timestamp::new(at, 0), kind == 'd'));
+            first_reuse(&versions.collect()).map(|at| at.wall_ns)
+        };
+        assert_eq!([reuse(""), reuse("ww"), reuse("wd"), reuse("dd")], [None; 4]);
+        assert_eq!([reuse("dw"), reuse("wddwdw")], [Some(2), Some(4)]);
+    }
+}
