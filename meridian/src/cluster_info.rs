@@ -261,7 +261,8 @@ impl ClusterInfo for ClusterTables {
     ) -> Result<(Vec<(kv::Timestamp, String)>, BackupRows), QueryError> {
         let db = &self.db;
         let requests = backup::ledger::requests(db, database).await.map_err(QueryError::Sql)?;
-        let statuses = backup::ledger::statuses_of(db, database_id, database).await.map_err(QueryError::Sql)?;
+        let statuses =
+            backup::ledger::statuses_of(db, database_id, database).await.map_err(QueryError::Sql)?;
         let schedules = records::all_schedules(db).await.map_err(QueryError::Sql)?;
         Ok((requests, BackupRows { schedules, statuses, ..Default::default() }))
     }

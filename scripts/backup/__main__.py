@@ -29,7 +29,7 @@ def parse_options() -> argparse.Namespace:
     option = parser.add_argument
     option("--minio", type=Path, help=argparse.SUPPRESS)
     option("--folders", action="store_true", help="backs up into folders, and leaves out the cases that need a failing bucket")
-    option("--short", action="store_true", help="--folders, with one kill and three cases, as `make test` runs it")
+    option("--short", action="store_true", help="--folders, with one kill and four cases, as `make test` runs it")
     option("--cases", nargs="+", choices=[case.__name__ for case in ALL], metavar="CASE", help="only these")
     option("--seed", type=int, default=randrange(10**6), help="of transfers, kills, faults and seconds (a new one)")
     option("--kills", type=int, default=8, help="while the bank is open (%(default)s)")

@@ -14,7 +14,7 @@ from random import Random
 
 from cluster import SECOND_BASE_PORT, Cluster, Failure, until
 
-from . import disaster, ledger, markers, memory, slow_bucket
+from . import disaster, erasure, ledger, markers, memory, slow_bucket
 from .bank import DATABASE, REGIONS, Bank, timestamp
 from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
 from .proxy import FLAKY, Fault, Proxy
@@ -387,6 +387,11 @@ def smaller_cluster(trial: Trial) -> None:
     disaster.restore_what_is_left(trial.cluster.home.with_name("disaster"))
 
 
+def erased_rows(trial: Trial) -> None:
+    """Erased people stay erased in clones and restores of the time before, also in a new cluster."""
+    erasure.check_erasures(trial.cluster, trial.cluster.home.with_name("erasure"))
+
+
 def limited_memory(trial: Trial) -> None:
     """A database is restored into cells whose cgroups have less memory than its size. It needs root."""
     if os.getuid() != 0:
@@ -396,8 +401,8 @@ def limited_memory(trial: Trial) -> None:
 
 
 Case = Callable[[Trial], None]
-SHORT: list[Case] = [any_second, no_row_abroad, damage]
+SHORT: list[Case] = [any_second, no_row_abroad, damage, erased_rows]
 NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
 # The search for markers comes after the faults, and before retention deletes what they have left.
 ALL: list[Case] = [any_second, merges, rewrites, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
-ALL += [slow_table_restore, smaller_cluster, limited_memory]
+ALL += [slow_table_restore, smaller_cluster, erased_rows, limited_memory]

@@ -334,7 +334,8 @@ impl CloneJob<'_> {
         let database = database.ok_or_else(schema::dropped_meanwhile)?;
         let (sites, at) = (Sites::without_location(self.cx, self.worker), self.cx.now());
 
-        let erasures = Box::pin(crate::erasure::of_clone(&sites, &mut self.work, destination, &database)).await?;
+        let erasures =
+            Box::pin(crate::erasure::of_clone(&sites, &mut self.work, destination, &database)).await?;
 
         let mut copies = Vec::new();
         for (&old, &new) in &destination.domiciles {

@@ -137,8 +137,10 @@ async fn require_no_other_writer(cx: &Context, found: &[Found]) -> SqlResult<()>
 async fn forget_statuses(cx: &Context, series: &str, locations: &BTreeSet<String>) -> SqlResult<()> {
     records::transact(&cx.db, |txn| {
         Box::pin(async move {
-            for (key, mut status) in records::scan_in::<Status>(&txn, BackupIndex::Statuses.span(&[])).await? {
-                let is_named = status.series == series || status.former_series.iter().any(|former| former == series);
+            for (key, mut status) in records::scan_in::<Status>(&txn, BackupIndex::Statuses.span(&[])).await?
+            {
+                let is_named =
+                    status.series == series || status.former_series.iter().any(|former| former == series);
                 if !is_named || !locations.contains(&status.location) {
                     continue;
                 }

@@ -73,21 +73,35 @@ impl Search<'_> {
         if options.keeps_erased {
             let job = self.sites.worker.job();
             let (role_id, database) = (job.owner_role, self.destination.name.as_str());
-            tracing::warn!(job = job.id, role_id, database, "a restore with keep_erased brings erased rows back");
-            return Ok((None, vec!["keep_erased: rows that were erased after that time are back".to_owned()]));
+            tracing::warn!(
+                job = job.id,
+                role_id,
+                database,
+                "a restore with keep_erased brings erased rows back"
+            );
+            return Ok((
+                None,
+                vec!["keep_erased: rows that were erased after that time are back".to_owned()],
+            ));
         }
         if !options.has_rules_of_0_10 {
             if source.about.has_erasures {
-                return Err(with_override(not_now("the erasure ledger is read only after the upgrade to 0.10 is finished")));
+                return Err(with_override(not_now(
+                    "the erasure ledger is read only after the upgrade to 0.10 is finished",
+                )));
             }
             return Ok((None, Vec::new()));
         }
 
         let all = self.read_ledger(source).await.map_err(with_override)?;
-        let is_partial = !options.without_regions.is_empty() && (source.about.has_erasures || !all.rows.is_empty());
+        let is_partial =
+            !options.without_regions.is_empty() && (source.about.has_erasures || !all.rows.is_empty());
         let (erasures, mut notes) = self.run(all, &source.descriptors).await?;
         if is_partial {
-            notes.push("erasures in the omitted regions are not repeated on rows that were elsewhere at that time".to_owned());
+            notes.push(
+                "erasures in the omitted regions are not repeated on rows that were elsewhere at that time"
+                    .to_owned(),
+            );
         }
         Ok((erasures, notes))
     }
@@ -115,7 +129,8 @@ impl Search<'_> {
         }
 
         let (entries, mut notes) = (all.rows.len(), Vec::new());
-        let named: BTreeSet<u32> = all.rows.iter().map(|row| row.table_id).filter(|id| tables.contains_key(id)).collect();
+        let named: BTreeSet<u32> =
+            all.rows.iter().map(|row| row.table_id).filter(|id| tables.contains_key(id)).collect();
         all.table_ids = named.into_iter().collect();
         let answers = self.ask(&all, &tables, Task::FindErased).await?;
         all.rows.clear();
@@ -131,11 +146,14 @@ impl Search<'_> {
         }
 
         let dependents = self.follow(&mut all, &tables).await?;
-        let changed: BTreeSet<u32> = all.rows.iter().map(|row| row.table_id).chain(dependents.keys().copied()).collect();
+        let changed: BTreeSet<u32> =
+            all.rows.iter().map(|row| row.table_id).chain(dependents.keys().copied()).collect();
         all.table_ids = changed.into_iter().collect();
         for (id, rows) in dependents {
             let name = &tables[&id].name;
-            notes.push(format!("rows of \"{name}\" that referred to erased rows, and were deleted or unlinked: {rows}"));
+            notes.push(format!(
+                "rows of \"{name}\" that referred to erased rows, and were deleted or unlinked: {rows}"
+            ));
         }
         let views = tables.values().filter(|table| table.view.as_ref().is_some_and(|view| view.is_populated));
         notes.extend(listing(
@@ -151,7 +169,8 @@ impl Search<'_> {
         all: &mut Erasures,
         tables: &BTreeMap<u32, &TableDescriptor>,
     ) -> SqlResult<BTreeMap<u32, u64>> {
-        let mut pending: BTreeSet<u32> = all.rows.iter().filter(|row| row.is_deletion()).map(|row| row.table_id).collect();
+        let mut pending: BTreeSet<u32> =
+            all.rows.iter().filter(|row| row.is_deletion()).map(|row| row.table_id).collect();
         pending.retain(|id| !child_keys(*id, tables).is_empty());
 
         let (mut known, mut dependents) = (BTreeSet::<Reference>::new(), BTreeMap::<u32, u64>::new());
@@ -179,7 +198,9 @@ impl Search<'_> {
             }
             all.references = known.iter().cloned().collect();
         }
-        let text = format!("foreign keys lead more than {ROUNDS_MAX} steps from an erased row; choose a time after the erasure");
+        let text = format!(
+            "foreign keys lead more than {ROUNDS_MAX} steps from an erased row; choose a time after the erasure"
+        );
         Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text))
     }
 
@@ -191,7 +212,8 @@ impl Search<'_> {
         task: fn(Part) -> Task,
     ) -> SqlResult<Vec<Answer>> {
         let (sites, work) = (self.sites, self.work);
-        let homes: BTreeSet<DomicileId> = erasures.table_ids.iter().flat_map(|id| tables[id].primary.domiciles()).collect();
+        let homes: BTreeSet<DomicileId> =
+            erasures.table_ids.iter().flat_map(|id| tables[id].primary.domiciles()).collect();
 
         let mut asked = Vec::new();
         for (site, old) in &self.domiciles {
@@ -227,5 +249,8 @@ fn with_override(error: SqlError) -> SqlError {
     if error.is_transient() {
         return error;
     }
-    not_now(format!("{}; the option keep_erased restores without the erasure ledger, and brings erased rows back", error.0.message))
+    not_now(format!(
+        "{}; the option keep_erased restores without the erasure ledger, and brings erased rows back",
+        error.0.message
+    ))
 }

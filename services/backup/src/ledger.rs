@@ -66,7 +66,8 @@ pub(crate) async fn read_buckets(
     }
 
     let omitted = omitted_regions(options);
-    let others: Vec<&Site> = sites.all.iter().filter(|site| !needed.contains(site) && !site.is_within(&omitted)).collect();
+    let others: Vec<&Site> =
+        sites.all.iter().filter(|site| !needed.contains(site) && !site.is_within(&omitted)).collect();
     if !has_erasures && !others.is_empty() {
         let newest = Task::Survey(Survey { wanted: Wanted::Any as i32, up_to: Timestamp::MAX });
         let found = sites.ask(&source.site, series, newest).await?.found;

@@ -241,7 +241,8 @@ pub(crate) fn turn_to(status: &mut Status, series: &str) {
             status.former_series.push(status.series.clone());
         }
         status.former_series.retain(|former| former != series);
-        let Status { location, database, turns, swept_before, site_urls, former_series, .. } = std::mem::take(status);
+        let Status { location, database, turns, swept_before, site_urls, former_series, .. } =
+            std::mem::take(status);
         *status = Status {
             location,
             database,

@@ -113,8 +113,14 @@ impl<'a> Restore<'a> {
         records::save(sites.worker, &work).await?;
 
         let lineage = if is_own { Lineage::SameCluster } else { Lineage::OtherCluster };
-        let restore =
-            Restore { sites, catalog: Restoring::new(&cx.jobs, sites.worker), lineage, erasures: None, source, work };
+        let restore = Restore {
+            sites,
+            catalog: Restoring::new(&cx.jobs, sites.worker),
+            lineage,
+            erasures: None,
+            source,
+            work,
+        };
         restore.check_regions()?;
         Ok(restore)
     }
@@ -164,9 +170,11 @@ impl<'a> Restore<'a> {
     async fn find_erased(&mut self, destination: &Destination) -> SqlResult<()> {
         let database = self.catalog.database(destination.database_id).await?;
         let database = database.ok_or_else(schema::dropped_meanwhile)?;
-        let domiciles = self.parts(destination)?.into_iter().map(|(site, part)| (site, part.domicile_id)).collect();
+        let domiciles =
+            self.parts(destination)?.into_iter().map(|(site, part)| (site, part.domicile_id)).collect();
 
-        let search = Search { sites: self.sites, work: &self.work, destination, database: &database, domiciles };
+        let search =
+            Search { sites: self.sites, work: &self.work, destination, database: &database, domiciles };
         let (erasures, notes) = search.of_restore(&self.source).await?;
         self.erasures = erasures;
         self.note(destination, notes);
@@ -721,7 +729,16 @@ impl<'a> Restore<'a> {
             let (options, destination, roles) = (options.clone(), destination.clone(), roles.clone());
             parts.push((
                 site.clone(),
-                Part { moment: *moment, options, destination, domicile_id: old.0, job_id, at, roles, erasures: None },
+                Part {
+                    moment: *moment,
+                    options,
+                    destination,
+                    domicile_id: old.0,
+                    job_id,
+                    at,
+                    roles,
+                    erasures: None,
+                },
             ));
         }
         Ok(parts)

@@ -37,7 +37,14 @@ pub async fn plan(
 ) -> SqlResult<Option<Step>> {
     let (cx, Subject { origin, database_id, epoch }) = (sites.cx, subject);
     let has_erasures = crate::ledger::is_in_use(&cx.db).await?;
-    let about = About { origin, database_id, epoch, has_erasures, database: database.to_owned(), ..Default::default() };
+    let about = About {
+        origin,
+        database_id,
+        epoch,
+        has_erasures,
+        database: database.to_owned(),
+        ..Default::default()
+    };
     let mut step =
         Step { kind: kind as i32, window, about, job_id: sites.worker.job().id, ..Default::default() };
 

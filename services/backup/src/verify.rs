@@ -26,7 +26,8 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
         let mut restore = Restore::begin(&sites, work).await?;
         if restore.work.restore.has_rules_of_0_10 {
             for (database_id, _) in &restore.source.databases {
-                Box::pin(ledger::read_buckets(&sites, &restore.source, &restore.work.restore, *database_id)).await?;
+                Box::pin(ledger::read_buckets(&sites, &restore.source, &restore.work.restore, *database_id))
+                    .await?;
             }
         }
         match restore.work.level() {

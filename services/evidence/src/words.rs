@@ -8,7 +8,7 @@ use crate::subject::Premises;
 pub(crate) const NOTHING: &str = "none";
 
 /// What no report proves.
-pub const LIMITS: [&str; 12] = [
+pub const LIMITS: [&str; 13] = [
     "That a region's name is true. A cell stands in the region that it was started with, and on Kubernetes in the one that its node's \
      label names. Nothing here shows where a machine or a bucket is.",
     "That the cells are honest. Whoever holds the key of a cell can sign anything for the cells of its region, and whoever holds the key \
@@ -26,6 +26,8 @@ pub const LIMITS: [&str; 12] = [
      names. Neither is read.",
     "What backups hold. The report says where they go now. It opens no bucket, and backups from before a change of placement stay where \
      they were written.",
+    "That no pseudonym has crossed a border. To repeat an erasure, a restore or a clone of the past sends keyed hashes of the erased \
+     rows' keys to all regions. No other part of these rows crosses a border for it, and the new values of an update stay in their region.",
     "What clients have done. A statement may read rows from another region and store them in any table, and a policy may choose the \
      wrong region. The report gives the digest of a policy, and does not ask it about any row.",
     "What the database itself has copied. Cells search for keys, and not for values. Materialized views and the errors of jobs are \

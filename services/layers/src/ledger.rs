@@ -52,7 +52,8 @@ impl Ledger {
             let Some(newest) = versions.iter().map(|version| version.at).max() else { return Ok(()) };
             let file = format!("{}-{:016x}.ledger", time(newest), self.0.entropy.below(u64::MAX));
             let path = self.0.path(&database_id.to_string(), &file);
-            let stored = self.0.pack(Content::Ledger, domicile.0, Entries { versions }.encode_to_vec()).await?;
+            let stored =
+                self.0.pack(Content::Ledger, domicile.0, Entries { versions }.encode_to_vec()).await?;
             self.0.bucket.put(&path, stored).await
         })
     }

@@ -73,7 +73,8 @@ impl Stack {
     pub(crate) fn all_sources(&self) -> Vec<Source> {
         let mut sources = Vec::new();
         for layer in self.layers.iter() {
-            sources.extend(layer.files.iter().map(|file| Source { file: file.clone(), counts: layer.window }));
+            sources
+                .extend(layer.files.iter().map(|file| Source { file: file.clone(), counts: layer.window }));
         }
         sources
     }

@@ -39,7 +39,8 @@ impl Stack {
             let mut changes = Vec::new();
             for source in self.all_sources() {
                 let start = keys.partition_point(|key| *key < source.file.meta.first);
-                let within = &keys[start..keys.partition_point(|key| *key <= source.file.meta.last).max(start)];
+                let within =
+                    &keys[start..keys.partition_point(|key| *key <= source.file.meta.last).max(start)];
                 let Some((first, last)) = within.first().zip(within.last()) else { continue };
 
                 for version in read(source, Span::new(first.clone(), kv::key::next(last)), from).await? {

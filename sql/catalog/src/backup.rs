@@ -307,7 +307,11 @@ impl Status {
     /// Estimates when the last backup goes that may hold rows from before `at`. `None`: there is none. `Timestamp::MAX`: it stays
     /// until somebody drops its series.
     pub fn older_rows_until(&self, at: Timestamp, schedule: Option<&Schedule>) -> Option<Timestamp> {
-        if self.former_series.is_empty() { self.series_holds_until(at, schedule) } else { Some(Timestamp::MAX) }
+        if self.former_series.is_empty() {
+            self.series_holds_until(at, schedule)
+        } else {
+            Some(Timestamp::MAX)
+        }
     }
 
     /// As `older_rows_until`, for the present series alone. Every retained moment needs the full backup before it, so the older rows

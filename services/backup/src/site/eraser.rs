@@ -24,7 +24,8 @@ use tables::compiled::stored::bound_insert;
 use tables::error::{SqlError, SqlResult};
 
 /// A NOT NULL column whose new value is not available gets the first of these that its type accepts.
-const BLANK_TEXTS: [&str; 7] = ["", "0", "epoch", "00:00", "{}", "0.0.0.0", "00000000-0000-0000-0000-000000000000"];
+const BLANK_TEXTS: [&str; 7] =
+    ["", "0", "epoch", "00:00", "{}", "0.0.0.0", "00000000-0000-0000-0000-000000000000"];
 
 type Tables<'t> = BTreeMap<u32, &'t TableDescriptor>;
 
@@ -136,7 +137,10 @@ impl Eraser {
 
     /// Returns the ledger's entries for the key of a row.
     pub fn entries_for(&self, stored: &Row) -> SqlResult<Vec<&Erased>> {
-        Ok(self.decode(stored)?.map(|(table, row)| table.entries_for(&self.secrets, &row)).unwrap_or_default())
+        Ok(self
+            .decode(stored)?
+            .map(|(table, row)| table.entries_for(&self.secrets, &row))
+            .unwrap_or_default())
     }
 
     /// Returns `None` for a row that stays as it is.
@@ -149,7 +153,11 @@ impl Eraser {
                 let hash = reference_hash(secret, descriptor, &child.positions, &old)?;
                 Some(Reference { table_id: child.table_id, key_oid: child.key_oid, hash })
             };
-            Outcome { value: None, is_dependent, references: table.children.iter().filter_map(reference).collect() }
+            Outcome {
+                value: None,
+                is_dependent,
+                references: table.children.iter().filter_map(reference).collect(),
+            }
         };
         if entries.iter().any(|entry| entry.is_deletion()) {
             return Ok(Some(deleted(false)));
@@ -162,7 +170,8 @@ impl Eraser {
         }
 
         let refers = |parents: &&DeletedParents| {
-            reference_hash(secret, descriptor, &parents.positions, &row).is_some_and(|hash| parents.hashes.contains(&hash))
+            reference_hash(secret, descriptor, &parents.positions, &row)
+                .is_some_and(|hash| parents.hashes.contains(&hash))
         };
         let lost: Vec<&DeletedParents> = table.parents.iter().filter(refers).collect();
         for parents in &lost {
@@ -200,7 +209,8 @@ impl Eraser {
 
 impl TableEraser {
     fn new(id: u32, all: &Tables<'_>, erasures: &Erasures) -> SqlResult<TableEraser> {
-        let descriptor = *all.get(&id).ok_or_else(|| SqlError::internal(format!("table {id} is not restored")))?;
+        let descriptor =
+            *all.get(&id).ok_or_else(|| SqlError::internal(format!("table {id} is not restored")))?;
         let mut eraser = TableEraser {
             table: TableRef { id, version: 0, descriptor: Arc::new(descriptor.clone()) },
             codec: IndexCodec::new(id, descriptor, &descriptor.primary)?,
@@ -217,7 +227,8 @@ impl TableEraser {
             let own = erasures.references.iter().filter(|own| (own.table_id, own.key_oid) == (id, key.oid));
             let hashes: BTreeSet<Bytes> = own.map(|reference| reference.hash.clone()).collect();
             if !hashes.is_empty() {
-                let (positions, replacements) = (eraser.positions(&key.column_ids), eraser.replacements(key)?);
+                let (positions, replacements) =
+                    (eraser.positions(&key.column_ids), eraser.replacements(key)?);
                 eraser.parents.push(DeletedParents { positions, hashes, replacements });
             }
         }
@@ -255,7 +266,8 @@ impl TableEraser {
     fn update(&self, row: &mut [Datum], entry: &Erased, values: &[NewValue]) -> SqlResult<()> {
         for at in self.positions(&entry.column_ids).into_iter().filter(|at| !self.is_in_key(*at)) {
             let column = &self.table.descriptor.columns[at];
-            let recorded = values.iter().find(|own| (own.column_id, own.type_oid) == (column.id, column.type_oid));
+            let recorded =
+                values.iter().find(|own| (own.column_id, own.type_oid) == (column.id, column.type_oid));
             row[at] = match recorded.and_then(|own| self.codec.column(at, &[], &own.stored).ok()) {
                 Some(value) if !value.is_null() => value,
                 _ => self.blank(at)?,
@@ -281,9 +293,12 @@ impl TableEraser {
 
     /// Returns the values that SET NULL or SET DEFAULT gives a child. A child cannot get another primary key here, so it is deleted then.
     fn replacements(&self, key: &ForeignKey) -> SqlResult<Option<Vec<(usize, Datum)>>> {
-        let ids = if key.delete_set_column_ids.is_empty() { &key.column_ids } else { &key.delete_set_column_ids };
+        let ids =
+            if key.delete_set_column_ids.is_empty() { &key.column_ids } else { &key.delete_set_column_ids };
         let (positions, action) = (self.positions(ids), key.on_delete());
-        if !matches!(action, Action::SetNull | Action::SetDefault) || positions.iter().any(|at| self.is_in_key(*at)) {
+        if !matches!(action, Action::SetNull | Action::SetDefault)
+            || positions.iter().any(|at| self.is_in_key(*at))
+        {
             return Ok(None);
         }
 
@@ -319,8 +334,13 @@ pub fn child_keys(table_id: u32, all: &Tables<'_>) -> Vec<ChildKey> {
 
     let mut found = Vec::new();
     for (child_id, child) in all.iter().filter(|(_, child)| !child.is_partitioned()) {
-        for key in child.foreign_keys.iter().filter(|key| !key.not_enforced && above.contains(&key.parent_id)) {
-            found.extend(positions(key).map(|positions| ChildKey { table_id: *child_id, key_oid: key.oid, positions }));
+        for key in child.foreign_keys.iter().filter(|key| !key.not_enforced && above.contains(&key.parent_id))
+        {
+            found.extend(positions(key).map(|positions| ChildKey {
+                table_id: *child_id,
+                key_oid: key.oid,
+                positions,
+            }));
         }
     }
     found

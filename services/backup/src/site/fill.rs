@@ -104,7 +104,12 @@ impl<'a> Filling<'a> {
         Ok(Filling { cx, part, origin, transplant, new: DomicileId(*new), eraser: None })
     }
 
-    async fn run(mut self, order: &Order, descriptors: Vec<Descriptor>, report: &Report) -> SqlResult<Answer> {
+    async fn run(
+        mut self,
+        order: &Order,
+        descriptors: Vec<Descriptor>,
+        report: &Report,
+    ) -> SqlResult<Answer> {
         self.eraser = Box::pin(Eraser::with_values(self.cx, order, self.part, &descriptors)).await?;
         let (db, at) = (&self.cx.db, self.part.at);
         db.clock().reach(at).await;
@@ -126,10 +131,14 @@ impl<'a> Filling<'a> {
 
         // The bucket may have got a copy of an index since an earlier attempt has passed it by.
         let has_erased = |span: &Span| {
-            self.eraser.as_ref().is_some_and(|eraser| eraser.concerns(span)) && self.transplant.secondary_index(span).is_some()
+            self.eraser.as_ref().is_some_and(|eraser| eraser.concerns(span))
+                && self.transplant.secondary_index(span).is_some()
         };
-        let is_absent =
-            |span: &Span| position.absent.contains(span) || self.origin.lacks_index(&self.transplant, span) || has_erased(span);
+        let is_absent = |span: &Span| {
+            position.absent.contains(span)
+                || self.origin.lacks_index(&self.transplant, span)
+                || has_erased(span)
+        };
         let (absent, spans): (Vec<Span>, Vec<Span>) =
             self.transplant.spans(self.origin.domicile).into_iter().partition(is_absent);
         if absent != position.absent {
@@ -190,7 +199,8 @@ impl<'a> Filling<'a> {
             if let Some((old, end)) = gathered {
                 let (passed, count) = (cuts.partition_point(|cut| *cut <= old[0].0), old.len() as u64);
                 let (transplant, eraser, at) = (self.transplant.clone(), self.eraser.clone(), self.part.at);
-                let lot = Class::Background.run(move || pack(&transplant, eraser.as_deref(), old, at)).await?;
+                let lot =
+                    Class::Background.run(move || pack(&transplant, eraser.as_deref(), old, at)).await?;
                 if passed > 0 {
                     cuts.drain(..passed);
                     self.cut_before(&lot).await?;
@@ -319,7 +329,12 @@ impl Closed {
     }
 }
 
-fn pack(transplant: &Transplant, eraser: Option<&Eraser>, mut old: Vec<Row>, at: Timestamp) -> SqlResult<Lot> {
+fn pack(
+    transplant: &Transplant,
+    eraser: Option<&Eraser>,
+    mut old: Vec<Row>,
+    at: Timestamp,
+) -> SqlResult<Lot> {
     if let Some(eraser) = eraser {
         old = eraser.filter(old)?;
     }

@@ -57,7 +57,12 @@ impl Entries {
     }
 
     /// Adds the entries that a domicile of this cluster has got since `after`, up to the last acknowledged commit.
-    pub async fn read_domicile(&mut self, cx: &Context, domicile: DomicileId, after: Timestamp) -> SqlResult<()> {
+    pub async fn read_domicile(
+        &mut self,
+        cx: &Context,
+        domicile: DomicileId,
+        after: Timestamp,
+    ) -> SqlResult<()> {
         let until = cx.now().add_ns(cx.db.clock().max_offset_ns());
         cx.db.clock().reach(until).await;
 
@@ -79,7 +84,9 @@ impl Entries {
 
     /// Yields each entry with its domicile and its time.
     pub fn into_entries(self) -> impl Iterator<Item = (DomicileId, Timestamp, Entry)> {
-        self.by_key.into_iter().filter_map(|(key, (at, entry))| Some((key::domicile_of(&key).ok()?, at, entry)))
+        self.by_key
+            .into_iter()
+            .filter_map(|(key, (at, entry))| Some((key::domicile_of(&key).ok()?, at, entry)))
     }
 }
 
@@ -129,7 +136,10 @@ pub async fn copy(cx: &Context, site: &Site, step: &Step, domiciles: Vec<Domicil
                 bytes += version.key.len() + value.len();
                 file.push(version);
                 if bytes >= FILE_BYTES {
-                    ledger.append(database_id, domicile, std::mem::take(&mut file)).await.map_err(of_bucket)?;
+                    ledger
+                        .append(database_id, domicile, std::mem::take(&mut file))
+                        .await
+                        .map_err(of_bucket)?;
                     bytes = 0;
                 }
             }

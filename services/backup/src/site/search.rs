@@ -74,7 +74,10 @@ pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<
             match stored.later_versions(origin.domicile, &keys, until).await {
                 Ok(versions) => note(&mut later, versions),
                 Err(error) if error.is_transient() => return Err(error),
-                Err(_) => remarks.push("later backups cannot be read, so they do not show whether an erased key was reused".to_owned()),
+                Err(_) => remarks.push(
+                    "later backups cannot be read, so they do not show whether an erased key was reused"
+                        .to_owned(),
+                ),
             }
         }
         if is_live {
@@ -87,7 +90,8 @@ pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<
         let reused_at = later.get(&key).and_then(first_reuse).unwrap_or(Timestamp::MAX);
         found.rows.extend(entries.into_iter().filter(|entry| entry.at < reused_at));
     }
-    let moved = found.rows.iter().filter(|entry| !entry.is_deletion() && entry.domicile_id != part.domicile_id);
+    let moved =
+        found.rows.iter().filter(|entry| !entry.is_deletion() && entry.domicile_id != part.domicile_id);
     let moved_ids: BTreeSet<u32> = moved.map(|entry| entry.table_id).collect();
     let tables = descriptors.iter().filter(|own| moved_ids.contains(&own.id)).filter_map(Descriptor::table);
     remarks.extend(listing(

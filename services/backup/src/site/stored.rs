@@ -108,9 +108,16 @@ impl Stored {
     }
 
     /// Returns the changes that the later log segments and incremental backups have of some sorted keys, at least up to `until`.
-    pub async fn later_versions(&self, domicile: DomicileId, keys: &[Key], until: Timestamp) -> SqlResult<Vec<Version>> {
+    pub async fn later_versions(
+        &self,
+        domicile: DomicileId,
+        keys: &[Key],
+        until: Timestamp,
+    ) -> SqlResult<Vec<Version>> {
         let mut names = self.timeline.names().to_vec();
-        names.retain(|name| !name.window.is_copy() && name.window.to > self.moment && name.window.from < until);
+        names.retain(|name| {
+            !name.window.is_copy() && name.window.to > self.moment && name.window.from < until
+        });
         let read = async {
             let mut layers = Vec::new();
             for root in self.series.roots(&names).await? {

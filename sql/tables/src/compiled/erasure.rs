@@ -85,13 +85,18 @@ impl Recorder {
 
             let mut values = Vec::new();
             for (at, column) in table.columns.iter().enumerate() {
-                let is_ordinary =
-                    column.is_public() && column.id != XMIN_STAMP_ID && primary.row_key().all(|key| key != at);
+                let is_ordinary = column.is_public()
+                    && column.id != XMIN_STAMP_ID
+                    && primary.row_key().all(|key| key != at);
                 let is_written = assigned.contains(&at) || !is_same(&old[at], &new[at]);
                 if is_ordinary && is_written && !value_format::is_reference(&new[at]) {
                     let mut stored = Vec::new();
                     value_format::encode(&mut stored, &new[at]);
-                    values.push(NewValue { column_id: column.id, type_oid: column.type_oid, stored: stored.into() });
+                    values.push(NewValue {
+                        column_id: column.id,
+                        type_oid: column.type_oid,
+                        stored: stored.into(),
+                    });
                 }
             }
             if values.is_empty() { Ok(()) } else { self.record(txn, codec, old, values).await }
@@ -120,9 +125,11 @@ impl Recorder {
         let entry = Entry { database_id: table.database_id, table_id, secret, hash, sequence, values };
         let bytes = entry.encoded_len();
         if bytes > ENTRY_BYTES_MAX {
-            let text = format!("an erasure writes {bytes} bytes into one row, and may write {ENTRY_BYTES_MAX}");
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
-                .with_hint("Set the column to NULL here, and write the large value in another transaction."));
+            let text =
+                format!("an erasure writes {bytes} bytes into one row, and may write {ENTRY_BYTES_MAX}");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text).with_hint(
+                "Set the column to NULL here, and write the large value in another transaction.",
+            ));
         }
         Ok(txn.put(erasure::entry_key(domicile, txn.id(), sequence), entry.encode_to_vec()).await?)
     }
@@ -136,7 +143,8 @@ impl Recorder {
             version.require(Feature::Of0_10(SETTING))?;
         }
         if self.request.len() > REQUEST_BYTES_MAX {
-            let text = format!("{SETTING} has {} bytes, and may have {REQUEST_BYTES_MAX}", self.request.len());
+            let text =
+                format!("{SETTING} has {} bytes, and may have {REQUEST_BYTES_MAX}", self.request.len());
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
         }
 

@@ -482,7 +482,9 @@ impl Write {
         let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
         cx.check_unchanged(&self.codec, &old_full, "updated")?;
         if let Some(erasure) = &cx.erasure {
-            erasure.updated(&cx.txn, &self.codec, (&old_full[..], &new_full[..]), self.assigned_positions()).await?;
+            erasure
+                .updated(&cx.txn, &self.codec, (&old_full[..], &new_full[..]), self.assigned_positions())
+                .await?;
         }
         self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
         rekeyed.note(&self.codec, &old_full, &new_full)?;
@@ -697,7 +699,14 @@ impl Write {
                 let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
                 cx.check_unchanged(&self.codec, &existing, "updated")?;
                 if let Some(erasure) = &cx.erasure {
-                    erasure.updated(&cx.txn, &self.codec, (&existing[..], &new_full[..]), self.assigned_positions()).await?;
+                    erasure
+                        .updated(
+                            &cx.txn,
+                            &self.codec,
+                            (&existing[..], &new_full[..]),
+                            self.assigned_positions(),
+                        )
+                        .await?;
                 }
                 self.codec.update_deferring(&cx.txn, &existing, &new_full, moved, unsettled).await?;
                 moved.write(&cx.txn).await?;
