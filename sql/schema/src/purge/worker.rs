@@ -404,7 +404,7 @@ impl Run<'_> {
         let silent =
             cells.iter().filter(|(cell, report)| report.is_none() && store_ids.contains(&cell.store_id));
         silent
-            .map(|(cell, _)| format!("cell {} at {} does not answer", cell.store_id, cell.address))
+            .map(|(cell, _)| format!("cell s{} in {}: it does not answer", cell.store_id, cell.region))
             .collect()
     }
 }
