@@ -36,6 +36,7 @@ program "psql prints what it prints of PostgreSQL; Ctrl-C" scripts/programs/psql
 program "roles and privileges answer as in PostgreSQL" scripts/programs/transcripts.sh rights "$url"
 program "every statement as every kind of role" /usr/bin/python3 scripts/programs/rights_table/run.py "$url"
 program "the log and the past keep secrets" scripts/programs/secrets.sh "$url" "$work/demo.log"
+program "the audit log has a line for each path to a row, and no value" /usr/bin/python3 -B scripts/programs/audit.py "$MERIDIAN"
 program "foreign keys answer as in PostgreSQL" scripts/programs/transcripts.sh foreign_keys "$url"
 program "schema changes in a transaction answer as in PostgreSQL" scripts/programs/transcripts.sh schema_transactions "$url"
 program "random schema changes answer as in PostgreSQL" scripts/programs/schema_fuzz/test.sh "$url" --seeds 5

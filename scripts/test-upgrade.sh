@@ -88,6 +88,8 @@ after_0_9=(
   "create function doubled(x xml) returns xml return xmlconcat2(x, x)"
   "create extension if not exists citext; create view found as select public.strpos('A'::citext, 'a')"
   "alter role keeper set temp_file_limit = '1GB'"
+  "create extension pgaudit"
+  "alter system set pgaudit.log_relation = on"
   "create extension ltree; create table paths (path ltree primary key)"
   "create view versions as select id, xmin as version from parents"
   "create table ancestors (id int); create table heirs () inherits (ancestors)"

@@ -60,6 +60,7 @@ mod operator_role;
 mod migrate_role;
 mod policy_role;
 mod residency_role;
+mod audit_role;
 mod drawing;
 mod explain_role;
 mod status_role;
@@ -112,6 +113,8 @@ enum Role {
     Policy(policy_role::Options),
     /// Makes and checks signed reports of where a database's rows are
     Residency(residency_role::Options),
+    /// Checks saved logs for missing and changed audit lines
+    Audit(audit_role::Options),
     /// Draws the plan of a statement: who computes what, and what crosses which border
     Explain(explain_role::Options),
     /// Says which databases would go on if a region, a zone or cells were lost now
@@ -141,6 +144,7 @@ impl Role {
             Role::Migrate(_) => "migrate",
             Role::Policy(_) => "policy",
             Role::Residency(_) => "residency",
+            Role::Audit(_) => "audit",
             Role::Explain(_) => "explain",
             Role::Whatif(_) => "whatif",
             Role::Workload(_) => "workload",
@@ -167,6 +171,7 @@ impl Role {
             Role::Migrate(options) => migrate_role::run(options, stop).await,
             Role::Policy(options) => policy_role::run(options).await,
             Role::Residency(options) => residency_role::run(options).await,
+            Role::Audit(options) => audit_role::run(&options),
             Role::Explain(options) => explain_role::run(options).await,
             Role::Whatif(options) => whatif_role::run(options).await,
             Role::Workload(options) => workload_role::run(options, stop).await,
@@ -229,6 +234,7 @@ fn main() -> ExitCode {
         tokio::spawn(stop_on_signal(stop.clone()));
         cli.role.run(stop).await
     });
+    router::audit::log::close();
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -2,7 +2,8 @@
 
 use crate::traces;
 use clap::{Args, ValueEnum};
-use std::io::IsTerminal;
+use router::audit;
+use std::io::{IsTerminal, Write};
 use tracing_subscriber::{EnvFilter, Layer, layer::SubscriberExt, util::SubscriberInitExt};
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -40,6 +41,21 @@ const LIBRARIES: [&str; 11] = [
     "rustls::common_state=error",
 ];
 
+/// Standard error, for events in text. Some of them print a user's text as it is, which must not pass for an audit line.
+struct TextOutput;
+
+impl Write for TextOutput {
+    fn write(&mut self, event: &[u8]) -> std::io::Result<usize> {
+        let text = String::from_utf8_lossy(event);
+        std::io::stderr().write_all(audit::format::without_imitations(&text).as_bytes())?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        std::io::stderr().flush()
+    }
+}
+
 /// Installs the subscriber; call once. Traces are sent until the result is dropped.
 ///
 /// # Errors
@@ -49,10 +65,14 @@ pub fn init(options: &Options, role: &'static str) -> anyhow::Result<Option<trac
     let filter = options.log.clone().unwrap_or_else(|| format!("{level},{}", LIBRARIES.join(",")));
     let filter = EnvFilter::try_new(&filter)
         .map_err(|e| anyhow::anyhow!("--log {filter:?} is not a filter: {e}; try `info`"))?;
+    audit::log::set_format(match options.log_format {
+        LogFormat::Text => audit::format::Format::Text,
+        LogFormat::Json => audit::format::Format::Json,
+    });
     let output = match options.log_format {
         LogFormat::Text => {
             let is_terminal = std::io::stderr().is_terminal();
-            tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(is_terminal).boxed()
+            tracing_subscriber::fmt::layer().with_writer(|| TextOutput).with_ansi(is_terminal).boxed()
         }
         LogFormat::Json => tracing_subscriber::fmt::layer().json().with_writer(std::io::stderr).boxed(),
     };

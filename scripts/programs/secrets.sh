@@ -14,6 +14,9 @@ grant select on ledger to audited;
 set role audited;
 drop table ledger;
 reset role;
+begin;
+revoke select on ledger from audited;
+rollback;
 set log_statement = 'mod';
 select 'hush4';
 prepare p as delete from ledger where v in ($1, 'shown');
@@ -23,6 +26,7 @@ SQL
 logged 'audit.*outcome="committed" sql="create role audited password ?"'
 logged 'audit.*grant select on ledger to audited'
 logged 'audit.*user="root" role="audited".*outcome="42501" sql="drop table ledger"'
+logged 'audit.*outcome="rolled back" sql="END"'
 logged "statement.*delete from ledger.*'shown'"
 logged 'statement.*alter role audited PASSWORD ?'
 ! grep 'hush[0-9]' "$log" || fail "the log shows a password or a value"

@@ -4,6 +4,7 @@ use crate::{
     TxnError, TxnOptions,
     observed_clocks::ObservedClocks,
     reads_count::ReadsTally,
+    served::ServedDomiciles,
     state::{Phase, State},
 };
 use kv::{
@@ -65,6 +66,7 @@ pub(crate) struct Coordinator {
     pub cost: OnceLock<Arc<Cost>>,
     /// Made when somebody begins to count reads.
     pub reads_tally: OnceLock<Arc<ReadsTally>>,
+    pub served: OnceLock<Arc<ServedDomiciles>>,
 }
 
 impl Coordinator {
@@ -109,6 +111,7 @@ impl Coordinator {
             heartbeat_gate: Default::default(),
             cost: OnceLock::new(),
             reads_tally: OnceLock::new(),
+            served: OnceLock::new(),
         })
     }
 
@@ -187,6 +190,7 @@ impl Coordinator {
     ) -> Result<BatchReply, KvError> {
         let mut batch = BatchRequest::new(header, requests);
         let counted = self.reads_tally.get().map(|tally| (tally, ReadsTally::addressed_by(&batch)));
+        let watched = self.served.get().map(|served| (served, ServedDomiciles::addressed_by(&batch)));
         let pending = {
             let state = &mut *self.state.lock();
             state.has_sent = true;
@@ -214,6 +218,9 @@ impl Coordinator {
                 state.prefetched.finish(pending, reply)?;
                 if let Some((tally, addressed)) = counted {
                     tally.note(addressed, reply);
+                }
+                if let Some((served, addressed)) = watched {
+                    served.note(addressed, reply);
                 }
                 state.absorb(reply, forwarded);
                 state.note_number(reply);

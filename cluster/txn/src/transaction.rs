@@ -726,6 +726,11 @@ impl Transaction {
         }
     }
 
+    /// Adds to `served` each domicile that returns rows from now on. The first call holds.
+    pub fn report_served(&self, served: &Arc<crate::served::ServedDomiciles>) {
+        self.inner.served.get_or_init(|| served.clone());
+    }
+
     /// Counts the keys that are read from now on; a little slower until the transaction's end.
     pub fn count_reads(&self) -> ReadsCount {
         ReadsCount::new(self.inner.reads_tally.get_or_init(Default::default).clone())

@@ -44,6 +44,7 @@ fn values(parameter: &Parameter) -> String {
         Kind::Enum(names) => codes(names),
         Kind::Database { choices, .. } => format!("{}; only by `ALTER DATABASE`", codes(choices)),
         Kind::Several(names) => format!("any of {}", codes(names)),
+        Kind::AuditClasses => "a list of classes".to_owned(),
         Kind::Text => "text".to_owned(),
         Kind::SearchConfiguration => "the name of a configuration".to_owned(),
         Kind::Path => "a list of names".to_owned(),

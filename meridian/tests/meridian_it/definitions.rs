@@ -24,7 +24,7 @@ async fn a_table_is_what_its_definition_says() {
 async fn safeguards_without_effect_warn(demo: &Demo) {
     let (hear, heard) = std::sync::mpsc::channel();
     let hear = move |notice: tokio_postgres::error::DbError| drop(hear.send(notice.to_string()));
-    let url = format!("{}&options=--pgaudit.log%3Dddl", demo.url);
+    let url = format!("{}&options=--pgaudit.log_parameter%3Don", demo.url);
     let client = connect_and_hear(&url, hear).await.expect("a connection");
     run(&client, "create role audited").await;
     assert!(heard.try_recv().expect("a warning about the startup option").contains("pgaudit"));
@@ -34,11 +34,11 @@ async fn safeguards_without_effect_warn(demo: &Demo) {
         ("alter table expiring set (ttl_job_cron = '@daily')", "ttl options are ignored"),
         ("vacuum full expiring", "VACUUM FULL"),
         ("vacuum (full true) expiring", "VACUUM FULL"),
-        ("set pgaudit.log = 'all'", "pgaudit"),
-        ("select set_config('PGAudit.role', 'audited', false)", "pgaudit"),
-        ("alter role audited set pgaudit.log = 'read'", "pgaudit"),
+        ("set pgaudit.log_parameter = on", "pgaudit"),
+        ("select set_config('PGAudit.roles', 'audited', false)", ".roles"),
+        ("alter role audited set pgauditlogtofile.log_directory = 'log'", "pgaudit"),
         ("alter role audited set safeupdate.enabled = on", "safeupdate"),
-        ("create function audited() returns int set pgaudit.log = 'all' return 1", "pgaudit"),
+        ("create function audited() returns int set pgaudit.log_parameter = on return 1", "pgaudit"),
     ] {
         run(&client, sql).await;
         let notices: Vec<String> = heard.try_iter().collect();

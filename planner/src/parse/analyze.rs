@@ -68,7 +68,7 @@ impl Parser<'_> {
         Ok(Ddl::Analyze(Analyze { is_vacuum: true, gathers, verbose, tables: self.analyzed_tables()? }))
     }
 
-    /// Whether what follows ALTER is about the one parameter that ALTER SYSTEM knows.
+    /// Whether what follows ALTER is SYSTEM with the parameter `autovacuum`.
     pub(super) fn is_autovacuum_switch(&self) -> bool {
         self.are(&["system", "set", "autovacuum"]) || self.are(&["system", "reset", "autovacuum"])
     }

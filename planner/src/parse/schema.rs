@@ -20,6 +20,13 @@ impl Parser<'_> {
             "create" => self.create(at)?,
             "drop" => self.drop(at)?,
             "alter" if self.is_autovacuum_switch() => self.autovacuum_switch()?,
+            "alter"
+                if self.are(&["system", "set", "pgaudit"]) || self.are(&["system", "reset", "pgaudit"]) =>
+            {
+                self.expect("system")?;
+                let (variable, value) = self.stored_setting()?;
+                Ddl::AlterRoleSet { name: None, database: None, variable, value }
+            }
             "alter" => self.alter(at)?,
             "truncate" => {
                 self.eat("table");

@@ -14,3 +14,8 @@ pub struct StoredSetting {
     #[prost(string, tag = "3")]
     pub value: String,
 }
+
+impl StoredSetting {
+    /// The `database_id` of a setting of ALTER SYSTEM, which holds for every role in every database. The root role stores those.
+    pub const WHOLE_CLUSTER: u32 = u32::MAX;
+}

@@ -320,6 +320,13 @@ fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
         }
         DescriptorKind::Role(role) => {
             used.extend((!role.settings.is_empty()).then_some(Feature::StoredSettings));
+            if role
+                .settings
+                .iter()
+                .any(|own| own.database_id == crate::descriptor::StoredSetting::WHOLE_CLUSTER)
+            {
+                used.push(Feature::Of0_10("audit settings of the whole cluster"));
+            }
             used.extend(
                 role.has_membership_options().then_some(Feature::Of0_10("INHERIT and SET of a membership")),
             );

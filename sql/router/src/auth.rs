@@ -196,7 +196,7 @@ async fn log_in(
         settings.set_initial("lc_ctype", locale.lc_ctype.clone().unwrap_or_default());
     }
     settings.set_initial("max_connections", options.connections_max.to_string());
-    let stored = StoredSettings::new(&role, database_id, descriptor);
+    let stored = StoredSettings::new(&within, &role, database_id, descriptor);
     stored.choose_role(&mut settings, &within, user_id);
     identity::log_in(&mut settings, &within, user_id)?;
     stored.apply(&mut settings);

@@ -1,12 +1,13 @@
 //! Sessions without a log-in, in which a job of this process runs SQL with the privileges of a role.
 //!
 //! The job speaks the ordinary protocol over a stream in memory. Its start-up parameters are trusted, and the stored settings of the
-//! role and the database do not apply. No connection limit counts the session.
+//! role and the database do not apply, except those of the audit log. No connection limit counts the session.
 
 use crate::driver::{Driver, Purpose};
 use crate::server::Services;
 use crate::session::config::identity;
 use crate::session::config::settings::{BackendType, Settings};
+use crate::session::config::stored_settings::StoredSettings;
 use crate::session::{LogIn, Session};
 use crate::wire::Socket;
 use crate::wire::startup::{self, Opening, Startup};
@@ -65,6 +66,9 @@ async fn log_in(services: &Services, startup: &Startup, wanted: &InternalLogIn) 
         if !matches!(name.as_str(), "user" | "database") {
             settings.set_startup(name, value)?;
         }
+    }
+    if let Some((role, database)) = snapshot.role_by_id(user_id).zip(snapshot.database_by_id(database_id)) {
+        StoredSettings::new(&snapshot, role, database_id, database).of_audit().apply(&mut settings);
     }
 
     if let Some(cache) = services.catalog.cache() {

@@ -13,6 +13,7 @@
 //! statistics  of tables: in memory, and renewed in the background
 //! distances the round trips to other regions
 //! trips     how many of them a plan takes
+//! audit     the audit log: its settings, lines and verification
 //! history   the statements that have run, by fingerprint
 //! tenant_loads  the same by tenant
 //! copy      COPY data in and out
@@ -22,6 +23,7 @@
 #![recursion_limit = "256"] // the future of a connection is deep
 
 pub mod admission;
+pub mod audit;
 pub mod auth;
 pub mod backends;
 pub mod copy;

@@ -161,7 +161,7 @@ pub struct SessionHandle {
     pub pid: i32,
     pub user_id: u32,
     secret: Vec<u8>,
-    endpoints: Option<Endpoints>,
+    pub(crate) endpoints: Option<Endpoints>,
     pub(crate) signals: Arc<Signals>,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,

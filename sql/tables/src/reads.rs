@@ -23,6 +23,11 @@ impl Reads {
         self.tables.is_empty() && self.system_views.is_empty()
     }
 
+    /// The domicile of each table's rows; one may occur several times.
+    pub fn domiciles(&self) -> Vec<DomicileId> {
+        self.tables.keys().map(|(_, domicile)| *domicile).collect()
+    }
+
     pub(crate) fn add(&mut self, table: &TableRef, domiciles: Vec<DomicileId>) {
         self.tables
             .extend(domiciles.into_iter().map(|domicile| ((table.id, domicile), table.descriptor.clone())));

@@ -115,6 +115,7 @@ pub fn pg_db_role_setting(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         add(id, 0, config(&d.default_isolation, &d.settings, 0));
     }
     for (id, r) in catalog.snapshot.roles() {
+        add(0, 0, config("", &r.settings, catalog::descriptor::StoredSetting::WHOLE_CLUSTER));
         let named = r.settings.iter().map(|setting| setting.database_id);
         let living = named.filter(|database| catalog.snapshot.database_by_id(*database).is_some());
         for database_id in living.chain([0]).collect::<BTreeSet<u32>>() {

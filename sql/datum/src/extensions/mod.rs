@@ -161,6 +161,10 @@ static OWN: &[Extension] = &[
         )
     },
     Extension {
+        since: Release::V0_10,
+        ..extension("pgaudit", "1.7", Home::AnySchema, "the audit log, whose settings also work without it")
+    },
+    Extension {
         functions: pgcrypto::FUNCTIONS,
         table_functions: pgcrypto::TABLE_FUNCTIONS,
         aliases: &["gen_random_uuid"],

@@ -95,6 +95,9 @@ pub struct Session {
     /// Present while a statement runs whose plan `auto_explain` may want.
     watch: Option<Box<auto_explain::Watch>>,
     traces: traces::Traces,
+    auditor: monitoring::audit::Auditor,
+    /// A line of the target `audit` says "in transaction", and that transaction has not ended yet.
+    has_logged_open_change: bool,
     /// When the first message of a statement came that is not executed yet. Kept only under a `statement_timeout`.
     first_message: Option<tokio::time::Instant>,
     counters: Arc<tables::activity::statistics::DatabaseCounters>,
@@ -170,6 +173,8 @@ impl Session {
             analysis: Arc::new(|_| None),
         });
         let traces = traces::Traces::new(database.clone(), handle.pid as u64);
+        let client = handle.endpoints.map(|ends| ends.client.to_string());
+        let auditor = monitoring::audit::Auditor::new(user.clone(), client, settings.derived().audit.clone());
         let clock = services.db.clock().clone();
         let now = SessionShared::micros(clock.now().wall_ns);
         let shared = SessionShared::new(shared::SessionData {
@@ -232,6 +237,8 @@ impl Session {
             tenant: String::new(),
             watch: None,
             traces,
+            auditor,
+            has_logged_open_change: false,
             first_message: None,
             counters,
             links: None,

@@ -196,6 +196,9 @@ fn edits<'a>(
             role::create(edit, name, *if_not_exists, &options).await
         }),
         Ddl::AlterRole { name, options } => tagged("ALTER ROLE", role::alter(edit, name, options)),
+        Ddl::AlterRoleSet { name: None, database: None, variable, value } => tagged("ALTER SYSTEM", async move {
+            settings::set_of_role(edit, None, None, &settings::Change::new(variable, value.as_ref())).await
+        }),
         Ddl::AlterRoleSet { name, database, variable, value } => tagged("ALTER ROLE", async move {
             let change = settings::Change::new(variable, value.as_ref());
             settings::set_of_role(edit, name.as_deref(), database.as_deref(), &change).await

@@ -7,6 +7,7 @@ use crate::editor::Editor;
 use catalog::DescriptorKind;
 use catalog::descriptor::StoredSetting;
 use catalog::locks::ADVISORY_LOCKS_SETTING;
+use catalog::reserved::ROOT_ROLE_ID;
 use planner::parse::ddl::SetValue;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -80,6 +81,20 @@ pub async fn set_of_database(edit: &mut Editor<'_>, name: &str, change: &Change<
     edit.put(id, DescriptorKind::Database(new)).await
 }
 
+/// ALTER SYSTEM, and ALTER ROLE ALL without a database. Only the audit log has settings for the whole cluster.
+async fn set_of_cluster(edit: &mut Editor<'_>, change: &Change<'_>) -> SqlResult<()> {
+    if !change.name.is_some_and(|name| name.starts_with("pgaudit.")) {
+        return Err(SqlError::unsupported("ALTER ROLE ALL ... SET without IN DATABASE is not supported"));
+    }
+    let root = edit
+        .snapshot()
+        .role_by_id(ROOT_ROLE_ID)
+        .ok_or_else(|| SqlError::internal("the root role is missing"))?;
+    let mut new = (**root).clone();
+    change.apply(edit, &mut new.settings, StoredSetting::WHOLE_CLUSTER)?;
+    edit.put(ROOT_ROLE_ID, DescriptorKind::Role(new)).await
+}
+
 /// Without a role, the setting is that of the database.
 pub async fn set_of_role(
     edit: &mut Editor<'_>,
@@ -90,9 +105,7 @@ pub async fn set_of_role(
     let name = match (name, in_database) {
         (Some(name), _) => name,
         (None, Some(database)) => return set_of_database(edit, database, change).await,
-        (None, None) => {
-            return Err(SqlError::unsupported("ALTER ROLE ALL ... SET without IN DATABASE is not supported"));
-        }
+        (None, None) => return set_of_cluster(edit, change).await,
     };
     let (id, old) = edit.role(name)?;
     role::must_not_be_predefined(id, name)?;
@@ -104,7 +117,8 @@ pub async fn set_of_role(
     // DROP DATABASE leaves the entries for it behind.
     let mut new = (*old).clone();
     new.settings.retain(|setting| {
-        setting.database_id == 0 || edit.snapshot().database_by_id(setting.database_id).is_some()
+        [0, StoredSetting::WHOLE_CLUSTER].contains(&setting.database_id)
+            || edit.snapshot().database_by_id(setting.database_id).is_some()
     });
 
     if database_id == 0 && change.concerns(isolation::SETTING) {

@@ -10,7 +10,7 @@ use planner::callee::Callee;
 use std::sync::Arc;
 
 /// PostgreSQL reserves more parameters, which have no effect here.
-pub const SUPERUSER_PARAMETERS: [&str; 18] = [
+pub const SUPERUSER_PARAMETERS: [&str; 29] = [
     "auto_explain.log_analyze",
     "auto_explain.log_buffers",
     "auto_explain.log_format",
@@ -26,6 +26,17 @@ pub const SUPERUSER_PARAMETERS: [&str; 18] = [
     "log_min_duration_statement",
     "log_statement",
     "meridian.snapshot_region",
+    "pgaudit.log",
+    "pgaudit.log_catalog",
+    "pgaudit.log_client",
+    "pgaudit.log_level",
+    "pgaudit.log_parameter",
+    "pgaudit.log_parameter_max_size",
+    "pgaudit.log_relation",
+    "pgaudit.log_rows",
+    "pgaudit.log_statement",
+    "pgaudit.log_statement_once",
+    "pgaudit.role",
     "plpgsql.variable_conflict",
     "session_preload_libraries",
     "session_replication_role",

@@ -38,6 +38,9 @@ pub trait SlotFunctions: Send + Sync {
 pub(crate) async fn run_wanted_call(session: &mut Session) -> SqlResult<()> {
     let wanted = session.shared.others.lock().slot_calls.next_wanted();
     let Some(call) = wanted else { return Ok(()) };
+    if let SlotCall::Changes(changes) = &call {
+        session.audit_slot(&changes.name);
+    }
     let functions = session.services.options.slots.clone();
     let functions = functions.ok_or_else(|| SqlError::unsupported("this router has no replication slots"))?;
 

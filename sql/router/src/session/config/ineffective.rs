@@ -7,8 +7,8 @@ use super::parameter;
 use tables::{SqlError, SqlState};
 
 /// PostgreSQL extensions that audit or restrict sessions, and that settings alone configure.
-const SAFEGUARD_EXTENSIONS: [&str; 7] =
-    ["auth_delay", "credcheck", "passwordcheck", "pgaudit", "pgauditlogtofile", "safeupdate", "sepgsql"];
+const SAFEGUARD_EXTENSIONS: [&str; 6] =
+    ["auth_delay", "credcheck", "passwordcheck", "pgauditlogtofile", "safeupdate", "sepgsql"];
 
 /// Returns the warning for setting `name` to `value`, if it deserves one.
 pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
@@ -18,11 +18,17 @@ pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
     }
 
     let prefix = name.split_once('.').map_or("", |(prefix, _)| prefix);
-    if prefix.eq_ignore_ascii_case("meridian") && parameter::find(name).is_none() {
+    let is_own = prefix.eq_ignore_ascii_case("meridian") || prefix.eq_ignore_ascii_case("pgaudit");
+    if is_own && parameter::find(name).is_none() {
         let text = format!("\"{name}\" is no parameter of Meridian, and has no effect on it");
         return Some(
             SqlError::warning(SqlState::UNDEFINED_OBJECT, text).with_hint("SHOW ALL lists the parameters."),
         );
+    }
+
+    if name.eq_ignore_ascii_case("pgaudit.log_parameter") && parameter::parse_bool(value) == Some(true) {
+        let text = "\"pgaudit.log_parameter\" has no effect, because the audit log never holds values";
+        return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Remove the setting."));
     }
 
     if name.eq_ignore_ascii_case("temp_file_limit") && !matches!(value, "" | "-1") {
@@ -37,7 +43,7 @@ pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
     let is_named = |extension: &&str| prefix.eq_ignore_ascii_case(extension);
     let extension = SAFEGUARD_EXTENSIONS.into_iter().find(is_named).filter(|_| !value.is_empty())?;
     let hint = match extension.starts_with("pgaudit") {
-        true => "Use log_statement to record statements.",
+        true => "The audit log goes to standard error. Collect it from there.",
         false => "Remove the setting, and do not rely on this safeguard.",
     };
     let text = format!("\"{name}\" has no effect, because Meridian does not have the extension {extension}");

@@ -1,5 +1,6 @@
 //! The table of run-time parameters: PostgreSQL's names, defaults and validation.
 
+use crate::audit::options::{CLASSES_HINT, Classes};
 use catalog::DatabaseDescriptor;
 use catalog::locks::{IN_CLUSTER, IN_PRIMARY_REGION};
 use planner::parse::ddl::IsolationLevel;
@@ -25,6 +26,8 @@ pub enum Kind {
     Enum(&'static [&'static str]),
     /// Any of these lower-case names, with commas between them.
     Several(&'static [&'static str]),
+    /// The value of `pgaudit.log`.
+    AuditClasses,
     Text,
     /// A list of identifiers.
     Path,
@@ -237,6 +240,17 @@ parameters! {
     "pg_trgm.similarity_threshold" = "0.3", SHARE, false, "Sets the similarity from which the operator % holds.";
     "pg_trgm.strict_word_similarity_threshold" = "0.5", SHARE, false, "Sets the similarity from which the operator <<% holds.";
     "pg_trgm.word_similarity_threshold" = "0.6", SHARE, false, "Sets the similarity from which the operator <% holds.";
+    "pgaudit.log" = "none", Kind::AuditClasses, false, "Lists the classes of statements that the audit log records.";
+    "pgaudit.log_catalog" = "on", Kind::Bool, false, "Also records statements that read only system catalogs.";
+    "pgaudit.log_client" = "off", Kind::Bool, false, "Sends each audit line to the client too.";
+    "pgaudit.log_level" = "log", Kind::Enum(&["debug5", "debug4", "debug3", "debug2", "debug1", "debug", "info", "notice", "warning", "log"]), false, "Sets the level of the messages of pgaudit.log_client.";
+    "pgaudit.log_parameter" = "off", Kind::Bool, false, "Accepted; of no effect.";
+    "pgaudit.log_parameter_max_size" = "0", Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::None }, false, "Accepted; of no effect.";
+    "pgaudit.log_relation" = "off", Kind::Bool, false, "Writes one audit line for each relation that a statement reads or writes.";
+    "pgaudit.log_rows" = "on", Kind::Bool, false, "Accepted; of no effect.";
+    "pgaudit.log_statement" = "on", Kind::Bool, false, "Puts the statement, without its literals, into audit lines.";
+    "pgaudit.log_statement_once" = "off", Kind::Bool, false, "Puts the statement only into the first of its audit lines.";
+    "pgaudit.role" = "", Kind::Text, false, "Names the role whose grants select the tables and columns that the audit log records.";
     "plan_cache_mode" = "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), false, "Says whether a statement with parameters is planned for their values.";
     "plpgsql.check_asserts" = "on", Kind::Bool, false, "Lets ASSERT check its condition.";
     "plpgsql.extra_errors" = "none", EXTRA_CHECKS, false, "Lists the further checks of PL/pgSQL that raise an error.";
@@ -480,6 +494,13 @@ impl Parameter {
                 let list = values.join(", ");
                 let is_known = split_idents(&list).iter().all(|name| names.contains(&name.as_str()));
                 if is_known { Ok(list) } else { Err(invalid(self, &list)) }
+            }
+            Kind::AuditClasses => {
+                let list = values.join(", ");
+                match Classes::parse(&list) {
+                    Some(_) => Ok(list),
+                    None => Err(invalid(self, &list).with_hint(CLASSES_HINT)),
+                }
             }
             Kind::Text | Kind::Database { .. } => Ok(values.join(", ")),
             Kind::SearchConfiguration => {

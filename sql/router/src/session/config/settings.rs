@@ -6,6 +6,7 @@
 mod overlay;
 
 use super::parameter::{self, Kind, PARAMETERS, Parameter};
+use crate::audit::options as audit;
 use crate::session::explaining::auto_explain;
 use crate::session::monitoring::statement_log::LogLevel;
 use crate::session::plans::prepared::PlanCacheMode;
@@ -61,6 +62,8 @@ pub struct Derived {
     pub log_min_duration: Option<Duration>,
     /// `None`: no plan is logged.
     pub auto_explain: Option<Arc<auto_explain::Options>>,
+    /// `None`: the session is not audited.
+    pub(crate) audit: Option<Arc<audit::Options>>,
     pub plan_cache_mode: PlanCacheMode,
 }
 
@@ -110,6 +113,8 @@ pub struct Settings {
     pub(crate) has_read_commit_timestamp: bool,
     /// A setting has got a value that may come from a row, and the `ReadTracker` has not been told yet.
     pub(crate) has_computed_value: bool,
+    /// The client has named a setting of pgaudit at start-up, which overrides the stored one.
+    pub(crate) has_own_audit_settings: bool,
     /// Names of reported parameters that changed since the client was last told.
     changed: Vec<&'static str>,
     /// Another one after each change that may make a cached plan wrong. Only the same values get the same number again.
@@ -146,6 +151,7 @@ impl Settings {
             exported: None,
             has_read_commit_timestamp: false,
             has_computed_value: false,
+            has_own_audit_settings: false,
             levels: Levels::default(),
             changed: Vec::new(),
             version: 0,
@@ -528,6 +534,10 @@ impl Settings {
                     self.changed_for_plans()
                 }))
             }),
+            audit: audit::Options::new(get, || {
+                auto_explain::told_as(&get("pgaudit.log_level"), &get("client_min_messages"))
+            })
+            .map(Arc::new),
             plan_cache_mode: PlanCacheMode::named(&get("plan_cache_mode")),
             min_messages: match get("client_min_messages").as_str() {
                 "error" | "fatal" | "panic" => 2,

@@ -2,8 +2,10 @@
 
 use super::parameter;
 use super::settings::{self, Settings};
+use crate::audit::options as audit;
 use crate::session::Session;
 use catalog::descriptor::StoredSetting;
+use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::Need;
 use catalog::{DatabaseDescriptor, RoleDescriptor};
 use planner::parse::ddl::{Ddl, SetValue};
@@ -14,9 +16,24 @@ use tables::snapshot::CatalogSnapshot;
 pub struct StoredSettings<'a>(Vec<&'a StoredSetting>);
 
 impl<'a> StoredSettings<'a> {
-    pub fn new(role: &'a RoleDescriptor, database_id: u32, database: &'a DatabaseDescriptor) -> Self {
+    pub fn new(
+        snapshot: &'a CatalogSnapshot,
+        role: &'a RoleDescriptor,
+        database_id: u32,
+        database: &'a DatabaseDescriptor,
+    ) -> Self {
+        let of_root = snapshot.role_by_id(ROOT_ROLE_ID).into_iter().flat_map(|root| &root.settings);
+        let of_cluster = of_root.filter(|setting| setting.database_id == StoredSetting::WHOLE_CLUSTER);
         let of_role = |id: u32| role.settings.iter().filter(move |setting| setting.database_id == id);
-        StoredSettings(of_role(database_id).chain(of_role(0)).chain(&database.settings).collect())
+        StoredSettings(
+            of_role(database_id).chain(of_role(0)).chain(&database.settings).chain(of_cluster).collect(),
+        )
+    }
+
+    /// Keeps only the settings of the audit log.
+    pub fn of_audit(mut self) -> Self {
+        self.0.retain(|setting| audit::is_parameter(&setting.name));
+        self
     }
 
     /// Takes on the stored `role`, unless the client names one or the user may not become it. Call it before `identity::log_in`.
@@ -33,6 +50,9 @@ impl<'a> StoredSettings<'a> {
 
     /// Sets what the client has not set. Call it after `identity::log_in`, which refuses a client the parameters of superusers.
     pub fn apply(&self, settings: &mut Settings) {
+        let mut of_audit = parameter::PARAMETERS.iter().filter(|known| audit::is_parameter(known.name));
+        settings.has_own_audit_settings = of_audit.any(|known| settings.initial(known.name).is_some());
+
         for StoredSetting { name, value, .. } in self.0.iter().copied() {
             // A value that this release refuses must not lock anybody out.
             if settings.initial(&name.to_ascii_lowercase()).is_none()

@@ -66,6 +66,7 @@ impl Session {
                 "DECLARE CURSOR must not contain data-modifying statements in WITH",
             ));
         }
+        self.audit_plan(&prepared, &compiled.plan);
         let compiled = catalog.allow(compiled)?;
         self.use_plan(&compiled.plan, &catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
@@ -194,6 +195,7 @@ impl Session {
 
     /// Counts a cursor's earlier reads for the running statement, and the coming reads for the cursor.
     fn track_cursor(&mut self, portal: &mut Portal) -> SqlResult<Arc<tables::read_tracker::Recipient>> {
+        self.audit_plan(&portal.prepared, &portal.compiled.plan);
         self.track_reads(&portal.compiled.plan, &portal.params)?;
         let reads = portal.reads.get_or_insert_default();
         let earlier = reads.lock().clone();

@@ -186,11 +186,12 @@ impl Session {
         Ok(())
     }
 
-    /// Reports the scans of a plan to the `ReadTracker`, unless their values reach only the client.
+    /// Reports the scans of a plan to the audit log, and to the `ReadTracker` unless their values reach only the client.
     ///
     /// # Errors
     /// As `ReadTracker::admit`.
-    pub(crate) fn track_reads(&mut self, plan: &Plan, params: &[Datum]) -> SqlResult<()> {
+    pub(crate) fn track_reads(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<()> {
+        self.audit_reads(plan, params);
         let is_filling = self.reads.is_filling();
         if !(is_filling || self.frames.is_nested() || plan.calls.has_routines() || plan.fires_triggers) {
             return Ok(());

@@ -5,6 +5,7 @@ use super::small_query::SmallRun;
 use super::source::Source;
 use super::write::WriteInput;
 use crate::session::Session;
+use crate::session::monitoring::audit::Outcome;
 use crate::session::plans::prepared::{Choice, Prepared, Suspended, Verb};
 use crate::session::transactions::transaction::Block;
 use crate::wire::{Wire, WireError, backend};
@@ -113,6 +114,7 @@ impl Session {
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.statement_micros, block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
+        let audited = self.begin_audit(&bound.prepared);
         self.reads.begin_statement();
         self.begin_watch(&bound.prepared.statement);
 
@@ -128,6 +130,12 @@ impl Session {
         self.txn.opening = None;
         (self.loading.is_repeatable, self.loading.is_confirmed) = (false, false);
         self.audit(&bound.prepared.statement, result.as_ref().err());
+        let outcome = match &result {
+            Ok(None) => Outcome::Finished { rows: self.tagged_rows },
+            Ok(Some(rest)) => Outcome::Suspended { rows: Some(rest.count) },
+            Err(error) => Outcome::Failed(error),
+        };
+        self.end_audit(audited, outcome);
         self.traces.note_execution(matches!(result, Ok(None)).then_some(self.tagged_rows));
         self.end_draws().await;
         self.settle_locks().await;
@@ -424,6 +432,7 @@ impl Session {
         let ctx = self.hosted(self.eval_context(), &compiled.plan);
         let road = road(&compiled, self.small_run(&compiled, &bound.prepared, &catalog));
         self.services.metrics.statements.with_label_values(&[kind(&compiled.plan), road]).inc();
+        self.audit_plan(&bound.prepared, &compiled.plan);
         let compiled = catalog.allow(compiled)?;
         compiled.plan.check_constants(&ctx)?;
         if let StatementKind::ExplainResidency(explained) = &bound.prepared.statement.kind {

@@ -5,6 +5,7 @@
 use super::run::{Bound, Finished, Mode};
 use super::source::Source;
 use crate::session::Session;
+use crate::session::monitoring::audit::Ending;
 use crate::session::plans::prepared::Verb;
 use crate::session::plans::shortcut::{Shortcut, Work};
 use crate::wire::Wire;
@@ -75,7 +76,7 @@ impl<'a> UpdateInCell<'a> {
             }
             Updated::Committed(row) => {
                 let returned = row.map(|row| program.returned_for(&key, &row, env));
-                session.forget_transaction();
+                session.forget_transaction(Ending::Committed);
                 (1, returned)
             }
         };

@@ -66,7 +66,8 @@ impl Options {
     }
 }
 
-fn told_as(level: &str, least: &str) -> Option<Severity> {
+/// The severity with which a client gets a message of `level`, given its `client_min_messages`.
+pub(crate) fn told_as(level: &str, least: &str) -> Option<Severity> {
     let rank = |name: &str| {
         let name = match name {
             "debug" => "debug2",

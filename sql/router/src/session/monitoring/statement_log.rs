@@ -4,6 +4,7 @@
 //! target `statement` gets what `log_statement` asks for, and `slow` the normal form of what `log_min_duration_statement` asks for.
 //! None gets passwords, or the values of parameters.
 
+use super::audit::Ending;
 use crate::session::Session;
 use crate::session::explaining::auto_explain::Watch;
 use crate::session::plans::prepared::Suspended;
@@ -145,7 +146,7 @@ impl Session {
     }
 
     /// Logs a statement that has ended, if it is one for the audit.
-    pub(crate) fn audit(&self, statement: &Statement, error: Option<&SqlError>) {
+    pub(crate) fn audit(&mut self, statement: &Statement, error: Option<&SqlError>) {
         let executed = self.executed_by(statement);
         let statement = executed.as_deref().unwrap_or(statement);
         if !matches!(&statement.kind, StatementKind::Ddl(ddl) if is_audited(ddl))
@@ -159,6 +160,19 @@ impl Session {
             None if self.in_block() => "in transaction",
             None => "committed",
         };
+        self.has_logged_open_change |= error.is_none() && self.in_block();
+        self.log_change(outcome, cut(&without_literals(&statement.text)));
+    }
+
+    /// Logs the end of a transaction, if a line has left the outcome of one of its statements open.
+    pub(crate) fn log_ending(&mut self, ending: Ending) {
+        self.audit_ending(ending);
+        if std::mem::take(&mut self.has_logged_open_change) {
+            self.log_change(ending.name(), "END");
+        }
+    }
+
+    fn log_change(&self, outcome: &str, sql: &str) {
         let catalog = self.shared.catalog();
         let (_, user) =
             crate::session::config::identity::log_in_user(&self.shared.settings.lock(), &catalog.snapshot);
@@ -169,7 +183,7 @@ impl Session {
             role = &*catalog.user,
             database = &*catalog.database,
             outcome,
-            sql = cut(&without_literals(&statement.text)),
+            sql,
         );
     }
 

@@ -36,6 +36,7 @@ impl Session {
         Box::pin(async move {
             let Entry { callee, mut invocation, role, caller } = entry;
             let routine = callee.descriptor();
+            self.audit_routine(routine);
             let role = routine.is_security_definer.then_some(routine.owner).or(role);
             invocation.may_commit &= role.is_none() && routine.settings.is_empty();
 

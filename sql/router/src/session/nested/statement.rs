@@ -10,6 +10,7 @@ use crate::session::ddl::held_tables::STALE_PLANS_MAX;
 use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Finished, Mode};
 use crate::session::locking::lock_counts::Nested as NestedLocks;
+use crate::session::monitoring::audit::Outcome;
 use crate::session::monitoring::tracking::rows_of;
 use crate::session::plans::prepared::{Prepared, Verb};
 use crate::wire::Wire;
@@ -133,6 +134,7 @@ impl Session {
         wanted: Option<Wanted>,
         taken: &mut Rows,
     ) -> SqlResult<Started> {
+        let audited = self.begin_audit(&bound.prepared);
         let mut enclosing = self.begin_nested();
         let done = async {
             self.admit_nested(&bound.prepared.statement)?;
@@ -148,6 +150,12 @@ impl Session {
             }
         };
         let done = done.await;
+        let outcome = match &done {
+            Ok(started) if wanted.is_some() => Outcome::Finished { rows: taken.count.max(started.count) },
+            Ok(_) => Outcome::Suspended { rows: None },
+            Err(error) => Outcome::Failed(error),
+        };
+        self.end_audit(audited, outcome);
         self.end_nested(enclosing, done).await
     }
 

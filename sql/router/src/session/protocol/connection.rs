@@ -15,6 +15,7 @@ use crate::session::Session;
 use crate::session::config::identity;
 use crate::session::execution::attempt::Attempt;
 use crate::session::execution::run::{Bound, Mode, pause_before, timed_out, until};
+use crate::session::monitoring::audit::Outcome;
 use crate::session::monitoring::traceparent;
 use crate::session::monitoring::traces;
 use crate::session::plans::planning;
@@ -46,6 +47,9 @@ impl Session {
     pub async fn serve(mut self, mut wire: Wire) {
         self.shared.encryption.get_or_init(|| wire.encryption());
         wire.encoding = self.shared.settings.lock().derived().client_encoding;
+        if self.shared.settings.lock().has_own_audit_settings {
+            self.audit_settings();
+        }
         backend::ready(&mut wire.out, TxnState::Idle);
         let mut skipping = false;
         loop {
@@ -359,16 +363,25 @@ impl Session {
         let interrupts = self.interrupts(wire, None, started);
         let committed = interrupts.guard(pin!(self.commit())).await;
         self.end_draws().await;
-        if self.abandon_routines() {
-            committed
-        } else {
-            committed.map_err(|error| error.with_retry(Retry::Never))
+        let may_retry = self.abandon_routines();
+        if let Err(error) = &committed {
+            // The statements of deferred triggers may have been cut off.
+            self.end_audit(None, Outcome::Failed(error));
         }
+        if may_retry { committed } else { committed.map_err(|error| error.with_retry(Retry::Never)) }
     }
 
     async fn simple_query(&mut self, wire: &mut Wire, text: &str) -> SqlResult<()> {
         if let Some(commands) = self.replication.clone().filter(|commands| commands.is_command(text)) {
-            return Box::pin(ReplicationSession::run(self, commands, wire, text)).await;
+            let audited = self.begin_audit_of_replication(text);
+            self.end_audit(audited, Outcome::Started);
+            let done = Box::pin(ReplicationSession::run(self, commands, wire, text)).await;
+            let audited = self.begin_audit_of_replication(text);
+            self.end_audit(
+                audited,
+                done.as_ref().map_or_else(Outcome::Failed, |_| Outcome::Finished { rows: 0 }),
+            );
+            return done;
         }
 
         // The unnamed statement and portal go away with each simple query.

@@ -121,7 +121,8 @@ impl Session {
             Some(shortcut) => shortcut.compiled.clone(),
             None => {
                 let compiled = Box::pin(self.plan_in_full(&prepared)).await?;
-                self.shared.catalog().allow(compiled)?
+                let allowed = self.shared.catalog().allow(compiled.clone());
+                allowed.inspect_err(|error| self.audit_failure(&prepared, Some(&compiled.plan), error))?
             }
         };
 
@@ -270,12 +271,13 @@ impl Session {
 
         let (handle, deadline) = (self.handle.clone(), self.message_deadline());
         handle.signals.begin_statement();
-        tokio::select! {
+        let planned = tokio::select! {
             biased;
-            planned = self.planned(prepared, None, time) => Ok(planned?.1.planned.compiled.clone()),
+            planned = self.planned(prepared, None, time) => planned.map(|(_, choice)| choice.planned.compiled.clone()),
             _ = handle.signals.any(&[Demand::Cancel, Demand::Terminate]) => Err(cancelled()),
             () = until(deadline) => Err(timed_out()),
-        }
+        };
+        planned.inspect_err(|error| self.audit_failure(prepared, None, error))
     }
 
     pub(crate) async fn describe(&mut self, wire: &mut Wire, portal: bool, name: &str) -> SqlResult<()> {

@@ -3,6 +3,7 @@
 use crate::session::Session;
 use crate::session::execution::run::{Bound, Finished, Mode};
 use crate::session::execution::source::Source;
+use crate::session::monitoring::audit::Outcome;
 use crate::session::plans::prepared::{Portal, PortalState, Suspended, Verb};
 use crate::session::transactions::isolation::forbid_restart_of;
 use crate::wire::row::RowWriter;
@@ -62,6 +63,8 @@ impl Session {
         rows_max: usize,
     ) -> SqlResult<()> {
         let PortalState::Suspended(rest) = &mut portal.state else { return Ok(()) };
+        let audited = self.begin_audit(&portal.prepared);
+        self.audit_reads(&rest.compiled.plan, &portal.params);
         wire.set_mark();
         rest.count = 0;
         self.loading.wanted.clear();
@@ -76,6 +79,11 @@ impl Session {
             self.end_attempt(given).await
         };
         let done = interrupts.guard(pin!(giving)).await;
+        // Earlier portions have read ahead, so the last one is no different.
+        self.end_audit(
+            audited,
+            done.as_ref().map_or_else(Outcome::Failed, |_| Outcome::Suspended { rows: Some(rest.count) }),
+        );
         self.fix_snapshot();
         self.end_draws().await;
         self.settle_locks().await;

@@ -3,6 +3,7 @@
 use crate::session::Session;
 use crate::session::config::settings::BackendType;
 use crate::session::cursors::portal_view::PortalView;
+use crate::session::monitoring::audit::Ending;
 use crate::wire::backend::TxnState;
 use futures::FutureExt;
 use kv::Timestamp;
@@ -143,6 +144,7 @@ impl Session {
         if self.frames.is_nested() {
             txn.set_nesting(self.frames.depth());
         }
+        self.auditor.watch(&txn);
         self.shared.activity.lock().txn = txn.observer();
         self.txn.txn = Some(txn.clone());
         txn
@@ -221,6 +223,11 @@ impl Session {
         }
         drop(uses);
         self.shared.locks.lock().counts.roll_back_to(0);
+        self.log_ending(match &result {
+            Ok(_) => Ending::Committed,
+            Err(TxnError::Ambiguous { .. }) => Ending::Unknown,
+            Err(_) => Ending::RolledBack,
+        });
         self.shared.settings.lock().end_transaction(result.is_ok());
         let ended = if result.is_ok() { &self.counters.commits } else { &self.counters.rollbacks };
         ended.add(u64::from(has_begun));
@@ -281,12 +288,13 @@ impl Session {
             self.txn.uses.bound(txn);
             txn.commit_sole().await?;
         }
-        self.forget_transaction();
+        self.forget_transaction(Ending::Committed);
         Ok(())
     }
 
     /// Ends the session's part of a transaction that has committed, or is prepared.
-    pub(crate) fn forget_transaction(&mut self) {
+    pub(crate) fn forget_transaction(&mut self, ending: Ending) {
+        self.log_ending(ending);
         self.txn = TxnContext::default();
         self.shared.locks.lock().counts.roll_back_to(0);
         if !self.portals.is_empty() {
@@ -389,6 +397,7 @@ impl Session {
         self.shared.sequences.lock().forget_restarts();
         self.shared.notifications.lock().take();
         self.shared.locks.lock().counts.roll_back_to(0);
+        self.log_ending(Ending::RolledBack);
         self.shared.settings.lock().end_transaction(false);
         Box::pin(context.schema.roll_back()).await;
     }

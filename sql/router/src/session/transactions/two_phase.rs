@@ -5,6 +5,7 @@
 
 use super::transaction::Block;
 use crate::session::Session;
+use crate::session::monitoring::audit::Ending;
 use catalog::Feature;
 use catalog::locks::LockTag;
 use catalog::rights::Need;
@@ -54,7 +55,7 @@ impl Session {
             self.rollback().await;
             return Err(error.with_retry(Retry::Never));
         }
-        self.forget_transaction();
+        self.forget_transaction(Ending::Prepared);
         self.settle_locks().await;
         Ok("PREPARE TRANSACTION")
     }

@@ -2,6 +2,7 @@
 
 use super::planned::Planned;
 use super::plans::{Plans, Room};
+use crate::session::monitoring::audit::Description;
 use datum::{Datum, EvalContext, SqlType};
 use parking_lot::Mutex;
 use planner::Plan;
@@ -9,7 +10,7 @@ use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::values::{BindAs, Known, Request};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use tables::SessionCatalog;
 use tables::activity::listing::{Listed, StatementRow};
 use tables::compiled::Compiled;
@@ -69,6 +70,8 @@ pub struct Prepared {
     is_refused: AtomicBool,
     /// The row of `pg_prepared_statements` that has counted the next execution.
     pub counted_in: Mutex<Weak<Listed<StatementRow>>>,
+    /// Filled by its first line in the audit log.
+    pub audit_description: OnceLock<Arc<Description>>,
 }
 
 impl Prepared {
@@ -95,8 +98,22 @@ impl Prepared {
     }
 
     fn of(statement: Arc<Statement>, declared: Vec<Option<SqlType>>, bind_as: BindAs) -> Prepared {
-        let (plans, is_refused, counted_in) = Default::default();
-        Prepared { statement, declared, bind_as, plans, alike: None, is_refused, counted_in }
+        let (plans, is_refused, counted_in, audit_description) = Default::default();
+        Prepared {
+            statement,
+            declared,
+            bind_as,
+            plans,
+            alike: None,
+            is_refused,
+            counted_in,
+            audit_description,
+        }
+    }
+
+    /// The template that it shares with the statements that differ only in their constants.
+    pub fn shared_template(&self) -> Option<Arc<Prepared>> {
+        self.alike.as_ref()?.template.upgrade()
     }
 
     pub fn has_template(&self) -> bool {

@@ -1,0 +1,676 @@
+//! Decides which statements get a line in the audit log, and what the line says.
+//!
+//! Each statement of the client or of a routine has an `Entry` while it runs. Plans report to the innermost entry before their privileges
+//! are checked and again before they read, so EXECUTE, FETCH, EXPLAIN ANALYZE and CREATE TABLE AS collect the plans that they run. The line
+//! is written when the statement ends, with its outcome. A session that is not audited has no entries.
+
+use crate::audit::format::{Fields, quote};
+use crate::audit::log;
+use crate::audit::options::{self, Class, Options};
+use crate::audit::subject::{Relation, Subject, qualified};
+use crate::session::Session;
+use crate::session::plans::prepared::Prepared;
+use datum::Datum;
+use datum::functions::string_any::quote_ident;
+use kv::DomicileId;
+use planner::parse::ast::StatementKind;
+use planner::parse::ddl::Session as Command;
+use planner::parse::ddl::backup::Scope;
+use planner::parse::normal_form::normal_text;
+use planner::{Plan, Road};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use tables::SessionCatalog;
+use tables::compiled::{confined, eval::Env};
+use tables::error::{SqlError, SqlState};
+use tables::snapshot::CatalogSnapshot;
+use txn::{ServedDomiciles, Transaction};
+
+/// The part of a statement that a line holds.
+const TEXT_BYTES_MAX: usize = 8 << 10;
+/// More objects than these take further lines.
+const OBJECTS_PER_LINE_MAX: usize = 32;
+const CACHED_SUBJECTS_MAX: usize = 256;
+const ROUTINES_PER_STATEMENT_MAX: usize = 1_000;
+
+const IN_TRANSACTION: &str = "in transaction";
+
+/// A statement as its lines show it.
+pub struct Description {
+    command: String,
+    /// Its normal form, which has no literals and no comments, as a quoted string.
+    sql: String,
+}
+
+impl Description {
+    fn new(text: &str) -> Description {
+        const MODIFIERS: [&str; 7] =
+            ["OR", "REPLACE", "UNIQUE", "TEMP", "TEMPORARY", "UNLOGGED", "CONSTRAINT"];
+
+        let normal = normal_text(text, TEXT_BYTES_MAX);
+        let words =
+            normal.split(|c: char| !c.is_ascii_alphabetic() && c != '_').filter(|word| !word.is_empty());
+        let mut words = words.map(str::to_ascii_uppercase).filter(|word| !MODIFIERS.contains(&word.as_str()));
+        let mut command = words.next().unwrap_or_default();
+        let mut goes_on = matches!(command.as_str(), "CREATE" | "ALTER" | "DROP" | "REFRESH");
+        while goes_on && let Some(word) = words.next() {
+            goes_on = word == "MATERIALIZED";
+            command = format!("{command} {word}");
+        }
+
+        let mut sql = String::new();
+        quote(&mut sql, &normal);
+        Description { command, sql }
+    }
+
+    fn of_replication(text: &str) -> Description {
+        // SQL's lexer refuses a position such as 1A/2B.
+        let is_position =
+            |word: &str| word.contains('/') && word.chars().all(|c| c == '/' || c.is_ascii_hexdigit());
+        let words: Vec<&str> =
+            text.split_whitespace().map(|word| if is_position(word) { "0" } else { word }).collect();
+        let keyword = text.trim_start().split(|c: char| !c.is_ascii_alphabetic() && c != '_').next();
+        Description {
+            command: keyword.unwrap_or_default().to_ascii_uppercase(),
+            ..Description::new(&words.join(" "))
+        }
+    }
+
+    fn of(prepared: &Prepared) -> Arc<Description> {
+        let describe = || {
+            let mut description = Description::new(&prepared.statement.text);
+            // These may begin with WITH or with a bracket.
+            description.command = match &prepared.statement.kind {
+                StatementKind::Query(_) => "SELECT".to_owned(),
+                StatementKind::Insert(_) => "INSERT".to_owned(),
+                StatementKind::Update(_) => "UPDATE".to_owned(),
+                StatementKind::Delete(_) => "DELETE".to_owned(),
+                StatementKind::Merge(_) => "MERGE".to_owned(),
+                _ => description.command,
+            };
+            Arc::new(description)
+        };
+        // Statements that differ only in their literals share a template, and so one description.
+        let template = prepared.shared_template();
+        template.as_deref().unwrap_or(prepared).audit_description.get_or_init(describe).clone()
+    }
+}
+
+/// How a transaction has ended.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Ending {
+    #[default]
+    Committed,
+    RolledBack,
+    Prepared,
+    /// The commit may or may not have happened.
+    Unknown,
+}
+
+impl Ending {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Ending::Committed => "committed",
+            Ending::RolledBack => "rolled back",
+            Ending::Prepared => "prepared",
+            Ending::Unknown => "unknown",
+        }
+    }
+}
+
+/// The result of a statement, or of one portion of its rows.
+#[derive(Clone, Copy)]
+pub(crate) enum Outcome<'e> {
+    Finished {
+        rows: u64,
+    },
+    /// More rows may be fetched later.
+    Suspended {
+        rows: Option<u64>,
+    },
+    /// A replication command has begun, which may run for days.
+    Started,
+    Failed(&'e SqlError),
+}
+
+/// The position of a running statement among the entries. `None`: it is not audited.
+pub(crate) type Mark = Option<usize>;
+
+enum Text {
+    Statement(Arc<Prepared>),
+    ReplicationCommand(Arc<Description>),
+}
+
+/// One running statement.
+struct Entry {
+    text: Text,
+    /// The prepared statement of EXECUTE, or the query of a cursor.
+    query: Option<Arc<Prepared>>,
+    options: Arc<Options>,
+    class: Class,
+    /// It gets a line whatever its class is.
+    is_forced: bool,
+    /// Its position within the client's statement, from 1.
+    number: u64,
+    /// It names the role that has run the statement.
+    catalog: Option<Arc<SessionCatalog>>,
+    subjects: Vec<Arc<Subject>>,
+    /// The routines that have run for it, such as those of triggers.
+    routines: Vec<String>,
+    /// The domiciles that its scans may have read.
+    domiciles: Vec<DomicileId>,
+    /// As `domiciles`, for plans whose reads all pass the session's transaction. Those that have returned no row are left out in the end.
+    watched_domiciles: Vec<DomicileId>,
+    /// Regions that it reads as a whole.
+    regions: Vec<String>,
+}
+
+/// The weak pointers keep the addresses in the key from being used again.
+struct CachedSubject {
+    _key: (Weak<Plan>, Weak<SessionCatalog>),
+    options: Arc<Options>,
+    subject: Arc<Subject>,
+}
+
+/// A session's state of the audit log.
+pub(crate) struct Auditor {
+    log_in_user: Arc<str>,
+    client: Option<String>,
+    /// The settings as the log last knew them.
+    options: Option<Arc<Options>>,
+    /// The innermost statement is last. The depth of routines bounds it.
+    entries: Vec<Entry>,
+    statements: u64,
+    substatements: u64,
+    /// By the addresses of the plan and the catalog.
+    subjects: BTreeMap<(usize, usize), CachedSubject>,
+    /// The domiciles that have returned rows during the client's statement. Present once a plan has needed it.
+    served: Option<Arc<ServedDomiciles>>,
+    /// A line says "in transaction", and none has said yet how that has ended.
+    has_open_lines: bool,
+    /// How the last transaction within the client's statement has ended.
+    ending: Ending,
+}
+
+impl Auditor {
+    pub(crate) fn new(
+        log_in_user: Arc<str>,
+        client: Option<String>,
+        options: Option<Arc<Options>>,
+    ) -> Auditor {
+        Auditor {
+            log_in_user,
+            client,
+            options,
+            entries: Vec::new(),
+            statements: 0,
+            substatements: 0,
+            subjects: BTreeMap::new(),
+            served: None,
+            has_open_lines: false,
+            ending: Ending::Committed,
+        }
+    }
+
+    /// Call it for each new transaction.
+    pub(crate) fn watch(&self, txn: &Transaction) {
+        self.served.iter().for_each(|served| txn.report_served(served));
+    }
+
+    fn push(&mut self, text: Text, class: Class, is_nested: bool) -> usize {
+        if !is_nested {
+            self.entries.clear();
+            (self.statements, self.substatements, self.ending) = (self.statements + 1, 0, Ending::Committed);
+            self.served.iter().for_each(|served| served.clear());
+        }
+        self.substatements += 1;
+        self.entries.push(Entry {
+            text,
+            query: None,
+            options: self.options.clone().unwrap_or_default(),
+            class,
+            is_forced: false,
+            number: self.substatements,
+            catalog: None,
+            subjects: Vec::new(),
+            routines: Vec::new(),
+            domiciles: Vec::new(),
+            watched_domiciles: Vec::new(),
+            regions: Vec::new(),
+        });
+        self.entries.len() - 1
+    }
+
+    /// Adds a plan to the innermost statement.
+    fn add_plan(&mut self, plan: &Arc<Plan>, catalog: &Arc<SessionCatalog>) -> Option<Arc<Subject>> {
+        let entry = self.entries.last_mut()?;
+        let key = (Arc::as_ptr(plan).addr(), Arc::as_ptr(catalog).addr());
+        let cached = self.subjects.get(&key).filter(|cached| Arc::ptr_eq(&cached.options, &entry.options));
+        let subject = match cached.map(|cached| cached.subject.clone()) {
+            Some(subject) => subject,
+            None => {
+                if self.subjects.len() >= CACHED_SUBJECTS_MAX {
+                    self.subjects.clear();
+                }
+                let subject = Arc::new(Subject::of(plan, &catalog.snapshot, &entry.options));
+                let (_key, options) =
+                    ((Arc::downgrade(plan), Arc::downgrade(catalog)), entry.options.clone());
+                self.subjects.insert(key, CachedSubject { _key, options, subject: subject.clone() });
+                subject
+            }
+        };
+
+        entry.catalog.get_or_insert_with(|| catalog.clone());
+        if !entry.subjects.iter().any(|known| Arc::ptr_eq(known, &subject)) {
+            entry.subjects.push(subject.clone());
+        }
+        Some(subject)
+    }
+
+    /// Adds a read of whole databases to the innermost statement.
+    fn add_copy(&mut self, name: String, scope: &Scope, snapshot: &CatalogSnapshot) {
+        let Some(entry) = self.entries.last_mut() else { return };
+        let subject = Subject::of_copy(name, !entry.options.role.is_empty());
+        if !entry.relations().iter().any(|known| known.name == subject.relations[0].name) {
+            entry.subjects.push(Arc::new(subject));
+            entry.regions.extend(regions_of(scope, snapshot));
+        }
+    }
+}
+
+fn regions_of(scope: &Scope, snapshot: &CatalogSnapshot) -> Vec<String> {
+    let databases = snapshot.databases().map(|(_, database)| database);
+    let named =
+        databases.filter(|database| !matches!(scope, Scope::Database(name) if *name != database.name));
+    named.flat_map(|database| database.regions.iter().map(|region| region.name.clone())).collect()
+}
+
+fn own_database(catalog: &SessionCatalog) -> Scope {
+    let database = catalog.snapshot.database_by_id(catalog.database_id);
+    Scope::Database(database.map_or_else(|| catalog.database.to_string(), |own| own.name.clone()))
+}
+
+fn add_new(known: &mut Vec<DomicileId>, domiciles: &[DomicileId]) {
+    for domicile in domiciles {
+        if !known.contains(domicile) {
+            known.push(*domicile);
+        }
+    }
+}
+
+/// The parts in which the lines of one statement differ.
+struct Line<'e> {
+    kind: &'static str,
+    class: Class,
+    objects: Vec<&'e str>,
+}
+
+impl Entry {
+    fn kind(&self) -> Option<&StatementKind> {
+        match &self.text {
+            Text::Statement(prepared) => Some(&prepared.statement.kind),
+            Text::ReplicationCommand(_) => None,
+        }
+    }
+
+    /// Its relations, each once.
+    fn relations(&self) -> Vec<&Relation> {
+        let mut relations: Vec<&Relation> =
+            self.subjects.iter().flat_map(|subject| &subject.relations).collect();
+        if self.subjects.len() > 1 {
+            relations.sort_by_key(|&relation| (&relation.name, !relation.is_selected));
+            relations.dedup_by(|a, b| a.name == b.name);
+        }
+        relations
+    }
+
+    /// The class under which `pgaudit.log` asks for it.
+    fn logged_class(&self) -> Option<Class> {
+        let any = |test: fn(&Subject) -> bool| self.subjects.iter().any(|subject| test(subject));
+        if self.options.skips_catalog && any(|own| own.is_of_catalog) {
+            let has_others = any(|own| !own.is_of_catalog && !own.relations.is_empty());
+            if !has_others {
+                return None;
+            }
+        }
+
+        // EXECUTE and FETCH have the class of their query.
+        let own = self.query.as_ref().map_or(self.class, |query| Class::of(&query.statement.kind));
+        let (write, read) =
+            (any(|own| own.writes).then_some(Class::Write), any(|own| own.reads).then_some(Class::Read));
+        [Some(own), write, read, Some(self.class)]
+            .into_iter()
+            .flatten()
+            .find(|class| self.options.classes.has(*class))
+    }
+
+    fn lines(&self, is_refused: bool) -> Vec<Line<'_>> {
+        let class_of = |relation: &Relation| if relation.is_written { Class::Write } else { Class::Read };
+        let (relations, mut lines) = (self.relations(), Vec::new());
+        for &relation in relations.iter().filter(|relation| relation.is_selected) {
+            lines.push(Line {
+                kind: "OBJECT",
+                class: class_of(relation),
+                objects: vec![relation.name.as_str()],
+            });
+        }
+
+        let is_forced = (self.is_forced || is_refused) && lines.is_empty();
+        match self.logged_class().or(is_forced.then_some(self.class)) {
+            Some(Class::Read | Class::Write) if self.options.logs_each_relation && !relations.is_empty() => {
+                for &relation in &relations {
+                    let objects = vec![relation.name.as_str()];
+                    lines.push(Line { kind: "SESSION", class: class_of(relation), objects });
+                }
+            }
+            Some(Class::Function) | None => {}
+            Some(class) if relations.is_empty() => {
+                lines.push(Line { kind: "SESSION", class, objects: Vec::new() })
+            }
+            Some(class) => {
+                for some in relations.chunks(OBJECTS_PER_LINE_MAX) {
+                    let objects = some.iter().map(|&relation| relation.name.as_str()).collect();
+                    lines.push(Line { kind: "SESSION", class, objects });
+                }
+            }
+        }
+
+        let is_call = self.class == Class::Function;
+        if self.options.classes.has(Class::Function) || (is_call && is_forced) {
+            let planned = self.subjects.iter().flat_map(|subject| &subject.routines);
+            let mut routines: Vec<&str> = planned.chain(&self.routines).map(String::as_str).collect();
+            routines.sort_unstable();
+            routines.dedup();
+            for some in routines.chunks(OBJECTS_PER_LINE_MAX) {
+                lines.push(Line { kind: "SESSION", class: Class::Function, objects: some.to_vec() });
+            }
+            if is_call && routines.is_empty() {
+                lines.push(Line { kind: "SESSION", class: Class::Function, objects: Vec::new() });
+            }
+        }
+        lines
+    }
+
+    /// Moves to `domiciles` those of the watched ones that have returned rows, or all if that is not known.
+    fn settle_domiciles(&mut self, served: Option<&ServedDomiciles>, outcome: Outcome<'_>) {
+        let mut watched = std::mem::take(&mut self.watched_domiciles);
+        // A cursor reads ahead of its FETCH, and a transaction answers some reads from its own memory.
+        if let (Some(served), Outcome::Finished { rows }) = (served, outcome)
+            && !matches!(self.kind(), Some(StatementKind::Session(command)) if !matches!(**command, Command::Execute { .. }))
+            && (rows == 0 || watched.iter().any(|domicile| served.contains(*domicile)))
+        {
+            watched.retain(|domicile| served.contains(*domicile));
+        }
+        add_new(&mut self.domiciles, &watched);
+    }
+
+    fn region_names<'e>(&'e self, catalog: &'e SessionCatalog) -> Vec<&'e str> {
+        let database =
+            catalog.snapshot.database_by_id(catalog.database_id).filter(|own| !own.regions.is_empty());
+        let named = self
+            .domiciles
+            .iter()
+            .filter_map(|domicile| Some(database?.region_of(*domicile).unwrap_or("GLOBAL")));
+        let mut names: Vec<&str> = named.chain(self.regions.iter().map(String::as_str)).collect();
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+}
+
+impl Session {
+    /// Call it before a statement runs. `end_audit` must follow, unless that of an enclosing statement does.
+    pub(crate) fn begin_audit(&mut self, prepared: &Arc<Prepared>) -> Mark {
+        self.follow_audit_settings();
+        let (kind, options) = (&prepared.statement.kind, self.auditor.options.as_deref());
+        let is_command = matches!(kind, StatementKind::Ddl(_) | StatementKind::Session(_));
+        if (options.is_none() && !is_command) || matches!(kind, StatementKind::Empty) {
+            return None;
+        }
+
+        let newest =
+            || self.services.catalog.current().unwrap_or_else(|| self.shared.catalog().snapshot.clone());
+        let copied = options::copied_databases(kind).map(|scope| (scope, newest()));
+        let is_forced = options::stored_change(kind).is_some()
+            || (options.is_some_and(|options| !options.role.is_empty()) && options::may_revoke(kind))
+            || copied
+                .as_ref()
+                .is_some_and(|(scope, snapshot)| options::has_audited_database(scope, snapshot));
+        if options.is_none() && !is_forced {
+            return None;
+        }
+
+        let at =
+            self.auditor.push(Text::Statement(prepared.clone()), Class::of(kind), self.frames.is_nested());
+        self.auditor.entries[at].is_forced = is_forced;
+        if let Some((scope, snapshot)) = copied {
+            let name = match &scope {
+                Scope::Database(name) => format!("database {}", quote_ident(name)),
+                Scope::Cluster => "cluster".to_owned(),
+            };
+            self.auditor.add_copy(name, &scope, &snapshot);
+        }
+        Some(at)
+    }
+
+    /// As `begin_audit`, for a command of the replication protocol.
+    pub(crate) fn begin_audit_of_replication(&mut self, text: &str) -> Mark {
+        self.follow_audit_settings();
+        self.auditor.options.as_ref()?;
+        let description = Arc::new(Description::of_replication(text));
+        let is_stream = description.command == "START_REPLICATION";
+        let at = self.auditor.push(Text::ReplicationCommand(description), Class::Misc, false);
+        if is_stream {
+            self.auditor.entries[at].class = Class::Read;
+            let catalog = self.shared.catalog();
+            let name = format!("database {}", quote_ident(&catalog.database));
+            self.auditor.add_copy(name, &own_database(&catalog), &catalog.snapshot);
+        }
+        Some(at)
+    }
+
+    /// Notes a plan before its privileges are checked. `prepared` is the statement that it was made of.
+    pub(crate) fn audit_plan(&mut self, prepared: &Arc<Prepared>, plan: &Arc<Plan>) {
+        let Some(entry) = self.auditor.entries.last_mut() else { return };
+        let runs_query = matches!(entry.kind(), Some(StatementKind::Session(command))
+            if matches!(**command, Command::Execute { .. } | Command::Fetch { .. }));
+        if runs_query && !matches!(prepared.statement.kind, StatementKind::Session(_)) {
+            entry.query.get_or_insert_with(|| prepared.clone());
+        }
+        self.auditor.add_plan(plan, &self.shared.catalog());
+    }
+
+    /// Notes a plan before it reads rows.
+    pub(crate) fn audit_reads(&mut self, plan: &Arc<Plan>, params: &[Datum]) {
+        if self.auditor.entries.is_empty() {
+            return;
+        }
+        let catalog = self.shared.catalog();
+        let Some(subject) = self.auditor.add_plan(plan, &catalog) else { return };
+        let reachable = || {
+            let env = Env { ctx: &self.eval_context(), params, slots: &[] };
+            confined::reads_of(plan, plan.kind.source(), &catalog, env).domiciles()
+        };
+        let computed;
+        let domiciles = if subject.spans_domiciles {
+            computed = reachable();
+            &computed
+        } else {
+            subject.domiciles.get_or_init(reachable)
+        };
+
+        // Fragments and subqueries in DataFusion read in other processes, past the transaction.
+        let is_watched = subject.spans_domiciles
+            && plan.road == Road::Compiled
+            && plan.slots.is_empty()
+            && plan.steps.is_empty();
+        if is_watched {
+            self.auditor.served.get_or_insert_default();
+            self.txn.txn.iter().for_each(|txn| self.auditor.watch(txn));
+        }
+        let Some(entry) = self.auditor.entries.last_mut() else { return };
+        add_new(if is_watched { &mut entry.watched_domiciles } else { &mut entry.domiciles }, domiciles);
+        if subject.shows_statistics {
+            entry.regions = regions_of(&own_database(&catalog), &catalog.snapshot);
+        }
+    }
+
+    /// Notes that the statement reads the changes of a replication slot.
+    pub(crate) fn audit_slot(&mut self, name: &str) {
+        let catalog = self.shared.catalog();
+        self.auditor.add_copy(
+            format!("slot {}", quote_ident(name)),
+            &own_database(&catalog),
+            &catalog.snapshot,
+        );
+    }
+
+    /// Notes that a routine begins.
+    pub(crate) fn audit_routine(&mut self, routine: &catalog::RoutineDescriptor) {
+        let Some(entry) = self.auditor.entries.last_mut() else { return };
+        if entry.options.classes.has(Class::Function) && entry.routines.len() < ROUTINES_PER_STATEMENT_MAX {
+            let name = qualified(&self.shared.catalog().snapshot, routine.schema_id, &routine.name);
+            if !entry.routines.contains(&name) {
+                entry.routines.push(name);
+            }
+        }
+    }
+
+    /// Logs a statement that has failed at Parse, Bind or Describe, and so never runs.
+    pub(crate) fn audit_failure(
+        &mut self,
+        prepared: &Arc<Prepared>,
+        plan: Option<&Arc<Plan>>,
+        error: &SqlError,
+    ) {
+        let mark = self.begin_audit(prepared);
+        if let Some(plan) = plan {
+            self.audit_plan(prepared, plan);
+        }
+        self.end_audit(mark, Outcome::Failed(error));
+    }
+
+    /// Writes the lines of a statement. Statements within it that were cut off get the same outcome.
+    pub(crate) fn end_audit(&mut self, mark: Mark, outcome: Outcome<'_>) {
+        // The client's statement also ends those within it that were audited while it was not.
+        let kept = mark.or((!self.frames.is_nested()).then_some(0)).unwrap_or(usize::MAX);
+        while self.auditor.entries.len() > kept
+            && let Some(mut entry) = self.auditor.entries.pop()
+        {
+            entry.settle_domiciles(self.auditor.served.as_deref(), outcome);
+            if let Some(outer) = self.auditor.entries.last_mut() {
+                add_new(&mut outer.domiciles, &entry.domiciles);
+            }
+            self.write_entry(&entry, outcome);
+        }
+        self.follow_audit_settings();
+    }
+
+    /// Call it when a transaction has ended.
+    pub(crate) fn audit_ending(&mut self, ending: Ending) {
+        self.auditor.ending = ending;
+        if std::mem::take(&mut self.auditor.has_open_lines) {
+            let mut line = self.audit_line("TRANSACTION", &self.shared.catalog());
+            line.text("outcome", ending.name());
+            self.write_audit_line(&line, self.auditor.options.clone().as_deref());
+        }
+    }
+
+    /// Logs the settings that are in force.
+    pub(crate) fn audit_settings(&mut self) {
+        let options = self.auditor.options.clone();
+        let mut line = self.audit_line("SETTINGS", &self.shared.catalog());
+        line.list("settings", Options::scope(options.as_deref()).iter().map(String::as_str));
+        self.write_audit_line(&line, options.as_deref());
+    }
+
+    /// Settings change in many ways: SET, `set_config`, RESET ALL, a rollback, the SET clause of a routine. A comparison finds them all.
+    fn follow_audit_settings(&mut self) {
+        let settings = self.shared.settings.lock();
+        let present = &settings.derived().audit;
+        let is_same = match (present, &self.auditor.options) {
+            (Some(present), Some(known)) => Arc::ptr_eq(present, known) || present == known,
+            (present, known) => present.is_none() && known.is_none(),
+        };
+        if is_same {
+            return;
+        }
+
+        let before = std::mem::replace(&mut self.auditor.options, present.clone());
+        drop(settings);
+        if Options::scope(before.as_deref()) != Options::scope(self.auditor.options.as_deref()) {
+            self.audit_settings();
+        }
+    }
+
+    fn write_entry(&mut self, entry: &Entry, outcome: Outcome<'_>) {
+        let is_refused =
+            matches!(outcome, Outcome::Failed(error) if error.code() == SqlState::INSUFFICIENT_PRIVILEGE);
+        let lines = entry.lines(is_refused);
+        if lines.is_empty() {
+            return;
+        }
+
+        let (verdict, rows) = match outcome {
+            // A routine can raise any five characters, which may be a value.
+            Outcome::Failed(error) => (error.code().label(), None),
+            Outcome::Started => ("started", None),
+            Outcome::Suspended { rows } => (IN_TRANSACTION, rows),
+            Outcome::Finished { rows } if self.in_block() => (IN_TRANSACTION, Some(rows)),
+            Outcome::Finished { rows } => (self.auditor.ending.name(), Some(rows)),
+        };
+        self.auditor.has_open_lines |= verdict == IN_TRANSACTION;
+
+        let catalog = entry.catalog.clone().unwrap_or_else(|| self.shared.catalog());
+        let regions = entry.region_names(&catalog);
+        let description = match &entry.text {
+            Text::Statement(prepared) => Description::of(prepared),
+            Text::ReplicationCommand(description) => description.clone(),
+        };
+        for (at, Line { kind, class, objects }) in lines.into_iter().enumerate() {
+            let mut line = self.audit_line(kind, &catalog);
+            line.number("statement", self.auditor.statements);
+            if entry.number > 1 {
+                line.number("substatement", entry.number);
+            }
+            line.text("class", class.name());
+            line.text("command", &description.command);
+            line.list("objects", objects);
+            line.list("regions", regions.iter().copied());
+            rows.into_iter().for_each(|rows| line.number("rows", rows));
+            line.text("outcome", verdict);
+            line.list("settings", entry.kind().and_then(options::stored_change).as_deref());
+
+            let omits_text = entry.options.omits_statement || (at > 0 && entry.options.logs_statement_once);
+            if !omits_text {
+                line.quoted("sql", &description.sql);
+                entry.query.iter().for_each(|query| line.quoted("query", &Description::of(query).sql));
+            }
+            self.write_audit_line(&line, Some(&*entry.options));
+        }
+    }
+
+    /// Begins a line with the fields that say who acts.
+    fn audit_line(&self, kind: &str, catalog: &SessionCatalog) -> Fields {
+        let mut line = log::new_line();
+        line.text("type", kind);
+        line.number("pid", self.shared.pid.unsigned_abs().into());
+        line.text("user", &self.auditor.log_in_user);
+        line.text("role", &catalog.user);
+        line.text("database", &catalog.database);
+        line.text("client", self.auditor.client.as_deref().unwrap_or("internal"));
+        if !catalog.gateway_region.is_empty() {
+            line.text("gateway", &catalog.gateway_region);
+        }
+        line
+    }
+
+    fn write_audit_line(&mut self, line: &Fields, options: Option<&Options>) {
+        log::write(line);
+        if let Some(severity) = options.and_then(|options| options.told_as) {
+            // The first byte is the separator of the first field.
+            let notice = SqlError::notice(format!("AUDIT: {}", &line.as_str()[1..]));
+            self.notice(notice.with_severity(severity));
+        }
+    }
+}
