@@ -36,6 +36,8 @@ alerts:
   labels: {}
   # The greatest age of the last restorable moment, for schedules with a continuous log. Raise it with their logEvery.
   backupLagSeconds: 60
+  # How long a purge may run. It first waits four hours for old versions to expire.
+  purgeSeconds: 86400
 
 # A ConfigMap with a dashboard, for a Grafana that loads dashboards from ConfigMaps.
 dashboard:

@@ -82,3 +82,23 @@ tests:
       - expr: count by (slot) (ALERTS{alertstate="firing", alertname="MeridianSlotLost"})
         eval_time: 65m
         exp_samples: [{ labels: '{slot="stalled"}', value: 1 }]
+
+  - name: a purge is held back, another is incomplete, and expired rows stay
+    interval: 1m
+    input_series:
+      - { series: 'meridian_purge_running_seconds{job="shop", database="held"}', values: 0+60x30 }
+      - { series: 'meridian_purge_running_seconds{job="shop", database="well"}', values: 0x30 }
+      - { series: 'meridian_purge_incomplete{job="shop", database="split"}', values: 1x30 }
+      - { series: 'meridian_purge_incomplete{job="shop", database="well"}', values: 0 1x5 0x24 }
+      - { series: 'meridian_expiry_oldest_row_seconds{job="shop", database="blocked", table="t"}', values: 90000x30 }
+      - { series: 'meridian_expiry_oldest_row_seconds{job="shop", database="well", table="t"}', values: 3600x30 }
+      - { series: 'meridian_expiry_overdue_seconds{job="shop", database="stuck", table="t"}', values: 21000+60x30 }
+      - { series: 'meridian_expiry_overdue_seconds{job="shop", database="well", table="t"}', values: 60x30 }
+    promql_expr_test:
+      - expr: count by (alertname, database) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="MeridianPurgeHeldBack", database="held"}', value: 1 }
+          - { labels: '{alertname="MeridianPurgeIncomplete", database="split"}', value: 1 }
+          - { labels: '{alertname="MeridianExpiredRowsStay", database="blocked"}', value: 1 }
+          - { labels: '{alertname="MeridianExpiryOverdue", database="stuck"}', value: 1 }

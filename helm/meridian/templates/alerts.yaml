@@ -137,6 +137,36 @@ spec:
           annotations:
             summary: A replication slot can no longer deliver every change.
             description: Drop the slot, and start its consumer again from a new copy of the tables.
+    - name: meridian-erasure
+      # Every router of a Database reports every purge and every table whose rows expire.
+      rules:
+        - alert: MeridianPurgeHeldBack
+          expr: max by (namespace, job, database) (meridian_purge_running_seconds) > {{ int .Values.alerts.purgeSeconds }}
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: A purge has been running for too long.
+            description: Read held_back_by in meridian_catalog.purges.
+        - alert: MeridianPurgeIncomplete
+          expr: max by (namespace, job, database) (meridian_purge_incomplete) == 1
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: A purge could not remove all deleted data.
+            description: Read incomplete_because in meridian_catalog.purges.
+        - alert: MeridianExpiredRowsStay
+          expr: max by (namespace, job, database, table) (meridian_expiry_oldest_row_seconds) > 24 * 3600
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: A row expired more than a day ago, and cannot be deleted.
+            description: Read meridian_catalog.row_expiry.
+        - alert: MeridianExpiryOverdue
+          expr: max by (namespace, job, database, table) (meridian_expiry_overdue_seconds) > 6 * 3600
+          labels: { severity: warning }
+          annotations:
+            summary: The deletion of a table's expired rows has been due for six hours.
+            description: Read meridian_catalog.row_expiry.
     - name: meridian-backups
       # Every router of a Database reports every schedule, and `job` names the Database.
       rules:
