@@ -117,6 +117,8 @@ class Cluster:
     sslmode: str = "disable"
     # The numbers of the cells that are witnesses.
     witnesses: Sequence[int] = ()
+    # Whether to start a separate router, with the number ROUTER.
+    has_router: bool = False
 
     def __enter__(self) -> Self:
         try:
@@ -146,7 +148,7 @@ class Cluster:
         """Starts the cells that do not run, and waits until all are ready."""
         settings = {
             "BASE_PORT": str(self.base_port),
-            "ROUTER": "none",
+            "ROUTER": "" if self.has_router else "none",
             "CELL_REGIONS": " ".join(self.regions),
             "CELL_ZONES": " ".join(self.zones),
             "CELL_CLASSES": " ".join(self.classes),
@@ -183,7 +185,7 @@ class Cluster:
                         raise Failure(f"a cell does not end\n{self.name(cell)}, {EXIT_TIMEOUT_S} s after {how.name}")
 
     def kill_all(self) -> None:
-        self.kill(*self.cells)
+        self.kill(*self.cells, *[ROUTER] * self.has_router)
 
     @property
     def join(self) -> str:

@@ -1,0 +1,1 @@
+"""The proof of PURGE DATABASE on real processes."""
