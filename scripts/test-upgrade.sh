@@ -103,6 +103,7 @@ after_0_9=(
    create table totals (a int[], total int generated always as (total(a)) stored)"
   "create function stale(int) returns boolean language sql immutable as 'select random() < 0.5'; create index on parents (stale(id))"
   "create table fleeting (ends timestamptz) with (ttl_expiration_expression = 'ends')"
+  "create extension pg_cron"
   "create publication news for table parents"
   "select pg_create_logical_replication_slot('news', 'pgoutput', true)"
   "create subscription later connection 'host=127.0.0.1 user=nobody' publication news with (connect = false, slot_name = none)"

@@ -2,11 +2,12 @@
 //!
 //! The job has no state of its own, so cancelling it only replaces it. It ends when no work is left.
 
+use super::cron_launcher;
 use super::pass::{self, Outcome};
 use super::records::{self, decode, transact};
 use catalog::job::{ServiceJob, ServiceKind};
 use catalog::reserved::{self, ROOT_ROLE_ID};
-use catalog::scheduler::{ExpiringTable, Passes, SchedulerIndex};
+use catalog::scheduler::{ExpiringTable, Passes, SchedulerIndex, Turn};
 use catalog::{DatabaseDescriptor, Feature};
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -38,10 +39,13 @@ struct Order {
     /// The region whose routers do the work; empty: any.
     #[prost(string, tag = "1")]
     region: String,
+    /// Absent: the order is for the launcher of `database_id`.
     #[prost(message, optional, tag = "2")]
     table: Option<ExpiringTable>,
     #[prost(uint32, tag = "3")]
     domicile_id: u32,
+    #[prost(uint32, tag = "4")]
+    database_id: u32,
 }
 
 impl Order {
@@ -123,36 +127,62 @@ impl Scheduler {
             let Some(database) = catalog.database_by_id(table.database_id) else { continue };
             for domicile_id in table.domicile_ids.iter().copied() {
                 let region = home_region(database, DomicileId(domicile_id));
-                orders.push(Order { region, table: Some(table.clone()), domicile_id });
+                orders.push(Order {
+                    region,
+                    table: Some(table.clone()),
+                    domicile_id,
+                    database_id: table.database_id,
+                });
+            }
+        }
+        for (database_id, database) in catalog.databases() {
+            if database.restoring_job_id == 0 && catalog::pg_cron::launches_jobs(database) {
+                orders.push(Order {
+                    region: database.primary_region.clone(),
+                    database_id,
+                    ..Default::default()
+                });
             }
         }
         Ok(orders)
     }
 
     /// Publishes the plan after each change of the catalog, and returns when it is empty.
-    async fn plan(&self, plan: &watch::Sender<Plan>) -> SqlResult<()> {
-        let (db, mut planned_version) = (&self.services.db, None);
+    async fn plan(&self, plan: &watch::Sender<Plan>) {
+        let mut planned_version = None;
         loop {
             if let Some(catalog) = self.catalog().filter(|catalog| planned_version != Some(catalog.version)) {
-                let orders = self.orders(&catalog).await?;
-                plan.send_replace(orders.iter().map(|order| Bytes::from(order.encode_to_vec())).collect());
-
-                let wanted: BTreeSet<(u32, u32)> = orders
-                    .iter()
-                    .filter_map(|order| Some((order.table.as_ref()?.id, order.domicile_id)))
-                    .collect();
-                for passes in records::all::<Passes>(db, SchedulerIndex::Passes).await? {
-                    if !wanted.contains(&(passes.table_id, passes.domicile_id)) {
-                        records::delete(db, &passes.key()).await?;
+                // An error must not end the job's worker, because that would interrupt all tasks.
+                match self.replan(&catalog, plan).await {
+                    Ok(0) => return,
+                    Ok(_) => planned_version = Some(catalog.version),
+                    Err(error) => {
+                        tracing::debug!(code = %error.code(), "the scheduler's plan could not be read")
                     }
                 }
-                if orders.is_empty() {
-                    return Ok(());
-                }
-                planned_version = Some(catalog.version);
             }
             runtime::beat::pause(PLAN_EVERY).await;
         }
+    }
+
+    /// Publishes the plan, deletes the rows of work that is gone, and returns the number of orders.
+    async fn replan(&self, catalog: &CatalogSnapshot, plan: &watch::Sender<Plan>) -> SqlResult<usize> {
+        let (db, orders) = (&self.services.db, self.orders(catalog).await?);
+        plan.send_replace(orders.iter().map(|order| Bytes::from(order.encode_to_vec())).collect());
+
+        let wanted: BTreeSet<(u32, u32)> =
+            orders.iter().filter_map(|order| Some((order.table.as_ref()?.id, order.domicile_id))).collect();
+        for passes in records::all::<Passes>(db, SchedulerIndex::Passes).await? {
+            if !wanted.contains(&(passes.table_id, passes.domicile_id)) {
+                records::delete(db, &passes.key()).await?;
+            }
+        }
+        for turn in records::all::<Turn>(db, SchedulerIndex::Turns).await? {
+            if !orders.iter().any(|order| order.table.is_none() && order.database_id == turn.database_id) {
+                records::delete(db, &turn.key()).await?;
+            }
+        }
+        Ok(orders.len())
     }
 
     /// Keeps one task for each order of the plan. Returns only an error.
@@ -191,7 +221,10 @@ impl Scheduler {
             loop {
                 let done = match &order.table {
                     Some(table) => self.expire(worker, &order, table, &permits).await,
-                    None => Ok(()),
+                    None => worker
+                        .ask(order.regions(), order.database_id, encoded.clone(), &Report::default())
+                        .await
+                        .map(drop),
                 };
                 if let Err(error) = done {
                     tracing::warn!(error = %error.0.message, "a task of the scheduler has failed, and will be repeated");
@@ -265,7 +298,7 @@ impl JobService for Scheduler {
         Box::pin(async move {
             let (sender, receiver) = watch::channel(Plan::new());
             tokio::select! {
-                done = self.plan(&sender) => done,
+                () = self.plan(&sender) => Ok(()),
                 failed = self.follow(worker, receiver) => failed,
             }
         })
@@ -278,7 +311,9 @@ impl JobService for Scheduler {
     fn work<'a>(&'a self, order: Bytes, _: &'a Report) -> BoxFuture<'a, SqlResult<Bytes>> {
         Box::pin(async move {
             let order: Order = decode(order)?;
-            let Some(table) = &order.table else { return Ok(Bytes::new()) };
+            let Some(table) = &order.table else {
+                match cron_launcher::run(&self.services, order.database_id).await {}
+            };
             Ok(pass::run(&self.services, table, DomicileId(order.domicile_id)).await.encode_to_vec().into())
         })
     }

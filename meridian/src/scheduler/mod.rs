@@ -1,4 +1,4 @@
-//! The scheduler: one standing job for the cluster, which deletes expired rows.
+//! The scheduler: one standing job for the cluster, which deletes expired rows and runs the jobs of `pg_cron`.
 //!
 //! ```text
 //! any router                the job's worker                        a router of the rows' region
@@ -7,11 +7,15 @@
 //! ```
 //! Orders, answers and statuses are stored in the system domicile, so they hold no key. A pass stores no position either: one that
 //! is interrupted begins again, and no longer finds the rows that it has deleted.
+//!
+//! A database with `pg_cron` has one remote task without end, its launcher.
 
 pub mod records;
 mod session;
 mod statements;
 mod pass;
+mod cron_run;
+mod cron_launcher;
 mod job;
 pub mod metrics;
 

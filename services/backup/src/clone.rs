@@ -411,6 +411,9 @@ fn apply_options(descriptors: &mut [Descriptor], options: CloneOptions) {
                     comment: None,
                     ..std::mem::take(database)
                 };
+                if database.extension(catalog::pg_cron::NAME).is_some() {
+                    catalog::pg_cron::pause(database);
+                }
             }
             Some(DescriptorKind::Table(table)) if options.is_empty => {
                 table.view.iter_mut().for_each(|view| (view.is_populated, view.filled_from) = (false, None));

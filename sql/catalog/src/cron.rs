@@ -33,12 +33,37 @@ pub struct Fields {
     weekdays: u64,
     /// Neither the days nor the weekdays begin with `*`, so either may match, as in POSIX.
     takes_either_day: bool,
+    /// Of the days, only the last of its month matches.
+    takes_last_day: bool,
 }
 
 impl Cron {
     /// `None`: it is malformed, or never due.
     pub fn parse(text: &str) -> Option<Cron> {
         Cron::parse_basic(text).or_else(|| Cron::parse_basic(&in_basic_syntax(text)?))
+    }
+
+    /// The syntax of `pg_cron`. It has `$` for the last day of a month, and intervals only as `1 second` to `59 seconds`.
+    pub fn parse_pg_cron(text: &str) -> Option<Cron> {
+        let text = text.to_ascii_lowercase();
+        let words: Vec<&str> = text.split_whitespace().collect();
+        let (fields, takes_last_day) = match words[..] {
+            [count, "second" | "seconds"] => {
+                return count
+                    .parse::<u64>()
+                    .ok()
+                    .filter(|count| (1..MINUTE_S).contains(count))
+                    .map(Cron::Every);
+            }
+            [minutes, hours, "$", months, weekdays] => {
+                (format!("{minutes} {hours} 28-31 {months} {weekdays}"), true)
+            }
+            _ => (words.join(" "), false),
+        };
+        match Cron::parse(&fields)? {
+            Cron::Fields(fields) => Some(Cron::Fields(Fields { takes_last_day, ..fields })),
+            Cron::Every(_) => None,
+        }
     }
 
     /// Whether the text is valid only since 0.10. An older router would never run such a schedule.
@@ -69,6 +94,7 @@ impl Cron {
             months: field(&numbered(months, &MONTHS, 1), 1, 12)?,
             weekdays: of_week | (of_week >> 7),
             takes_either_day: !days.starts_with('*') && !weekdays.starts_with('*'),
+            takes_last_day: false,
         };
         fields.next_after(0).map(|_| Cron::Fields(fields))
     }
@@ -98,7 +124,9 @@ impl Fields {
     fn has_day(&self, day: u64) -> bool {
         let (_, month, of_month) = civil_from_days(UNIX_EPOCH_DAYS + day as i64);
         let (month, of_month) = (month as u64, of_month as u64);
-        let (by_month, by_week) = (has(self.days, of_month), has(self.weekdays, (day + 4) % 7));
+        let is_last = || civil_from_days(UNIX_EPOCH_DAYS + day as i64 + 1).2 == 1;
+        let by_month = has(self.days, of_month) && (!self.takes_last_day || is_last());
+        let by_week = has(self.weekdays, (day + 4) % 7);
         has(self.months, month)
             && if self.takes_either_day { by_month || by_week } else { by_month && by_week }
     }
@@ -213,6 +241,22 @@ mod tests {
             ("0 0 29 2 *", "2028-02-29 00:00:00+00"),
         ] {
             assert_eq!(shown(Cron::parse(text).unwrap().after(START)), next, "{text}");
+        }
+    }
+
+    #[test]
+    fn pg_cron_has_seconds_and_the_last_day_of_a_month() {
+        for (text, next) in [
+            ("30 seconds", "2027-01-01 12:30:30+00"),
+            ("1 Second", "2027-01-01 12:30:01+00"),
+            ("0 12 $ * *", "2027-01-31 12:00:00+00"),
+            ("0 12 $ feb *", "2027-02-28 12:00:00+00"),
+            ("@daily", "2027-01-02 00:00:00+00"),
+        ] {
+            assert_eq!(shown(Cron::parse_pg_cron(text).unwrap().after(START)), next, "{text}");
+        }
+        for text in ["0 seconds", "60 seconds", "5 minutes", "@every 1 h", "@reboot", "$ * * * *"] {
+            assert_eq!(Cron::parse_pg_cron(text), None, "{text}");
         }
     }
 

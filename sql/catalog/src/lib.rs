@@ -25,6 +25,7 @@ pub mod descriptor;
 pub mod collation;
 pub mod types;
 pub mod extension;
+pub mod pg_cron;
 pub mod scaffold;
 pub mod rewrite;
 mod standby;

@@ -4,6 +4,7 @@
 //! /system/84/1/ table id            -> ExpiringTable, written together with the table's descriptor
 //! /system/84/2/ table id, domicile  -> Passes
 //! /system/84/3/                     -> the id of the scheduler's job
+//! /system/84/4/ database, cron job  -> Turn
 //! ```
 //! Routers load table descriptors only on demand, so the first index is how they find the tables whose rows expire.
 
@@ -19,6 +20,7 @@ pub enum SchedulerIndex {
     Tables = 1,
     Passes = 2,
     Job = 3,
+    Turns = 4,
 }
 
 impl SchedulerIndex {
@@ -124,5 +126,25 @@ impl Passes {
     /// How long a pass has been due, or 0.
     pub fn overdue_seconds(&self, now: Timestamp) -> u64 {
         now.wall_ns.saturating_sub(self.due.wall_ns) / SECOND_NS
+    }
+}
+
+/// The last turn that a job of `pg_cron` has had.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Turn {
+    #[prost(uint32, tag = "1")]
+    pub database_id: u32,
+    #[prost(uint64, tag = "2")]
+    pub job_id: u64,
+    #[prost(string, tag = "3")]
+    pub schedule: String,
+    /// Before the first turn of this schedule, the time when the job was first seen.
+    #[prost(message, required, tag = "4")]
+    pub last: Timestamp,
+}
+
+impl Turn {
+    pub fn key(&self) -> Key {
+        SchedulerIndex::Turns.key(&[self.database_id.into(), self.job_id])
     }
 }

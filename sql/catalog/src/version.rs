@@ -136,7 +136,7 @@ impl Feature {
     pub const PURGES: Feature = Feature::Of0_10("purges");
     pub const POSTGRES_18: Feature = Feature::Of0_10("POSTGRES_VERSION 18");
     pub const SUBSCRIPTIONS: Feature = Feature::Of0_10("subscriptions");
-    pub const SCHEDULER: Feature = Feature::Of0_10("rows that expire");
+    pub const SCHEDULER: Feature = Feature::Of0_10("expiry and cron jobs");
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");

@@ -19,6 +19,7 @@ mod fuzzystrmatch;
 mod hstore;
 mod intarray;
 mod ltree;
+mod pg_cron;
 mod vector;
 
 use datum::extensions::Extension;
@@ -32,6 +33,7 @@ pub static ALL: &[Extension] = &[
     hstore::EXTENSION,
     intarray::EXTENSION,
     ltree::EXTENSION,
+    pg_cron::EXTENSION,
     vector::EXTENSION,
 ];
 

@@ -10,6 +10,10 @@ pub enum Purpose {
     Other,
     /// Deletes expired rows. Its transactions are background work.
     Expiry,
+    /// Reads and writes the tables of `pg_cron`.
+    CronLauncher,
+    /// Runs the command of a cron job, with the stored settings of its role and database.
+    CronJob,
 }
 
 /// The job behind a session that `internal::serve` has opened.

@@ -1,7 +1,7 @@
 //! Sessions without a log-in, in which a job of this process runs SQL with the privileges of a role.
 //!
 //! The job speaks the ordinary protocol over a stream in memory. Its start-up parameters are trusted, and the stored settings of the
-//! role and the database do not apply, except those of the audit log. No connection limit counts the session.
+//! role and the database apply only to a cron job, except those of the audit log. No connection limit counts the session.
 
 use crate::driver::{Driver, Purpose};
 use crate::server::Services;
@@ -59,9 +59,22 @@ async fn log_in(services: &Services, startup: &Startup, wanted: &InternalLogIn) 
     settings.backend_type = match wanted.driver.purpose() {
         Purpose::Other => BackendType::Worker,
         Purpose::Expiry => BackendType::Expiry,
+        Purpose::CronLauncher => BackendType::CronLauncher,
+        Purpose::CronJob => BackendType::CronJob,
     };
     settings.set_initial("session_authorization", user.to_string());
-    identity::log_in(&mut settings, &snapshot.within(database_id), user_id)?;
+    let within = snapshot.within(database_id);
+    match within.role_by_id(user_id).zip(within.database_by_id(database_id)) {
+        Some((role, descriptor)) if settings.backend_type == BackendType::CronJob => {
+            let stored = StoredSettings::new(&snapshot, role, database_id, descriptor);
+            stored.choose_role(&mut settings, &within, user_id);
+            identity::log_in(&mut settings, &within, user_id)?;
+            stored.apply(&mut settings);
+            settings.begin_isolation(role, descriptor);
+            settings.follow_version(descriptor.postgres_version());
+        }
+        _ => identity::log_in(&mut settings, &within, user_id)?,
+    }
     for (name, value) in &startup.parameters {
         if !matches!(name.as_str(), "user" | "database") {
             settings.set_startup(name, value)?;

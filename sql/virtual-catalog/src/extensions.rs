@@ -1,6 +1,6 @@
 //! pg_extension and its kin, and what the extensions of a database add to other tables.
 
-use super::definition::{Rows, row};
+use super::definition::{Rows, oids, row, texts};
 use super::routines::{self, Routine};
 use catalog::extension::InstalledExtension;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
@@ -39,7 +39,9 @@ fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (&'static Extension, In
 pub fn pg_extension(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::built_in::pg_extension(rows, catalog);
     for (extension, e) in all(catalog) {
+        let dumped = (e.name == catalog::pg_cron::NAME).then(|| super::pg_cron::relations(catalog));
         row!(rows, {
+            extcondition: dumped.as_ref().map(|ids| texts(vec![String::new(); ids.len()])), extconfig: dumped.map(oids),
             oid: e.oid, extname: e.name, extowner: e.owner, extnamespace: e.schema_id,
             extrelocatable: extension.home == Home::AnySchema, extversion: e.version,
         });
@@ -58,7 +60,8 @@ pub fn pg_available_extension_versions(rows: &mut Rows<'_>, catalog: &SessionCat
         let is_relocatable = e.home == Home::AnySchema;
         let requires = Datum::array(TypeId::NAME, e.requires.iter().map(Datum::text).collect());
         row!(rows, {
-            name: e.name, version: e.version, installed: installed(catalog, e).is_some(), superuser: true, trusted: true,
+            name: e.name, version: e.version, installed: installed(catalog, e).is_some(), superuser: true,
+            trusted: e.name != catalog::pg_cron::NAME,
             relocatable: is_relocatable, schema: (!is_relocatable).then_some("pg_catalog"), comment: e.comment,
             requires: (!e.requires.is_empty()).then_some(requires),
         });

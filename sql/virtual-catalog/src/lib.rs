@@ -104,6 +104,7 @@ mod names;
 mod not_null;
 mod own_routines;
 mod partitions;
+mod pg_cron;
 mod placement;
 pub mod plain_dump;
 mod print;
@@ -361,6 +362,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             foreign_keys::pg_depend(rows, catalog);
             not_null::pg_depend(rows, catalog);
             extensions::pg_depend(rows, catalog);
+            pg_cron::pg_depend(rows, catalog);
             gist::pg_depend(rows, catalog);
             views::pg_depend(rows, catalog);
             usage::pg_depend(rows, catalog);

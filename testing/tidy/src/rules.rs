@@ -16,7 +16,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("my-functions", &["meridian-policy"]),
     ("text-search", &[]),
     ("datum", &["text-search"]),
-    ("extensions", &["datum"]),
+    ("extensions", &["datum", "catalog"]),
     ("catalog", &["kv", "datum"]),
     ("planner", &["kv", "datum", "catalog"]),
     ("routines", &["datum", "catalog", "planner"]),

@@ -71,9 +71,10 @@ pub fn select(
     }
     let required = shared.keys().copied().collect();
     settle::unfinished_changes(&mut objects, &database, &mut notes);
-    settle::pause_scheduled_work(&mut objects, &mut notes);
+    settle::pause_expiry(&mut objects, &mut notes);
     if options.into_database.is_empty() {
         settle::detach_subscriptions(&mut objects, database_id, &mut notes);
+        settle::pause_cron_jobs(&mut objects, database_id, &mut notes);
     }
 
     // A copy under another name must not restrict or follow the changes of its parents.

@@ -86,8 +86,19 @@ pub fn detach_subscriptions(objects: &mut Objects, database_id: u32, notes: &mut
     notes.extend(listing("subscriptions are disabled, and have no slot or password", names));
 }
 
+/// Restored cron jobs would change the restored rows, or those of the original database, which they still name.
+pub fn pause_cron_jobs(objects: &mut Objects, database_id: u32, notes: &mut Vec<String>) {
+    if let Some(DescriptorKind::Database(database)) = objects.get_mut(&database_id)
+        && database.extension(catalog::pg_cron::NAME).is_some()
+    {
+        catalog::pg_cron::pause(database);
+        let remedy = "check cron.job.database, then run ALTER DATABASE ... RESET cron.launch_active_jobs";
+        notes.push(format!("cron jobs are paused: {remedy}"));
+    }
+}
+
 /// Expiry would delete the rows that the restore was for.
-pub fn pause_scheduled_work(objects: &mut Objects, notes: &mut Vec<String>) {
+pub fn pause_expiry(objects: &mut Objects, notes: &mut Vec<String>) {
     let mut names = Vec::new();
     for object in objects.values_mut() {
         if let DescriptorKind::Table(table) = object

@@ -188,6 +188,11 @@ impl<'a> Asking<'a> {
         if !is_stored || self.catalog.extension(name).is_some() {
             return Ok(());
         }
+        // The owner of its tables can run statements as other roles.
+        if name == catalog::pg_cron::NAME && self.catalog.may(Need::Superuser).is_err() {
+            return Err(denied(format!("permission denied to create extension \"{name}\""))
+                .with_hint("Must be superuser to create this extension."));
+        }
         self.catalog.need(self.catalog.database_id, CREATE).map_err(|_| {
             denied(format!("permission denied to create extension \"{name}\""))
                 .with_hint("It takes the privilege CREATE on the database.")

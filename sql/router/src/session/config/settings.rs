@@ -77,6 +77,8 @@ pub enum BackendType {
     Worker,
     /// Deletes expired rows.
     Expiry,
+    CronLauncher,
+    CronJob,
 }
 
 impl BackendType {
@@ -87,6 +89,8 @@ impl BackendType {
             BackendType::Sender => Some("walsender"),
             BackendType::Worker => Some("logical replication worker"),
             BackendType::Expiry => Some("expiry worker"),
+            BackendType::CronLauncher => Some("pg_cron launcher"),
+            BackendType::CronJob => Some("pg_cron"),
         }
     }
 }

@@ -121,6 +121,9 @@ impl Session {
         (bound, types): (&Bound, &[SqlType]),
     ) -> SqlResult<String> {
         let text = &bound.prepared.statement.text;
+        if let Some(script) = super::pg_cron::script(catalog, ddl) {
+            return Box::pin(self.change_with_script(wire, catalog, (ddl, text), &script)).await;
+        }
         match ddl {
             Ddl::Analyze(statement) => Box::pin(self.analyze_tables(catalog, statement)).await,
             Ddl::SetAutovacuum { is_on } => {

@@ -5,6 +5,7 @@ mod force_drop;
 mod postgres_version;
 mod editing;
 mod truncate;
+mod pg_cron;
 pub(super) mod change;
 pub(super) mod deferred_locks;
 pub(super) mod waits;
