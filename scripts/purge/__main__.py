@@ -11,9 +11,12 @@ import psycopg
 
 from cluster import Failure, work_folder
 
-from . import cases
+from . import cases, derived
 
-WHOLE_CASES = (cases.proof, cases.repeated, cases.absent, cases.kills, cases.exceptions, cases.slot, cases.residency)
+WHOLE_CASES = (
+    *(cases.proof, cases.repeated, cases.absent, cases.kills, cases.exceptions, cases.slot, cases.residency),
+    *(derived.boundaries, derived.columns, derived.views),
+)
 CASES: dict[str, Callable[[Path], None]] = {case.__name__: case for case in WHOLE_CASES}
 CASES |= {f"without-{step}": partial(cases.leave_out, step=step) for step in cases.STEPS}
 

@@ -312,7 +312,10 @@ impl VirtualCatalog for Virtuals {
                     }
                 }
                 "backup_jobs" => backups::jobs(&mut rows, &self.cluster.backup_jobs().await?),
-                "purges" => purges::purges(&mut rows, catalog, &self.cluster.purges().await?),
+                "purges" => {
+                    let (all, backups) = (self.cluster.purges().await?, self.cluster.backups().await?);
+                    purges::purges(&mut rows, catalog, &all, &backups)
+                }
                 "purge_schedules" => purges::schedules(&mut rows, catalog, &self.cluster.purges().await?),
                 "zones" => cluster::zones(&mut rows, self.cluster.cells().await?),
                 "traffic" => cluster::traffic(&mut rows, self.cluster.traffic().await),

@@ -1,6 +1,6 @@
 //! The views of purges and their schedules in `meridian_catalog`.
 
-use super::cluster::{PurgeRows, micros};
+use super::cluster::{BackupRows, PurgeRows, micros};
 use super::definition::{Rows, row, texts};
 use catalog::purge::Purge;
 use datum::Datum;
@@ -16,7 +16,20 @@ fn bigint(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-pub(super) fn purges(rows: &mut Rows<'_>, catalog: &SessionCatalog, all: &PurgeRows) {
+/// When the last backup goes that may hold rows from before the purge.
+fn backups_expire(backups: &BackupRows, database: &str, purge: &Purge) -> Option<Timestamp> {
+    let names = ["", database, purge.database.as_str()];
+    let statuses = backups.statuses.iter().filter(|status| names.contains(&status.database.as_str()));
+    let ends = statuses.filter_map(|status| {
+        let mut schedules = backups.schedules.iter();
+        let schedule =
+            schedules.find(|own| own.database == status.database && own.location == status.location);
+        status.older_rows_until(purge.started, schedule)
+    });
+    ends.max()
+}
+
+pub(super) fn purges(rows: &mut Rows<'_>, catalog: &SessionCatalog, all: &PurgeRows, backups: &BackupRows) {
     for purge in &all.purges {
         let Some(database) = catalog.snapshot.database_by_id(purge.database_id) else { continue };
         let (is_open, is_paused) = (purge.finished.is_none(), all.paused_job_ids.contains(&purge.job_id));
@@ -27,6 +40,7 @@ pub(super) fn purges(rows: &mut Rows<'_>, catalog: &SessionCatalog, all: &PurgeR
             done: is_open.then(|| bigint(purge.done)), total: is_open.then(|| bigint(purge.total)),
             started: time(purge.started), finished: purge.finished.map(time), purged_before: purge.purged_before().map(time),
             held_back_by: held_back_by, incomplete_because: texts(purge.incomplete_because()),
+            backups_expire: backups_expire(backups, &database.name, purge).map(time),
             attestation: purge.attestation.as_deref(),
         });
     }

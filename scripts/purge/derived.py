@@ -1,0 +1,109 @@
+"""Cases for the job's own steps, which remove deleted values from live keys before the cells do their part."""
+
+import threading
+from pathlib import Path
+
+import psycopg
+
+from cluster import connect, until
+
+from .markers import marker, search
+from .trial import expect, trial_in
+
+
+def boundaries(work: Path) -> None:
+    """Boundaries of co-located tables and of an index move off a deleted tenant, while clients keep their ranges busy."""
+    with trial_in(work) as trial:
+        cluster, markers = trial.cluster, {"tenant": "m" + marker()[1:], "isolated": "t" + marker()[1:]}
+        tenant, isolated = markers.values()
+        for table in ("orders", "lines"):
+            cluster.ask(f"create table {table} (tenant text, id int, n int default 0, primary key (tenant, id))")
+            cluster.ask(f"select create_distributed_table('{table}', 'tenant', 'range')")
+            cluster.ask(f"insert into {table} select unnest(array['a', '{tenant}', 'p', '{isolated}', 'z']), 1")
+        cluster.ask("create index by_tenant on orders (id, tenant)")
+        cluster.ask(f"alter table orders split at values ('{tenant}')")
+        cluster.ask(f"alter index by_tenant split at values (1, '{tenant}')")
+        cluster.ask("alter table orders unsplit all")
+        cluster.ask("alter index by_tenant unsplit all")
+        cluster.ask(f"select isolate_tenant_to_new_shard('orders', '{isolated}', 'CASCADE')")
+        for table in ("orders", "lines"):
+            cluster.ask(f"delete from {table} where tenant in ('{tenant}', '{isolated}')")
+
+        stop, errors, updates = threading.Event(), list[psycopg.Error](), list[None]()
+
+        def update() -> None:
+            with connect(cluster.url(1)) as client:
+                while not stop.wait(0.02):
+                    try:
+                        client.execute("update orders set n = n + 1")
+                        updates.append(None)
+                    except psycopg.Error as error:
+                        errors.append(error)
+
+        writer = threading.Thread(target=update)
+        writer.start()
+        try:
+            trial.start()
+            trial.await_purge("the boundaries have moved", lambda purge: purge.step == "collect")
+        finally:
+            stop.set()
+            writer.join()
+        expect("no update has failed", errors, [])
+        expect("no update is lost", cluster.ask("select distinct n from orders"), [(len(updates),)])
+
+        purge = trial.await_end()
+        expect(f"only the tenant is named: {purge.incomplete_because}", len(purge.incomplete_because or []), 1)
+        expect("only the isolated tenant remains", (purge.names("isolated"), list(search(cluster, markers))), (True, ["isolated"]))
+
+        cluster.ask(f"select meridian_release_tenant('orders', '{isolated}')")
+        trial.start()
+        trial.complete()
+        expect("the next purge removes it", search(cluster, markers), {})
+
+
+def columns(work: Path) -> None:
+    """Dropped columns leave the rows of every region, also rows that a client has locked. A paused purge continues."""
+    with trial_in(work, ["eu"] * 3 + ["uk"] * 3, f"--memory {256 << 20}") as trial:
+        cluster, markers = trial.cluster, {"eu": marker(), "uk": marker()}
+        cluster.ask("create database shop primary region eu regions uk placement restricted")
+        cluster.ask("create table people (id int primary key, secret text, note text) locality regional by row", "shop")
+        for first, region in ((0, "eu"), (1000, "uk")):
+            rows = f"select {first} + i, '{markers[region]}', repeat('x', case i when 7 then 50000 else 9 end)"
+            cluster.ask(f"insert into people {rows} from generate_series(1, 300) i", "shop", region)
+        cluster.ask("analyze people", "shop")
+        cluster.ask("alter table people drop column secret", "shop")
+        digest = "select count(*), sum(length(note)) from people where crdb_region = gateway_region()::crdb_internal_region"
+        before = [cluster.ask(digest, "shop", region) for region in markers]
+
+        with cluster.connect("shop", "uk") as client, client.transaction():
+            client.execute("update people set note = 'yyyyyyyyy' where id = 1100 and crdb_region = 'uk'")
+            trial.start("shop")
+            purge = trial.await_purge("it rewrites rows", lambda purge: purge.step == "dropped-columns", "shop")
+            cluster.ask(f"pause job {purge.job_id}")
+            trial.await_purge("it is paused", lambda purge: purge.state == "paused", "shop")
+            cluster.ask(f"resume job {purge.job_id}")
+
+        trial.complete("shop")
+        expect("no file holds the column", search(cluster, markers), {})
+        expect("the other columns are intact", [cluster.ask(digest, "shop", region) for region in markers], before)
+        until("the gauge has followed", lambda: max(cluster.metric("meridian_purge_age_seconds") or [1e9]) < 3600)
+
+
+def views(work: Path) -> None:
+    """A materialized view is named only if its tables have changed. A refresh during the purge lets it complete."""
+    with trial_in(work) as trial:
+        cluster, markers = trial.cluster, {"view": marker()}
+        cluster.ask(f"create table notes (note text); insert into notes values ('{markers['view']}'), ('kept')")
+        cluster.ask("create table colors (name text); insert into colors values ('red')")
+        cluster.ask("create materialized view digest as select note from notes")
+        cluster.ask("create materialized view palette as select name from colors")
+        cluster.ask("delete from notes where note <> 'kept'")
+
+        trial.start()
+        until("the purge collects", lambda: (purge := trial.newest()) and purge.step == "collect")
+        named = cluster.value("select incomplete_because from meridian_catalog.purges")
+        expect("only the stale view is named", ["digest" in name for name in named], [True])
+
+        cluster.ask("refresh materialized view digest")
+        trial.complete()
+        expect("the second round has removed its rows", search(cluster, markers), {})
