@@ -18,7 +18,7 @@ def boundaries(work: Path) -> None:
         tenant, isolated = markers.values()
         for table in ("orders", "lines"):
             cluster.ask(f"create table {table} (tenant text, id int, n int default 0, primary key (tenant, id))")
-            cluster.ask(f"select create_distributed_table('{table}', 'tenant', 'range')")
+            cluster.ask(f"select create_distributed_table('{table}', 'tenant')")
             cluster.ask(f"insert into {table} select unnest(array['a', '{tenant}', 'p', '{isolated}', 'z']), 1")
         cluster.ask("create index by_tenant on orders (id, tenant)")
         cluster.ask(f"alter table orders split at values ('{tenant}')")
@@ -66,17 +66,22 @@ def columns(work: Path) -> None:
     with trial_in(work, ["eu"] * 3 + ["uk"] * 3, f"--memory {256 << 20}") as trial:
         cluster, markers = trial.cluster, {"eu": marker(), "uk": marker()}
         cluster.ask("create database shop primary region eu regions uk placement restricted")
-        cluster.ask("create table people (id int primary key, secret text, note text) locality regional by row", "shop")
-        for first, region in ((0, "eu"), (1000, "uk")):
-            rows = f"select {first} + i, '{markers[region]}', repeat('x', case i when 7 then 50000 else 9 end)"
-            cluster.ask(f"insert into people {rows} from generate_series(1, 300) i", "shop", region)
-        cluster.ask("analyze people", "shop")
-        cluster.ask("alter table people drop column secret", "shop")
-        digest = "select count(*), sum(length(note)) from people where crdb_region = gateway_region()::crdb_internal_region"
-        before = [cluster.ask(digest, "shop", region) for region in markers]
+        for region, text in markers.items():
+            rows = f"select i, '{text}', repeat('x', case i when 7 then 50000 else 9 end) from generate_series(1, 300) i"
+            for statement in (
+                f"create table in_{region} (id int primary key, secret text, note text) locality regional by table in {region}",
+                f"insert into in_{region} {rows}",
+                f"analyze in_{region}",
+                f"alter table in_{region} drop column secret",
+            ):
+                cluster.ask(statement, "shop", region)
 
+        def digests() -> list[object]:
+            return [cluster.ask(f"select count(*), sum(length(note)) from in_{region}", "shop", region) for region in markers]
+
+        before = digests()
         with cluster.connect("shop", "uk") as client, client.transaction():
-            client.execute("update people set note = 'yyyyyyyyy' where id = 1100 and crdb_region = 'uk'")
+            client.execute("select from in_uk where id = 100 for update")
             trial.start("shop")
             purge = trial.await_purge("it rewrites rows", lambda purge: purge.step == "dropped-columns", "shop")
             cluster.ask(f"pause job {purge.job_id}")
@@ -85,7 +90,7 @@ def columns(work: Path) -> None:
 
         trial.complete("shop")
         expect("no file holds the column", search(cluster, markers), {})
-        expect("the other columns are intact", [cluster.ask(digest, "shop", region) for region in markers], before)
+        expect("the other columns are intact", digests(), before)
         until("the gauge has followed", lambda: max(cluster.metric("meridian_purge_age_seconds") or [1e9]) < 3600)
 
 
