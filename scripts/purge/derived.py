@@ -53,7 +53,7 @@ def boundaries(work: Path) -> None:
 
         purge = trial.await_end()
         expect(f"only the tenant is named: {purge.incomplete_because}", len(purge.incomplete_because or []), 1)
-        expect("only the isolated tenant remains", (purge.names("isolated"), list(search(cluster, markers))), (True, ["isolated"]))
+        expect("only that tenant remains", (purge.names("isolated"), list(search(cluster, markers))), (True, ["isolated"]))
 
         cluster.ask(f"select meridian_release_tenant('orders', '{isolated}')")
         trial.start()
@@ -83,7 +83,7 @@ def columns(work: Path) -> None:
         with cluster.connect("shop", "uk") as client, client.transaction():
             client.execute("select from in_uk where id = 100 for update")
             trial.start("shop")
-            purge = trial.await_purge("it rewrites rows", lambda purge: purge.step == "dropped-columns", "shop")
+            purge = trial.await_purge("the locked table is named", lambda purge: "in_uk" in (purge.held_back_by or ""), "shop")
             cluster.ask(f"pause job {purge.job_id}")
             trial.await_purge("it is paused", lambda purge: purge.state == "paused", "shop")
             cluster.ask(f"resume job {purge.job_id}")

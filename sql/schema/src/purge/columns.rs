@@ -9,15 +9,19 @@ use crate::jobs::{Report, failure, jobs_of};
 use crate::rows;
 use catalog::row::without_columns;
 use catalog::{Descriptor, TableDescriptor};
+use futures::future::BoxFuture;
 use kv::request::WaitPolicy;
 use kv::{Bytes, DomicileId, Key, key};
+use std::time::Duration;
 use tables::error::{SqlResult, came_of};
+use tokio::time::timeout;
 use txn::{Db, ScanOptions, Transaction, TxnOptions};
 
 const PAGE_ROWS_MAX: u64 = 2_000;
 const PAGE_BYTES_MAX: u64 = 1 << 20;
 /// Rows that one transaction locks and writes.
 const BATCH_ROWS_MAX: usize = 100;
+const NOTE_WAIT_AFTER: Duration = Duration::from_secs(3);
 
 /// The ids of the table's dropped columns, ascending.
 fn dropped_ids(table: &TableDescriptor) -> Vec<u32> {
@@ -60,13 +64,14 @@ pub async fn rewrite_rows(db: &Db, task: &Task, report: &Report) -> SqlResult<An
     while let Some(span) = unread {
         let options =
             ScanOptions { keys_max: PAGE_ROWS_MAX, bytes_max: PAGE_BYTES_MAX, ..Default::default() };
-        let page = rows::reader_at_present(db).scan(span, options).await?;
+        let reader = rows::reader_at_present(db);
+        let page = noting_wait(report, &table.name, reader.scan(span, options)).await?;
         let stale = page.rows.iter().filter(|row| rewriter.cleaned(&row.value).is_some());
         let keys: Vec<Key> = stale.map(|row| row.key.clone()).collect();
 
         for batch in keys.chunks(BATCH_ROWS_MAX) {
             throttle.admit(std::slice::from_ref(&whole)).await;
-            rewriter.rewrite(batch).await?;
+            noting_wait(report, &table.name, Box::pin(rewriter.rewrite(batch))).await?;
         }
         report.advance(page.rows.len() as u64);
         unread = page.resume;
@@ -77,6 +82,17 @@ pub async fn rewrite_rows(db: &Db, task: &Task, report: &Report) -> SqlResult<An
         Some(now) if now.primary.id != table.primary.id || is_changing(&now) => Err(table_has_changed()),
         _ => Ok(Answer::default()),
     }
+}
+
+/// Runs a read or write of rows. If it takes long, the report says meanwhile what it probably waits for.
+async fn noting_wait<T>(report: &Report, table: &str, mut work: BoxFuture<'_, T>) -> T {
+    if let Ok(done) = timeout(NOTE_WAIT_AFTER, &mut work).await {
+        return done;
+    }
+    report.set_note(format!("waits for rows of table \"{table}\" that are locked or unavailable"));
+    let done = work.await;
+    report.set_note(String::new());
+    done
 }
 
 fn table_has_changed() -> tables::SqlError {
