@@ -132,6 +132,11 @@ def requests(cluster: Cluster, columns: str) -> list[tuple[Any, ...]]:
     return cluster.ask(f"select {columns} from meridian_catalog.erasures order by committed", DATABASE)
 
 
+def log_passes(cluster: Cluster, region: str, second: float) -> bool:
+    backups = cluster.ask(f"show backups in location {LOCATION}", region=region)
+    return any(kind == "log" and last.timestamp() > second for _, _, kind, _, last in backups)
+
+
 def check_refusals(cluster: Cluster) -> None:
     with cluster.connect(DATABASE) as client:
         client.execute("set meridian.erasure = 'refused'")
@@ -178,6 +183,31 @@ def in_same_cluster(cluster: Cluster, moment: str) -> None:
     reports(Job(cluster, verify, "level = 'restore'"), "equal to the database")
 
 
+def with_restricted_keys(cluster: Cluster) -> None:
+    """Keys are unique only within a region here. A row that has moved is erased, and its namesake in another region is not."""
+    cluster.ask(f'create database confined primary region "{HOME}" regions "{ABROAD}" placement restricted')
+    moved, twin = (f"'{digit * 32}'" for digit in "12")
+    cluster.ask(
+        f"""create table random (id uuid primary key default gen_random_uuid(), who text) locality regional by row;
+        create table numbered (id int, who text, primary key (meridian_region, id)) locality regional by row;
+        insert into random (meridian_region, id, who) values ('{HOME}', {moved}, 'Ann'), ('{HOME}', {twin}, 'Dan');
+        insert into random (meridian_region, id, who) values ('{ABROAD}', {twin}, 'Ann');
+        insert into numbered (meridian_region, id, who) values ('{HOME}', 1, 'Dan')""",
+        "confined",
+    )
+    backup = Job(cluster, f"backup database confined into location {LOCATION}")
+    backup.succeed()
+
+    cluster.ask(f"update random set meridian_region = '{ABROAD}' where id = {moved}", "confined")
+    cluster.ask(f"insert into numbered (meridian_region, id, who) values ('{ABROAD}', 1, 'Ann')", "confined")
+    erasure = "delete from random where who = 'Ann'; delete from numbered where who = 'Ann'"
+    cluster.ask(f"set meridian.erasure = 'request 3'; {erasure}", "confined")
+
+    job = Job(cluster, f"restore database confined from location {LOCATION}", "new_db_name = 'confined_again'")
+    reports(job, "2 repeated, 1 matched no row")
+    expect(cluster, "confined_again", {"select who from random union all select who from numbered": [("Dan",), ("Dan",)]})
+
+
 def in_new_cluster(cluster: Cluster, sites: list[Site], moment: str) -> None:
     add_location(cluster, sites)
     restore(cluster, moment).succeed()
@@ -194,8 +224,9 @@ def in_new_cluster(cluster: Cluster, sites: list[Site], moment: str) -> None:
 
 
 def drop_series(cluster: Cluster, sites: list[Site]) -> None:
-    series = cluster.value(f"select series from meridian_catalog.backup_series where location = '{LOCATION}'")
-    Job(cluster, f"drop backup series '{series}' in location {LOCATION}").succeed()
+    listed = f"select series from meridian_catalog.backup_series where location = '{LOCATION}' order by first_restorable"
+    for (series,) in cluster.ask(listed):
+        Job(cluster, f"drop backup series '{series}' in location {LOCATION}").succeed()
     if left := [name for site in sites for name in site.store.names()]:
         raise Failure(f"files outlive the last backup\n{left}")
 
@@ -203,7 +234,7 @@ def drop_series(cluster: Cluster, sites: list[Site]) -> None:
 def check_erasures(cluster: Cluster, home: Path) -> None:
     sites = [folder_site(home / "sites", region) for region in REGIONS]
     add_location(cluster, sites)
-    cluster.ask(f'create database {DATABASE} primary region "{HOME}" regions "{ABROAD}" placement restricted')
+    cluster.ask(f'create database {DATABASE} primary region "{HOME}" regions "{ABROAD}"')
     cluster.ask(SCHEMA, DATABASE)
     moment = str(Job(cluster, f"backup database {DATABASE} into location {LOCATION}").succeed().moment)
 
@@ -214,14 +245,7 @@ def check_erasures(cluster: Cluster, home: Path) -> None:
     # The log continues from the backup, so it has the erasures and shows the reused key.
     cluster.ask(f"create backup schedule erasing for database {DATABASE} into location {LOCATION} with log_every = '1 s'")
     second = time.time()
-    in_log = f"show backups in location {LOCATION}"
-    for region in REGIONS:
-        until(
-            "the log passes the erasures",
-            lambda region=region: any(  # type: ignore[misc]
-                kind == "log" and last.timestamp() > second for _, _, kind, _, last in cluster.ask(in_log, region=region)
-            ),
-        )
+    until("the log passes the erasures", lambda: all(log_passes(cluster, region, second) for region in REGIONS))
     safe = "backed_up, older_backups_until between now() + '6 days' and now() + '9 days'"
     until("the view shows that they are safe", lambda: set(requests(cluster, safe)) == {(True, True)})
     cluster.ask("drop backup schedule erasing")
@@ -234,4 +258,5 @@ def check_erasures(cluster: Cluster, home: Path) -> None:
     with Cluster(home / "new", REGIONS * 3, base_port=SECOND_BASE_PORT) as new:
         in_new_cluster(new, sites, moment)
         new.check_health()
+    with_restricted_keys(cluster)
     drop_series(cluster, sites)

@@ -9,7 +9,7 @@
 //! version. The secondary indexes of the changed tables are built from the remaining rows. A worker that takes over repeats the search.
 
 use crate::failure::not_now;
-use crate::order::{Answer, Erasures, Order, Part, Reference, Task};
+use crate::order::{Answer, Erased, Erasures, Order, Part, Reference, Task};
 use crate::remarks::listing;
 use crate::site::{ENTRIES_MAX, REFERENCES_MAX, child_keys, too_many};
 use crate::sites::Sites;
@@ -139,6 +139,7 @@ impl Search<'_> {
             notes.extend(answer.remarks);
         }
 
+        keep_unambiguous(&mut all.rows);
         let unmatched = entries.saturating_sub(all.rows.len());
         notes.push(format!("erasures: {} repeated, {unmatched} matched no row", all.rows.len()));
         if all.rows.is_empty() {
@@ -242,6 +243,16 @@ impl Search<'_> {
         }
         Ok(answers)
     }
+}
+
+/// An entry means one row. If clients have given rows of several regions the same id, it is the one in the entry's own region.
+fn keep_unambiguous(matches: &mut Vec<Erased>) {
+    let mut counts = BTreeMap::<Erased, usize>::new();
+    let entry_of = |found: &Erased| Erased { found_in: None, ..found.clone() };
+    for found in matches.iter() {
+        *counts.entry(entry_of(found)).or_default() += 1;
+    }
+    matches.retain(|found| found.found_in == Some(found.domicile_id) || counts[&entry_of(found)] == 1);
 }
 
 /// The backups themselves may be whole, so the error does not keep a code that would mark them as damaged.

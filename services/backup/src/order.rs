@@ -202,6 +202,9 @@ pub struct Erased {
     /// The columns that an update has written.
     #[prost(uint32, repeated, tag = "6")]
     pub column_ids: Vec<u32>,
+    /// The domicile in which the restored moment has the row, once that is known.
+    #[prost(uint32, optional, tag = "7")]
+    pub found_in: Option<u32>,
 }
 
 impl Erased {

@@ -80,7 +80,7 @@ impl Eraser {
         let selection = transplant::select(descriptors, &part.destination, &part.options)?;
         let (all, mut tables): (Tables<'_>, _) = (selection.tables().collect(), BTreeMap::new());
         for id in &erasures.table_ids {
-            tables.insert(*id, TableEraser::new(*id, &all, erasures)?);
+            tables.insert(*id, TableEraser::new(*id, part.domicile_id, &all, erasures)?);
         }
         Ok(Eraser { secrets: erasures.secrets.clone(), tables, values: BTreeMap::new() })
     }
@@ -208,7 +208,7 @@ impl Eraser {
 }
 
 impl TableEraser {
-    fn new(id: u32, all: &Tables<'_>, erasures: &Erasures) -> SqlResult<TableEraser> {
+    fn new(id: u32, domicile_id: u32, all: &Tables<'_>, erasures: &Erasures) -> SqlResult<TableEraser> {
         let descriptor =
             *all.get(&id).ok_or_else(|| SqlError::internal(format!("table {id} is not restored")))?;
         let mut eraser = TableEraser {
@@ -219,7 +219,12 @@ impl TableEraser {
             children: child_keys(id, all),
             generator: Generator::outside_key(id, descriptor)?,
         };
-        for row in erasures.rows.iter().filter(|row| row.table_id == id) {
+        let may_move = is_key_unique_over_regions(descriptor);
+        let may_be_here = |row: &Erased| match row.found_in {
+            Some(found_in) => found_in == domicile_id,
+            None => may_move || row.domicile_id == domicile_id,
+        };
+        for row in erasures.rows.iter().filter(|row| row.table_id == id && may_be_here(row)) {
             eraser.entries.entry(row.hash.clone()).or_default().push(row.clone());
         }
 
@@ -317,6 +322,16 @@ impl TableEraser {
         let default = rows.first()?.get(positions.iter().position(|at| *at == position)?)?;
         planner::eval(default, &[], &[], &[], &self.context()).ok().filter(|value| !value.is_null())
     }
+}
+
+/// Whether the primary key names a row without its region. Random ids do, even where no constraint compares them between regions.
+fn is_key_unique_over_regions(table: &TableDescriptor) -> bool {
+    let primary = &table.primary;
+    let mut columns = primary.columns.iter().filter_map(|key| table.column(key.declared_column_id()));
+    primary.partitions.is_empty()
+        || primary.is_unique_over_regions()
+        || table.has_hidden_primary()
+        || columns.any(|column| column.makes_unique_values())
 }
 
 /// Lists the foreign keys of restored tables that refer to a table, or to one of which it is a partition.

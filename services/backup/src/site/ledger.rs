@@ -163,7 +163,8 @@ pub async fn read_hashes(cx: &Context, order: &Order, scope: LedgerScope) -> Sql
             erasures.secrets.push(secret);
         }
         let column_ids = values.iter().map(|value| value.column_id).collect();
-        erasures.rows.push(Erased { at, sequence, table_id, hash, domicile_id: domicile.0, column_ids });
+        let domicile_id = domicile.0;
+        erasures.rows.push(Erased { at, sequence, table_id, hash, domicile_id, column_ids, found_in: None });
     }
     Ok(Answer { erasures: Some(Box::new(erasures)), ..Default::default() })
 }

@@ -88,7 +88,8 @@ pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<
     let mut found = Erasures::default();
     for (key, entries) in matched {
         let reused_at = later.get(&key).and_then(first_reuse).unwrap_or(Timestamp::MAX);
-        found.rows.extend(entries.into_iter().filter(|entry| entry.at < reused_at));
+        let own = entries.into_iter().filter(|entry| entry.at < reused_at);
+        found.rows.extend(own.map(|entry| Erased { found_in: Some(part.domicile_id), ..entry }));
     }
     let moved =
         found.rows.iter().filter(|entry| !entry.is_deletion() && entry.domicile_id != part.domicile_id);

@@ -170,12 +170,12 @@ pub fn refuse_move(codec: &TableCodec) -> SqlError {
     .with_hint("DELETE the row, and INSERT its replacement.")
 }
 
-/// Identifies a row across backups. The hash does not depend on where the row is stored, unless its key is unique only within a
-/// region. It changes with TRUNCATE, after which keys are often used again.
+/// Identifies a row across backups. The hash leaves the row's region out, since rows move. It changes with TRUNCATE, after which keys
+/// are often used again.
 pub fn row_hash(secret: &[u8], table_id: u32, table: &TableDescriptor, row: &[Datum]) -> Bytes {
     let primary = &table.primary;
-    let region = primary.unique_by_region.then_some(primary.region_column_id);
-    let ids = primary.columns.iter().map(IndexColumn::declared_column_id).chain(region);
+    let is_region = |id: &u32| !primary.partitions.is_empty() && *id == primary.region_column_id;
+    let ids = primary.columns.iter().map(IndexColumn::declared_column_id).filter(|id| !is_region(id));
 
     let mut plain = [table_id.to_be_bytes(), table.truncations.to_be_bytes()].concat();
     for at in ids.filter_map(|id| table.columns.iter().position(|column| column.id == id)) {
