@@ -17,6 +17,7 @@ SHORT = {
     "restore": 'scripts/test-backup.sh --short "$@"',
     "logical": 'scripts/test-replication.sh --short "$@"',
     "purge": "scripts/test-purge.sh --cases proof",
+    "expiry": 'scripts/test-expiry.sh "$@"',
     "mix": 'scripts/test-mix.sh --short --seeds 1 --no-dump "$@"',
     "executors": 'scripts/test-queries.sh --executors "$@"',
     "chaos": 'scripts/test-chaos.sh --short --seed 2 "$@"',
