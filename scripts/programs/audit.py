@@ -196,6 +196,17 @@ def other_stores(demo: Demo) -> None:
     expect("a backup", demo.run(root, "!backup database source into location nowhere"), "database source", command="BACKUP")
 
 
+def internal_session(demo: Demo) -> None:
+    """Expiry deletes rows in a session without a log-in."""
+    root = demo.connect()
+    demo.run(root, "create table visits (seen timestamptz primary key)", "insert into visits values ('2000-01-01')")
+    demo.run(root, "grant delete on visits to auditor", "alter database app set pgaudit.role = auditor")
+    root.execute("alter table visits set (ttl_expiration_expression = 'seen', ttl_job_cron = '@every 1 s')")
+    demo.await_text(demo.log, "public.visits")
+    expect("expiry", demo.new_lines(), "public.visits", client="internal", command="DELETE", rows=1)
+    demo.run(root, "drop table visits", "alter database app reset pgaudit.role")
+
+
 def classes(demo: Demo) -> None:
     session = demo.connect()
     statements = {
@@ -316,7 +327,7 @@ def main(meridian: str) -> None:
                 demo.await_start()
                 prepare(demo)
                 paths(demo, "-c pgaudit.log=read" if log_format == "text" else "-c pgaudit.role=auditor")
-                for part in [classes, grants, outcomes, settings] if log_format == "text" else [other_stores]:
+                for part in [classes, grants, outcomes, settings] if log_format == "text" else [other_stores, internal_session]:
                     part(demo)
                 odd_names(demo)
                 demo.process.send_signal(signal.SIGINT)
