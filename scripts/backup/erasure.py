@@ -40,8 +40,9 @@ create table drafts (id int primary key);
 
 insert into customers (meridian_region, id, email) values ('{HOME}', 1, 'a'), ('{ABROAD}', 2, 'b'), ('{HOME}', 3, 'c'),
   ('{HOME}', 4, 'd'), ('{HOME}', 5, 'e');
-insert into orders (meridian_region, id, customer) values ('{HOME}', 10, 1), ('{ABROAD}', 11, 1), ('{ABROAD}', 12, 1), ('{HOME}', 13, 4);
-insert into items (meridian_region, id, order_id) values ('{HOME}', 100, 12), ('{HOME}', 101, 13);
+insert into orders (meridian_region, id, customer) values ('{HOME}', 10, 1), ('{ABROAD}', 11, 1),
+  ('{ABROAD}', 12, 1), ('{HOME}', 13, 4), ('{ABROAD}', 14, 1);
+insert into items (meridian_region, id, order_id) values ('{HOME}', 100, 12), ('{HOME}', 101, 13), ('{HOME}', 102, 14);
 insert into reviews (meridian_region, id, customer) values ('{ABROAD}', 20, 1), ('{HOME}', 21, 1), ('{HOME}', 22, 4);
 insert into invoices (meridian_region, id, name, phone) values ('{ABROAD}', 30, 'Ann', '1'), ('{HOME}', 31, 'Ann', '2'),
   ('{HOME}', 32, 'Dan', '3');
@@ -61,6 +62,7 @@ MEANWHILE = [
     f"update customers set meridian_region = '{ABROAD}' where id = 3",
     f"update invoices set meridian_region = '{ABROAD}' where id = 31",
     "update invoices set phone = null where id = 30",
+    "update orders set customer = 4 where id = 14",
     "delete from seats where id = 1",
     "insert into seats values (1, 'Ann'), (3, 'Ann')",
     "alter table drafts alter id type bigint",
@@ -87,8 +89,8 @@ commit
 EXPECTED: dict[str, list[tuple[Any, ...]]] = {
     "select id from customers order by 1": [(4,), (5,)],
     "select id from customers where email = 'a'": [],
-    "select id from orders": [(13,)],
-    "select id from items": [(101,)],
+    "select id, customer from orders order by 1": [(13, 4), (14, None)],
+    "select id from items order by 1": [(101,), (102,)],
     "select id, customer from reviews order by 1": [(20, None), (21, None), (22, 4)],
     "select id, name, phone, shout from invoices order by 1": [
         (30, PSEUDONYM, None, PSEUDONYM.upper()),

@@ -146,7 +146,7 @@ impl Search<'_> {
             return Ok((None, if entries == 0 { Vec::new() } else { notes }));
         }
 
-        let dependents = self.follow(&mut all, &tables).await?;
+        let dependents = self.follow(&mut all, &tables, &mut notes).await?;
         let changed: BTreeSet<u32> =
             all.rows.iter().map(|row| row.table_id).chain(dependents.keys().copied()).collect();
         all.table_ids = changed.into_iter().collect();
@@ -156,6 +156,10 @@ impl Search<'_> {
                 "rows of \"{name}\" that referred to erased rows, and were deleted or unlinked: {rows}"
             ));
         }
+        notes.extend(listing(
+            "rows that had another parent by the time of the erasure are kept without one in",
+            all.survivors.iter().map(|row| &tables[&row.table_id].name),
+        ));
         let views = tables.values().filter(|table| table.view.as_ref().is_some_and(|view| view.is_populated));
         notes.extend(listing(
             "materialized views may hold erased rows until they are refreshed",
@@ -169,6 +173,7 @@ impl Search<'_> {
         &self,
         all: &mut Erasures,
         tables: &BTreeMap<u32, &TableDescriptor>,
+        notes: &mut Vec<String>,
     ) -> SqlResult<BTreeMap<u32, u64>> {
         let mut pending: BTreeSet<u32> =
             all.rows.iter().filter(|row| row.is_deletion()).map(|row| row.table_id).collect();
@@ -182,8 +187,12 @@ impl Search<'_> {
             dependents.retain(|id, _| !pending.contains(id));
             all.table_ids = std::mem::take(&mut pending).into_iter().collect();
 
-            for answer in self.ask(all, tables, Task::FindReferences).await? {
-                let Erasures { references, dependent_rows, .. } = *answer.erasures.unwrap_or_default();
+            let answers = self.ask(all, tables, Task::FindReferences).await?;
+            for answer in answers {
+                let Erasures { references, dependent_rows, survivors, .. } =
+                    *answer.erasures.unwrap_or_default();
+                notes.extend(answer.remarks);
+                all.survivors.extend(survivors);
                 for (id, rows) in dependent_rows {
                     *dependents.entry(id).or_default() += rows;
                 }
@@ -194,7 +203,7 @@ impl Search<'_> {
                     }
                 }
             }
-            if known.len() > REFERENCES_MAX {
+            if known.len() + all.survivors.len() > REFERENCES_MAX {
                 return Err(too_many());
             }
             all.references = known.iter().cloned().collect();

@@ -183,6 +183,9 @@ pub struct Erasures {
     /// In an answer, the number of rows that refer to a deleted one, by table.
     #[prost(btree_map = "uint32, uint64", tag = "7")]
     pub dependent_rows: BTreeMap<u32, u64>,
+    /// Rows that refer to a deleted one at the restored moment, but have outlived its erasure. Only their hashes and places are set.
+    #[prost(message, repeated, tag = "8")]
+    pub survivors: Vec<Erased>,
 }
 
 /// An entry of the ledger without its values. Entries sort by their time.
@@ -222,6 +225,9 @@ pub struct Reference {
     pub key_oid: u32,
     #[prost(bytes = "bytes", tag = "3")]
     pub hash: Bytes,
+    /// The time of the erasure that has led to the deletion.
+    #[prost(message, required, tag = "4")]
+    pub at: Timestamp,
 }
 
 /// The sites that earlier backups were written to. If the folder of one is missing, its volume is probably not mounted.

@@ -1,7 +1,7 @@
 //! Repeats erasures on the rows of a backup or of a clone's source, before these get their new ids and are stored.
 //!
 //! A row first gets the updates and the deletion that the ledger has for its key. If it then still refers to a deleted row, it goes too,
-//! unless its foreign key says SET NULL or SET DEFAULT.
+//! unless its foreign key says SET NULL or SET DEFAULT, or the row has outlived the erasure.
 
 use super::ledger::Entries;
 use super::origin::Row;
@@ -43,6 +43,8 @@ struct TableEraser {
     codec: IndexCodec,
     /// By the hash of the primary key.
     entries: BTreeMap<Bytes, Vec<Erased>>,
+    /// The hashes of the primary keys in `Erasures::survivors`.
+    survivors: BTreeSet<Bytes>,
     parents: Vec<DeletedParents>,
     children: Vec<ChildKey>,
     generator: Option<Generator>,
@@ -51,7 +53,8 @@ struct TableEraser {
 /// A foreign key of the table, some of whose parent rows are deleted.
 struct DeletedParents {
     positions: Vec<usize>,
-    hashes: BTreeSet<Bytes>,
+    /// The time of each erasure, by the hash of the referenced key.
+    erased_at: BTreeMap<Bytes, Timestamp>,
     /// The values that a child gets, by position. `None`: it is deleted.
     replacements: Option<Vec<(usize, Datum)>>,
 }
@@ -70,6 +73,8 @@ pub struct Outcome {
     value: Option<Bytes>,
     /// The row has referred to a deleted one.
     pub is_dependent: bool,
+    /// If the row is deleted only for that, its identity and the time of the erasure.
+    pub orphan: Option<Erased>,
     /// If the row is deleted, the keys by which others may refer to it.
     pub references: Vec<Reference>,
 }
@@ -148,19 +153,16 @@ impl Eraser {
         let Some((table, old)) = self.decode(stored)? else { return Ok(None) };
         let (entries, descriptor) = (table.entries_for(&self.secrets, &old), &*table.table.descriptor);
         let secret: &[u8] = self.secrets.first().map(|secret| &secret[..]).unwrap_or_default();
-        let deleted = |is_dependent: bool| {
+        let deleted = |at: Timestamp, orphan: Option<Erased>| {
             let reference = |child: &ChildKey| {
                 let hash = reference_hash(secret, descriptor, &child.positions, &old)?;
-                Some(Reference { table_id: child.table_id, key_oid: child.key_oid, hash })
+                Some(Reference { table_id: child.table_id, key_oid: child.key_oid, hash, at })
             };
-            Outcome {
-                value: None,
-                is_dependent,
-                references: table.children.iter().filter_map(reference).collect(),
-            }
+            let references = table.children.iter().filter_map(reference).collect();
+            Outcome { value: None, is_dependent: orphan.is_some(), orphan, references }
         };
-        if entries.iter().any(|entry| entry.is_deletion()) {
-            return Ok(Some(deleted(false)));
+        if let Some(entry) = entries.iter().find(|entry| entry.is_deletion()) {
+            return Ok(Some(deleted(entry.at, None)));
         }
 
         let mut row = old.clone();
@@ -169,16 +171,16 @@ impl Eraser {
             table.update(&mut row, entry, values.map(Vec::as_slice).unwrap_or_default())?;
         }
 
-        let refers = |parents: &&DeletedParents| {
-            reference_hash(secret, descriptor, &parents.positions, &row)
-                .is_some_and(|hash| parents.hashes.contains(&hash))
-        };
-        let lost: Vec<&DeletedParents> = table.parents.iter().filter(refers).collect();
-        for parents in &lost {
-            let Some(replacements) = &parents.replacements else { return Ok(Some(deleted(true))) };
-            for (at, value) in replacements {
-                row[*at] = value.clone();
+        let lost = table.lost_parents(secret, &row);
+        let deleting = lost.iter().filter(|(parents, _)| parents.replacements.is_none());
+        if let Some(at) = deleting.map(|(_, at)| *at).max() {
+            let (table_id, hash) = (table.table.id, row_hash(secret, table.table.id, descriptor, &old));
+            if !table.survivors.contains(&hash) {
+                return Ok(Some(deleted(at, Some(Erased { at, table_id, hash, ..Default::default() }))));
             }
+        }
+        for (parents, _) in &lost {
+            table.unlink(&mut row, parents);
         }
         if entries.is_empty() && lost.is_empty() {
             return Ok(None);
@@ -190,7 +192,7 @@ impl Eraser {
             row = computed;
         }
         let value = Some(table.codec.encode_value(&row));
-        Ok(Some(Outcome { value, is_dependent: !lost.is_empty(), references: Vec::new() }))
+        Ok(Some(Outcome { value, is_dependent: !lost.is_empty(), orphan: None, references: Vec::new() }))
     }
 
     /// Removes or changes the erased ones among the entries of any indexes.
@@ -211,10 +213,13 @@ impl TableEraser {
     fn new(id: u32, domicile_id: u32, all: &Tables<'_>, erasures: &Erasures) -> SqlResult<TableEraser> {
         let descriptor =
             *all.get(&id).ok_or_else(|| SqlError::internal(format!("table {id} is not restored")))?;
+        let survivors =
+            erasures.survivors.iter().filter(|row| (row.table_id, row.found_in) == (id, Some(domicile_id)));
         let mut eraser = TableEraser {
             table: TableRef { id, version: 0, descriptor: Arc::new(descriptor.clone()) },
             codec: IndexCodec::new(id, descriptor, &descriptor.primary)?,
             entries: BTreeMap::new(),
+            survivors: survivors.map(|row| row.hash.clone()).collect(),
             parents: Vec::new(),
             children: child_keys(id, all),
             generator: Generator::outside_key(id, descriptor)?,
@@ -230,11 +235,11 @@ impl TableEraser {
 
         for key in &descriptor.foreign_keys {
             let own = erasures.references.iter().filter(|own| (own.table_id, own.key_oid) == (id, key.oid));
-            let hashes: BTreeSet<Bytes> = own.map(|reference| reference.hash.clone()).collect();
-            if !hashes.is_empty() {
+            let erased_at: BTreeMap<Bytes, Timestamp> = own.map(|own| (own.hash.clone(), own.at)).collect();
+            if !erased_at.is_empty() {
                 let (positions, replacements) =
                     (eraser.positions(&key.column_ids), eraser.replacements(key)?);
-                eraser.parents.push(DeletedParents { positions, hashes, replacements });
+                eraser.parents.push(DeletedParents { positions, erased_at, replacements });
             }
         }
         Ok(eraser)
@@ -265,6 +270,30 @@ impl TableEraser {
         }
         found.sort();
         found
+    }
+
+    /// Returns the foreign keys by which a row refers to a deleted one, each with the time of that erasure.
+    fn lost_parents(&self, secret: &[u8], row: &[Datum]) -> Vec<(&DeletedParents, Timestamp)> {
+        let mut lost = Vec::new();
+        for parents in &self.parents {
+            let hash = reference_hash(secret, &self.table.descriptor, &parents.positions, row);
+            lost.extend(hash.and_then(|hash| parents.erased_at.get(&hash)).map(|at| (parents, *at)));
+        }
+        lost
+    }
+
+    /// Takes a reference out of a row that stays. A survivor keeps it where its columns cannot be NULL.
+    fn unlink(&self, row: &mut [Datum], parents: &DeletedParents) {
+        if let Some(replacements) = &parents.replacements {
+            replacements.iter().for_each(|(at, value)| row[*at] = value.clone());
+            return;
+        }
+        let table = &self.table.descriptor;
+        for &at in &parents.positions {
+            if !self.is_in_key(at) && !table.refuses_null(&table.columns[at]) {
+                row[at] = Datum::Null;
+            }
+        }
     }
 
     /// Repeats an update. A column is blanked if its new value is stored in another region, or does not fit the restored type.

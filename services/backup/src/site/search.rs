@@ -1,6 +1,6 @@
 //! Searches the rows of a backup or of a clone's source for those that erasures concern. Only hashes and counts leave the region.
 
-use super::eraser::Eraser;
+use super::eraser::{Eraser, Outcome};
 use super::origin::{Medium, Origin};
 use super::stored::Stored;
 use crate::context::Context;
@@ -64,26 +64,9 @@ pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<
         matched.extend(Class::Background.run(find).await?);
     }
 
-    let is_live = erasures.live_domicile_ids.contains(&part.domicile_id);
-    let mut later: LaterVersions = matched.keys().map(|key| (key.clone(), BTreeSet::new())).collect();
-    let mut remarks = Vec::new();
-    let newest = matched.values().flatten().map(|entry| entry.at).max();
-    if let Some(until) = newest {
-        if let Medium::Backup { stored, .. } = &origin.medium {
-            let keys: Vec<Key> = matched.keys().cloned().collect();
-            match stored.later_versions(origin.domicile, &keys, until).await {
-                Ok(versions) => note(&mut later, versions),
-                Err(error) if error.is_transient() => return Err(error),
-                Err(_) => remarks.push(
-                    "later backups cannot be read, so they do not show whether an erased key was reused"
-                        .to_owned(),
-                ),
-            }
-        }
-        if is_live {
-            read_live(cx, &mut later, part.moment, until).await?;
-        }
-    }
+    let newest = matched.values().flatten().map(|entry| entry.at).max().unwrap_or_default();
+    let (keys, mut remarks) = (matched.keys().cloned().collect(), Vec::new());
+    let later = later_versions(cx, part, &origin, keys, newest, &mut remarks).await?;
 
     let mut found = Erasures::default();
     for (key, entries) in matched {
@@ -100,6 +83,38 @@ pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<
         tables.map(|table| &table.name),
     ));
     Ok(Answer { erasures: Some(Box::new(found)), remarks, ..Default::default() })
+}
+
+/// Reads the versions that some sorted keys got between the restored moment and `until`, as far as the later backups and the original
+/// database have them.
+async fn later_versions(
+    cx: &Context,
+    part: &Part,
+    origin: &Origin,
+    keys: Vec<Key>,
+    until: Timestamp,
+    remarks: &mut Vec<String>,
+) -> SqlResult<LaterVersions> {
+    let mut later: LaterVersions = keys.iter().map(|key| (key.clone(), BTreeSet::new())).collect();
+    if keys.is_empty() {
+        return Ok(later);
+    }
+
+    if let Medium::Backup { stored, .. } = &origin.medium {
+        match stored.later_versions(origin.domicile, &keys, until).await {
+            Ok(versions) => note(&mut later, versions),
+            Err(error) if error.is_transient() => return Err(error),
+            Err(_) => {
+                remarks.push("later backups cannot be read, so erasures are matched by keys alone".to_owned())
+            }
+        }
+    }
+    let is_live =
+        part.erasures.as_ref().is_some_and(|erasures| erasures.live_domicile_ids.contains(&part.domicile_id));
+    if is_live {
+        read_live(cx, &mut later, part.moment, until).await?;
+    }
+    Ok(later)
 }
 
 fn note(later: &mut LaterVersions, versions: Vec<Version>) {
@@ -129,51 +144,81 @@ fn first_reuse(versions: &BTreeSet<(Timestamp, bool)>) -> Option<Timestamp> {
     since_deletion.find(|(_, is_deletion)| !is_deletion).map(|(at, _)| *at)
 }
 
+/// Whether a row was updated, and never deleted, up to an erasure.
+fn has_outlived(versions: &BTreeSet<(Timestamp, bool)>, erased_at: Timestamp) -> bool {
+    let mut before = versions.iter().filter(|(at, _)| *at <= erased_at).peekable();
+    before.peek().is_some() && before.all(|(_, is_deletion)| !is_deletion)
+}
+
 /// Answers with the keys by which others may refer to the deleted rows, and counts the rows that refer to one themselves.
+///
+/// Such a row may have got another parent before the erasure. It was not erased then, and is named as a survivor.
 pub async fn find_references(cx: &Context, order: &Order, part: &Part) -> SqlResult<Answer> {
     let _turn = cx.turn_at(&order.site).await;
     let (descriptors, origin) = open(cx, order, part).await?;
     let eraser = Eraser::with_values(cx, order, part, &descriptors).await?.ok_or_else(no_erasures)?;
 
-    let mut found = Erasures::default();
+    let (mut found, mut orphans) = (Erasures::default(), BTreeMap::<Key, (Erased, Vec<Reference>)>::new());
     let mut rows = origin.read(eraser.spans(origin.domicile));
     while let Some((batch, _)) = rows.next_batch().await? {
         let eraser = eraser.clone();
-        let find = move || -> SqlResult<(Vec<Reference>, Vec<u32>)> {
-            let (mut references, mut dependents) = (Vec::new(), Vec::new());
+        let find = move || -> SqlResult<Vec<(Key, Outcome)>> {
+            let mut outcomes = Vec::new();
             for row in batch {
+                outcomes.extend(eraser.outcome(&row)?.map(|outcome| (row.0, outcome)));
                 runtime::background::step();
-                let Some(outcome) = eraser.outcome(&row)? else { continue };
-                references.extend(outcome.references);
-                if outcome.is_dependent {
-                    dependents.extend(key::split_prefix(&row.0).ok().map(|(_, table_id, _, _)| table_id));
-                }
             }
-            Ok((references, dependents))
+            Ok(outcomes)
         };
 
-        let (references, dependents) = Class::Background.run(find).await?;
-        found.references.extend(references);
-        for table_id in dependents {
-            *found.dependent_rows.entry(table_id).or_default() += 1;
+        for (key, outcome) in Class::Background.run(find).await? {
+            if outcome.is_dependent {
+                let table_id = key::split_prefix(&key).map_or(0, |(_, table_id, _, _)| table_id);
+                *found.dependent_rows.entry(table_id).or_default() += 1;
+            }
+            if let Some(orphan) = outcome.orphan {
+                orphans.insert(key, (orphan, outcome.references));
+            } else {
+                found.references.extend(outcome.references);
+            }
         }
-        if found.references.len() > super::ledger::REFERENCES_MAX {
+        if found.references.len() + orphans.len() > super::ledger::REFERENCES_MAX {
             return Err(super::ledger::too_many());
         }
     }
-    Ok(Answer { erasures: Some(Box::new(found)), ..Default::default() })
+
+    let newest = orphans.values().map(|(orphan, _)| orphan.at).max().unwrap_or_default();
+    let (keys, mut remarks) = (orphans.keys().cloned().collect(), Vec::new());
+    let later = later_versions(cx, part, &origin, keys, newest, &mut remarks).await?;
+    for (key, (orphan, references)) in orphans {
+        if later.get(&key).is_some_and(|versions| has_outlived(versions, orphan.at)) {
+            found.survivors.push(Erased { found_in: Some(part.domicile_id), ..orphan });
+        } else {
+            found.references.extend(references);
+        }
+    }
+    Ok(Answer { erasures: Some(Box::new(found)), remarks, ..Default::default() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// `w` is a write and `d` a deletion, at the times from 1 on.
+    fn versions(history: &str) -> BTreeSet<(Timestamp, bool)> {
+        (1..).zip(history.chars()).map(|(at, kind)| (Timestamp::new(at, 0), kind == 'd')).collect()
+    }
+
+    #[test]
+    fn a_row_outlives_an_erasure_only_if_its_versions_show_that() {
+        let outlived = ["", "w", "wwd", "wd", "dw"]
+            .map(|history| has_outlived(&versions(history), Timestamp::new(2, 0)));
+        assert_eq!(outlived, [false, true, true, false, false]);
+    }
+
     #[test]
     fn a_key_is_reused_by_the_first_row_after_a_deletion() {
-        let reuse = |history: &str| {
-            let versions = (1..).zip(history.chars()).map(|(at, kind)| (Timestamp::new(at, 0), kind == 'd'));
-            first_reuse(&versions.collect()).map(|at| at.wall_ns)
-        };
+        let reuse = |history: &str| first_reuse(&versions(history)).map(|at| at.wall_ns);
         assert_eq!([reuse(""), reuse("ww"), reuse("wd"), reuse("dd")], [None; 4]);
         assert_eq!([reuse("dw"), reuse("wddwdw")], [Some(2), Some(4)]);
     }
