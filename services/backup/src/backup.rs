@@ -164,15 +164,14 @@ pub fn note_success(status: &mut Status, sites: &Sites<'_>, kind: WorkKind, at: 
     status.backup_error.clear();
     status.site_urls = sites.urls();
 
-    let turns = &mut status.turns;
-    if turns.incremental_due_since <= at {
-        turns.incremental_due_since = Timestamp::ZERO;
+    if status.turns.incremental_due_since <= at {
+        status.turns.incremental_due_since = Timestamp::ZERO;
     }
     if kind == WorkKind::Full {
         status.note_full_backup(at);
         status.damage.take_if(|damage| damage.moment < at);
-        if turns.full_due_since <= at {
-            turns.full_due_since = Timestamp::ZERO;
+        if status.turns.full_due_since <= at {
+            status.turns.full_due_since = Timestamp::ZERO;
         }
     }
 }
