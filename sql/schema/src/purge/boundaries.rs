@@ -8,6 +8,9 @@
 //! merged    [ ann ...                     | eve ... )     the placement driver merges the retired range into its left neighbour
 //! ```
 //! The tables of a group share their boundaries, so these move together. A manual split point or an isolated tenant is only named.
+//!
+//! Deleted rows count towards a range's size until they are collected, so a merged range may split at another deleted key at once.
+//! A round therefore moves only the boundaries that it has found at first. The second round, after garbage collection, moves the rest.
 
 use super::task::{Answer, Task};
 use crate::cuts::{self, Member};
@@ -210,6 +213,10 @@ impl Mover<'_> {
         if is_of_tenant || !is_retired && range_ids.iter().any(|id| self.checked.contains(id)) {
             return Ok(());
         }
+        let moving = &self.task.moving_range_ids;
+        if !moving.is_empty() && !range_ids.is_empty() && !range_ids.iter().any(|id| moving.contains(id)) {
+            return Ok(());
+        }
         if !is_retired && self.is_live(boundaries).await? {
             if self.checked.len() < CHECKED_MAX {
                 self.note_checked(range_ids);
@@ -218,7 +225,9 @@ impl Mover<'_> {
         }
 
         let Some(ranges) = self.movable_ranges(boundaries).await? else { return Ok(()) };
+        self.answer.moving_range_ids.extend(range_ids);
         for (_, range) in &ranges {
+            self.answer.moving_range_ids.push(range.range_id);
             self.answer.waiting_for.push(format!("the merge of range {} into its neighbour", range.range_id));
             self.answer.needed_store_ids.extend(range.replicas.iter().map(|replica| replica.store_id));
         }

@@ -24,6 +24,9 @@ pub struct Task {
     /// The step `Boundaries` only reports what it would wait for.
     #[prost(bool, tag = "7")]
     pub is_dry_run: bool,
+    /// The step `Boundaries` moves only the boundaries at which these ranges begin. Empty: it moves all.
+    #[prost(uint64, repeated, tag = "8")]
+    pub moving_range_ids: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -40,4 +43,7 @@ pub struct Answer {
     /// Additions to `Task::checked_range_ids`.
     #[prost(uint64, repeated, tag = "4")]
     pub checked_range_ids: Vec<u64>,
+    /// The ranges whose boundaries are still being moved.
+    #[prost(uint64, repeated, tag = "5")]
+    pub moving_range_ids: Vec<u64>,
 }

@@ -353,6 +353,9 @@ impl Run<'_> {
                 return Ok(());
             }
 
+            if task.moving_range_ids.is_empty() {
+                task.moving_range_ids = answer.moving_range_ids;
+            }
             let obstacles = self.silent_cells(&answer.needed_store_ids).await;
             self.show(answer.waiting_for, obstacles).await?;
             sleep(RETRY_EVERY).await;
