@@ -144,6 +144,8 @@ pub enum Requirement<'a> {
     SetParameter(&'a str),
     /// To store it for a role or a database.
     StoreParameter(&'a str),
+    /// To be a superuser, for the settings of the whole cluster, which the root role stores.
+    StoreInCluster,
 }
 
 /// What a plan requires before it runs.
@@ -375,7 +377,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::AlterRoleSet { name: Some(name), variable, .. } => {
             vec![ManageOwnRole(name), StoreParameter(variable)]
         }
-        Ddl::AlterRoleSet { name: None, .. } => vec![Superuser("alter settings globally")],
+        Ddl::AlterRoleSet { name: None, .. } => vec![Superuser("alter settings globally"), StoreInCluster],
         Ddl::RenameRole { name, .. } => vec![OverSuperuser(name, "rename superusers"), ManageRole(name)],
         Ddl::DropRole { names, .. } => {
             names.iter().flat_map(|name| [OverSuperuser(name, "drop superusers"), ManageRole(name)]).collect()

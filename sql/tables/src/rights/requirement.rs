@@ -8,6 +8,7 @@ use catalog::descriptor::privilege::{
     CREATE, DELETE, INSERT, MAINTAIN, REFERENCES, SELECT, TEMPORARY, TRIGGER, TRUNCATE, UPDATE, USAGE,
 };
 use catalog::locks::LockMode;
+use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{ANY_COLUMN, Acl, Dependents, Need, Object, predefined};
 use datum::extensions::{self, Home};
 use planner::bind::views::locked_below;
@@ -126,6 +127,7 @@ impl<'a> Asking<'a> {
             }
             R::OverReplicator(name, action) => self.over_role(name, action, |_, role| role.replication),
             R::StoreParameter(name) => Ok(catalog.snapshot.may_store(catalog.user_id, name)?),
+            R::StoreInCluster => self.cover(ROOT_ROLE_ID, Need::Superuser),
             R::SetParameter(name) => Ok(catalog.snapshot.may_set(catalog.user_id, name)?),
         }
     }
