@@ -156,6 +156,7 @@ def paths(demo: Demo, options: str) -> None:
         line = expect(f"{options}: {statements}", demo.run(session, *statements), PEOPLE, regions=REGIONS)
         check("the user and the client", (line["user"], line["client"].split(":")[0]), ("root", "127.0.0.1"))
 
+    expect("EXPLAIN ANALYZE", demo.run(session, "explain analyze select * from people"), PEOPLE, rows=len(REGIONS))
     demo.run(session, "begin", "declare held cursor with hold for select name from people", "commit")
     fetched = demo.run(session, "fetch 2 from held")
     expect("FETCH", fetched, PEOPLE, command="FETCH", rows=2, regions=REGIONS, query="select name from people")
@@ -214,7 +215,7 @@ def classes(demo: Demo) -> None:
         "WRITE": "update plain set name = 'hush' where id = 1",
         "FUNCTION": "do $$ begin end $$",
         "ROLE": "alter role clerk password 'hush'",
-        "DDL": "comment on table plain is 'hush'",
+        "DDL": "alter function first_name set app.tenant = hush",
         "MISC": "set app.tenant = hush",
     }
     for name in statements:

@@ -175,12 +175,22 @@ fn is_value(tok: &Tok, next: &Tok, before: &[Piece<'_>], level: Level) -> bool {
                 && digits.len() <= POSITION_DIGITS_MAX;
             !is_position
         }
+        Tok::Ident { .. } if follows_custom_setting(before) => true,
         _ => match word(tok) {
             "null" => !matches!(back(1), "is" | "not" | "set") && !matches!(next, Tok::String(_)),
             "true" | "false" => !matches!((back(2), back(1)), (_, "is") | ("is", "not")),
             _ => false,
         },
     }
+}
+
+/// Whether the SET clause of a routine has just named an application's own setting, whose value needs no quotes.
+fn follows_custom_setting(before: &[Piece<'_>]) -> bool {
+    let [first, .., set, _, dot, _, assigns] = before else { return false };
+    dot.is('.')
+        && set.word() == "set"
+        && matches!(first.word(), "create" | "alter")
+        && (assigns.word() == "to" || matches!(&assigns.token.tok, Tok::Op(op) if op == "="))
 }
 
 /// Drops the last row of VALUES if it has the form of the first. Its bracket has just closed, and `inside` is the first piece in it.
@@ -236,6 +246,7 @@ mod tests {
             ("create role r password 'hush'", "create role r password $1"),
             ("set app.tenant = acme, \"other\"", "set app.tenant = $1"),
             ("alter role r set app.tenant to acme", "alter role r set app.tenant to $1"),
+            ("alter function f set app.tenant = acme stable", "alter function f set app.tenant = $1 stable"),
             ("select 'unfinished", ""),
             (") ], in ()", ") ], in ()"),
         ] {

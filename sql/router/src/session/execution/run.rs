@@ -366,7 +366,10 @@ impl Session {
         Box::pin(async move {
             let mode = Mode { rows_max: 0, ..mode };
             match self.attempt_in_full(wire, bound, mode).await? {
-                Finished::Tag(tag) => Ok(Some(tag.into_owned())),
+                Finished::Tag(tag) => {
+                    self.audit_inner_tag(&tag);
+                    Ok(Some(tag.into_owned()))
+                }
                 Finished::Written => Ok(None),
                 Finished::Suspended(_) => Err(SqlError::internal("all rows were wanted")),
             }

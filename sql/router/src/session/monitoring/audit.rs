@@ -161,6 +161,8 @@ struct Entry {
     domiciles: Vec<DomicileId>,
     /// As `domiciles`, for plans whose reads all pass the session's transaction. Those that have returned no row are left out in the end.
     watched_domiciles: Vec<DomicileId>,
+    /// The rows of the statement that it has run within itself, as EXPLAIN ANALYZE and REFRESH do. Their own tags count none.
+    inner_rows: u64,
     /// Regions that it reads as a whole.
     regions: Vec<String>,
 }
@@ -236,6 +238,7 @@ impl Auditor {
             routines: Vec::new(),
             domiciles: Vec::new(),
             watched_domiciles: Vec::new(),
+            inner_rows: 0,
             regions: Vec::new(),
         });
         self.entries.len() - 1
@@ -515,6 +518,13 @@ impl Session {
         }
     }
 
+    /// Notes the tag of a statement that has run as a part of the present one.
+    pub(crate) fn audit_inner_tag(&mut self, tag: &str) {
+        if let Some(entry) = self.auditor.entries.last_mut() {
+            entry.inner_rows = super::tracking::rows_of(tag);
+        }
+    }
+
     /// Notes that the statement reads the changes of a replication slot.
     pub(crate) fn audit_slot(&mut self, name: &str) {
         let catalog = self.shared.catalog();
@@ -557,6 +567,10 @@ impl Session {
         while self.auditor.entries.len() > kept
             && let Some(mut entry) = self.auditor.entries.pop()
         {
+            let outcome = match outcome {
+                Outcome::Finished { rows: 0 } => Outcome::Finished { rows: entry.inner_rows },
+                other => other,
+            };
             entry.settle_domiciles(self.auditor.served.as_deref(), outcome);
             if let Some(outer) = self.auditor.entries.last_mut() {
                 add_new(&mut outer.domiciles, &entry.domiciles);
