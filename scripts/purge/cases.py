@@ -178,8 +178,8 @@ def slot(work: Path) -> None:
         until("the slot still works", lambda: any("later" in data for (data,) in cluster.ask(changes)))
 
 
-def leave(trial: Trial, database: str, before: list[str], change: str) -> None:
-    """`change` forbids the region `uk` to store the rows of `eu`."""
+def leave(trial: Trial, database: str, before: list[str], change: str, by_cell: bool = False) -> None:
+    """`change` forbids the region `uk` to store the rows of `eu`. `by_cell` purges the cells there instead of the database."""
     cluster, markers = trial.cluster, {"row": marker()}
     home, abroad = ([cell for cell, its in cluster.cells.items() if its == region] for region in ("eu", "uk"))
     summary: dict[str, object] = {}
@@ -207,8 +207,12 @@ def leave(trial: Trial, database: str, before: list[str], change: str) -> None:
     await_verdict("leaving")
     expect("the row is still in files abroad", sorted(search(cluster, markers, abroad)), ["row"])
 
-    trial.start(database)
-    trial.complete(database)
+    if by_cell:
+        for cell in abroad:
+            trial.purge_cell(cell)
+    else:
+        trial.start(database)
+        trial.complete(database)
     await_verdict("clean")
     expect("the row is at home only", [sorted(search(cluster, markers, cells)) for cells in (home, abroad)], [["row"], []])
 
@@ -219,3 +223,9 @@ def residency(work: Path) -> None:
         leave(trial, "restricted", [], "alter database restricted placement restricted")
         union = ["alter database former add super region europe values eu, uk"]
         leave(trial, "former", union, "alter database former alter super region europe values eu")
+
+
+def cell_command(work: Path) -> None:
+    """`meridian cell purge` alone takes a residency report from `leaving` to `clean`."""
+    with trial_in(work, ["eu"] * 3 + ["uk"] * 3, f"--memory {256 << 20}") as trial:
+        leave(trial, "restricted", [], "alter database restricted placement restricted", by_cell=True)

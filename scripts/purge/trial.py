@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-from cluster import BINARY, Cluster, Failure, until
+from cluster import BINARY, LOOPBACK, Cluster, Failure, until
 
 # The least that a cell accepts.
 COLLECT_AFTER_S = 600
@@ -105,6 +105,14 @@ class Trial:
         expect("the purge is complete", outcome, ("complete", [], purge.started))
         expect("its attestation is accepted offline", self.refusal(purge.attestation), None)
         return purge
+
+    def purge_cell(self, cell: int) -> None:
+        """Runs `meridian cell purge`, which returns when the cell has replaced its files."""
+        address, certs = f"{LOOPBACK}:{self.cluster.base_port + cell}", self.cluster.home / "certs/admin"
+        command: list[Any] = [BINARY, "cell", "purge", address, "--certs", certs]
+        done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PURGE_TIMEOUT_S)
+        if done.returncode:
+            raise Failure(f"meridian cell purge has failed\n{done.stderr.strip()}")
 
     def refusal(self, attestation: str | None) -> str | None:
         """Returns the output of `meridian residency verify`, unless that accepts the attestation."""

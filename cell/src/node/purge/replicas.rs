@@ -165,11 +165,7 @@ impl Replicas {
         open: &[Slot],
         status: &mut PurgeReply,
     ) -> bool {
-        let leads = |replica: &Replica| replica.is_in_charge() || replica.holds_lease();
-        let mut led: Vec<&Slot> = open.iter().filter(|slot| !slot.replica.is_witness()).collect();
-        led.retain(|slot| is_running(&slot.replica) && leads(&slot.replica));
-        led.sort_by_key(|slot| slot.replica.range_id() <= self.last_tried);
-        if led.is_empty() {
+        if open.is_empty() {
             return false;
         }
         let Ok(held) = cell.held().await else {
@@ -185,6 +181,16 @@ impl Replicas {
             status
                 .waiting_for
                 .extend(holders.iter().map(|owner| format!("the protected timestamp of {owner}")));
+            // The wait may take hours, and waking the ranges would not shorten it.
+            self.advanced_at = Instant::now();
+            return false;
+        }
+
+        let leads = |replica: &Replica| replica.is_in_charge() || replica.holds_lease();
+        let mut led: Vec<&Slot> = open.iter().filter(|slot| !slot.replica.is_witness()).collect();
+        led.retain(|slot| is_running(&slot.replica) && leads(&slot.replica));
+        led.sort_by_key(|slot| slot.replica.range_id() <= self.last_tried);
+        if led.is_empty() {
             return false;
         }
 
