@@ -173,6 +173,18 @@ def obstacles(cluster: Cluster) -> None:
     until("the metric is gone", lambda: not oldest())
 
 
+def failing_expression(cluster: Cluster) -> None:
+    db = Database(cluster, "failing")
+    db.run("create table t (id int primary key, ends text)")
+    db.run("insert into t select n, (array['2020-01-01', '2999-01-01'])[n % 2 + 1] from generate_series(1, 20) n")
+    db.run("update t set ends = 'secret' where id = 4")
+    db.run(f"alter table t set (ttl_expiration_expression = 'ends::timestamptz', {OFTEN}, ttl_select_batch_size = 7)")
+    status = f"select rows_deleted, rows_left, error like '%22007%' and error not like '%secret%' from {STATUS}"
+    db.wait_for(status, (9, 1, True))
+    db.expect("select count(*) from t", (11,))
+    db.run("drop table t")
+
+
 def renewal_during_a_pass(cluster: Cluster) -> None:
     """A slow pass has read all keys before the rows are renewed, or the table is paused."""
     db = Database(cluster, "renewal")
@@ -285,9 +297,9 @@ def killed_cell(cluster: Cluster) -> None:
 
 
 def regions(cluster: Cluster) -> None:
-    db = Database(cluster, "spread", "primary region us regions eu, ap placement restricted")
+    db = Database(cluster, "spread", "primary region us regions eu placement restricted")
     db.run("""
-        create table t (id int primary key, ends timestamptz) locality regional by row;
+        create table t (id int, ends timestamptz) locality regional by row;
         create table everywhere (ends timestamptz) locality global;
         create table ticks (who text, region text);
         create function at_home() returns trigger language plpgsql as $$ begin
@@ -296,12 +308,12 @@ def regions(cluster: Cluster) -> None:
         end $$;
         create trigger at_home before delete on t for each row execute function at_home();
     """)
-    for cell in cluster.cells:
+    for cell in (1, 4):
         with db.session(cell) as client:
             client.execute(f"insert into t values ({cell}1, {PAST}), ({cell}2, {PAST}), ({cell}3, {FUTURE})")
     db.run(f"insert into everywhere values ({PAST}); alter table t set ({BY_ENDS}); alter table everywhere set ({BY_ENDS})")
     deleted = f"select region, rows_deleted, error from {STATUS} order by 1"
-    db.wait_for(deleted, ("ap", 2, None), ("eu", 2, None), ("us", 2, None), (None, 1, None))
+    db.wait_for(deleted, ("eu", 2, None), ("us", 2, None), (None, 1, None))
 
     # The same error is recorded in its own region, and withheld from a database that has replicas everywhere.
     failing = "select ''sec''::text::int"
@@ -315,8 +327,8 @@ def regions(cluster: Cluster) -> None:
 
 Scenario = Callable[[Cluster], None]
 LAYOUTS: dict[tuple[str, ...], list[Scenario]] = {
-    ("local",) * 3: [options, kinds_of_key, obstacles, renewal_during_a_pass, cron_jobs, copies, killed_cell],
-    ("eu", "us", "ap"): [regions],
+    ("local",) * 3: [options, kinds_of_key, obstacles, failing_expression, renewal_during_a_pass, cron_jobs, copies, killed_cell],
+    ("eu",) * 3 + ("us",) * 3: [regions],
 }
 
 

@@ -3,7 +3,7 @@
 //! The pass reads pages of expired keys from the past. Each batch of keys is then deleted in a transaction that tests the expression
 //! again, so a row that has been renewed stays. A batch that fails is halved until the rows at fault stand alone, and those are counted.
 
-use super::session::{Hooks, Session};
+use super::session::{Hooks, Session, is_outage};
 use super::statements::{ReadTime, Statements};
 use catalog::expiry::{DELETE_BATCH_SIZE, DELETE_RATE_LIMIT, SELECT_BATCH_SIZE, SELECT_RATE_LIMIT};
 use catalog::scheduler::{ExpiringTable, LeftRows};
@@ -102,7 +102,16 @@ impl<'a> Pass<'a> {
         let mut position: Vec<String> = Vec::new();
         loop {
             let begun = Instant::now();
-            let page = self.read_page(bound.as_deref(), &position, page_rows).await?;
+            let page = match self.read_page(bound.as_deref(), &position, page_rows).await {
+                // The expression has failed for some row. The batches can single that row out, so they get all keys.
+                Err(error) if error.code().as_str().starts_with("22") && !self.sql.selects_all => {
+                    self.sql.selects_all = true;
+                    (self.sql.index, bound, position, self.outcome.left) =
+                        (None, None, Vec::new(), LeftRows::default());
+                    continue;
+                }
+                read => read?,
+            };
             let (Some(first), Some(last)) = (page.first(), page.last()) else { return Ok(()) };
             let is_full = page.len() == page_rows;
 
@@ -206,7 +215,7 @@ impl<'a> Pass<'a> {
                 .first()
                 .map_or((0, None), |row| (row.parse::<u64>(0).unwrap_or(0), minute(row, 1))),
             Err(error) if is_outage(&error) => return Err(error),
-            // A client is writing one of them.
+            // A client is writing one of them, or the expression fails for it.
             Err(_) => {
                 ((batch.len() - deleted) as u64, batch.iter().filter_map(|row| minute(row, width)).min())
             }
@@ -251,11 +260,6 @@ async fn prepare(
         Statements::new(table.id, &schema, &descriptor, table.expiry.expression(), domicile),
         path.join(", "),
     ))
-}
-
-/// Whether the cluster or the session has failed, and not a row.
-fn is_outage(error: &SqlError) -> bool {
-    matches!(&error.code().as_str()[..2], "08" | "57") || error.code().as_str() == "53100"
 }
 
 /// How much longer the work on `rows` must last to keep a limit of rows per second.

@@ -79,16 +79,31 @@ impl Driver for Hooks {
     }
 
     fn note_error(&self, error: &SqlError) {
-        let code = error.code();
-        *self.last_error.lock() = Some(match error.is_value_free() {
-            true => SqlError::new(code, error.0.message.as_str()),
-            // A trigger can raise the code of a failure of the cluster, and must not be taken for one.
-            false => SqlError::new(
-                if error.0.source == MessageSource::Expression { SqlState::RAISE_EXCEPTION } else { code },
-                format!("SQLSTATE {code}; the message is withheld because it may quote a row"),
-            ),
-        });
+        *self.last_error.lock() = Some(without_values(error));
     }
+}
+
+/// Whether the cluster or the session has failed, and not a row.
+pub fn is_outage(error: &SqlError) -> bool {
+    matches!(&error.code().as_str()[..2], "08" | "57") || error.code() == SqlState::DISK_FULL
+}
+
+fn without_values(error: &SqlError) -> SqlError {
+    let code = error.code();
+    let summary = match &code.as_str()[..2] {
+        _ if error.is_value_free() => return SqlError::new(code, error.0.message.as_str()),
+        _ if code == SqlState::INSUFFICIENT_PRIVILEGE => {
+            "a privilege is missing, or row-level security applies"
+        }
+        "22" => "an expression has failed for a value",
+        _ => "a trigger, a function or the statement itself has failed",
+    };
+    // A trigger can raise the code of an outage, and must not be taken for one.
+    let is_raised = error.0.source == MessageSource::Expression && is_outage(error);
+    SqlError::new(
+        if is_raised { SqlState::RAISE_EXCEPTION } else { code },
+        format!("{summary} (SQLSTATE {code}); the message is withheld because it may quote a row"),
+    )
 }
 
 /// Dropping it rolls back the open transaction.

@@ -33,8 +33,10 @@ pub struct TimeIndex {
 pub struct Statements {
     table: String,
     expiration: String,
-    /// The condition that a row belongs to the pass and has expired.
-    expired: String,
+    /// The condition that a row belongs to the pass.
+    scope: String,
+    /// Whether pages have all rows of the scope, and leave the expression unevaluated.
+    pub selects_all: bool,
     key: Vec<OrderColumn>,
     /// While it is set, pages are read in the order of this index, and its bound is `$2`.
     pub index: Option<TimeIndex>,
@@ -51,10 +53,10 @@ impl Statements {
         // The line break ends a comment in the expression.
         let expiration = format!("({expression}\n)::timestamptz");
         // Another table may take the name while the pass runs.
-        let mut expired = format!("tableoid = {id} AND {expiration} <= $1::timestamptz");
+        let mut scope = format!("tableoid = {id}");
         let partition = table.primary.partitions.iter().find(|own| own.domicile_id == domicile.0);
         if let Some((partition, column)) = partition.zip(table.column(table.primary.region_column_id)) {
-            expired += &format!(" AND {} = {}", quote_ident(&column.name), quote_literal(&partition.region));
+            scope += &format!(" AND {} = {}", quote_ident(&column.name), quote_literal(&partition.region));
         }
 
         Statements {
@@ -62,7 +64,8 @@ impl Statements {
             index: time_index(table, expression, &expiration),
             key: table.primary.columns.iter().filter_map(|key| order_column(table, key)).collect(),
             expiration,
-            expired,
+            scope,
+            selects_all: false,
         }
     }
 
@@ -75,7 +78,8 @@ impl Statements {
     pub fn page(&self, time: ReadTime, is_continued: bool, rows_max: usize) -> String {
         let indexed = self.index.as_ref().map(|index| &index.column);
         let order: Vec<&OrderColumn> = indexed.into_iter().chain(&self.key).collect();
-        let mut condition = self.expired.clone();
+        let expiration = if self.selects_all { "'-infinity'::timestamptz" } else { self.expiration.as_str() };
+        let mut condition = self.expired(expiration);
         if let Some(column) = indexed {
             condition += &format!(" AND {} <= $2::timestamptz", column.name);
         }
@@ -83,7 +87,7 @@ impl Statements {
             condition += &format!(" AND ({})", after(&order, 2 + usize::from(indexed.is_some())));
         }
 
-        let (table, keys, expiration) = (&self.table, self.key_list(), &self.expiration);
+        let (table, keys) = (&self.table, self.key_list());
         let last = indexed.map_or("NULL", |column| column.name.as_str());
         let as_of = if time == ReadTime::Past { " AS OF SYSTEM TIME follower_read_timestamp()" } else { "" };
         // The alias keeps a selected column from standing for a column of the table.
@@ -111,6 +115,10 @@ impl Statements {
         format!("SELECT count(*), extract(epoch FROM min({})) FROM {}", self.expiration, self.among(rows))
     }
 
+    fn expired(&self, expiration: &str) -> String {
+        format!("{} AND {expiration} <= $1::timestamptz", self.scope)
+    }
+
     fn key_list(&self) -> String {
         self.key.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ")
     }
@@ -123,7 +131,12 @@ impl Statements {
             format!("({})", values.join(", "))
         };
         let keys = (0..rows).map(key).collect::<Vec<_>>().join(", ");
-        format!("{} WHERE {} AND ({}) IN ({keys})", self.table, self.expired, self.key_list())
+        format!(
+            "{} WHERE {} AND ({}) IN ({keys})",
+            self.table,
+            self.expired(&self.expiration),
+            self.key_list()
+        )
     }
 }
 

@@ -130,9 +130,15 @@ pub fn check_expression(catalog: &SessionCatalog, table: &TableDescriptor) -> Sq
     }
 
     let sql = expiry.expression().to_owned();
-    let mut names_own_type = false;
+    // The bound expression would not show a routine that the binder has inlined.
+    let is_routine = |name: &String| !catalog.snapshot.routines_named(table.database_id, name).is_empty();
+    let mut names_own_object = false;
     planner::parse::stored::visit_expressions(&sql, &mut |expr| {
-        names_own_type |= matches!(&expr.kind, ExprKind::Cast { ty, .. } if planner::parse::types::resolve_type(ty).is_err());
+        names_own_object |= match &expr.kind {
+            ExprKind::Cast { ty, .. } => planner::parse::types::resolve_type(ty).is_err(),
+            ExprKind::Call(call) => call.name[0] != "pg_catalog" && call.name.last().is_some_and(is_routine),
+            _ => false,
+        };
     });
     let column = ColumnDescriptor { type_oid: TypeId::TIMESTAMPTZ.0, typmod: -1, ..Default::default() };
     let value = assigned_value(catalog, &table.name, &table.columns, &Assignment { column, sql })
@@ -144,7 +150,7 @@ pub fn check_expression(catalog: &SessionCatalog, table: &TableDescriptor) -> Sq
         .map_err(in_expression)?;
 
     let calls_routine = value.any(&mut |part| matches!(part, Scalar::Routine { .. } | Scalar::Pure { .. }));
-    if names_own_type || calls_routine || planner::rules::is_volatile(&value) {
+    if names_own_object || calls_routine || planner::rules::is_volatile(&value) {
         let text =
             format!("{EXPRESSION} can use only built-in types, and built-in functions that are not volatile");
         return Err(SqlError::unsupported(text).with_hint("Store the time in a column, and name that."));
