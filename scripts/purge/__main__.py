@@ -14,7 +14,8 @@ from cluster import Failure, work_folder
 from . import cases, derived
 
 WHOLE_CASES = (
-    *(cases.proof, cases.repeated, cases.absent, cases.kills, cases.exceptions, cases.slot, cases.residency, cases.cell_command),
+    *(cases.proof, cases.repeated, cases.large, cases.absent, cases.kills, cases.exceptions, cases.slot),
+    *(cases.residency, cases.cell_command),
     *(derived.boundaries, derived.columns, derived.views),
 )
 CASES: dict[str, Callable[[Path], None]] = {case.__name__: case for case in WHOLE_CASES}

@@ -5,13 +5,15 @@ from pathlib import Path
 
 import psycopg
 
-from cluster import ROUTER, Cluster, Failure, connect, until
+from cluster import ROUTER, Failure, connect, until
 
 from .faults import killing_at_steps, writing
-from .markers import PLACES, SPLIT_BYTES, Markers, marker, search
+from .markers import PLACES, Markers, fill, marker, search
 from .trial import Purge, Trial, expect, trial_in
 
-SMALL_RANGES = f"--split-bytes {SPLIT_BYTES}"
+SPLIT_BYTES = 200_000
+# The rows of a dropped table are erased a minute after the drop.
+ERASE_AFTER_S = 60
 # The steps that MERIDIAN_PURGE_SKIP can leave out, each with a marker that must then remain.
 STEPS = {
     "statistics": "statistic",
@@ -33,12 +35,13 @@ UNMARKED_STEPS = ("materialized-views", "positions")
 VICTIM = 3
 
 
-def plant(cluster: Cluster) -> Markers:
+def plant(trial: Trial) -> Markers:
     """Writes and deletes all markers. It leaves VICTIM down, so that cell has missed the deletions."""
-    markers = Markers(cluster)
+    markers = Markers(trial.cluster)
     markers.write()
     markers.abandon_transaction(VICTIM)
     markers.delete()
+    trial.step_clocks(ERASE_AFTER_S)
     expect("every marker is found before the purge", sorted(markers.found()), sorted(PLACES))
     return markers
 
@@ -51,8 +54,8 @@ def expect_gone(markers: Markers, purge: Purge) -> None:
 
 def proof(work: Path) -> None:
     """Markers are found before a purge and not after it. One cell is down, and makes it incomplete until it returns."""
-    with trial_in(work, arguments=SMALL_RANGES) as trial:
-        cluster, markers = trial.cluster, plant(trial.cluster)
+    with trial_in(work) as trial:
+        cluster, markers = trial.cluster, plant(trial)
         cluster.start()
 
         trial.start()
@@ -73,7 +76,7 @@ def proof(work: Path) -> None:
 
 def repeated(work: Path) -> None:
     """A second purge removes the rows that the first one has compacted while they were live."""
-    with trial_in(work, arguments=SMALL_RANGES) as trial:
+    with trial_in(work) as trial:
         markers = Markers(trial.cluster)
         markers.write()
         trial.start()
@@ -86,9 +89,26 @@ def repeated(work: Path) -> None:
         expect_gone(markers, trial.complete())
 
 
+def large(work: Path) -> None:
+    """The deleted rows fill more than a range, so their ranges split at deleted keys again until the rows are collected."""
+    with trial_in(work, arguments=f"--split-bytes {SPLIT_BYTES}") as trial:
+        cluster, markers = trial.cluster, {"key": marker()}
+        with connect(cluster.url(1)) as client:
+            client.execute("create table events (name text primary key, filler text); insert into events values ('0'), ('~')")
+            fill(client, "events", markers["key"], 300, 2 * SPLIT_BYTES // 300)
+        ranges = "select count(*) from meridian_catalog.table_ranges where table_name = 'events'"
+        until("the table has split", lambda: cluster.value(ranges) > 1)
+        cluster.ask("delete from events where filler is not null")
+        expect("the key is found before the purge", sorted(search(cluster, markers)), ["key"])
+
+        trial.start()
+        trial.complete()
+        expect("no boundary holds it afterwards", search(cluster, markers), {})
+
+
 def leave_out(work: Path, step: str) -> None:
-    with trial_in(work, arguments=SMALL_RANGES, left_out=step) as trial:
-        markers = plant(trial.cluster)
+    with trial_in(work, left_out=step) as trial:
+        markers = plant(trial)
         trial.cluster.start()
         trial.start()
         purge = trial.await_end()
@@ -101,8 +121,8 @@ def leave_out(work: Path, step: str) -> None:
 
 def kills(work: Path) -> None:
     """Under load, each step kills the router or cell that first begins it."""
-    with trial_in(work, arguments=SMALL_RANGES, has_router=True) as trial:
-        cluster, markers = trial.cluster, plant(trial.cluster)
+    with trial_in(work, has_router=True) as trial:
+        cluster, markers = trial.cluster, plant(trial)
         cluster.start()
 
         with writing(cluster), killing_at_steps(cluster) as killed:
@@ -115,8 +135,8 @@ def kills(work: Path) -> None:
 
 def absent(work: Path) -> None:
     """A cell misses the deletions, and is still down when the purge must move a boundary."""
-    with trial_in(work, arguments=SMALL_RANGES) as trial:
-        markers = plant(trial.cluster)
+    with trial_in(work) as trial:
+        markers = plant(trial)
         trial.start()
         trial.await_named(VICTIM)
         trial.cluster.start()

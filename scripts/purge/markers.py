@@ -12,9 +12,6 @@ from cluster import BINARY, Client, Cluster, Failure, connect, until
 # Tables omit the prefix that a key shares with its neighbour, so the search looks for the pieces of a marker.
 PIECE_CHARS, PIECES = 12, 3
 EXIT_FOUND = 3
-SPLIT_BYTES = 200_000
-# The rows of one person fill more than a range, so a boundary must fall between two of them.
-BOUNDARY_ROWS, BOUNDARY_ROW_BYTES = 200, 1500
 # A locking scan over more than 256 buffered rows makes their transaction store them as intents.
 ABORTED_ROWS, ABORTED_ROW_BYTES = 300, 32
 # The design's eight kinds of place come first.
@@ -28,6 +25,11 @@ def marker() -> str:
     return "".join(secrets.choice(string.ascii_letters) for _ in range(PIECE_CHARS * PIECES))
 
 
+def without_zeros(file: Path) -> bytes:
+    """Journals and logs are preallocated, so most of their bytes need no search."""
+    return file.read_bytes().translate(None, b"\0")
+
+
 def search(cluster: Cluster, markers: dict[str, str], cells: Iterable[int] = ()) -> dict[str, set[Path]]:
     """Returns the files that hold a piece of each marker, by the marker's name.
 
@@ -36,7 +38,15 @@ def search(cluster: Cluster, markers: dict[str, str], cells: Iterable[int] = ())
     names = {text[at : at + PIECE_CHARS]: name for name, text in markers.items() for at in range(0, len(text), PIECE_CHARS)}
     found: dict[str, set[Path]] = {}
     for store in (cluster.home / cluster.name(cell) for cell in cells or cluster.cells):
-        done = subprocess.run([BINARY, "cell", "search", "--store", store, *names], capture_output=True, text=True, check=False)
+        command: list[str | Path] = [
+            BINARY,
+            "cell",
+            "search",
+            "--store",
+            store,
+            *(text[-PIECE_CHARS:] for text in markers.values()),
+        ]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
         if done.returncode not in (0, EXIT_FOUND):
             raise Failure(f"meridian cell search has failed\n{done.stderr}")
         for piece, path in (line.split("\t") for line in done.stdout.splitlines()):
@@ -44,8 +54,7 @@ def search(cluster: Cluster, markers: dict[str, str], cells: Iterable[int] = ())
 
         for file in store.rglob("*"):
             with suppress(FileNotFoundError, IsADirectoryError):
-                # Journals and logs are preallocated.
-                content = file.read_bytes().rstrip(b"\0")
+                content = without_zeros(file)
                 for piece in (piece for piece in names if piece.encode() in content):
                     found.setdefault(names[piece], set()).add(file)
     return found
@@ -83,8 +92,10 @@ class Markers:
             client.execute("insert into sales values (1, %s), (2, 'other')", [of["columnar replica"]])
             client.execute("alter table sales set columnar replica 1")
 
-            client.execute("insert into events values ('0'), ('~')")
-            fill(client, "events", of["boundary"], BOUNDARY_ROWS, BOUNDARY_ROW_BYTES)
+            # UNSPLIT leaves an ordinary boundary, which stays until its ranges have been idle for ten minutes.
+            client.execute("insert into events values ('0', null), (%s, 'gone'), ('~', null)", [of["boundary"]])
+            client.execute(f"alter table events split at values ('{of['boundary']}')")
+            client.execute("alter table events unsplit all")
             with client.transaction(force_rollback=True):
                 write_intents(client, of["aborted transaction"])
 
@@ -94,9 +105,6 @@ class Markers:
         value = self.cluster.value
         common = "select most_common_vals::text from pg_stats where tablename = 'visits' and attname = 'city'"
         until("the statistics hold a marker", lambda: self.deleted["statistic"] in (value(common) or ""))
-        # The view shows only the length of a boundary's values.
-        longest = r"select max(substring(start_key from '(\d+) bytes')::int) from meridian_catalog.table_ranges"
-        until("a boundary holds a marker", lambda: value(f"{longest} where table_name = 'events'") > PIECES * PIECE_CHARS)
         until("the columnar replica is built", lambda: value("select available from meridian_catalog.columnar_replicas"))
 
     def abandon_transaction(self, cell: int) -> None:

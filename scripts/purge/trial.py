@@ -56,9 +56,9 @@ class Trial:
         self.ahead_s = 0
         self.skipped_waits: set[str] = set()
 
-    def step_clocks(self) -> None:
+    def step_clocks(self, seconds: int = CLOCK_STEP_S) -> None:
         """Each process follows once most cells have the new time."""
-        self.ahead_s += CLOCK_STEP_S
+        self.ahead_s += seconds
         self.clock_file.write_text(str(self.ahead_s))
         later = time.time() + self.ahead_s
         until("the clocks have stepped", lambda: self.cluster.value("select now()").timestamp() >= later)
