@@ -137,6 +137,9 @@ pub struct PurgePosition {
     /// The materialized views among `Purge::exceptions` by their ids, each with its entry there.
     #[prost(btree_map = "uint32, string", tag = "6")]
     pub stale_views: BTreeMap<u32, String>,
+    /// A range has begun at a deleted key since the first horizon, so the purge needs a second round.
+    #[prost(bool, tag = "7")]
+    pub has_seen_stale_boundary: bool,
 }
 
 impl Purge {

@@ -18,13 +18,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, came_of};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use txn::{Db, Transaction};
 
 /// The pause between two looks at the cells' progress.
 const POLL_CELLS_EVERY: Duration = Duration::from_millis(500);
 /// The pause before a step that has to wait is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(2);
+/// Well below the default of `--merge-after`, which is the least time for which a new boundary exists.
+const WATCH_BOUNDARIES_EVERY: Duration = Duration::from_secs(120);
 /// Waits that `held_back_by` lists.
 const WAITS_MAX: usize = 5;
 /// Exceptions that a record lists. The next purge names further ones once these are removed.
@@ -53,7 +55,7 @@ impl JobService for PurgeService {
         Box::pin(async move {
             let purge = records::record_of(&self.db, &worker.job()).await?;
             let purge = purge.ok_or_else(|| SqlError::internal("the record of the purge is missing"))?;
-            let mut run = Run { service: self, worker, saved: purge.clone(), purge };
+            let mut run = Run::new(self, worker, purge);
 
             let outcome = Box::pin(run.take_steps()).await;
             if let Err(error) = &outcome
@@ -73,7 +75,7 @@ impl JobService for PurgeService {
             let purge = records::record_of(&self.db, &job).await?;
             let Some(purge) = purge.filter(|purge| purge.finished.is_none()) else { return Ok(()) };
 
-            let mut run = Run { service: self, worker, saved: purge.clone(), purge };
+            let mut run = Run::new(self, worker, purge);
             if job.state() != JobState::Reverting {
                 return run.finish(PurgeState::Cancelled).await;
             }
@@ -105,6 +107,14 @@ struct Run<'a> {
     purge: Purge,
     /// The record as it is stored.
     saved: Purge,
+    /// When `watch_boundaries` looks again.
+    next_watch: Instant,
+}
+
+impl<'a> Run<'a> {
+    fn new(service: &'a PurgeService, worker: &'a ServiceWorker, purge: Purge) -> Run<'a> {
+        Run { service, worker, saved: purge.clone(), purge, next_watch: Instant::now() }
+    }
 }
 
 /// The steps.
@@ -117,6 +127,7 @@ impl Run<'_> {
         while self.purge.finished.is_none() {
             let step = self.purge.step();
             if step >= PurgeStep::Collect {
+                Box::pin(self.watch_boundaries()).await?;
                 Box::pin(self.follow_cells()).await?;
                 continue;
             }
@@ -270,11 +281,12 @@ impl Run<'_> {
 
     /// Decides after garbage collection whether the purge needs a second round, with a later horizon. There is no third.
     async fn recheck(&mut self) -> SqlResult<()> {
-        let has_new_boundaries = Box::pin(self.has_new_stale_boundaries()).await?;
+        let exceptions = Box::pin(self.look_at_boundaries()).await?;
+        self.add_exceptions(exceptions);
         let are_views_refreshed = Box::pin(self.forget_refreshed_views()).await?;
 
         self.purge.position.is_rechecked = true;
-        if has_new_boundaries || are_views_refreshed {
+        if self.purge.position.has_seen_stale_boundary || are_views_refreshed {
             self.purge.position.cells = Bytes::new();
             return self.begin_step(PurgeStep::Boundaries as i32).await;
         }
@@ -282,20 +294,38 @@ impl Run<'_> {
         self.save().await
     }
 
-    /// A range may split at a deleted key until garbage collection has removed that key.
-    async fn has_new_stale_boundaries(&mut self) -> SqlResult<bool> {
-        if self.skips(PurgeStep::Boundaries) {
-            return Ok(false);
+    /// A range may split at a deleted key until garbage collection has removed that key. It may also merge again before the recheck,
+    /// and leave the key in an addressing row's old version above the horizon. So the job looks at the boundaries while it waits.
+    async fn watch_boundaries(&mut self) -> SqlResult<()> {
+        let position = &self.purge.position;
+        if position.is_rechecked || position.has_seen_stale_boundary || Instant::now() < self.next_watch {
+            return Ok(());
         }
 
-        let (domiciles, mut has_any) = (self.purge.domicile_ids.clone(), false);
+        let outcome = self.look_at_boundaries().await;
+        self.next_watch = Instant::now() + WATCH_BOUNDARIES_EVERY;
+        match outcome {
+            // The cells' part names a range that does not answer.
+            Err(error) if !error.is_transient() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Notes whether a boundary is stale, without moving it. Returns the exceptions that it finds.
+    async fn look_at_boundaries(&mut self) -> SqlResult<Vec<String>> {
+        let (domiciles, mut exceptions) = (self.purge.domicile_ids.clone(), Vec::new());
+        if self.skips(PurgeStep::Boundaries) {
+            return Ok(exceptions);
+        }
+
         for domicile_id in domiciles {
             let task = Task { is_dry_run: true, ..self.task(PurgeStep::Boundaries, domicile_id) };
             let answer = self.ask(&task).await?;
-            has_any |= !answer.waiting_for.is_empty();
-            self.add_exceptions(answer.exceptions);
+            self.purge.position.has_seen_stale_boundary |= !answer.waiting_for.is_empty();
+            self.purge.position.checked_range_ids.extend(answer.checked_range_ids);
+            exceptions.extend(answer.exceptions);
         }
-        Ok(has_any)
+        Ok(exceptions)
     }
 
     /// Withdraws the exceptions for materialized views if all of them have been refreshed meanwhile, and returns whether it has.
