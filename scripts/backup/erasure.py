@@ -225,10 +225,26 @@ def in_new_cluster(cluster: Cluster, sites: list[Site], moment: str) -> None:
         raise Failure("a restore with keep_erased is not logged")
 
 
+def until_jobs_end(cluster: Cluster) -> None:
+    until("the jobs end", lambda: not cluster.value("select count(*) from meridian_catalog.backup_jobs where finished is null"))
+
+
+def with_short_retention(cluster: Cluster, sites: list[Site]) -> None:
+    """The ledger's files go with the last older backup, and the request stays in the view."""
+    options = "full = '@every 5 s', log_every = '1 s', retention = '8 s'"
+    cluster.ask(f"create backup schedule brief for database confined into location {LOCATION} with {options}")
+    until("a ledger file is written", lambda: any(name.endswith(".ledger") for site in sites for name in site.store.names()))
+    until("the ledger expires", lambda: not any(name.endswith(".ledger") for site in sites for name in site.store.names()))
+
+    shown = "select request, backed_up, older_backups_until from meridian_catalog.erasures"
+    until("no backup is older than the request", lambda: cluster.ask(shown, "confined") == [("request 3", True, None)])
+    cluster.ask("drop backup schedule brief")
+    until_jobs_end(cluster)
+
+
 def drop_series(cluster: Cluster, sites: list[Site]) -> None:
-    listed = f"select series from meridian_catalog.backup_series where location = '{LOCATION}' order by first_restorable"
-    for (series,) in cluster.ask(listed):
-        Job(cluster, f"drop backup series '{series}' in location {LOCATION}").succeed()
+    series = cluster.value(f"select series from meridian_catalog.backup_series where location = '{LOCATION}'")
+    Job(cluster, f"drop backup series '{series}' in location {LOCATION}").succeed()
     if left := [name for site in sites for name in site.store.names()]:
         raise Failure(f"files outlive the last backup\n{left}")
 
@@ -251,7 +267,7 @@ def check_erasures(cluster: Cluster, home: Path) -> None:
     safe = "backed_up, older_backups_until between now() + '6 days' and now() + '9 days'"
     until("the view shows that they are safe", lambda: set(requests(cluster, safe)) == {(True, True)})
     cluster.ask("drop backup schedule erasing")
-    until("its jobs end", lambda: not cluster.value("select count(*) from meridian_catalog.backup_jobs where finished is null"))
+    until_jobs_end(cluster)
 
     keys = [site.key for site in sites]
     if [bool(markers.search(site, keys, {ABROAD: [PSEUDONYM]})[0]) for site in sites] != [False, True]:
@@ -260,5 +276,7 @@ def check_erasures(cluster: Cluster, home: Path) -> None:
     with Cluster(home / "new", REGIONS * 3, base_port=SECOND_BASE_PORT) as new:
         in_new_cluster(new, sites, moment)
         new.check_health()
-    with_restricted_keys(cluster)
     drop_series(cluster, sites)
+
+    with_restricted_keys(cluster)
+    with_short_retention(cluster, sites)

@@ -5,7 +5,7 @@
 
 use crate::context::Context;
 use crate::failure::not_now;
-use crate::history::{self, domiciles_of, is_open};
+use crate::history::{domiciles_of, is_open};
 use crate::order::{Answer, Erasures, LedgerScope, Order, Survey, Task, Wanted};
 use crate::records::{self, Subject};
 use crate::selection::omitted_regions;
@@ -16,6 +16,7 @@ use catalog::erasure::{requests_span, secret_key};
 use catalog::{DatabaseDescriptor, DescriptorKind, Reach};
 use futures::future::{join_all, try_join_all};
 use kv::{DomicileDescriptor, DomicileId, Timestamp, key};
+use schema::Restoring;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tables::error::SqlResult;
@@ -166,7 +167,9 @@ pub(crate) async fn expire(sites: &Sites<'_>, series: &str) -> SqlResult<()> {
     expire_files(sites, origin).await?;
 
     let Some(subject_id) = Subject::database_id_in(series, origin) else { return Ok(()) };
-    for descriptor in history::descriptors_at(&cx.db, subject_id, cx.now()).await? {
+    let mut databases = Restoring::new(&cx.jobs, sites.worker).objects_in(0).await?;
+    databases.retain(|own| subject_id == 0 || own.id == subject_id);
+    for descriptor in databases {
         let Some(DescriptorKind::Database(database)) = &descriptor.kind else { continue };
         let statuses = statuses_of(&cx.db, descriptor.id, database).await?;
         let oldest = statuses.iter().map(|status| status.first_restorable).min();
