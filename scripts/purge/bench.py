@@ -107,14 +107,14 @@ def expiry(trial: Trial, options: argparse.Namespace) -> None:
 def audit(trial: Trial, options: argparse.Namespace) -> None:
     """The settings take turns, so that a slow moment of the machine affects both."""
     rates: dict[str, list[float]] = {"none": [], "read": []}
-    command = pgbench(trial.cluster, READ, options, f"--time={max(options.seconds // AUDIT_ROUNDS, 1)}")
+    command = pgbench(trial.cluster, READ, options, f"--time={max(options.seconds // AUDIT_ROUNDS, 2)}")
     for _ in range(AUDIT_ROUNDS):
         for classes, its_rates in rates.items():
             printed = subprocess.check_output(command, env=os.environ | {"PGOPTIONS": f"-c pgaudit.log={classes}"}, text=True)
             its_rates.append(float(re.findall(r"^tps = ([\d.]+)", printed, re.MULTILINE)[0]))
 
     with (trial.cluster.home / "cell1.log").open() as log:
-        lines = sum("audit" in line.lower() for line in log)
+        lines = sum("pgaudit" in line for line in log)
     off, on = median(rates["none"]), median(rates["read"])
     print(f"point reads a second: {off:.0f} without the audit log, {on:.0f} with it ({lines} lines)")
     print(f"it costs {100 * (1 - on / off):.1f} % (aim: 10)")

@@ -21,7 +21,7 @@ STEPS = {
     "dropped-tables": "dropped table",
     "boundaries": "boundary",
     "notifications": "notification",
-    "collect": "value",
+    "collect": "key",
     "records": "abandoned transaction",
     "cut-log": "key",
     "rewrite-log": "key",
@@ -110,6 +110,10 @@ def leave_out(work: Path, step: str) -> None:
     with trial_in(work, left_out=step) as trial:
         markers = plant(trial)
         trial.cluster.start()
+        if step == "dropped-tables":
+            # The table that `plant` has dropped is erased by now.
+            trial.cluster.ask(f"create table late as select '{markers.deleted['dropped table']}' as name")
+            trial.cluster.ask("drop table late")
         trial.start()
         purge = trial.await_end()
 
@@ -196,6 +200,7 @@ def slot(work: Path) -> None:
         expect("the row is gone", search(cluster, markers), {})
         cluster.ask("insert into notes values (2, 'later')")
         until("the slot still works", lambda: any("later" in data for (data,) in cluster.ask(changes)))
+        print("ok   the slot still works")
 
 
 def leave(trial: Trial, database: str, before: list[str], change: str, by_cell: bool = False) -> None:

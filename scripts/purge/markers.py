@@ -108,8 +108,9 @@ class Markers:
         until("the columnar replica is built", lambda: value("select available from meridian_catalog.columnar_replicas"))
 
     def abandon_transaction(self, cell: int) -> None:
-        """Kills the cell while its router has an open transaction. The cell stays down."""
+        """Kills the cell while its router has an open transaction, and a notification that it has not deleted yet. The cell stays down."""
         client = connect(self.cluster.url(cell))
+        client.execute("select pg_notify('people', %s)", [self.deleted["notification"]])
         client.execute("begin")
         write_intents(client, self.deleted["abandoned transaction"])
         self.cluster.kill(cell)

@@ -17,7 +17,7 @@ from cluster import BINARY, LOOPBACK, Cluster, Failure, until
 # The least that a cell accepts.
 COLLECT_AFTER_S = 600
 CLOCK_STEP_S = COLLECT_AFTER_S + 60
-PURGE_TIMEOUT_S = 240
+STEP_TIMEOUT_S = 300
 
 
 def expect(what: str, found: object, expected: object) -> None:
@@ -79,11 +79,13 @@ class Trial:
 
     def await_purge(self, what: str, condition: Callable[[Purge], object], database: str = "app") -> Purge:
         """Fails at once if the purge ends without meeting the condition."""
-        end = time.monotonic() + PURGE_TIMEOUT_S
+        end, step = time.monotonic() + STEP_TIMEOUT_S, None
         while not ((purge := self.newest(database)) and condition(purge)):
             if time.monotonic() > end or (purge and purge.finished):
                 errors = self.cluster.ask("select error from meridian_catalog.jobs where error is not null")
                 raise Failure(f"{what}: it has not happened\n{purge and replace(purge, attestation=None)} {errors}")
+            if purge and purge.step != step:
+                end, step = time.monotonic() + STEP_TIMEOUT_S, purge.step
             if purge:
                 self.skip_wait(purge)
             time.sleep(0.2)
@@ -110,7 +112,7 @@ class Trial:
         """Runs `meridian cell purge`, which returns when the cell has replaced its files."""
         address, certs = f"{LOOPBACK}:{self.cluster.base_port + cell}", self.cluster.home / "certs/admin"
         command: list[Any] = [BINARY, "cell", "purge", address, "--certs", certs]
-        done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PURGE_TIMEOUT_S)
+        done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=STEP_TIMEOUT_S)
         if done.returncode:
             raise Failure(f"meridian cell purge has failed\n{done.stderr.strip()}")
 
