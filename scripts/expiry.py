@@ -299,11 +299,11 @@ def killed_cell(cluster: Cluster) -> None:
 def regions(cluster: Cluster) -> None:
     db = Database(cluster, "spread", "primary region us regions eu placement restricted")
     db.run("""
-        create table t (id int, ends timestamptz) locality regional by row;
+        create table t (id int, ends timestamptz, home text default gateway_region()) locality regional by row;
         create table everywhere (ends timestamptz) locality global;
         create table ticks (who text, region text);
         create function at_home() returns trigger language plpgsql as $$ begin
-            if gateway_region() <> old.meridian_region::text then raise 'abroad'; end if;
+            if gateway_region() <> old.home then raise 'abroad'; end if;
             return old;
         end $$;
         create trigger at_home before delete on t for each row execute function at_home();
