@@ -7,7 +7,7 @@ use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::load_history::{self, OwnLinks};
 use crate::own_relay::OwnRelay;
-use crate::residency::{DiskAttester, Reporter};
+use crate::residency::{DiskAttester, Purger, Reporter};
 use crate::traffic::{Counted, Meter};
 use crate::wiring::{CellSettings, SqlCatalog};
 use crate::{cell_tasks, faults, metrics, remote, sql, store, wan};
@@ -84,6 +84,9 @@ pub struct Options {
     /// Failure domain within the region
     #[arg(long)]
     zone: String,
+    /// The kind of the store's volume, such as a Kubernetes storage class; residency reports repeat it, unchecked
+    #[arg(long, value_name = "NAME", env = "MERIDIAN_STORAGE_CLASS")]
+    storage_class: Option<String>,
     /// Addresses of some cells, itself among them or not, separated by commas
     #[arg(long, value_delimiter = ',', required = true)]
     join: Vec<String>,
@@ -265,6 +268,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
     node.attest_by(DiskAttester::new(
         node.db.clone(),
         &options.region,
+        options.storage_class.clone(),
         &options.store,
         tls.clone(),
         traffic.clone(),
@@ -499,6 +503,7 @@ async fn serve_sql(
         traffic: Counted::Everywhere(node.peers.clone()),
         relays: Arc::new(OwnRelay { cell, relay, peers: node.peers.clone() }),
         backup_sites: if options.no_backups { SiteAccess::Unavailable } else { SiteAccess::Available },
+        cell_purges: Purger::remote(node.db.clone(), tls.clone(), &node.peers),
         spill_directory: Some(options.store.join(sql::SPILL)),
         query_memory: crate::queries::shared_memory(options.memory / 4),
     };

@@ -21,8 +21,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
-use virtual_catalog::cluster::SlotRows;
 use virtual_catalog::cluster::{CellAnswer, micros};
+use virtual_catalog::cluster::{PurgeRows, SlotRows};
 use virtual_catalog::{
     BackupRows, CellRow, ClusterInfo, HotRangeRow, JobRow, RangeDetail, RangeRow, TrafficRow,
 };
@@ -242,6 +242,30 @@ impl ClusterInfo for ClusterTables {
         let (sites, schedules, statuses) = read.map_err(QueryError::Sql)?;
         Ok(BackupRows { sites, schedules, statuses })
     }
+    async fn purges(&self) -> Result<PurgeRows, QueryError> {
+        let purges = schema::purge::all_purges(&self.db).await.map_err(QueryError::Sql)?;
+        let mut paused_job_ids = Vec::new();
+        for purge in &purges {
+            if purge.finished.is_none() {
+                let job = schema::claim::read_row::<Job>(&self.db, reserved::job_key(purge.job_id)).await;
+                let job = job.map_err(QueryError::Sql)?;
+                paused_job_ids.extend(job.filter(|job| job.state() == JobState::Paused).map(|job| job.id));
+            }
+        }
+        Ok(PurgeRows { purges, paused_job_ids })
+    }
+    async fn erasures(
+        &self,
+        database_id: u32,
+        database: &catalog::DatabaseDescriptor,
+    ) -> Result<(Vec<(kv::Timestamp, String)>, BackupRows), QueryError> {
+        let db = &self.db;
+        let requests = backup::ledger::requests(db, database).await.map_err(QueryError::Sql)?;
+        let statuses =
+            backup::ledger::statuses_of(db, database_id, database).await.map_err(QueryError::Sql)?;
+        let schedules = records::all_schedules(db).await.map_err(QueryError::Sql)?;
+        Ok((requests, BackupRows { schedules, statuses, ..Default::default() }))
+    }
     async fn slots(&self) -> Result<SlotRows, QueryError> {
         let now = self.db.clock().now().to_timestamp();
         Ok(SlotRows { slots: schema::slots::all(&self.db).await.map_err(QueryError::Sql)?, now })
@@ -252,6 +276,11 @@ impl ClusterInfo for ClusterTables {
         subscription: &Subscription,
     ) -> Result<SubscriptionStatus, QueryError> {
         replication::subscription::status(&self.db, database, subscription).await.map_err(QueryError::Sql)
+    }
+    async fn expiry_passes(&self) -> Result<(Vec<catalog::scheduler::Passes>, kv::Timestamp), QueryError> {
+        let passes =
+            crate::scheduler::records::all(&self.db, catalog::scheduler::SchedulerIndex::Passes).await;
+        Ok((passes.map_err(QueryError::Sql)?, self.db.clock().now().to_timestamp()))
     }
     async fn reshard_jobs(&self) -> Result<Vec<Job>, QueryError> {
         let mut jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;

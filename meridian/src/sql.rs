@@ -6,7 +6,9 @@ use crate::cluster_info::ClusterTables;
 use crate::domiciles::CatalogDomiciles;
 use crate::fragment_reader::FragmentReader;
 use crate::load_history::{self, OwnLinks};
+use crate::purge_schedules;
 use crate::queries::Queries;
+use crate::scheduler::{self, Scheduler};
 use crate::slot_metrics;
 use crate::subscription_metrics;
 use crate::traffic::Counted;
@@ -46,6 +48,7 @@ pub struct Parts {
     /// The way to other routers.
     pub relays: Arc<dyn Relays>,
     pub backup_sites: backup::SiteAccess,
+    pub cell_purges: Arc<dyn schema::CellPurges>,
 }
 
 /// A router, and the upkeep that must run beside it.
@@ -69,6 +72,9 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let options =
         RouterOptions { backups: Some(backups), subscriptions: Some(Arc::new(subscriptions)), ..options };
 
+    let purges = schema::purge::Purges { db: parts.db.clone(), jobs: catalog.service_jobs() };
+    let options = RouterOptions { purges: Some(purges.clone()), ..options };
+
     let source = Source {
         db: parts.db.clone(),
         catalog: catalog.clone(),
@@ -86,9 +92,15 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let slot_gauges = slot_metrics::gauges();
     metrics.further.extend(slot_gauges.clone());
     let slots = Box::pin(slot_metrics::follow(slots, slot_readings, slot_gauges));
+    let purge_gauges = purge_schedules::gauges();
+    metrics.further.extend(purge_gauges.clone());
     let lags = subscription_metrics::gauges();
     metrics.further.extend(lags.clone());
     let lags = subscription_metrics::follow(parts.db.clone(), catalog.clone(), lags);
+    let expiry_gauges = scheduler::metrics::gauges();
+    metrics.further.extend(expiry_gauges.clone());
+    let expiry_gauges =
+        Box::pin(scheduler::metrics::follow(parts.db.clone(), catalog.clone(), expiry_gauges));
 
     let links = parts.traffic.of_router().map(|traffic| OwnLinks { traffic, region: options.region.clone() });
     let queries = Arc::new(Queries::new(parts.spill_directory, parts.query_memory));
@@ -104,6 +116,11 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     if parts.backup_sites == backup::SiteAccess::Available {
         catalog.serve(ServiceKind::Subscription, Arc::new(subscription::Workers(router.services().clone())));
     }
+    let scheduler = Arc::new(Scheduler { services: router.services().clone(), jobs: catalog.service_jobs() });
+    catalog.serve(ServiceKind::Scheduler, scheduler.clone());
+    let purge_service = purge_schedules::service(router.services(), &purges, parts.cell_purges);
+    catalog.serve(ServiceKind::Purge, Arc::new(purge_service));
+    let purges = Box::pin(purge_schedules::follow(router.services().clone(), purges, purge_gauges));
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let statistics = router::statistics::upkeep(router.services().clone());
@@ -120,9 +137,12 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
             statistics,
             notifications,
             clones,
+            purges,
             gauges,
             slots,
             lags,
+            expiry_gauges,
+            Box::pin(scheduler.keep_running()),
             distances,
             load
         );
@@ -184,7 +204,10 @@ mod tests {
         region: &str,
         router_id: u64,
     ) -> (Router, std::net::SocketAddr, tokio::task::JoinHandle<()>) {
+        let certs = tempfile::tempdir().unwrap();
+        let reports = crate::residency::DemoReports::open(cluster, certs.path()).unwrap();
         let parts = Parts {
+            cell_purges: reports.purger(cluster, region).unwrap(),
             db: cluster.db(region),
             domiciles: Arc::new(CatalogDomiciles { domiciles: cluster.domiciles(), driven_cells: None }),
             spill_directory: None,

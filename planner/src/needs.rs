@@ -144,6 +144,8 @@ pub enum Requirement<'a> {
     SetParameter(&'a str),
     /// To store it for a role or a database.
     StoreParameter(&'a str),
+    /// To be a superuser, for the settings of the whole cluster, which the root role stores.
+    StoreInCluster,
 }
 
 /// What a plan requires before it runs.
@@ -251,6 +253,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         | Ddl::SetPostgresVersion { database: name, .. }
         | Ddl::MarkTemplate { database: name, .. }
         | Ddl::RetainDatabase { database: name, .. }
+        | Ddl::SchedulePurges { database: name, .. }
         | Ddl::RecordScript { database: name, .. }
         | Ddl::DropDatabase { name, .. } => vec![Own(Database(name))],
         Ddl::AlterDatabaseSet { database, variable, .. }
@@ -374,7 +377,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::AlterRoleSet { name: Some(name), variable, .. } => {
             vec![ManageOwnRole(name), StoreParameter(variable)]
         }
-        Ddl::AlterRoleSet { name: None, .. } => vec![Superuser("alter settings globally")],
+        Ddl::AlterRoleSet { name: None, .. } => vec![Superuser("alter settings globally"), StoreInCluster],
         Ddl::RenameRole { name, .. } => vec![OverSuperuser(name, "rename superusers"), ManageRole(name)],
         Ddl::DropRole { names, .. } => {
             names.iter().flat_map(|name| [OverSuperuser(name, "drop superusers"), ManageRole(name)]).collect()
@@ -401,6 +404,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
                 name.as_deref().map_or(CurrentDatabase, Database)
             }
         })],
+        Ddl::Purge(purge) => vec![Own(Database(&purge.database))],
         Ddl::Subscription(_) => vec![Superuser("change subscriptions")],
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
         // It skips the tables of others with a warning.

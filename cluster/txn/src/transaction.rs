@@ -101,6 +101,11 @@ impl Transaction {
         self.inner.id
     }
 
+    /// The sequence number of its last write. Each write gets a greater one, also in a remote task.
+    pub fn write_sequence(&self) -> u32 {
+        self.inner.state.lock().sequences.last()
+    }
+
     /// See `Db::allows_fast_writes`.
     pub fn allows_fast_writes(&self) -> bool {
         self.inner.allows_fast_writes()
@@ -719,6 +724,11 @@ impl Transaction {
         if let Some(cost) = self.inner.cost.get() {
             cost.count_outputs_by(rows_in_output);
         }
+    }
+
+    /// Adds to `served` each domicile that returns rows from now on. The first call holds.
+    pub fn report_served(&self, served: &Arc<crate::served::ServedDomiciles>) {
+        self.inner.served.get_or_init(|| served.clone());
     }
 
     /// Counts the keys that are read from now on; a little slower until the transaction's end.

@@ -74,6 +74,7 @@ pub async fn create(
     let work = Work {
         kind: WorkKind::Clone as i32,
         database: statement.source.clone(),
+        asked_moment: as_of.unwrap_or_default(),
         moment: at,
         restore: RestoreOptions {
             new_name: statement.name.clone(),
@@ -336,6 +337,9 @@ impl CloneJob<'_> {
         let database = database.ok_or_else(schema::dropped_meanwhile)?;
         let (sites, at) = (Sites::without_location(self.cx, self.worker), self.cx.now());
 
+        let erasures =
+            Box::pin(crate::erasure::of_clone(&sites, &mut self.work, destination, &database)).await?;
+
         let mut copies = Vec::new();
         for (&old, &new) in &destination.domiciles {
             let regions = layout::restoring_regions(&database, DomicileId(new), &Site::default())?;
@@ -347,6 +351,7 @@ impl CloneJob<'_> {
                 job_id: self.worker.job().id,
                 at,
                 roles: self.work.roles.clone(),
+                erasures: erasures.clone(),
             };
             let (sites, order) = (&sites, Order { task: Some(Task::Copy(part)), ..Default::default() });
             copies.push(async move { sites.ask_in(&regions, new, order).await });
@@ -403,11 +408,15 @@ fn apply_options(descriptors: &mut [Descriptor], options: CloneOptions) {
                     connection_limit: options.connection_limit,
                     is_template: options.is_template,
                     expires_ns: options.expires_ns,
+                    purge_every_seconds: None,
                     is_excluded_from_backups: options.is_excluded_from_backups,
                     settings: Vec::new(),
                     comment: None,
                     ..std::mem::take(database)
                 };
+                if database.extension(catalog::pg_cron::NAME).is_some() {
+                    catalog::pg_cron::pause(database);
+                }
             }
             Some(DescriptorKind::Table(table)) if options.is_empty => {
                 table.view.iter_mut().for_each(|view| (view.is_populated, view.filled_from) = (false, None));

@@ -133,8 +133,10 @@ impl Feature {
     /// An older release would drop the field from the descriptor, and spread the rows.
     pub const SUPER_REGIONS: Feature = Feature::Of0_10("super regions");
     pub const TEMPLATES: Feature = Feature::Of0_10("template databases");
+    pub const PURGES: Feature = Feature::Of0_10("purges");
     pub const POSTGRES_18: Feature = Feature::Of0_10("POSTGRES_VERSION 18");
     pub const SUBSCRIPTIONS: Feature = Feature::Of0_10("subscriptions");
+    pub const SCHEDULER: Feature = Feature::Of0_10("expiry and cron jobs");
     /// The forms of deferrable indexes in which no key is a prefix of another.
     pub const MARKED_KEYS: Feature = Feature::Of0_9("this form of a deferrable key");
     pub const ROUTINES: Feature = Feature::Of0_9("functions and procedures");
@@ -247,6 +249,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
         used.extend(database.is_template.then_some(Feature::TEMPLATES));
+        used.extend(database.purge_every_seconds.map(|_| Feature::PURGES));
         used.extend(database.postgres_version().is_18().then_some(Feature::POSTGRES_18));
         used.extend((!database.subscriptions.is_empty()).then_some(Feature::SUBSCRIPTIONS));
         if !database.other_language_grants.is_empty() {
@@ -317,6 +320,13 @@ fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
         }
         DescriptorKind::Role(role) => {
             used.extend((!role.settings.is_empty()).then_some(Feature::StoredSettings));
+            if role
+                .settings
+                .iter()
+                .any(|own| own.database_id == crate::descriptor::StoredSetting::WHOLE_CLUSTER)
+            {
+                used.push(Feature::Of0_10("audit settings of the whole cluster"));
+            }
             used.extend(
                 role.has_membership_options().then_some(Feature::Of0_10("INHERIT and SET of a membership")),
             );
@@ -394,6 +404,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::StatisticsComments);
     }
     used.extend(table.has_storage_options().then_some(Feature::StorageOptions));
+    used.extend(table.expiry().map(|_| Feature::SCHEDULER));
     if crate::range_types::are_used_by(table) {
         used.push(Feature::RangeTypes);
     }
@@ -481,7 +492,9 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         JobDetails::MoveReplicas(_) => Some(Feature::SUPER_REGIONS),
         JobDetails::Service(job) => Some(match job.kind() {
             ServiceKind::Backup => Feature::Of0_9("this kind of job"),
+            ServiceKind::Purge => Feature::PURGES,
             ServiceKind::Subscription => Feature::SUBSCRIPTIONS,
+            ServiceKind::Scheduler => Feature::SCHEDULER,
         }),
     }
 }

@@ -1,12 +1,13 @@
 //! Sessions without a log-in, in which a job of this process runs SQL with the privileges of a role.
 //!
 //! The job speaks the ordinary protocol over a stream in memory. Its start-up parameters are trusted, and the stored settings of the
-//! role and the database do not apply. No connection limit counts the session.
+//! role and the database apply only to a cron job, except those of the audit log. No connection limit counts the session.
 
-use crate::driver::Driver;
+use crate::driver::{Driver, Purpose};
 use crate::server::Services;
 use crate::session::config::identity;
 use crate::session::config::settings::{BackendType, Settings};
+use crate::session::config::stored_settings::StoredSettings;
 use crate::session::{LogIn, Session};
 use crate::wire::Socket;
 use crate::wire::startup::{self, Opening, Startup};
@@ -55,13 +56,32 @@ async fn log_in(services: &Services, startup: &Startup, wanted: &InternalLogIn) 
     let database: Arc<str> = snapshot.database_by_id(database_id).ok_or_else(missing)?.name.as_str().into();
 
     let mut settings = Settings::new();
-    settings.backend_type = BackendType::Worker;
+    settings.backend_type = match wanted.driver.purpose() {
+        Purpose::Other => BackendType::Worker,
+        Purpose::Expiry => BackendType::Expiry,
+        Purpose::CronLauncher => BackendType::CronLauncher,
+        Purpose::CronJob => BackendType::CronJob,
+    };
     settings.set_initial("session_authorization", user.to_string());
-    identity::log_in(&mut settings, &snapshot.within(database_id), user_id)?;
+    let within = snapshot.within(database_id);
+    match within.role_by_id(user_id).zip(within.database_by_id(database_id)) {
+        Some((role, descriptor)) if settings.backend_type == BackendType::CronJob => {
+            let stored = StoredSettings::new(&snapshot, role, database_id, descriptor);
+            stored.choose_role(&mut settings, &within, user_id);
+            identity::log_in(&mut settings, &within, user_id)?;
+            stored.apply(&mut settings);
+            settings.begin_isolation(role, descriptor);
+            settings.follow_version(descriptor.postgres_version());
+        }
+        _ => identity::log_in(&mut settings, &within, user_id)?,
+    }
     for (name, value) in &startup.parameters {
         if !matches!(name.as_str(), "user" | "database") {
             settings.set_startup(name, value)?;
         }
+    }
+    if let Some((role, database)) = snapshot.role_by_id(user_id).zip(snapshot.database_by_id(database_id)) {
+        StoredSettings::new(&snapshot, role, database_id, database).of_audit().apply(&mut settings);
     }
 
     if let Some(cache) = services.catalog.cache() {

@@ -7,6 +7,7 @@ use catalog::backup::{Schedule, Site, Status, Work};
 use catalog::copies::CopySurvey;
 use catalog::job::Job;
 use catalog::layout::{Detail, Layout};
+use catalog::purge::Purge;
 use catalog::slot::Slot;
 use catalog::subscription::{Subscription, SubscriptionStatus};
 use datum::Datum;
@@ -21,6 +22,13 @@ use tables::query::QueryError;
 pub struct SlotRows {
     pub slots: Vec<Slot>,
     pub now: Timestamp,
+}
+
+#[derive(Default)]
+pub struct PurgeRows {
+    /// The oldest first.
+    pub purges: Vec<Purge>,
+    pub paused_job_ids: Vec<u64>,
 }
 
 /// Tells of cells, ranges and jobs. Implemented by `meridian`.
@@ -86,6 +94,22 @@ pub trait ClusterInfo: Send + Sync {
     async fn backups(&self) -> Result<BackupRows, QueryError> {
         Ok(BackupRows::default())
     }
+    /// Returns the commit times and labels of a database's erasures, and the backups that hold its rows.
+    ///
+    /// # Errors
+    /// One of its domiciles or the system domicile cannot be read.
+    async fn erasures(
+        &self,
+        _database_id: u32,
+        _: &catalog::DatabaseDescriptor,
+    ) -> Result<(Vec<(Timestamp, String)>, BackupRows), QueryError> {
+        Ok((Vec::new(), BackupRows::default()))
+    }
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn purges(&self) -> Result<PurgeRows, QueryError> {
+        Ok(PurgeRows::default())
+    }
     /// # Errors
     /// The system domicile cannot be read.
     async fn slots(&self) -> Result<SlotRows, QueryError> {
@@ -95,6 +119,11 @@ pub trait ClusterInfo: Send + Sync {
     /// The system domicile cannot be read.
     async fn backup_jobs(&self) -> Result<Vec<(Job, Work)>, QueryError> {
         Ok(Vec::new())
+    }
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn expiry_passes(&self) -> Result<(Vec<catalog::scheduler::Passes>, kv::Timestamp), QueryError> {
+        Ok((Vec::new(), kv::Timestamp::ZERO))
     }
     /// # Errors
     /// The system domicile cannot be read.
@@ -121,6 +150,10 @@ pub struct BackupRows {
 }
 
 impl BackupRows {
+    pub fn schedule_of(&self, status: &Status) -> Option<&Schedule> {
+        self.schedules.iter().find(|own| own.database == status.database && own.location == status.location)
+    }
+
     pub fn status_of(&self, schedule: &Schedule) -> Option<&Status> {
         self.statuses
             .iter()

@@ -14,6 +14,7 @@
 //! built_in            what pg_dump must take for part of the system
 //! extensions          pg_extension and its kin
 //! cluster             meridian_catalog: what the cluster tells
+//! purges              meridian_catalog: purges and their schedules
 //! copies              meridian_catalog: how far columnar copies are
 //! figures             meridian_catalog: the last hour of load, and traffic by table
 //! range_index         the ranges that hold a span
@@ -43,6 +44,7 @@
 //! sizes               of tables, indexes and databases
 //! statements          what has run, how long it took, and by which plan
 //! storage             storage parameters and their kin
+//! expiry              the tables whose rows expire
 //! subscriptions       pg_subscription and its kin, and their progress
 //! tenants             which cause the load
 //! time                meridian_catalog: clocks, round trips, the lag of replicas
@@ -70,6 +72,7 @@ mod access_lists;
 mod audience;
 mod backends;
 mod backups;
+mod purges;
 mod built_in;
 pub mod cluster;
 mod comments;
@@ -81,6 +84,7 @@ mod definition;
 mod describe;
 mod collations;
 mod text_search;
+mod expiry;
 mod extensions;
 mod keywords;
 mod figures;
@@ -100,6 +104,7 @@ mod names;
 mod not_null;
 mod own_routines;
 mod partitions;
+mod pg_cron;
 mod placement;
 pub mod plain_dump;
 mod print;
@@ -261,6 +266,10 @@ impl VirtualCatalog for Virtuals {
                     figures::table_traffic(&mut rows, catalog, &ranges, &cells, &(catalog.survey)().routers)
                 }
                 "domiciles" => regions::domiciles(&mut rows, catalog, self.cluster.domiciles().await?),
+                "row_expiry" => {
+                    let (passes, now) = self.cluster.expiry_passes().await?;
+                    expiry::row_expiry(&mut rows, catalog, &passes, now)
+                }
                 "round_trips" => time::round_trips(&mut rows, &(catalog.survey)().routers),
                 "replica_lag" => {
                     // A range that has had no lease yet gets one when its holder is asked for.
@@ -295,7 +304,19 @@ impl VirtualCatalog for Virtuals {
                 "backup_locations" => backups::locations(&mut rows, &self.cluster.backups().await?),
                 "backup_schedules" => backups::schedules(&mut rows, &self.cluster.backups().await?),
                 "backup_status" => backups::statuses(&mut rows, &self.cluster.backups().await?),
+                "backup_series" => backups::series(&mut rows, &self.cluster.backups().await?),
+                "erasures" => {
+                    if let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) {
+                        let (requests, all) = self.cluster.erasures(catalog.database_id, database).await?;
+                        backups::erasures(&mut rows, database.owner, &requests, &all);
+                    }
+                }
                 "backup_jobs" => backups::jobs(&mut rows, &self.cluster.backup_jobs().await?),
+                "purges" => {
+                    let (all, backups) = (self.cluster.purges().await?, self.cluster.backups().await?);
+                    purges::purges(&mut rows, catalog, &all, &backups)
+                }
+                "purge_schedules" => purges::schedules(&mut rows, catalog, &self.cluster.purges().await?),
                 "zones" => cluster::zones(&mut rows, self.cluster.cells().await?),
                 "traffic" => cluster::traffic(&mut rows, self.cluster.traffic().await),
                 _ => {}
@@ -344,6 +365,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             foreign_keys::pg_depend(rows, catalog);
             not_null::pg_depend(rows, catalog);
             extensions::pg_depend(rows, catalog);
+            pg_cron::pg_depend(rows, catalog);
             gist::pg_depend(rows, catalog);
             views::pg_depend(rows, catalog);
             usage::pg_depend(rows, catalog);

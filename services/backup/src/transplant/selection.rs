@@ -71,8 +71,10 @@ pub fn select(
     }
     let required = shared.keys().copied().collect();
     settle::unfinished_changes(&mut objects, &database, &mut notes);
+    settle::pause_expiry(&mut objects, &mut notes);
     if options.into_database.is_empty() {
         settle::detach_subscriptions(&mut objects, database_id, &mut notes);
+        settle::pause_cron_jobs(&mut objects, database_id, &mut notes);
     }
 
     // A copy under another name must not restrict or follow the changes of its parents.
@@ -196,6 +198,11 @@ fn take_foreign_keys(
 }
 
 impl Selection {
+    /// The restored tables and views, with their old ids.
+    pub fn tables(&self) -> impl Iterator<Item = (u32, &TableDescriptor)> {
+        settle::tables(&self.objects)
+    }
+
     /// The domiciles of its tables and sequences.
     pub fn domiciles(&self) -> BTreeSet<u32> {
         let of_object = |object: &DescriptorKind| match object {

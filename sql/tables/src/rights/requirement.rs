@@ -8,6 +8,7 @@ use catalog::descriptor::privilege::{
     CREATE, DELETE, INSERT, MAINTAIN, REFERENCES, SELECT, TEMPORARY, TRIGGER, TRUNCATE, UPDATE, USAGE,
 };
 use catalog::locks::LockMode;
+use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{ANY_COLUMN, Acl, Dependents, Need, Object, predefined};
 use datum::extensions::{self, Home};
 use planner::bind::views::locked_below;
@@ -126,6 +127,7 @@ impl<'a> Asking<'a> {
             }
             R::OverReplicator(name, action) => self.over_role(name, action, |_, role| role.replication),
             R::StoreParameter(name) => Ok(catalog.snapshot.may_store(catalog.user_id, name)?),
+            R::StoreInCluster => self.cover(ROOT_ROLE_ID, Need::Superuser),
             R::SetParameter(name) => Ok(catalog.snapshot.may_set(catalog.user_id, name)?),
         }
     }
@@ -187,6 +189,11 @@ impl<'a> Asking<'a> {
             .is_some_and(|found| !matches!(found.home, Home::BuiltIn(_) | Home::Nowhere));
         if !is_stored || self.catalog.extension(name).is_some() {
             return Ok(());
+        }
+        // The owner of its tables can run statements as other roles.
+        if name == catalog::pg_cron::NAME && self.catalog.may(Need::Superuser).is_err() {
+            return Err(denied(format!("permission denied to create extension \"{name}\""))
+                .with_hint("Must be superuser to create this extension."));
         }
         self.catalog.need(self.catalog.database_id, CREATE).map_err(|_| {
             denied(format!("permission denied to create extension \"{name}\""))

@@ -6,6 +6,7 @@
 mod overlay;
 
 use super::parameter::{self, Kind, PARAMETERS, Parameter};
+use crate::audit::options as audit;
 use crate::session::explaining::auto_explain;
 use crate::session::monitoring::statement_log::LogLevel;
 use crate::session::plans::prepared::PlanCacheMode;
@@ -33,6 +34,8 @@ pub struct Derived {
     pub idle_session_timeout: Option<Duration>,
     pub connection_check_interval: Option<Duration>,
     pub keepalive: Keepalive,
+    /// The label of the request, while deletions and updates are marked as an erasure.
+    pub erasure: Option<Arc<str>>,
     pub query_memory_bytes: usize,
     pub region_round_trip_ms: u32,
     pub vector_candidates_min: u32,
@@ -59,6 +62,8 @@ pub struct Derived {
     pub log_min_duration: Option<Duration>,
     /// `None`: no plan is logged.
     pub auto_explain: Option<Arc<auto_explain::Options>>,
+    /// `None`: the session is not audited.
+    pub(crate) audit: Option<Arc<audit::Options>>,
     pub plan_cache_mode: PlanCacheMode,
 }
 
@@ -70,6 +75,10 @@ pub enum BackendType {
     Sender,
     /// Applies the changes of a subscription.
     Worker,
+    /// Deletes expired rows.
+    Expiry,
+    CronLauncher,
+    CronJob,
 }
 
 impl BackendType {
@@ -79,6 +88,9 @@ impl BackendType {
             BackendType::Client => None,
             BackendType::Sender => Some("walsender"),
             BackendType::Worker => Some("logical replication worker"),
+            BackendType::Expiry => Some("expiry worker"),
+            BackendType::CronLauncher => Some("pg_cron launcher"),
+            BackendType::CronJob => Some("pg_cron"),
         }
     }
 }
@@ -105,6 +117,8 @@ pub struct Settings {
     pub(crate) has_read_commit_timestamp: bool,
     /// A setting has got a value that may come from a row, and the `ReadTracker` has not been told yet.
     pub(crate) has_computed_value: bool,
+    /// The client has named a setting of pgaudit at start-up, which overrides the stored one.
+    pub(crate) has_own_audit_settings: bool,
     /// Names of reported parameters that changed since the client was last told.
     changed: Vec<&'static str>,
     /// Another one after each change that may make a cached plan wrong. Only the same values get the same number again.
@@ -141,6 +155,7 @@ impl Settings {
             exported: None,
             has_read_commit_timestamp: false,
             has_computed_value: false,
+            has_own_audit_settings: false,
             levels: Levels::default(),
             changed: Vec::new(),
             version: 0,
@@ -474,6 +489,7 @@ impl Settings {
                 count: count("tcp_keepalives_count"),
                 user_timeout: timeout("tcp_user_timeout"),
             },
+            erasure: Some(get(catalog::erasure::SETTING)).filter(|label| !label.is_empty()).map(Arc::from),
             query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
             region_round_trip_ms: count("meridian.region_round_trip"),
             vector_candidates_min: count("hnsw.ef_search"),
@@ -522,6 +538,10 @@ impl Settings {
                     self.changed_for_plans()
                 }))
             }),
+            audit: audit::Options::new(get, || {
+                auto_explain::told_as(&get("pgaudit.log_level"), &get("client_min_messages"))
+            })
+            .map(Arc::new),
             plan_cache_mode: PlanCacheMode::named(&get("plan_cache_mode")),
             min_messages: match get("client_min_messages").as_str() {
                 "error" | "fatal" | "panic" => 2,

@@ -5,6 +5,7 @@
 use super::run::{Bound, Finished, Mode};
 use super::source::Source;
 use crate::session::Session;
+use crate::session::monitoring::audit::Ending;
 use crate::session::plans::prepared::Verb;
 use crate::session::plans::shortcut::{Shortcut, Work};
 use crate::wire::Wire;
@@ -36,7 +37,9 @@ impl<'a> UpdateInCell<'a> {
         // A value that the client's encoding lacks must fail the statement before it commits.
         let may_fail_late = write.returns_rows() && shortcut.eval.client_encoding.is_some();
         let is_profiled = session.watch.as_ref().is_some_and(|watch| watch.profile.is_some());
-        (is_alone && !may_fail_late && !is_profiled).then_some(UpdateInCell {
+        // A cell writes only the row, and an erasure also needs its entry in the ledger.
+        let is_erasure = session.shared.settings.lock().derived().erasure.is_some();
+        (is_alone && !may_fail_late && !is_profiled && !is_erasure).then_some(UpdateInCell {
             shortcut,
             program,
             source,
@@ -73,7 +76,7 @@ impl<'a> UpdateInCell<'a> {
             }
             Updated::Committed(row) => {
                 let returned = row.map(|row| program.returned_for(&key, &row, env));
-                session.forget_transaction();
+                session.forget_transaction(Ending::Committed);
                 (1, returned)
             }
         };

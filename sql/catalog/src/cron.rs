@@ -1,8 +1,12 @@
 //! When something is due: cron's five fields in UTC, or a fixed interval. Also lengths of time as options give them.
 
-use crate::moment::{DAY_S, HOUR_S, MINUTE_S, SECOND_NS};
 use datum::datetime::{UNIX_EPOCH_DAYS, civil_from_days};
 use kv::Timestamp;
+
+const SECOND_NS: u64 = 1_000_000_000;
+const MINUTE_S: u64 = 60;
+const HOUR_S: u64 = 60 * MINUTE_S;
+const DAY_S: u64 = 24 * HOUR_S;
 
 /// The longest time between two leap days. A text that is not due within it never is.
 const SEARCHED_DAYS_MAX: u64 = 8 * 366;
@@ -29,12 +33,37 @@ pub struct Fields {
     weekdays: u64,
     /// Neither the days nor the weekdays begin with `*`, so either may match, as in POSIX.
     takes_either_day: bool,
+    /// Of the days, only the last of its month matches.
+    takes_last_day: bool,
 }
 
 impl Cron {
     /// `None`: it is malformed, or never due.
     pub fn parse(text: &str) -> Option<Cron> {
         Cron::parse_basic(text).or_else(|| Cron::parse_basic(&in_basic_syntax(text)?))
+    }
+
+    /// The syntax of `pg_cron`. It has `$` for the last day of a month, and intervals only as `1 second` to `59 seconds`.
+    pub fn parse_pg_cron(text: &str) -> Option<Cron> {
+        let text = text.to_ascii_lowercase();
+        let words: Vec<&str> = text.split_whitespace().collect();
+        let (fields, takes_last_day) = match words[..] {
+            [count, "second" | "seconds"] => {
+                return count
+                    .parse::<u64>()
+                    .ok()
+                    .filter(|count| (1..MINUTE_S).contains(count))
+                    .map(Cron::Every);
+            }
+            [minutes, hours, "$", months, weekdays] => {
+                (format!("{minutes} {hours} 28-31 {months} {weekdays}"), true)
+            }
+            _ => (words.join(" "), false),
+        };
+        match Cron::parse(&fields)? {
+            Cron::Fields(fields) => Some(Cron::Fields(Fields { takes_last_day, ..fields })),
+            Cron::Every(_) => None,
+        }
     }
 
     /// Whether the text is valid only since 0.10. An older router would never run such a schedule.
@@ -65,6 +94,7 @@ impl Cron {
             months: field(&numbered(months, &MONTHS, 1), 1, 12)?,
             weekdays: of_week | (of_week >> 7),
             takes_either_day: !days.starts_with('*') && !weekdays.starts_with('*'),
+            takes_last_day: false,
         };
         fields.next_after(0).map(|_| Cron::Fields(fields))
     }
@@ -94,7 +124,9 @@ impl Fields {
     fn has_day(&self, day: u64) -> bool {
         let (_, month, of_month) = civil_from_days(UNIX_EPOCH_DAYS + day as i64);
         let (month, of_month) = (month as u64, of_month as u64);
-        let (by_month, by_week) = (has(self.days, of_month), has(self.weekdays, (day + 4) % 7));
+        let is_last = || civil_from_days(UNIX_EPOCH_DAYS + day as i64 + 1).2 == 1;
+        let by_month = has(self.days, of_month) && (!self.takes_last_day || is_last());
+        let by_week = has(self.weekdays, (day + 4) % 7);
         has(self.months, month)
             && if self.takes_either_day { by_month || by_week } else { by_month && by_week }
     }
@@ -181,11 +213,16 @@ pub fn seconds(text: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::moment;
-    use runtime::{Entropy, SeededEntropy};
 
     /// 2027-01-01 12:30:00 UTC, a Friday.
     const START: Timestamp = Timestamp::new(1_798_806_600 * SECOND_NS, 0);
+
+    fn shown(at: Timestamp) -> String {
+        let second = at.wall_ns / SECOND_NS;
+        let (year, month, day) = civil_from_days(UNIX_EPOCH_DAYS + (second / DAY_S) as i64);
+        let (hour, minute) = (second % DAY_S / HOUR_S, second % HOUR_S / MINUTE_S);
+        format!("{year}-{month:02}-{day:02} {hour:02}:{minute:02}:{:02}+00", second % MINUTE_S)
+    }
 
     #[test]
     fn the_next_turn_is_the_first_that_matches() {
@@ -203,7 +240,23 @@ mod tests {
             ("0 2 * Mar,may mon-fri", "2027-03-01 02:00:00+00"),
             ("0 0 29 2 *", "2028-02-29 00:00:00+00"),
         ] {
-            assert_eq!(moment::text(Cron::parse(text).unwrap().after(START)), next, "{text}");
+            assert_eq!(shown(Cron::parse(text).unwrap().after(START)), next, "{text}");
+        }
+    }
+
+    #[test]
+    fn pg_cron_has_seconds_and_the_last_day_of_a_month() {
+        for (text, next) in [
+            ("30 seconds", "2027-01-01 12:30:30+00"),
+            ("1 Second", "2027-01-01 12:30:01+00"),
+            ("0 12 $ * *", "2027-01-31 12:00:00+00"),
+            ("0 12 $ feb *", "2027-02-28 12:00:00+00"),
+            ("@daily", "2027-01-02 00:00:00+00"),
+        ] {
+            assert_eq!(shown(Cron::parse_pg_cron(text).unwrap().after(START)), next, "{text}");
+        }
+        for text in ["0 seconds", "60 seconds", "5 minutes", "@every 1 h", "@reboot", "$ * * * *"] {
+            assert_eq!(Cron::parse_pg_cron(text), None, "{text}");
         }
     }
 
@@ -234,10 +287,14 @@ mod tests {
     fn random_text_is_refused_or_has_a_later_turn() {
         const PIECES: [&str; 12] =
             ["*", "*", "1", "2", "7", "31", "/", "-", ",", "é", "@every ", "18446744073709551615"];
-        let (entropy, mut accepted) = (SeededEntropy::new(1), 0);
-        let pick = || PIECES[entropy.below(PIECES.len() as u64) as usize];
+        let (state, mut accepted) = (std::cell::Cell::new(1u64), 0);
+        let below = |bound: usize| {
+            state.set(state.get().wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
+            (state.get() >> 33) as usize % bound
+        };
+        let pick = || PIECES[below(PIECES.len())];
         for _ in 0..20_000 {
-            let word = || (0..=entropy.below(4) / 3 * 2).map(|_| pick()).collect::<String>();
+            let word = || (0..=below(4) / 3 * 2).map(|_| pick()).collect::<String>();
             let text = [word(), word(), word(), word(), word()].join(" ");
             if let Some(cron) = Cron::parse(&text) {
                 assert!(cron.after(START) > START, "{text}");
