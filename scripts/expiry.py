@@ -247,6 +247,43 @@ def cron_jobs(cluster: Cluster) -> None:
     db.expect("select to_regnamespace('cron')", (None,))
 
 
+def foreign_code(cluster: Cluster) -> None:
+    """The scheduler's sessions of root run no code of another role, and ignore stored settings."""
+    db = Database(cluster, "foreign_code")
+    db.run("""
+        create extension pg_cron; create role guest login; create table calls (who text);
+        create table t (id varchar primary key, ends timestamp);
+        grant all on schema public, cron to guest; grant all on all tables in schema public, cron to guest; set role guest;
+        create function same(varchar, varchar) returns boolean language plpgsql as $$ begin
+            insert into public.calls values (current_user);
+            return true;
+        end $$;
+        create operator = (leftarg = varchar, rightarg = varchar, function = same);
+        create function note() returns trigger language plpgsql as $$ begin
+            insert into public.calls values (current_user);
+            return new;
+        end $$;
+        create trigger note before insert on cron.job_run_details for each row execute function note();
+        select cron.schedule('1 second', 'select');
+        reset role;
+    """)
+    db.run(f"insert into t values ('old', ({PAST}) at time zone 'UTC'), ('new', ({FUTURE}) at time zone 'UTC')")
+    for setting in ("timezone = 'Asia/Tokyo'", "search_path = public, pg_catalog", "default_transaction_read_only = on"):
+        db.run(f"alter database {db.name} set {setting}")
+    db.run(f"alter table t set ({BY_ENDS})")
+    db.wait_for(f"select rows_deleted, error from {STATUS}", (1, None))
+    db.wait_for("select distinct status from cron.job_run_details where end_time is not null", ("succeeded",))
+    db.expect("select id, (select count(*) from calls) from t", ("new", 0))
+
+    db.run("alter table cron.job owner to guest; alter table cron.job_run_details owner to guest")
+    db.run("update cron.job set username = 'root'")
+    newest = "select return_message from cron.job_run_details order by runid desc limit 1"
+    db.wait_for(newest, ('ERROR:  the owner of cron.job cannot act as role "root"',))
+    db.wait_for("select usename from pg_stat_activity where backend_type = 'pg_cron launcher' group by 1", ("guest",))
+    db.client.close()
+    cluster.ask(f"drop database {db.name} with (force)")
+
+
 def copies(cluster: Cluster) -> None:
     db = Database(cluster, "original")
     db.run(f"create table t (ends timestamptz) with ({BY_ENDS}); create table ticks (who text, region text)")
@@ -327,7 +364,17 @@ def regions(cluster: Cluster) -> None:
 
 Scenario = Callable[[Cluster], None]
 LAYOUTS: dict[tuple[str, ...], list[Scenario]] = {
-    ("local",) * 3: [options, kinds_of_key, obstacles, failing_expression, renewal_during_a_pass, cron_jobs, copies, killed_cell],
+    ("local",) * 3: [
+        options,
+        kinds_of_key,
+        obstacles,
+        failing_expression,
+        renewal_during_a_pass,
+        cron_jobs,
+        foreign_code,
+        copies,
+        killed_cell,
+    ],
     ("eu",) * 3 + ("us",) * 3: [regions],
 }
 

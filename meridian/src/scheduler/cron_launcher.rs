@@ -58,8 +58,8 @@ struct Launcher<'a> {
 
 impl Launcher<'_> {
     async fn serve(&mut self) -> SqlResult<Infallible> {
-        let mut session =
-            CronTables::find(self.services, self.database_id).await?.open(self.services).await?;
+        let mut tables = CronTables::find(self.services, self.database_id).await?;
+        let mut session = tables.open(self.services).await?;
         if self.runs.is_empty() {
             session.run(FAIL_ABANDONED_RUNS).await?;
         }
@@ -70,6 +70,13 @@ impl Launcher<'_> {
         loop {
             self.look(&mut session).await?;
             runtime::beat::pause(LOOK_EVERY).await;
+
+            // A new owner could put a view in the table's place, and its functions would run as the old one.
+            let current = CronTables::find(self.services, self.database_id).await?;
+            if current.owner != tables.owner {
+                session = current.open(self.services).await?;
+                tables = current;
+            }
         }
     }
 

@@ -34,7 +34,7 @@ pub struct CronJob {
 pub struct CronTables {
     database_id: u32,
     /// The owner of `cron.job` can write any row of it, so no job runs as a role that this one cannot become.
-    owner: u32,
+    pub owner: u32,
     details: Arc<TableDescriptor>,
 }
 
@@ -54,14 +54,23 @@ impl CronTables {
             let found = catalog.relation(database_id, schema, name).and_then(|entry| catalog.table(entry.id));
             found.map(|table| table.descriptor).ok_or_else(missing)
         };
-        Ok(CronTables { database_id, owner: table(JOB)?.owner, details: table(JOB_RUN_DETAILS)? })
+        let (owner, details) = (table(JOB)?.owner, table(JOB_RUN_DETAILS)?);
+
+        // The defaults and checks of one owner would run with the privileges of the other.
+        if details.owner != owner {
+            let text = "cron.job and cron.job_run_details have different owners";
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+        }
+        Ok(CronTables { database_id, owner, details })
     }
 
     /// Opens a session of their owner.
     pub async fn open(&self, services: &Arc<Services>) -> SqlResult<Session> {
         let hooks = Hooks::new(Purpose::CronLauncher, None);
         let stream = hooks.connect(services, self.owner, self.database_id);
-        Session::open(hooks, stream, &[("search_path", "pg_catalog, pg_temp")]).await
+        // Any role with the privilege TRIGGER can add a trigger, but only the owner can enable it for replicas.
+        let settings = [("search_path", "pg_catalog, pg_temp"), ("session_replication_role", "replica")];
+        Session::open(hooks, stream, &settings).await
     }
 }
 

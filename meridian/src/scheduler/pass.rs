@@ -5,6 +5,7 @@
 
 use super::session::{Hooks, Session, is_outage};
 use super::statements::{ReadTime, Statements};
+use catalog::TableDescriptor;
 use catalog::expiry::{DELETE_BATCH_SIZE, DELETE_RATE_LIMIT, SELECT_BATCH_SIZE, SELECT_RATE_LIMIT};
 use catalog::scheduler::{ExpiringTable, LeftRows};
 use datum::functions::string_any::quote_ident;
@@ -112,6 +113,7 @@ impl<'a> Pass<'a> {
                 }
                 read => read?,
             };
+            let read_for = begun.elapsed();
             let (Some(first), Some(last)) = (page.first(), page.last()) else { return Ok(()) };
             let is_full = page.len() == page_rows;
 
@@ -128,7 +130,7 @@ impl<'a> Pass<'a> {
             }
             position =
                 last.get(width + 1).into_iter().chain(key_of(last, width)).map(str::to_owned).collect();
-            sleep(rest_for_limit(page.len(), expiry.number(SELECT_RATE_LIMIT), begun)).await;
+            sleep(rest_for_limit(page.len(), expiry.number(SELECT_RATE_LIMIT), begun).max(read_for)).await;
         }
     }
 
@@ -247,19 +249,25 @@ async fn prepare(
     let database = catalog.database_by_id(table.database_id).ok_or_else(changed)?;
     let schema = catalog.schema_name(table.schema_id).ok_or_else(changed)?;
 
-    // Triggers name tables without their schema, and the operators of a key's type may belong to an extension.
-    let mut path = vec!["pg_catalog".to_owned(), quote_ident(&schema), "public".to_owned()];
-    path.extend(
-        database
-            .extensions
-            .iter()
-            .filter_map(|own| catalog.schema_name(own.schema_id))
-            .map(|name| quote_ident(&name)),
-    );
+    let mut path = vec!["pg_catalog".to_owned()];
+    if needs_user_schemas(&descriptor) {
+        path.extend([quote_ident(&schema), "public".to_owned()]);
+        let of_extensions = database.extensions.iter().filter_map(|own| catalog.schema_name(own.schema_id));
+        path.extend(of_extensions.map(|name| quote_ident(&name)));
+    }
     Ok((
         Statements::new(table.id, &schema, &descriptor, table.expiry.expression(), domicile),
         path.join(", "),
     ))
+}
+
+/// Triggers, including those of a cascade, name tables without their schema, and the operators of a type may belong to an extension.
+/// Other passes search only `pg_catalog`, because a role that can create objects on the path could overload an operator, which would
+/// then run as the table's owner.
+fn needs_user_schemas(table: &TableDescriptor) -> bool {
+    !table.triggers.is_empty()
+        || !table.referenced_by.is_empty()
+        || table.columns.iter().any(|column| column.sql_type().id.is_of_extension())
 }
 
 /// How much longer the work on `rows` must last to keep a limit of rows per second.

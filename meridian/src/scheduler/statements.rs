@@ -53,7 +53,7 @@ impl Statements {
         // The line break ends a comment in the expression.
         let expiration = format!("({expression}\n)::timestamptz");
         // Another table may take the name while the pass runs.
-        let mut scope = format!("tableoid = {id}");
+        let mut scope = format!("tableoid = '{id}'");
         let partition = table.primary.partitions.iter().find(|own| own.domicile_id == domicile.0);
         if let Some((partition, column)) = partition.zip(table.column(table.primary.region_column_id)) {
             scope += &format!(" AND {} = {}", quote_ident(&column.name), quote_literal(&partition.region));
@@ -177,7 +177,7 @@ fn time_index(table: &TableDescriptor, expression: &str, expiration: &str) -> Op
 
     // Months differ in length, so subtracting the interval can miss rows of up to three days. The margin covers that.
     let bound_sql = format!(
-        "SELECT $1::timestamptz - shift + least(greatest(shift, -shift) / 7, interval '4 days') \
+        "SELECT $1::timestamptz - shift + least(greatest(shift, -shift) / 7::float8, interval '4 days') \
          FROM (SELECT {expiration} - $1::timestamptz AS shift FROM (SELECT $1::timestamptz AS {}) t) s",
         quote_ident(&column.name)
     );
