@@ -194,6 +194,9 @@ on router "create role reader; create role keeper; create table parents (id int 
   create table accounts (id int primary key, balance int); create table transfers (id bigserial primary key);
   create table tenants (id int primary key)"
 on router "insert into parents values (1, 'one', 1); insert into accounts select generate_series(0, 19), 100"
+# Earlier releases accept the options of expiry, and ignore them.
+[ "$from" = 0.1 ] || on router "create table lasting (ends timestamptz) with (ttl_expiration_expression = 'ends', ttl_job_cron = '@every 1 s');
+  insert into lasting values ('2020-01-01')"
 # Release 0.8 lets the second statement put a duplicate into the key.
 [ "$from" != 0.8 ] || on router "create table queue (id int primary key deferrable, n int); insert into queue values (1, 0)"
 [ "$from" != 0.8 ] || on router "insert into queue select n, n from generate_series(1, 400) n"
@@ -289,6 +292,14 @@ fi
 for statement in "${gated[@]}"; do
   on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"
 done
+if [ "$from" != 0.1 ]; then
+  on cell1 "alter table lasting set (fillfactor = 70, ttl_job_cron = '@every 1 s'); insert into fleeting values ('2020-01-01')"
+  on cell1 "alter table fleeting set (ttl_job_cron = '@every 1 s')"
+  has_expired() { [ "$(on cell1 "select count(*) from fleeting")" = 0 ]; }
+  until_true "the rows of a new table expire" 120 has_expired
+  is "a table of $from has no expiry, even after ALTER TABLE" "1|{fillfactor=70}" \
+    "$(on cell1 "select (select count(*) from lasting), reloptions from pg_class where relname = 'lasting'")"
+fi
 [ "$from" != 0.1 ] || on cell1 "commit prepared 'upgraded'" || fail "a prepared schema change commits"
 on cell1 "create table if not exists children (id int primary key, parent int references parents)"
 for name in "${processes[@]}"; do
