@@ -102,6 +102,7 @@ def views(work: Path) -> None:
         cluster.ask("create table colors (name text); insert into colors values ('red')")
         cluster.ask("create materialized view digest as select note from notes")
         cluster.ask("create materialized view palette as select name from colors")
+        cluster.ask("analyze digest")
         cluster.ask("delete from notes where note <> 'kept'")
 
         trial.start()
@@ -111,4 +112,40 @@ def views(work: Path) -> None:
 
         cluster.ask("refresh materialized view digest")
         trial.complete()
-        expect("the second round has removed its rows", search(cluster, markers), {})
+        expect("the second round has removed its rows and their statistics", search(cluster, markers), {})
+
+
+def stacked_views(work: Path) -> None:
+    """A materialized view that has read a stale one is named too, so a refresh of the first alone completes no purge."""
+    with trial_in(work) as trial:
+        cluster, markers = trial.cluster, {"view": marker()}
+        cluster.ask(f"create table notes (note text); insert into notes values ('{markers['view']}')")
+        cluster.ask("create materialized view digest as select note from notes")
+        cluster.ask("create materialized view summary as select note from digest")
+        cluster.ask("delete from notes")
+
+        trial.start()
+        until("the purge collects", lambda: (purge := trial.newest()) and purge.step == "collect")
+        cluster.ask("refresh materialized view digest")
+        purge = trial.await_end()
+        expect("the second view still has the row", sorted(search(cluster, markers)), ["view"])
+        expect(f"it is named: {purge.incomplete_because}", purge.names("summary"), True)
+
+
+def late_drops(work: Path) -> None:
+    """Tables with a dropped column are dropped and truncated after the start, before the purge has rewritten their rows."""
+    with trial_in(work) as trial:
+        cluster, markers = trial.cluster, {table: marker() for table in ("locked", "dropped", "truncated")}
+        for table, text in markers.items():
+            cluster.ask(f"create table {table} (id int primary key, secret text); insert into {table} values (1, '{text}')")
+            cluster.ask(f"alter table {table} drop column secret")
+
+        with cluster.connect("app") as client, client.transaction():
+            client.execute("select from locked for update")
+            trial.start()
+            trial.await_purge("the locked table is named", lambda purge: '"locked"' in (purge.held_back_by or ""))
+            cluster.ask("drop table dropped")
+            cluster.ask("truncate truncated")
+
+        trial.complete()
+        expect("no file holds the columns", search(cluster, markers), {})

@@ -14,14 +14,17 @@ const DELETED_TOGETHER: u64 = 1_000;
 /// The indexes of `TABLE_NOTIFICATION`, one for each audience. Their keys continue with the database's id and a date.
 const NOTIFICATION_INDEXES: [u32; 2] = [1, 2];
 
-/// Names the tables and indexes that were dropped before the purge, and that the eraser has not visited yet.
+/// Names the tables and indexes that were dropped before this step, and that the eraser has not visited yet.
+///
+/// A drop since the start of the purge counts too. The earlier steps have passed over that table, so its rows may hold a dropped
+/// column, and its statistics a deleted value.
 pub async fn unvisited_drops(db: &Db, purge: &Purge) -> SqlResult<Vec<String>> {
     let mut names = Vec::new();
     for row in rows::scan_all(&rows::reader_at_present(db), garbage::span()).await? {
         let entry: Garbage = claim::decode(&row.value)?;
         let is_in_database = entry.anywhere_in_database == purge.database_id
             || entry.domicile_ids.iter().any(|id| purge.domicile_ids.contains(id));
-        if is_in_database && entry.since <= purge.started {
+        if is_in_database && entry.since <= purge.position.horizon {
             names.push(format!("the removal of a dropped table or index (OID {})", entry.id));
         }
     }

@@ -1,7 +1,7 @@
 //! Finds the materialized views that may still hold rows which were deleted from their tables before a purge.
 //!
 //! Only its owner may decide to refresh a view. A view counts as current if it was refreshed after the purge's start, or if it is
-//! certain that its tables did not change between its last refresh and that start.
+//! certain that its tables did not change between its last refresh and that start. A view that has read a stale one is stale too.
 
 use crate::statistics::turn::lasting_table;
 use catalog::TableDescriptor;
@@ -15,17 +15,32 @@ pub async fn stale_views(
     tables: &BTreeMap<u32, TableDescriptor>,
     started: Timestamp,
 ) -> BTreeMap<u32, String> {
-    let mut names = BTreeMap::new();
+    let (mut names, mut current) = (BTreeMap::new(), Vec::new());
     for (id, table) in tables {
-        let is_filled = !table.is_plain_view() && table.view.as_ref().is_some_and(|view| view.is_populated);
-        if is_filled && !is_current(db, tables, table, started).await {
-            names.insert(
-                *id,
-                format!("materialized view \"{}\" may hold deleted rows; refresh it", table.name),
-            );
+        if table.is_plain_view() || !table.view.as_ref().is_some_and(|view| view.is_populated) {
+            continue;
+        }
+        if is_current(db, tables, table, started).await {
+            current.push((*id, table));
+        } else {
+            names.insert(*id, exception(table));
         }
     }
+
+    while let Some(at) = current.iter().position(|(_, view)| has_read_any(view, &names)) {
+        let (id, view) = current.swap_remove(at);
+        names.insert(id, exception(view));
+    }
     names
+}
+
+fn exception(view: &TableDescriptor) -> String {
+    format!("materialized view \"{}\" may hold deleted rows; refresh it", view.name)
+}
+
+fn has_read_any(view: &TableDescriptor, stale: &BTreeMap<u32, String>) -> bool {
+    let sources = view.view.as_ref().and_then(|view| view.filled_from.as_deref());
+    sources.is_some_and(|sources| sources.table_ids.iter().any(|id| stale.contains_key(id)))
 }
 
 async fn is_current(
@@ -40,6 +55,8 @@ async fn is_current(
         return false;
     }
 
+    // A deletion that was acknowledged before the start may have a later timestamp, by the offset between clocks.
+    let deleted_until = started.add_ns(db.clock().max_offset_ns());
     for id in &sources.table_ids {
         let is_same = match tables.get(id) {
             Some(source) if source.is_plain_view() => true,
@@ -48,7 +65,7 @@ async fn is_current(
                 is_unchanged(db, *id, source, read_at, db.clock().now().to_timestamp()).await
             }
             _ if read_at >= started => true,
-            Some(source) => is_unchanged(db, *id, source, read_at, started).await,
+            Some(source) => is_unchanged(db, *id, source, read_at, deleted_until).await,
             None => false,
         };
         if !is_same {

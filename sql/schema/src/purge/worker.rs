@@ -186,6 +186,11 @@ impl Run<'_> {
                 Box::pin(self.analyze(table_id)).await?;
             } else {
                 for domicile in table.primary.domiciles() {
+                    // Rows may have moved into a new region since the start, together with their dropped columns.
+                    if !self.purge.domicile_ids.contains(&domicile.0) {
+                        self.purge.domicile_ids.push(domicile.0);
+                        self.save().await?;
+                    }
                     let task = Task { table_id, ..self.task(step, domicile.0) };
                     Box::pin(self.complete_task(task)).await?;
                 }
@@ -288,7 +293,9 @@ impl Run<'_> {
         self.purge.position.is_rechecked = true;
         if self.purge.position.has_seen_stale_boundary || are_views_refreshed {
             self.purge.position.cells = Bytes::new();
-            return self.begin_step(PurgeStep::Boundaries as i32).await;
+            // The statistics of a refreshed view were taken from its stale rows.
+            let first = if are_views_refreshed { PurgeStep::Statistics } else { PurgeStep::Boundaries };
+            return self.begin_step(first as i32).await;
         }
         self.purge.position.checked_range_ids.clear();
         self.save().await
