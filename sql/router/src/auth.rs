@@ -185,7 +185,7 @@ async fn log_in(
         is_superuser: snapshot.may(user_id, Need::Superuser).is_ok(),
     })?;
 
-    let (mut settings, warnings) = settings(startup, user)?;
+    let (mut settings, mut warnings) = settings(startup, user)?;
     if backend_type == BackendType::Sender && snapshot.may(user_id, Need::Replication).is_err() {
         let text = "must be superuser or replication role to start walsender";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).into());
@@ -198,6 +198,9 @@ async fn log_in(
     settings.set_initial("max_connections", options.connections_max.to_string());
     let stored = StoredSettings::new(&within, &role, database_id, descriptor);
     stored.choose_role(&mut settings, &within, user_id);
+    if within.may(user_id, Need::Superuser).is_err() {
+        warnings.extend(stored.ignore_audit_options(&mut settings));
+    }
     identity::log_in(&mut settings, &within, user_id)?;
     stored.apply(&mut settings);
     settings.begin_isolation(&role, descriptor);

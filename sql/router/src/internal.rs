@@ -80,7 +80,9 @@ async fn log_in(services: &Services, startup: &Startup, wanted: &InternalLogIn) 
             settings.set_startup(name, value)?;
         }
     }
-    if let Some((role, database)) = snapshot.role_by_id(user_id).zip(snapshot.database_by_id(database_id)) {
+    if settings.backend_type != BackendType::CronJob
+        && let Some((role, database)) = snapshot.role_by_id(user_id).zip(snapshot.database_by_id(database_id))
+    {
         StoredSettings::new(&snapshot, role, database_id, database).of_audit().apply(&mut settings);
     }
 

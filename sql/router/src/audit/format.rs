@@ -31,7 +31,7 @@ pub enum Format {
 /// The fixed parts of a line, in their order.
 pub(super) struct Layout {
     pub before_timestamp: &'static str,
-    /// It has a bare quote, so that no escaped string holds it.
+    /// It has a bare quote, so that no escaped string holds it. That of text can only be the end of one.
     pub before_chain: &'static str,
     pub before_number: &'static str,
     pub before_hash: &'static str,
@@ -78,11 +78,19 @@ pub struct Fields {
 
 impl Fields {
     pub fn new(format: Format) -> Fields {
-        Fields { format, text: String::with_capacity(384) }
+        Fields { format, text: String::new() }
     }
 
     pub fn as_str(&self) -> &str {
         &self.text
+    }
+
+    pub fn clear(&mut self) {
+        self.text.clear();
+    }
+
+    pub fn append(&mut self, other: &Fields) {
+        self.text.push_str(&other.text);
     }
 
     fn key(&mut self, key: &str) {

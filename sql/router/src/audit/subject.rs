@@ -40,12 +40,20 @@ pub struct Subject {
     pub shows_statistics: bool,
     /// One of its tables has rows in several domiciles, so parameters decide which of them it reads.
     pub spans_domiciles: bool,
+    /// The domiciles of all its tables.
+    pub stored_in: Vec<DomicileId>,
     /// The domiciles that it reads, unless `spans_domiciles`. The first execution fills it.
     pub domiciles: OnceLock<Vec<DomicileId>>,
 }
 
 impl Subject {
-    pub fn of(plan: &Plan, snapshot: &CatalogSnapshot, options: &Options) -> Subject {
+    /// `present` is the newest catalog, if `snapshot` is one of the past.
+    pub fn of(
+        plan: &Plan,
+        snapshot: &CatalogSnapshot,
+        present: Option<&CatalogSnapshot>,
+        options: &Options,
+    ) -> Subject {
         let plan = match &plan.kind {
             PlanKind::Ddl(ddl) => return Subject::of_change(ddl),
             PlanKind::Explain(explain) if explain.analyze => &explain.statement,
@@ -66,6 +74,15 @@ impl Subject {
         }
         subject.add_selected_members(&accesses, plan, snapshot, &auditors);
 
+        // The grants of a dropped table are gone, so any of them may have been selected.
+        if let Some(present) = present.filter(|_| audit_role.is_some()) {
+            let ids = plan.versions.iter().map(|(id, _)| *id);
+            let dropped = ids.filter(|id| table(snapshot, *id).is_some() && present.loaded(*id).is_none());
+            for name in dropped.filter_map(|id| name_of(snapshot, id)) {
+                subject.add(name, false, true);
+            }
+        }
+
         for (schema, name) in &plan.lookups.views {
             let shows_values = tables::residency::view_of_values(name).is_some();
             subject.shows_statistics |= shows_values;
@@ -75,8 +92,13 @@ impl Subject {
         let has_tables = accesses.iter().any(|access| !matches!(access.object, AccessObject::Routine(_)));
         subject.is_of_catalog = !plan.lookups.views.is_empty() && !has_tables && !subject.shows_statistics;
 
-        let mut used = plan.versions.iter().filter_map(|(id, _)| table(snapshot, *id));
-        subject.spans_domiciles = used.any(|table| table.domiciles().len() > 1);
+        for used in plan.versions.iter().filter_map(|(id, _)| table(snapshot, *id)) {
+            let domiciles = used.domiciles();
+            subject.spans_domiciles |= domiciles.len() > 1;
+            subject.stored_in.extend(domiciles);
+        }
+        subject.stored_in.sort_unstable();
+        subject.stored_in.dedup();
         subject
     }
 
@@ -120,7 +142,10 @@ impl Subject {
         }
 
         let is_written = self.writes && access.privileges & CHANGES != 0;
-        self.reads |= access.privileges & SELECT != 0 && (!is_written || !plan.columns.is_empty());
+        // A write in WITH may return its rows to another write.
+        let may_return =
+            !plan.columns.is_empty() || (!plan.steps.is_empty() && plan.steps.first_action.is_none());
+        self.reads |= access.privileges & SELECT != 0 && (!is_written || may_return);
         self.add(name, is_written, table(snapshot, id).is_some_and(|table| selects(auditors, table, access)));
     }
 

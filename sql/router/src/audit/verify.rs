@@ -73,7 +73,11 @@ impl Verifier {
     /// # Errors
     /// The caller should verify fewer files at once.
     pub fn add(&mut self, text: &str, place: Place) -> Result<(), TooManyLines> {
-        let head = |format: Format| Some((text.find(format.layout().before_chain)?, format));
+        let head = |format: Format| {
+            // In JSON, the closing quote of a name can complete the head of a text line.
+            let is_own = |(at, head): &(usize, &str)| !text[at + head.len()..].starts_with([',', ']', '}']);
+            Some((text.match_indices(format.layout().before_chain).find(is_own)?.0, format))
+        };
         let Some((at, format)) = head(Format::Text).or_else(|| head(Format::Json)) else { return Ok(()) };
         self.lines += 1;
         if self.lines > LINES_MAX {
@@ -152,7 +156,9 @@ mod tests {
 
     fn written(format: Format) -> Vec<String> {
         let (mut chain, mut out) = (Chain::new(7), String::new());
-        for (key, value) in [("sql", "a"), ("sql", "b\" hash=\"0\"\n"), ("sql", "c"), CLOSED] {
+        for (key, value) in
+            [("sql", "Z  INFO pgaudit: chain="), ("sql", "b\" hash=\"0\"\n"), ("sql", "c"), CLOSED]
+        {
             let mut fields = Fields::new(format);
             fields.text(key, value);
             chain.append(&mut out, format, 0, fields.as_str());

@@ -174,7 +174,12 @@ impl Session {
         });
         let traces = traces::Traces::new(database.clone(), handle.pid as u64);
         let client = handle.endpoints.map(|ends| ends.client.to_string());
-        let auditor = monitoring::audit::Auditor::new(user.clone(), client, settings.derived().audit.clone());
+        let auditor = monitoring::audit::Auditor::new(
+            handle.pid,
+            user.clone(),
+            client,
+            settings.derived().audit.clone(),
+        );
         let clock = services.db.clock().clone();
         let now = SessionShared::micros(clock.now().wall_ns);
         let shared = SessionShared::new(shared::SessionData {

@@ -1,6 +1,7 @@
 //! The part of a session that functions may ask: settings, sequences, the catalog at hand. Behind small locks that are
 //! never held while something is awaited.
 
+use crate::audit::options as audit;
 use crate::backends::Signal;
 use crate::server::{Endpoints, Services};
 use crate::session::config::identity;
@@ -165,6 +166,13 @@ impl SessionShared {
     /// For the client: the name, the value, or a role that the session may not take on.
     pub fn set(&self, name: &str, values: Option<&[String]>, local: bool) -> SqlResult<()> {
         let catalog = self.catalog();
+        if audit::is_parameter(name) && !self.heeds_reserved(catalog.user_id, name)? {
+            if self.settings.lock().derived().min_messages <= 1 {
+                self.routine_notices.push(super::config::ineffective::of_reserved_audit_setting(name));
+            }
+            return Ok(());
+        }
+
         let mut settings = self.settings.lock();
         if !identity::is_parameter(name) {
             return settings.set(name, values, local);
@@ -174,6 +182,20 @@ impl SessionShared {
             settings.set_checked(key, Some(value), local);
         }
         Ok(())
+    }
+
+    /// Whether a role's change of a parameter for superusers has an effect. Release 0.9 accepted pgaudit's settings from any role and
+    /// ignored them, as PostgreSQL does without the extension. A session that is not audited still does.
+    ///
+    /// # Errors
+    /// `InsufficientPrivilege`.
+    pub(crate) fn heeds_reserved(&self, role_id: u32, name: &str) -> Result<bool, DatumError> {
+        match self.catalog().snapshot.may_set(role_id, name) {
+            Err(_) if audit::is_parameter(name) && self.settings.lock().derived().audit.is_none() => {
+                Ok(false)
+            }
+            allowed => allowed.map(|()| true),
+        }
     }
 
     fn of_connection(&self, value: fn(Endpoints) -> Datum) -> Datum {
@@ -398,8 +420,7 @@ impl SessionInfo for SessionShared {
         }
     }
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError> {
-        let catalog = self.catalog();
-        catalog.snapshot.may_set(catalog.user_id, name)?;
+        self.heeds_reserved(self.catalog().user_id, name)?;
 
         // The text is a list already, and keeps its spelling.
         if let Some(path) = value.filter(|_| name.eq_ignore_ascii_case("search_path")) {

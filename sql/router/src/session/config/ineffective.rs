@@ -49,3 +49,10 @@ pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
     let text = format!("\"{name}\" has no effect, because Meridian does not have the extension {extension}");
     Some(SqlError::warning(SqlState::WARNING, text).with_hint(hint))
 }
+
+/// The warning for an ordinary role that changes a setting of pgaudit in a session that is not audited.
+pub(crate) fn of_reserved_audit_setting(name: &str) -> SqlError {
+    let text = format!("\"{name}\" has no effect, because only a superuser can set it");
+    SqlError::warning(SqlState::WARNING, text)
+        .with_hint("Let a superuser store it with ALTER ROLE or ALTER DATABASE.")
+}

@@ -170,6 +170,15 @@ impl Settings {
         Arc::make_mut(&mut self.reset).insert(name.to_ascii_lowercase(), value);
         self.refresh(name);
     }
+    /// Removes a start-up option, and says whether there was one.
+    pub(crate) fn remove_initial(&mut self, key: &str) -> bool {
+        let is_set = self.reset.contains_key(key);
+        if is_set {
+            Arc::make_mut(&mut self.reset).remove(key);
+            self.refresh(key);
+        }
+        is_set
+    }
     /// Takes on the version of the session's database, at log-in and after ALTER DATABASE.
     pub(crate) fn follow_version(&mut self, version: datum::PostgresVersion) {
         if std::mem::replace(&mut self.postgres_version, version) != version {

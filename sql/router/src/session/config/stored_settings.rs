@@ -36,6 +36,22 @@ impl<'a> StoredSettings<'a> {
         self
     }
 
+    /// Removes an ordinary role's start-up options for pgaudit, and returns warnings of them. If the stored settings audit the session,
+    /// the options stay for `identity::log_in` to refuse.
+    pub fn ignore_audit_options(&self, settings: &mut Settings) -> Vec<SqlError> {
+        let stored = |name: &str| {
+            let found = self.0.iter().find(|setting| setting.name.eq_ignore_ascii_case(name));
+            found.map(|setting| setting.value.clone()).unwrap_or_default()
+        };
+        if audit::Options::new(stored, || None).is_some() {
+            return Vec::new();
+        }
+
+        let names = parameter::PARAMETERS.iter().map(|known| known.name);
+        let ignored = names.filter(|name| audit::is_parameter(name) && settings.remove_initial(name));
+        ignored.map(super::ineffective::of_reserved_audit_setting).collect()
+    }
+
     /// Takes on the stored `role`, unless the client names one or the user may not become it. Call it before `identity::log_in`.
     pub fn choose_role(&self, settings: &mut Settings, snapshot: &CatalogSnapshot, user_id: u32) {
         let may_become = |name: &str| {

@@ -190,7 +190,7 @@ impl Session {
     ///
     /// # Errors
     /// As `ReadTracker::admit`.
-    pub(crate) fn track_reads(&mut self, plan: &Arc<Plan>, params: &[Datum]) -> SqlResult<()> {
+    pub(crate) fn track_reads(&mut self, plan: &Arc<Plan>, params: &Arc<[Datum]>) -> SqlResult<()> {
         self.audit_reads(plan, params);
         let is_filling = self.reads.is_filling();
         if !(is_filling || self.frames.is_nested() || plan.calls.has_routines() || plan.fires_triggers) {
@@ -201,7 +201,7 @@ impl Session {
             return Ok(());
         }
 
-        let env = Env { ctx: &self.eval_context(), params, slots: &[] };
+        let env = Env { ctx: &self.eval_context(), params: &params[..], slots: &[] };
         let mut reads = confined::reads_of(plan, plan.kind.source(), &catalog, env);
         self.track_settings();
         if is_filling {

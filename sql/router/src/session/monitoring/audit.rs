@@ -4,7 +4,8 @@
 //! are checked and again before they read, so EXECUTE, FETCH, EXPLAIN ANALYZE and CREATE TABLE AS collect the plans that they run. The line
 //! is written when the statement ends, with its outcome. A session that is not audited has no entries.
 
-use crate::audit::format::{Fields, quote};
+use crate::audit::description::Description;
+use crate::audit::format::Fields;
 use crate::audit::log;
 use crate::audit::options::{self, Class, Options};
 use crate::audit::subject::{Relation, Subject, qualified};
@@ -16,18 +17,15 @@ use kv::DomicileId;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::Session as Command;
 use planner::parse::ddl::backup::Scope;
-use planner::parse::normal_form::normal_text;
 use planner::{Plan, Road};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tables::SessionCatalog;
 use tables::compiled::{confined, eval::Env};
-use tables::error::{SqlError, SqlState};
+use tables::error::{Severity, SqlError, SqlState};
 use tables::snapshot::CatalogSnapshot;
 use txn::{ServedDomiciles, Transaction};
 
-/// The part of a statement that a line holds.
-const TEXT_BYTES_MAX: usize = 8 << 10;
 /// More objects than these take further lines.
 const OBJECTS_PER_LINE_MAX: usize = 32;
 const CACHED_SUBJECTS_MAX: usize = 256;
@@ -35,47 +33,7 @@ const ROUTINES_PER_STATEMENT_MAX: usize = 1_000;
 
 const IN_TRANSACTION: &str = "in transaction";
 
-/// A statement as its lines show it.
-pub struct Description {
-    command: String,
-    /// Its normal form, which has no literals and no comments, as a quoted string.
-    sql: String,
-}
-
 impl Description {
-    fn new(text: &str) -> Description {
-        const MODIFIERS: [&str; 7] =
-            ["OR", "REPLACE", "UNIQUE", "TEMP", "TEMPORARY", "UNLOGGED", "CONSTRAINT"];
-
-        let normal = normal_text(text, TEXT_BYTES_MAX);
-        let words =
-            normal.split(|c: char| !c.is_ascii_alphabetic() && c != '_').filter(|word| !word.is_empty());
-        let mut words = words.map(str::to_ascii_uppercase).filter(|word| !MODIFIERS.contains(&word.as_str()));
-        let mut command = words.next().unwrap_or_default();
-        let mut goes_on = matches!(command.as_str(), "CREATE" | "ALTER" | "DROP" | "REFRESH");
-        while goes_on && let Some(word) = words.next() {
-            goes_on = word == "MATERIALIZED";
-            command = format!("{command} {word}");
-        }
-
-        let mut sql = String::new();
-        quote(&mut sql, &normal);
-        Description { command, sql }
-    }
-
-    fn of_replication(text: &str) -> Description {
-        // SQL's lexer refuses a position such as 1A/2B.
-        let is_position =
-            |word: &str| word.contains('/') && word.chars().all(|c| c == '/' || c.is_ascii_hexdigit());
-        let words: Vec<&str> =
-            text.split_whitespace().map(|word| if is_position(word) { "0" } else { word }).collect();
-        let keyword = text.trim_start().split(|c: char| !c.is_ascii_alphabetic() && c != '_').next();
-        Description {
-            command: keyword.unwrap_or_default().to_ascii_uppercase(),
-            ..Description::new(&words.join(" "))
-        }
-    }
-
     fn of(prepared: &Prepared) -> Arc<Description> {
         let describe = || {
             let mut description = Description::new(&prepared.statement.text);
@@ -131,6 +89,8 @@ pub(crate) enum Outcome<'e> {
     /// A replication command has begun, which may run for days.
     Started,
     Failed(&'e SqlError),
+    /// Its session was dropped while it ran.
+    Abandoned,
 }
 
 /// The position of a running statement among the entries. `None`: it is not audited.
@@ -161,10 +121,18 @@ struct Entry {
     domiciles: Vec<DomicileId>,
     /// As `domiciles`, for plans whose reads all pass the session's transaction. Those that have returned no row are left out in the end.
     watched_domiciles: Vec<DomicileId>,
+    lookup: Option<Lookup>,
     /// The rows of the statement that it has run within itself, as EXPLAIN ANALYZE and REFRESH do. Their own tags count none.
     inner_rows: u64,
     /// Regions that it reads as a whole.
     regions: Vec<String>,
+}
+
+/// A watched query of the client. The cells' replies usually tell its domiciles, which saves evaluating its conditions a second time.
+struct Lookup {
+    plan: Arc<Plan>,
+    params: Arc<[Datum]>,
+    subject: Arc<Subject>,
 }
 
 /// The weak pointers keep the addresses in the key from being used again.
@@ -176,6 +144,7 @@ struct CachedSubject {
 
 /// A session's state of the audit log.
 pub(crate) struct Auditor {
+    pid: i32,
     log_in_user: Arc<str>,
     client: Option<String>,
     /// The settings as the log last knew them.
@@ -192,15 +161,37 @@ pub(crate) struct Auditor {
     has_open_lines: bool,
     /// How the last transaction within the client's statement has ended.
     ending: Ending,
+    /// The fields that say who acts, and the catalog that they were made of.
+    actor: (Weak<SessionCatalog>, Fields),
+    /// The line that is being made.
+    line: Fields,
+    /// The lines that `pgaudit.log_client` sends to the client.
+    notices: Vec<SqlError>,
+}
+
+/// A job that is cancelled and a router that stops drop their sessions in the middle of a statement, which may have returned rows.
+impl Drop for Auditor {
+    fn drop(&mut self) {
+        while let Some(mut entry) = self.entries.pop() {
+            let Some(catalog) = entry.catalog.clone() else { continue };
+            if let Some(lookup) = entry.lookup.take() {
+                add_new(&mut entry.domiciles, &lookup.subject.stored_in);
+            }
+            entry.settle_domiciles(None, Outcome::Abandoned);
+            self.write_entry(&entry, Outcome::Abandoned, Ending::Unknown.name(), &catalog);
+        }
+    }
 }
 
 impl Auditor {
     pub(crate) fn new(
+        pid: i32,
         log_in_user: Arc<str>,
         client: Option<String>,
         options: Option<Arc<Options>>,
     ) -> Auditor {
         Auditor {
+            pid,
             log_in_user,
             client,
             options,
@@ -211,6 +202,9 @@ impl Auditor {
             served: None,
             has_open_lines: false,
             ending: Ending::Committed,
+            actor: (Weak::new(), log::new_line()),
+            line: log::new_line(),
+            notices: Vec::new(),
         }
     }
 
@@ -238,14 +232,20 @@ impl Auditor {
             routines: Vec::new(),
             domiciles: Vec::new(),
             watched_domiciles: Vec::new(),
+            lookup: None,
             inner_rows: 0,
             regions: Vec::new(),
         });
         self.entries.len() - 1
     }
 
-    /// Adds a plan to the innermost statement.
-    fn add_plan(&mut self, plan: &Arc<Plan>, catalog: &Arc<SessionCatalog>) -> Option<Arc<Subject>> {
+    /// Adds a plan to the innermost statement. `newest` gives the router's catalog.
+    fn add_plan(
+        &mut self,
+        plan: &Arc<Plan>,
+        catalog: &Arc<SessionCatalog>,
+        newest: impl FnOnce() -> Option<Arc<CatalogSnapshot>>,
+    ) -> Option<Arc<Subject>> {
         let entry = self.entries.last_mut()?;
         let key = (Arc::as_ptr(plan).addr(), Arc::as_ptr(catalog).addr());
         let cached = self.subjects.get(&key).filter(|cached| Arc::ptr_eq(&cached.options, &entry.options));
@@ -255,7 +255,9 @@ impl Auditor {
                 if self.subjects.len() >= CACHED_SUBJECTS_MAX {
                     self.subjects.clear();
                 }
-                let subject = Arc::new(Subject::of(plan, &catalog.snapshot, &entry.options));
+                let present = catalog.snapshot.privileges_version.and_then(|_| newest());
+                let subject =
+                    Arc::new(Subject::of(plan, &catalog.snapshot, present.as_deref(), &entry.options));
                 let (_key, options) =
                     ((Arc::downgrade(plan), Arc::downgrade(catalog)), entry.options.clone());
                 self.subjects.insert(key, CachedSubject { _key, options, subject: subject.clone() });
@@ -270,7 +272,7 @@ impl Auditor {
         Some(subject)
     }
 
-    /// Adds a read of whole databases to the innermost statement.
+    /// Adds a read without a plan to the innermost statement.
     fn add_copy(&mut self, name: String, scope: &Scope, snapshot: &CatalogSnapshot) {
         let Some(entry) = self.entries.last_mut() else { return };
         let subject = Subject::of_copy(name, !entry.options.role.is_empty());
@@ -278,6 +280,103 @@ impl Auditor {
             entry.subjects.push(Arc::new(subject));
             entry.regions.extend(regions_of(scope, snapshot));
         }
+    }
+
+    /// `success` is the outcome that the lines show if the statement has finished.
+    fn write_entry(
+        &mut self,
+        entry: &Entry,
+        outcome: Outcome<'_>,
+        success: &'static str,
+        catalog: &Arc<SessionCatalog>,
+    ) {
+        let failure = if let Outcome::Failed(error) = outcome { Some(error.code()) } else { None };
+        let lines = entry.lines(failure == Some(SqlState::INSUFFICIENT_PRIVILEGE));
+        if lines.is_empty() {
+            return;
+        }
+
+        let (verdict, rows) = match outcome {
+            // A routine can raise any five characters, which may be a value.
+            Outcome::Failed(error) => (error.code().label(), None),
+            Outcome::Abandoned => (Ending::Unknown.name(), None),
+            Outcome::Started => ("started", None),
+            Outcome::Suspended { rows } => (IN_TRANSACTION, rows),
+            Outcome::Finished { rows } => (success, Some(rows)),
+        };
+        self.has_open_lines |= verdict == IN_TRANSACTION;
+
+        let regions = entry.region_names(catalog);
+        let description = match &entry.text {
+            Text::Statement(prepared) => Description::of(prepared),
+            Text::ReplicationCommand(description) => description.clone(),
+        };
+        // A refused setting can be any text, and an unknown column is often a value in the wrong quotes.
+        let setting = entry.kind().filter(|_| failure.is_none()).and_then(options::stored_change);
+        let hides_text = entry.options.omits_statement
+            || (failure == Some(SqlState::UNDEFINED_COLUMN) && entry.relations().is_empty());
+
+        for (at, Line { kind, class, objects }) in lines.into_iter().enumerate() {
+            self.begin_line(kind, catalog);
+            let line = &mut self.line;
+            line.number("statement", self.statements);
+            if entry.number > 1 {
+                line.number("substatement", entry.number);
+            }
+            line.text("class", class.name());
+            line.text("command", &description.command);
+            line.list("objects", objects);
+            line.list("regions", regions.iter().copied());
+            if let Some(rows) = rows {
+                line.number("rows", rows);
+            }
+            line.text("outcome", verdict);
+            line.list("settings", setting.as_deref());
+
+            let omits_text = hides_text || (at > 0 && entry.options.logs_statement_once);
+            if !omits_text {
+                line.quoted("sql", &description.sql);
+                if let Some(query) = &entry.query {
+                    line.quoted("query", &Description::of(query).sql);
+                }
+            }
+            self.end_line(entry.options.told_as);
+        }
+    }
+
+    /// Begins a line with the fields that say who acts.
+    fn begin_line(&mut self, kind: &str, catalog: &Arc<SessionCatalog>) {
+        let (source, actor) = &mut self.actor;
+        if !std::ptr::eq(source.as_ptr(), Arc::as_ptr(catalog)) {
+            *source = Arc::downgrade(catalog);
+            actor.clear();
+            actor.number("pid", self.pid.unsigned_abs().into());
+            actor.text("user", &self.log_in_user);
+            actor.text("role", &catalog.user);
+            actor.text("database", &catalog.database);
+            actor.text("client", self.client.as_deref().unwrap_or("internal"));
+            if !catalog.gateway_region.is_empty() {
+                actor.text("gateway", &catalog.gateway_region);
+            }
+        }
+
+        self.line.clear();
+        self.line.text("type", kind);
+        self.line.append(actor);
+    }
+
+    /// `told_as` is the severity with which the client gets the line too.
+    fn end_line(&mut self, told_as: Option<Severity>) {
+        log::write(&self.line);
+        if let Some(severity) = told_as {
+            // The first byte is the separator of the first field.
+            let notice = SqlError::notice(format!("AUDIT: {}", &self.line.as_str()[1..]));
+            self.notices.push(notice.with_severity(severity));
+        }
+    }
+
+    fn told_as(&self) -> Option<Severity> {
+        self.options.as_ref()?.told_as
     }
 }
 
@@ -327,7 +426,7 @@ impl Entry {
         relations
     }
 
-    /// The class under which `pgaudit.log` asks for it.
+    /// The class under which `pgaudit.log` asks for it. Routines have lines of their own.
     fn logged_class(&self) -> Option<Class> {
         let any = |test: fn(&Subject) -> bool| self.subjects.iter().any(|subject| test(subject));
         if self.options.skips_catalog && any(|own| own.is_of_catalog) {
@@ -344,7 +443,7 @@ impl Entry {
         [Some(own), write, read, Some(self.class)]
             .into_iter()
             .flatten()
-            .find(|class| self.options.classes.has(*class))
+            .find(|class| *class != Class::Function && self.options.classes.has(*class))
     }
 
     fn lines(&self, is_refused: bool) -> Vec<Line<'_>> {
@@ -394,14 +493,19 @@ impl Entry {
         lines
     }
 
+    /// Whether the replies of the cells tell which of these domiciles it has read.
+    fn trusts(&self, served: &ServedDomiciles, domiciles: &[DomicileId], outcome: Outcome<'_>) -> bool {
+        let Outcome::Finished { rows } = outcome else { return false };
+        // A cursor reads ahead of its FETCH, and a transaction answers some reads from its own memory.
+        let may_be_cursor = matches!(self.kind(), Some(StatementKind::Session(command))
+            if !matches!(**command, Command::Execute { .. }));
+        !may_be_cursor && (rows == 0 || domiciles.iter().any(|domicile| served.contains(*domicile)))
+    }
+
     /// Moves to `domiciles` those of the watched ones that have returned rows, or all if that is not known.
     fn settle_domiciles(&mut self, served: Option<&ServedDomiciles>, outcome: Outcome<'_>) {
         let mut watched = std::mem::take(&mut self.watched_domiciles);
-        // A cursor reads ahead of its FETCH, and a transaction answers some reads from its own memory.
-        if let (Some(served), Outcome::Finished { rows }) = (served, outcome)
-            && !matches!(self.kind(), Some(StatementKind::Session(command)) if !matches!(**command, Command::Execute { .. }))
-            && (rows == 0 || watched.iter().any(|domicile| served.contains(*domicile)))
-        {
+        if let Some(served) = served.filter(|served| self.trusts(served, &watched, outcome)) {
             watched.retain(|domicile| served.contains(*domicile));
         }
         add_new(&mut self.domiciles, &watched);
@@ -453,6 +557,14 @@ impl Session {
             };
             self.auditor.add_copy(name, &scope, &snapshot);
         }
+        if let StatementKind::Session(command) = kind
+            && let Command::CheckTable { tables } = &**command
+        {
+            let catalog = self.shared.catalog();
+            for table in tables {
+                self.auditor.add_copy(table.quoted(), &own_database(&catalog), &catalog.snapshot);
+            }
+        }
         Some(at)
     }
 
@@ -480,26 +592,17 @@ impl Session {
         if runs_query && !matches!(prepared.statement.kind, StatementKind::Session(_)) {
             entry.query.get_or_insert_with(|| prepared.clone());
         }
-        self.auditor.add_plan(plan, &self.shared.catalog());
+        self.auditor.add_plan(plan, &self.shared.catalog(), || self.services.catalog.current());
     }
 
     /// Notes a plan before it reads rows.
-    pub(crate) fn audit_reads(&mut self, plan: &Arc<Plan>, params: &[Datum]) {
+    pub(crate) fn audit_reads(&mut self, plan: &Arc<Plan>, params: &Arc<[Datum]>) {
         if self.auditor.entries.is_empty() {
             return;
         }
         let catalog = self.shared.catalog();
-        let Some(subject) = self.auditor.add_plan(plan, &catalog) else { return };
-        let reachable = || {
-            let env = Env { ctx: &self.eval_context(), params, slots: &[] };
-            confined::reads_of(plan, plan.kind.source(), &catalog, env).domiciles()
-        };
-        let computed;
-        let domiciles = if subject.spans_domiciles {
-            computed = reachable();
-            &computed
-        } else {
-            subject.domiciles.get_or_init(reachable)
+        let Some(subject) = self.auditor.add_plan(plan, &catalog, || self.services.catalog.current()) else {
+            return;
         };
 
         // Fragments and subqueries in DataFusion read in other processes, past the transaction.
@@ -511,11 +614,42 @@ impl Session {
             self.auditor.served.get_or_insert_default();
             self.txn.txn.iter().for_each(|txn| self.auditor.watch(txn));
         }
+
+        // The reads of routines and of constraints would count as its own.
+        let reads_alone = plan.read_only && !plan.calls.has_routines() && !subject.shows_statistics;
+        if is_watched
+            && reads_alone
+            && let [entry] = &mut self.auditor.entries[..]
+            && entry.number == 1
+            && entry.lookup.is_none()
+        {
+            entry.lookup = Some(Lookup { plan: plan.clone(), params: params.clone(), subject });
+            return;
+        }
+
+        let computed;
+        let domiciles = if subject.spans_domiciles {
+            computed = self.reachable_domiciles(plan, params, &catalog);
+            &computed
+        } else {
+            subject.domiciles.get_or_init(|| self.reachable_domiciles(plan, params, &catalog))
+        };
         let Some(entry) = self.auditor.entries.last_mut() else { return };
         add_new(if is_watched { &mut entry.watched_domiciles } else { &mut entry.domiciles }, domiciles);
         if subject.shows_statistics {
             entry.regions = regions_of(&own_database(&catalog), &catalog.snapshot);
         }
+    }
+
+    /// The domiciles that the conditions of a plan do not rule out.
+    fn reachable_domiciles(
+        &self,
+        plan: &Plan,
+        params: &[Datum],
+        catalog: &SessionCatalog,
+    ) -> Vec<DomicileId> {
+        let env = Env { ctx: &self.eval_context(), params, slots: &[] };
+        confined::reads_of(plan, plan.kind.source(), catalog, env).domiciles()
     }
 
     /// Notes the tag of a statement that has run as a part of the present one.
@@ -571,11 +705,23 @@ impl Session {
                 Outcome::Finished { rows: 0 } => Outcome::Finished { rows: entry.inner_rows },
                 other => other,
             };
-            entry.settle_domiciles(self.auditor.served.as_deref(), outcome);
+            let catalog = entry.catalog.take().unwrap_or_else(|| self.shared.catalog());
+            let served = self.auditor.served.as_deref();
+            if let Some(Lookup { plan, params, subject }) = entry.lookup.take() {
+                if served.is_some_and(|served| entry.trusts(served, &subject.stored_in, outcome)) {
+                    add_new(&mut entry.watched_domiciles, &subject.stored_in);
+                } else {
+                    add_new(&mut entry.domiciles, &self.reachable_domiciles(&plan, &params, &catalog));
+                }
+            }
+            entry.settle_domiciles(served, outcome);
             if let Some(outer) = self.auditor.entries.last_mut() {
                 add_new(&mut outer.domiciles, &entry.domiciles);
             }
-            self.write_entry(&entry, outcome);
+
+            let success = if self.in_block() { IN_TRANSACTION } else { self.auditor.ending.name() };
+            self.auditor.write_entry(&entry, outcome, success, &catalog);
+            self.take_audit_notices();
         }
         self.follow_audit_settings();
     }
@@ -584,18 +730,20 @@ impl Session {
     pub(crate) fn audit_ending(&mut self, ending: Ending) {
         self.auditor.ending = ending;
         if std::mem::take(&mut self.auditor.has_open_lines) {
-            let mut line = self.audit_line("TRANSACTION", &self.shared.catalog());
-            line.text("outcome", ending.name());
-            self.write_audit_line(&line, self.auditor.options.clone().as_deref());
+            self.auditor.begin_line("TRANSACTION", &self.shared.catalog());
+            self.auditor.line.text("outcome", ending.name());
+            self.auditor.end_line(self.auditor.told_as());
+            self.take_audit_notices();
         }
     }
 
     /// Logs the settings that are in force.
     pub(crate) fn audit_settings(&mut self) {
-        let options = self.auditor.options.clone();
-        let mut line = self.audit_line("SETTINGS", &self.shared.catalog());
-        line.list("settings", Options::scope(options.as_deref()).iter().map(String::as_str));
-        self.write_audit_line(&line, options.as_deref());
+        let settings = Options::scope(self.auditor.options.as_deref());
+        self.auditor.begin_line("SETTINGS", &self.shared.catalog());
+        self.auditor.line.list("settings", settings.iter().map(String::as_str));
+        self.auditor.end_line(self.auditor.told_as());
+        self.take_audit_notices();
     }
 
     /// Settings change in many ways: SET, `set_config`, RESET ALL, a rollback, the SET clause of a routine. A comparison finds them all.
@@ -617,74 +765,9 @@ impl Session {
         }
     }
 
-    fn write_entry(&mut self, entry: &Entry, outcome: Outcome<'_>) {
-        let is_refused =
-            matches!(outcome, Outcome::Failed(error) if error.code() == SqlState::INSUFFICIENT_PRIVILEGE);
-        let lines = entry.lines(is_refused);
-        if lines.is_empty() {
-            return;
-        }
-
-        let (verdict, rows) = match outcome {
-            // A routine can raise any five characters, which may be a value.
-            Outcome::Failed(error) => (error.code().label(), None),
-            Outcome::Started => ("started", None),
-            Outcome::Suspended { rows } => (IN_TRANSACTION, rows),
-            Outcome::Finished { rows } if self.in_block() => (IN_TRANSACTION, Some(rows)),
-            Outcome::Finished { rows } => (self.auditor.ending.name(), Some(rows)),
-        };
-        self.auditor.has_open_lines |= verdict == IN_TRANSACTION;
-
-        let catalog = entry.catalog.clone().unwrap_or_else(|| self.shared.catalog());
-        let regions = entry.region_names(&catalog);
-        let description = match &entry.text {
-            Text::Statement(prepared) => Description::of(prepared),
-            Text::ReplicationCommand(description) => description.clone(),
-        };
-        for (at, Line { kind, class, objects }) in lines.into_iter().enumerate() {
-            let mut line = self.audit_line(kind, &catalog);
-            line.number("statement", self.auditor.statements);
-            if entry.number > 1 {
-                line.number("substatement", entry.number);
-            }
-            line.text("class", class.name());
-            line.text("command", &description.command);
-            line.list("objects", objects);
-            line.list("regions", regions.iter().copied());
-            rows.into_iter().for_each(|rows| line.number("rows", rows));
-            line.text("outcome", verdict);
-            line.list("settings", entry.kind().and_then(options::stored_change).as_deref());
-
-            let omits_text = entry.options.omits_statement || (at > 0 && entry.options.logs_statement_once);
-            if !omits_text {
-                line.quoted("sql", &description.sql);
-                entry.query.iter().for_each(|query| line.quoted("query", &Description::of(query).sql));
-            }
-            self.write_audit_line(&line, Some(&*entry.options));
-        }
-    }
-
-    /// Begins a line with the fields that say who acts.
-    fn audit_line(&self, kind: &str, catalog: &SessionCatalog) -> Fields {
-        let mut line = log::new_line();
-        line.text("type", kind);
-        line.number("pid", self.shared.pid.unsigned_abs().into());
-        line.text("user", &self.auditor.log_in_user);
-        line.text("role", &catalog.user);
-        line.text("database", &catalog.database);
-        line.text("client", self.auditor.client.as_deref().unwrap_or("internal"));
-        if !catalog.gateway_region.is_empty() {
-            line.text("gateway", &catalog.gateway_region);
-        }
-        line
-    }
-
-    fn write_audit_line(&mut self, line: &Fields, options: Option<&Options>) {
-        log::write(line);
-        if let Some(severity) = options.and_then(|options| options.told_as) {
-            // The first byte is the separator of the first field.
-            let notice = SqlError::notice(format!("AUDIT: {}", &line.as_str()[1..]));
-            self.notice(notice.with_severity(severity));
+    fn take_audit_notices(&mut self) {
+        for notice in std::mem::take(&mut self.auditor.notices) {
+            self.notice(notice);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::planned::Planned;
 use super::plans::{Plans, Room};
-use crate::session::monitoring::audit::Description;
+use crate::audit::description::Description;
 use datum::{Datum, EvalContext, SqlType};
 use parking_lot::Mutex;
 use planner::Plan;
