@@ -194,6 +194,11 @@ impl CloneJob<'_> {
         let (source_id, name) = (self.options.source_id, self.work.restore.new_name.clone());
         let descriptors = self.read_source().await?;
         let mut destination = Destination { source_id, name, ..Default::default() };
+        if !self.options.is_empty {
+            let sites = Sites::without_location(self.cx, self.worker);
+            let views = crate::erasure::views_of_clone(&sites, &self.work, &descriptors, source_id);
+            destination.unpopulated_view_ids = Box::pin(views).await?;
+        }
         let selected = transplant::select(&descriptors, &destination, &self.work.restore)?;
         self.protect_source(selected.database()).await?;
 

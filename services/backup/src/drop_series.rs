@@ -26,7 +26,9 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
     // A job that was paused checks again, because the series may have come into use meanwhile.
     let locations = locations_sharing(&sites).await?;
     require_unused(cx, &work.series, &locations, &statuses).await?;
-    let mut ledger_origin = None;
+
+    // A worker that takes over may find no root any more, and then assumes that the series was this cluster's.
+    let mut origin = records::origin(&cx.db).await?;
     if !work.is_checked {
         let answers = sites.ask_all(&work.series, Task::FindSeries(expected.clone())).await?;
         let found: Vec<Found> = answers.into_iter().flat_map(|answer| answer.found).collect();
@@ -42,16 +44,15 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
         }
 
         let about = found.into_iter().find_map(|own| own.about);
-        ledger_origin = about.as_ref().filter(|about| about.has_erasures).map(|about| about.origin);
+        origin = about.as_ref().map_or(origin, |about| about.origin);
         (work.database, work.is_checked) = (about.unwrap_or_default().database, true);
         records::save(worker, &work).await?;
     }
 
     forget_statuses(cx, &work.series, &locations).await?;
     let answers = sites.ask_all(&work.series, Task::DeleteSeries(expected)).await?;
-    if let Some(origin) = ledger_origin {
-        Box::pin(crate::ledger::expire_files(&sites, origin)).await?;
-    }
+    // A series from before the first erasure has copied no entry, but has kept those of other series from expiring.
+    Box::pin(crate::ledger::expire_files(&sites, origin)).await?;
     work.detail = format!("{} files were deleted", answers.iter().map(|answer| answer.files).sum::<u64>());
     records::save(worker, &work).await
 }

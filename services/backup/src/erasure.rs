@@ -7,6 +7,9 @@
 //! ```
 //! The result goes with the orders to fill the domiciles, so an erased row is never stored in the new database, not even as an old
 //! version. The secondary indexes of the changed tables are built from the remaining rows. A worker that takes over repeats the search.
+//!
+//! Nothing ties the rows of a materialized view to their sources. So a view that may hold erased values is left unpopulated, which is
+//! decided before the new database gets its catalog.
 
 use crate::failure::not_now;
 use crate::order::{Answer, Erased, Erasures, Order, Part, Reference, Task};
@@ -15,7 +18,7 @@ use crate::site::{ENTRIES_MAX, REFERENCES_MAX, child_keys, too_many};
 use crate::sites::Sites;
 use crate::source::Source;
 use crate::{history, layout, ledger, moment, records, remarks, transplant};
-use catalog::backup::{Destination, Site, Work};
+use catalog::backup::{Destination, RestoreOptions, Site, Work};
 use catalog::{DatabaseDescriptor, Descriptor, TableDescriptor};
 use futures::future::try_join_all;
 use kv::DomicileId;
@@ -63,6 +66,51 @@ pub async fn of_clone(
     Ok(erasures)
 }
 
+/// Lists the materialized views that a clone leaves unpopulated.
+pub async fn views_of_clone(
+    sites: &Sites<'_>,
+    work: &Work,
+    descriptors: &[Descriptor],
+    database_id: u32,
+) -> SqlResult<Vec<u32>> {
+    let (tables, mut all) = (with_populated_views(descriptors, database_id), Erasures::default());
+    if !tables.is_empty() && !work.asked_moment.is_zero() {
+        ledger::read_domiciles(sites, database_id, work.moment, &work.restore, &mut all).await?;
+    }
+    Ok(concerned_views(&all.rows, &tables))
+}
+
+/// Lists the materialized views that a restore leaves unpopulated.
+///
+/// # Errors
+/// 55000: the ledger cannot be read.
+pub async fn views_of_restore(
+    sites: &Sites<'_>,
+    source: &Source,
+    options: &RestoreOptions,
+    database_id: u32,
+) -> SqlResult<Vec<u32>> {
+    let tables = with_populated_views(&source.descriptors, database_id);
+    if tables.is_empty() || options.keeps_erased || !options.has_rules_of_0_10 {
+        return Ok(Vec::new());
+    }
+    let all = read_ledger(sites, source, options, database_id).await.map_err(with_override)?;
+    Ok(concerned_views(&all.rows, &tables))
+}
+
+async fn read_ledger(
+    sites: &Sites<'_>,
+    source: &Source,
+    options: &RestoreOptions,
+    database_id: u32,
+) -> SqlResult<Erasures> {
+    let mut all = ledger::read_buckets(sites, source, options, database_id).await?;
+    if source.about.origin == records::origin(&sites.cx.db).await? {
+        ledger::read_domiciles(sites, database_id, source.moment, options, &mut all).await?;
+    }
+    Ok(all)
+}
+
 impl Search<'_> {
     /// Searches a backup.
     ///
@@ -93,7 +141,9 @@ impl Search<'_> {
             return Ok((None, Vec::new()));
         }
 
-        let all = self.read_ledger(source).await.map_err(with_override)?;
+        let all = read_ledger(self.sites, source, options, self.destination.source_id)
+            .await
+            .map_err(with_override)?;
         let is_partial =
             !options.without_regions.is_empty() && (source.about.has_erasures || !all.rows.is_empty());
         let (erasures, mut notes) = self.run(all, &source.descriptors).await?;
@@ -104,15 +154,6 @@ impl Search<'_> {
             );
         }
         Ok((erasures, notes))
-    }
-
-    async fn read_ledger(&self, source: &Source) -> SqlResult<Erasures> {
-        let (sites, options, database_id) = (self.sites, &self.work.restore, self.destination.source_id);
-        let mut all = ledger::read_buckets(sites, source, options, database_id).await?;
-        if source.about.origin == records::origin(&sites.cx.db).await? {
-            ledger::read_domiciles(sites, database_id, source.moment, options, &mut all).await?;
-        }
-        Ok(all)
     }
 
     async fn run(&self, mut all: Erasures, descriptors: &[Descriptor]) -> SqlResult<Repeated> {
@@ -139,9 +180,13 @@ impl Search<'_> {
             notes.extend(answer.remarks);
         }
 
-        keep_unambiguous(&mut all.rows);
-        let unmatched = entries.saturating_sub(all.rows.len());
+        let ambiguous = keep_unambiguous(&mut all.rows);
+        let unmatched = entries.saturating_sub(all.rows.len() + ambiguous.len());
         notes.push(format!("erasures: {} repeated, {unmatched} matched no row", all.rows.len()));
+        notes.extend(listing(
+            "some erased keys match rows of several regions, so check these rows, which are back in",
+            ambiguous.iter().map(|entry| &tables[&entry.table_id].name),
+        ));
         if all.rows.is_empty() {
             return Ok((None, if entries == 0 { Vec::new() } else { notes }));
         }
@@ -160,10 +205,11 @@ impl Search<'_> {
             "rows that had another parent by the time of the erasure are kept without one in",
             all.survivors.iter().map(|row| &tables[&row.table_id].name),
         ));
-        let views = tables.values().filter(|table| table.view.as_ref().is_some_and(|view| view.is_populated));
+
+        // These views are concerned only by erasures that have come since the job began.
         notes.extend(listing(
             "materialized views may hold erased rows until they are refreshed",
-            views.filter(|table| !table.is_plain_view()).map(|table| &table.name),
+            concerned_views(&all.rows, &tables).iter().map(|id| &tables[id].name),
         ));
         Ok((Some(Box::new(all)), notes))
     }
@@ -255,13 +301,74 @@ impl Search<'_> {
 }
 
 /// An entry means one row. If clients have given rows of several regions the same id, it is the one in the entry's own region.
-fn keep_unambiguous(matches: &mut Vec<Erased>) {
+/// Returns the entries that match several rows, and none of them there.
+fn keep_unambiguous(matches: &mut Vec<Erased>) -> BTreeSet<Erased> {
     let mut counts = BTreeMap::<Erased, usize>::new();
     let entry_of = |found: &Erased| Erased { found_in: None, ..found.clone() };
     for found in matches.iter() {
         *counts.entry(entry_of(found)).or_default() += 1;
     }
     matches.retain(|found| found.found_in == Some(found.domicile_id) || counts[&entry_of(found)] == 1);
+
+    for found in matches.iter() {
+        counts.remove(&entry_of(found));
+    }
+    counts.into_keys().collect()
+}
+
+/// Lists the populated materialized views that may hold values of the erased rows, or of the rows that refer to them.
+fn concerned_views(erased: &[Erased], tables: &BTreeMap<u32, &TableDescriptor>) -> Vec<u32> {
+    if erased.is_empty() {
+        return Vec::new();
+    }
+    let mut pending: Vec<u32> =
+        erased.iter().filter(|row| row.is_deletion()).map(|row| row.table_id).collect();
+    let mut changed = BTreeSet::new();
+    while let Some(id) = pending.pop() {
+        if changed.insert(id) {
+            pending.extend(child_keys(id, tables).iter().map(|key| key.table_id));
+        }
+    }
+    changed.extend(erased.iter().map(|row| row.table_id));
+
+    loop {
+        let known = changed.len();
+        for (id, table) in tables {
+            if changed.contains(id) {
+                changed.extend(table.parent_id().into_iter().chain(table.inherits_from.iter().copied()));
+            } else if may_read(table, &changed) {
+                changed.insert(*id);
+            }
+        }
+        if changed.len() == known {
+            break;
+        }
+    }
+    changed.into_iter().filter(|id| tables.get(id).copied().is_some_and(is_populated)).collect()
+}
+
+/// Whether a view may show values of one of these relations. Only a record of its last refresh tells what its routines have read.
+fn may_read(table: &TableDescriptor, ids: &BTreeSet<u32>) -> bool {
+    let Some(view) = &table.view else { return false };
+    match view.filled_from.as_deref() {
+        Some(read) if !read.system_views.is_empty() || read.table_ids.iter().any(|id| ids.contains(id)) => {
+            true
+        }
+        None if !view.routines.is_empty() => true,
+        _ => view.relation_ids().any(|id| ids.contains(&id)),
+    }
+}
+
+fn is_populated(table: &TableDescriptor) -> bool {
+    !table.is_plain_view() && table.view.as_ref().is_some_and(|view| view.is_populated)
+}
+
+/// The tables and views of a database, or none unless one of them is a populated materialized view.
+fn with_populated_views(descriptors: &[Descriptor], database_id: u32) -> BTreeMap<u32, &TableDescriptor> {
+    let mut tables: BTreeMap<u32, &TableDescriptor> =
+        descriptors.iter().filter_map(|own| Some((own.id, own.table()?))).collect();
+    tables.retain(|_, table| table.database_id == database_id && !table.dropped);
+    if tables.values().copied().any(is_populated) { tables } else { BTreeMap::new() }
 }
 
 /// The backups themselves may be whole, so the error does not keep a code that would mark them as damaged.
@@ -273,4 +380,23 @@ fn with_override(error: SqlError) -> SqlError {
         "{}; the option keep_erased restores without the erasure ledger, and brings erased rows back",
         error.0.message
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_that_matches_only_rows_of_several_other_regions_is_ambiguous() {
+        let found = |sequence: u32, found_in: u32| Erased {
+            sequence,
+            domicile_id: 16,
+            found_in: Some(found_in),
+            ..Default::default()
+        };
+        let mut matches = vec![found(1, 16), found(1, 17), found(2, 17), found(3, 17), found(3, 18)];
+        let ambiguous = keep_unambiguous(&mut matches);
+        assert_eq!(matches, [found(1, 16), found(2, 17)]);
+        assert_eq!(Vec::from_iter(ambiguous.iter().map(|entry| entry.sequence)), [3]);
+    }
 }

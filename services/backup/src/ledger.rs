@@ -6,7 +6,7 @@
 use crate::context::Context;
 use crate::failure::not_now;
 use crate::history::{domiciles_of, is_open};
-use crate::order::{Answer, Erasures, LedgerScope, Order, Survey, Task, Wanted};
+use crate::order::{Answer, Erasures, Found, LedgerScope, Order, Survey, Task, Wanted};
 use crate::records::{self, Subject};
 use crate::selection::omitted_regions;
 use crate::sites::Sites;
@@ -147,14 +147,22 @@ pub(crate) async fn read_domiciles(
 /// Deletes the files of a cluster's ledger that no backup in these sites is older than.
 pub(crate) async fn expire_files(sites: &Sites<'_>, origin: u64) -> SqlResult<()> {
     let survey = Task::Survey(Survey { wanted: Wanted::Any as i32, up_to: Timestamp::MAX });
-    let mut oldest = Timestamp::MAX;
-    for found in sites.ask_all("", survey).await?.into_iter().flat_map(|answer| answer.found) {
-        if Subject::database_id_in(&found.series, origin).is_some() && !found.first.is_zero() {
-            oldest = oldest.min(found.first);
-        }
-    }
-    let scope = LedgerScope { origin, at: oldest, ..Default::default() };
+    let mut found: Vec<Found> =
+        sites.ask_all("", survey).await?.into_iter().flat_map(|answer| answer.found).collect();
+    found.retain(|own| Subject::database_id_in(&own.series, origin).is_some());
+
+    let scope = LedgerScope { origin, at: oldest_moment(&found), ..Default::default() };
     sites.ask_all("", Task::ExpireLedger(scope)).await.map(drop)
+}
+
+/// Returns the oldest moment that any of the series can restore. If no site has a full backup of a series, somebody may yet bring
+/// one back, so that series counts as older than everything.
+fn oldest_moment(found: &[Found]) -> Timestamp {
+    let first_of = |series: &str| {
+        let restorable = found.iter().filter(|own| own.series == series && !own.first.is_zero());
+        restorable.map(|own| own.first).min().unwrap_or(Timestamp::ZERO)
+    };
+    found.iter().map(|own| first_of(&own.series)).min().unwrap_or(Timestamp::MAX)
 }
 
 /// Applies retention to the ledger, in the sites of a schedule and in the domiciles of its databases.
@@ -194,10 +202,21 @@ pub async fn statuses_of(db: &Db, database_id: u32, database: &DatabaseDescripto
     }
 
     let origin = records::origin(db).await?;
-    statuses.retain(|status| match Subject::database_id_in(&status.series, origin) {
+    let holds_it = |series: &str| match Subject::database_id_in(series, origin) {
         Some(0) => !database.is_excluded_from_backups,
         id => id == Some(database_id),
-    });
+    };
+    let others: Vec<Status> = statuses.extract_if(.., |status| !holds_it(&status.series)).collect();
+
+    // After a rename, the status of the old name turns to another database. The former series still holds this one's rows.
+    for Status { location, mut former_series, .. } in others {
+        former_series.retain(|series| holds_it(series));
+        if let Some(series) = former_series.first().cloned()
+            && !statuses.iter().any(|own| own.location == location)
+        {
+            statuses.push(Status { location, series, former_series, ..Default::default() });
+        }
+    }
     Ok(statuses)
 }
 
@@ -227,4 +246,19 @@ pub async fn requests(db: &Db, database: &DatabaseDescriptor) -> SqlResult<Vec<(
         }
     }
     Ok(found.into_iter().map(|((at, _), label)| (at, label)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_series_without_a_full_backup_in_any_site_keeps_the_whole_ledger() {
+        let t = |wall_ns: u64| Timestamp::new(wall_ns, 0);
+        let found =
+            |series: &str, first: u64| Found { series: series.into(), first: t(first), ..Default::default() };
+        assert_eq!(oldest_moment(&[]), Timestamp::MAX);
+        assert_eq!(oldest_moment(&[found("a", 20), found("a", 0), found("b", 30)]), t(20));
+        assert_eq!(oldest_moment(&[found("a", 20), found("b", 0)]), Timestamp::ZERO);
+    }
 }

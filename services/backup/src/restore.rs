@@ -12,7 +12,7 @@
 //! Tables for an existing database get their descriptors only in the last step (`existing`).
 
 use crate::context::Context;
-use crate::erasure::Search;
+use crate::erasure::{Search, views_of_restore};
 use crate::existing::Existing;
 use crate::failure::{invalid, name_taken, not_now};
 use crate::history::database_of;
@@ -489,6 +489,11 @@ impl<'a> Restore<'a> {
 
     /// Records a destination, and creates its database unless that exists.
     async fn make(&mut self, mut destination: Destination) -> SqlResult<()> {
+        if self.work.kind() == WorkKind::Restore {
+            let views = views_of_restore(self.sites, &self.source, &self.work.restore, destination.source_id);
+            destination.unpopulated_view_ids = Box::pin(views).await?;
+        }
+
         let selection = transplant::select(&self.source.descriptors, &destination, &self.work.restore)?;
         let code = self.code(selection.module_digests()).await?;
         let mut goal = RestoredGoal::Original;

@@ -545,6 +545,9 @@ pub struct Destination {
     pub table_ids: Vec<u32>,
     #[prost(uint32, repeated, tag = "11")]
     pub sequence_ids: Vec<u32>,
+    /// The materialized views of the backup that are left unpopulated, because they may hold erased rows.
+    #[prost(uint32, repeated, tag = "12")]
+    pub unpopulated_view_ids: Vec<u32>,
 }
 
 #[cfg(test)]

@@ -5,10 +5,11 @@
 //! /domicile/86/2/ transaction id, request    -> the request's label, in each domicile that got an entry
 //! /system/74/6/                              -> the secret of the hashes; absent until the cluster's first erasure
 //! ```
-//! The timestamp of a version is the time of the erasure. Entries are also stored in buckets, so every later release must read them.
+//! The timestamp of a version is the time of the erasure, unless a purge has rewritten the entry. Entries are also stored in buckets, so
+//! every later release must read them.
 
 use crate::backup::BackupIndex;
-use kv::{Bytes, DomicileId, Key, Span, TxnId, encoding, key};
+use kv::{Bytes, DomicileId, Key, Span, Timestamp, TxnId, encoding, key};
 use prost::Message;
 
 pub const TABLE_LEDGER: u32 = 86;
@@ -37,6 +38,21 @@ pub struct Entry {
     /// The new values of an update. Empty for a deletion.
     #[prost(message, repeated, tag = "6")]
     pub values: Vec<NewValue>,
+    /// The time of the erasure, once a purge has removed the new values and left only the ids of their columns.
+    #[prost(message, optional, tag = "7")]
+    pub erased_at: Option<Timestamp>,
+}
+
+impl Entry {
+    /// Returns the entry of an update without its new values, or `None` if it has none. `at` is the timestamp of its version.
+    pub fn without_values(self, at: Timestamp) -> Option<Entry> {
+        if self.values.is_empty() || self.erased_at.is_some() {
+            return None;
+        }
+        let bare = |value: &NewValue| NewValue { column_id: value.column_id, ..Default::default() };
+        let values = self.values.iter().map(bare).collect();
+        Some(Entry { values, erased_at: Some(at), ..self })
+    }
 }
 
 #[derive(Clone, PartialEq, Message)]

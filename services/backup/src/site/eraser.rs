@@ -12,7 +12,7 @@ use crate::transplant::{self, Generator};
 use catalog::erasure::NewValue;
 use catalog::foreign_key::Action;
 use catalog::row::IndexCodec;
-use catalog::{Descriptor, ForeignKey, TableDescriptor};
+use catalog::{Descriptor, ForeignKey, IndexColumn, TableDescriptor};
 use datum::{Datum, EvalContext, text_format};
 use kv::{Bytes, DomicileId, Span, Timestamp, key};
 use planner::TableRef;
@@ -61,7 +61,7 @@ struct DeletedParents {
 
 /// A foreign key that refers to a table.
 pub struct ChildKey {
-    table_id: u32,
+    pub table_id: u32,
     key_oid: u32,
     /// The referenced columns.
     positions: Vec<usize>,
@@ -304,10 +304,28 @@ impl TableEraser {
                 values.iter().find(|own| (own.column_id, own.type_oid) == (column.id, column.type_oid));
             row[at] = match recorded.and_then(|own| self.codec.column(at, &[], &own.stored).ok()) {
                 Some(value) if !value.is_null() => value,
-                _ => self.blank(at)?,
+                _ => self.distinct_blank(at, &entry.hash).map_or_else(|| self.blank(at), Ok)?,
             };
         }
         Ok(())
+    }
+
+    /// Derives a value from the row's hash for a NOT NULL column of a unique index, in which equal blanks would fail the restore.
+    fn distinct_blank(&self, position: usize, hash: &[u8]) -> Option<Datum> {
+        let (table, column) = (&self.table.descriptor, &self.table.descriptor.columns[position]);
+        let is_unique = table.indexes.iter().filter(|index| index.unique).any(|index| {
+            let keys = index.columns.iter().map(IndexColumn::declared_column_id);
+            keys.chain(index.input_column_ids()).any(|id| id == column.id)
+        });
+        if !is_unique || !table.refuses_null(column) {
+            return None;
+        }
+
+        // The first text fits strings and UUIDs, and the others fit numbers and short strings.
+        let number = u128::from_be_bytes(hash.try_into().ok()?);
+        let texts = [format!("{number:032x}"), format!("-{}", number >> 65), format!("-{}", number >> 97)];
+        let context = self.context();
+        texts.iter().find_map(|text| text_format::input(column.sql_type(), text, &context).ok())
     }
 
     fn blank(&self, position: usize) -> SqlResult<Datum> {
@@ -355,12 +373,13 @@ impl TableEraser {
 
 /// Whether the primary key names a row without its region. Random ids do, even where no constraint compares them between regions.
 fn is_key_unique_over_regions(table: &TableDescriptor) -> bool {
-    let primary = &table.primary;
-    let mut columns = primary.columns.iter().filter_map(|key| table.column(key.declared_column_id()));
-    primary.partitions.is_empty()
-        || primary.is_unique_over_regions()
-        || table.has_hidden_primary()
-        || columns.any(|column| column.makes_unique_values())
+    table.primary.partitions.is_empty() || table.primary.is_unique_over_regions() || has_random_key(table)
+}
+
+/// Whether the table generates its keys so that no two rows ever get the same.
+pub fn has_random_key(table: &TableDescriptor) -> bool {
+    let mut columns = table.primary.columns.iter().filter_map(|key| table.column(key.declared_column_id()));
+    table.has_hidden_primary() || columns.any(|column| column.makes_unique_values())
 }
 
 /// Lists the foreign keys of restored tables that refer to a table, or to one of which it is a partition.

@@ -11,6 +11,7 @@ use catalog::erasure::{Entry, entries_span};
 use kv::changes::Version;
 use kv::{DomicileId, Key, Timestamp, key};
 use layers::{Kind, Ledger};
+use prost::Message;
 use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{ChangesReader, ChangesSource, ReaderOptions};
@@ -32,10 +33,14 @@ pub struct Entries {
 
 impl Entries {
     fn add(&mut self, versions: Vec<Version>, after: Timestamp) -> SqlResult<()> {
-        for Version { key, at, value, .. } in versions {
-            let Some(value) = value.filter(|_| at > after) else { continue };
-            if self.by_key.insert(key, (at, records::decode(&value)?)).is_none() {
-                self.bytes += value.len();
+        for version in versions {
+            let Some((at, entry)) = entry_of(&version)?.filter(|(at, _)| *at > after) else { continue };
+
+            // A bucket or an old version may still have the values that a purge has removed.
+            let known = self.by_key.get(&version.key);
+            if known.is_none_or(|(_, known)| known.erased_at.is_some() && entry.erased_at.is_none()) {
+                self.bytes += entry.encoded_len();
+                self.by_key.insert(version.key, (at, entry));
             }
             if self.by_key.len() > ENTRIES_MAX || self.bytes > ENTRIES_BYTES_MAX {
                 return Err(too_many());
@@ -90,6 +95,13 @@ impl Entries {
     }
 }
 
+/// Returns an entry with the time of its erasure. `None`: the version is a deletion.
+fn entry_of(version: &Version) -> SqlResult<Option<(Timestamp, Entry)>> {
+    let Some(value) = &version.value else { return Ok(None) };
+    let entry: Entry = records::decode(value)?;
+    Ok(Some((entry.erased_at.unwrap_or(version.at), entry)))
+}
+
 pub fn too_many() -> SqlError {
     let text = format!(
         "the erasures since that time exceed {ENTRIES_MAX} rows, {} MiB or {REFERENCES_MAX} referenced keys; choose a later time",
@@ -119,34 +131,42 @@ pub async fn copy(cx: &Context, site: &Site, step: &Step, domiciles: Vec<Domicil
     let ledger = open(cx, site, step.about.origin).await?;
     for domicile in domiciles {
         let (from, to) = (step.window.from, step.window.to);
-        let mut changes = match step.kind() {
-            Kind::Full => reader(cx, domicile, Timestamp::ZERO, to.max(cx.now())),
+        let changes = match step.kind() {
+            Kind::Full => {
+                // Retention may have deleted entries that are younger than a backup of the past. Their old versions remain.
+                let now = cx.now();
+                if to < now {
+                    append(&ledger, domicile, reader(cx, domicile, to, now)).await?;
+                }
+                reader(cx, domicile, Timestamp::ZERO, to)
+            }
             Kind::Incremental => reader(cx, domicile, from, to),
             Kind::Log => {
                 let options = ReaderOptions { source: ChangesSource::NearReplicas, ..Default::default() };
                 ChangesReader::new(cx.db.clone(), vec![entries_span(domicile)], from, to, options)
             }
         };
-
-        let (mut file, mut bytes, mut database_id) = (Vec::new(), 0, 0);
-        while let Some(page) = changes.next_page().await? {
-            for version in page {
-                let Some(value) = &version.value else { continue };
-                database_id = records::decode::<Entry>(value)?.database_id;
-                bytes += version.key.len() + value.len();
-                file.push(version);
-                if bytes >= FILE_BYTES {
-                    ledger
-                        .append(database_id, domicile, std::mem::take(&mut file))
-                        .await
-                        .map_err(of_bucket)?;
-                    bytes = 0;
-                }
-            }
-        }
-        ledger.append(database_id, domicile, file).await.map_err(of_bucket)?;
+        append(&ledger, domicile, changes).await?;
     }
     Ok(())
+}
+
+/// Writes the entries that `changes` yields into new files, each under the time of its erasure.
+async fn append(ledger: &Ledger, domicile: DomicileId, mut changes: ChangesReader) -> SqlResult<()> {
+    let (mut file, mut bytes, mut database_id) = (Vec::new(), 0, 0);
+    while let Some(page) = changes.next_page().await? {
+        for version in page {
+            let Some((at, entry)) = entry_of(&version)? else { continue };
+            database_id = entry.database_id;
+            bytes += version.key.len() + entry.encoded_len();
+            file.push(Version { at, ..version });
+            if bytes >= FILE_BYTES {
+                ledger.append(database_id, domicile, std::mem::take(&mut file)).await.map_err(of_bucket)?;
+                bytes = 0;
+            }
+        }
+    }
+    ledger.append(database_id, domicile, file).await.map_err(of_bucket)
 }
 
 /// Answers with the hashes of the entries after `scope.at`.
@@ -178,9 +198,14 @@ pub async fn expire(cx: &Context, order: &Order, scope: LedgerScope) -> SqlResul
     };
 
     let mut present = reader(cx, DomicileId(id), Timestamp::ZERO, cx.now());
-    while let Some(mut page) = present.next_page().await? {
-        page.retain(|version| version.value.is_some() && version.at <= scope.at);
-        for versions in page.chunks(DELETIONS_PER_COMMIT) {
+    while let Some(page) = present.next_page().await? {
+        let mut expired = Vec::new();
+        for version in page {
+            if entry_of(&version)?.is_some_and(|(at, _)| at <= scope.at) {
+                expired.push(version);
+            }
+        }
+        for versions in expired.chunks(DELETIONS_PER_COMMIT) {
             records::transact(&cx.db, |txn| {
                 Box::pin(async move {
                     for version in versions {
@@ -193,4 +218,34 @@ pub async fn expire(cx: &Context, order: &Order, scope: LedgerScope) -> SqlResul
         }
     }
     Ok(Answer::default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::erasure::NewValue;
+
+    #[test]
+    fn a_purged_entry_keeps_its_time_and_yields_to_a_copy_with_values() {
+        let t = |wall_ns: u64| Timestamp::new(wall_ns, 0);
+        let value = NewValue { column_id: 2, type_oid: 25, stored: "name".into() };
+        let whole = Entry { values: vec![value], ..Default::default() };
+        let purged = whole.clone().without_values(t(10)).unwrap();
+        assert!(purged.values[0].stored.is_empty() && purged.clone().without_values(t(20)).is_none());
+
+        let read = |stored: &[(u64, &Entry)], after: u64| {
+            let version = |(at, entry): &(u64, &Entry)| Version {
+                key: Key::from_static(b"k"),
+                at: t(*at),
+                value: Some(entry.encode_to_vec().into()),
+                previous: None,
+            };
+            let mut entries = Entries::default();
+            entries.add(stored.iter().map(version).collect(), t(after)).unwrap();
+            entries.by_key.into_values().next()
+        };
+        assert_eq!(read(&[(20, &purged)], 5), Some((t(10), purged.clone())));
+        assert_eq!(read(&[(20, &purged)], 15), None);
+        assert_eq!(read(&[(20, &purged), (10, &whole), (20, &purged)], 5), Some((t(10), whole.clone())));
+    }
 }

@@ -1,6 +1,6 @@
 //! Searches the rows of a backup or of a clone's source for those that erasures concern. Only hashes and counts leave the region.
 
-use super::eraser::{Eraser, Outcome};
+use super::eraser::{Eraser, Outcome, has_random_key};
 use super::origin::{Medium, Origin};
 use super::stored::Stored;
 use crate::context::Context;
@@ -39,7 +39,7 @@ fn no_erasures() -> SqlError {
 /// Answers with the entries that match a row.
 ///
 /// A key may have been deleted without a mark and then given to somebody else. Later entries for that key are not about the restored row,
-/// so they are left out as far as the log or the old versions show the reuse.
+/// so they are left out as far as the log or the old versions show the reuse. A random key that returns is the same row again.
 pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<Answer> {
     let _turn = cx.turn_at(&order.site).await;
     let erasures = part.erasures.as_deref().ok_or_else(no_erasures)?;
@@ -68,20 +68,33 @@ pub async fn find_erased(cx: &Context, order: &Order, part: &Part) -> SqlResult<
     let (keys, mut remarks) = (matched.keys().cloned().collect(), Vec::new());
     let later = later_versions(cx, part, &origin, keys, newest, &mut remarks).await?;
 
-    let mut found = Erasures::default();
+    let random: BTreeSet<u32> =
+        descriptors.iter().filter(|own| own.table().is_some_and(has_random_key)).map(|own| own.id).collect();
+    let (mut found, mut reused_ids) = (Erasures::default(), BTreeSet::new());
     for (key, entries) in matched {
         let reused_at = later.get(&key).and_then(first_reuse).unwrap_or(Timestamp::MAX);
-        let own = entries.into_iter().filter(|entry| entry.at < reused_at);
-        found.rows.extend(own.map(|entry| Erased { found_in: Some(part.domicile_id), ..entry }));
+        let (own, others): (Vec<Erased>, Vec<Erased>) =
+            entries.into_iter().partition(|entry| entry.at < reused_at || random.contains(&entry.table_id));
+        if !own.iter().any(Erased::is_deletion) {
+            reused_ids.extend(others.iter().map(|entry| entry.table_id));
+        }
+        let is_here = |entry: Erased| Erased { found_in: Some(part.domicile_id), ..entry };
+        found.rows.extend(own.into_iter().map(is_here));
     }
+
     let moved =
         found.rows.iter().filter(|entry| !entry.is_deletion() && entry.domicile_id != part.domicile_id);
     let moved_ids: BTreeSet<u32> = moved.map(|entry| entry.table_id).collect();
-    let tables = descriptors.iter().filter(|own| moved_ids.contains(&own.id)).filter_map(Descriptor::table);
-    remarks.extend(listing(
-        "some rows were erased in another region, so their erased columns are blank in",
-        tables.map(|table| &table.name),
-    ));
+    for (what, ids) in [
+        ("some rows were erased in another region, so their erased columns are blank in", moved_ids),
+        (
+            "some erased keys had been deleted and used again, so check their earlier rows, which are back in",
+            reused_ids,
+        ),
+    ] {
+        let tables = descriptors.iter().filter(|own| ids.contains(&own.id)).filter_map(Descriptor::table);
+        remarks.extend(listing(what, tables.map(|table| &table.name)));
+    }
     Ok(Answer { erasures: Some(Box::new(found)), remarks, ..Default::default() })
 }
 

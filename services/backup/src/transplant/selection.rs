@@ -38,7 +38,7 @@ pub struct Selection {
     pub(super) counterparts: BTreeMap<u32, u32>,
     /// All sequences of the backup, by the names of schema and sequence.
     pub(super) sequence_names: BTreeMap<(String, String), u32>,
-    /// The tables whose rows are all lost.
+    /// The tables whose rows are all lost, and the materialized views that are left unpopulated.
     pub(super) emptied: BTreeSet<u32>,
     /// Values that are computed from OIDs are computed again (`derived`).
     pub(super) recomputes: bool,
@@ -92,7 +92,8 @@ pub fn select(
             table.foreign_keys.push(ForeignKey { not_valid: true, ..key });
         }
     }
-    let emptied = lost::without_rows(&mut objects, &destination.lost_domiciles, &mut notes);
+    let mut emptied = lost::without_rows(&mut objects, &destination.lost_domiciles, &mut notes);
+    emptied.extend(settle::unpopulate_views(&mut objects, &destination.unpopulated_view_ids, &mut notes));
     lost::drop_regions(&mut objects, database_id, &destination.dropped_regions, &mut notes);
 
     let (mut named, recomputes) = (Named::default(), options.has_rules_of_0_10);

@@ -111,6 +111,25 @@ pub fn pause_expiry(objects: &mut Objects, notes: &mut Vec<String>) {
     notes.extend(listing("expiry is paused until ALTER TABLE ... RESET (ttl_pause)", names));
 }
 
+/// Marks those of the materialized views that are restored as unpopulated, and returns their ids.
+pub fn unpopulate_views(objects: &mut Objects, ids: &[u32], notes: &mut Vec<String>) -> Vec<u32> {
+    let (mut found, mut names) = (Vec::new(), Vec::new());
+    for id in ids {
+        if let Some(DescriptorKind::Table(table)) = objects.get_mut(id)
+            && let Some(view) = table.view.as_mut()
+        {
+            (view.is_populated, view.filled_from) = (false, None);
+            found.push(*id);
+            names.push(table.name.clone());
+        }
+    }
+    notes.extend(listing(
+        "materialized views could hold erased rows, and are unpopulated until REFRESH",
+        names,
+    ));
+    found
+}
+
 fn settle_table(table: &mut TableDescriptor, database: &DatabaseDescriptor) {
     table.remove_scaffolds(|_| true);
     for (id, job_id) in std::mem::take(&mut table.unproven_not_null) {

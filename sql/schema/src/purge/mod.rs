@@ -9,6 +9,7 @@
 //! task         the work on the keys of one domicile, which runs in its region
 //! columns      rewrites rows that hold a dropped column
 //! leftovers    waits for dropped tables, and deletes job positions and notifications
+//! ledger       removes the new values of marked updates from the erasure ledger
 //! boundaries   moves range boundaries off deleted keys
 //! views        finds materialized views that may hold deleted rows
 //! worker       runs the steps
@@ -18,6 +19,7 @@ mod records;
 mod task;
 mod columns;
 mod leftovers;
+mod ledger;
 mod boundaries;
 mod views;
 mod worker;

@@ -1,7 +1,7 @@
 //! Runs the steps of a purge. The record holds the step and the position within it, and each step may be repeated from there.
 
 use super::task::{Answer, Task};
-use super::{boundaries, columns, leftovers, records, views};
+use super::{boundaries, columns, ledger, leftovers, records, views};
 use crate::cell_purge::{CellPurge, CellPurgeStep, CellPurges};
 use crate::jobs::{JobService, Report, ServiceJobs, ServiceWorker, claim, failure};
 use crate::rows;
@@ -89,7 +89,10 @@ impl JobService for PurgeService {
             let (db, task) = (&self.db, claim::decode::<Task>(&order)?);
             let mut answer = match task.step() {
                 PurgeStep::DroppedColumns => Box::pin(columns::rewrite_rows(db, &task, report)).await?,
-                PurgeStep::Positions => Box::pin(leftovers::delete_positions(db, &self.jobs, &task)).await?,
+                PurgeStep::Positions => {
+                    Box::pin(ledger::remove_values(db, &task)).await?;
+                    Box::pin(leftovers::delete_positions(db, &self.jobs, &task)).await?
+                }
                 PurgeStep::Notifications => Box::pin(leftovers::delete_notifications(db, &task)).await?,
                 PurgeStep::Boundaries => Box::pin(boundaries::move_boundaries(db, &task)).await?,
                 step => return Err(SqlError::internal(format!("step {} has no remote task", step.name()))),

@@ -122,7 +122,8 @@ impl Recorder {
         }
 
         let (hash, sequence) = (row_hash(&secret, table_id, table, row), txn.write_sequence());
-        let entry = Entry { database_id: table.database_id, table_id, secret, hash, sequence, values };
+        let database_id = table.database_id;
+        let entry = Entry { database_id, table_id, secret, hash, sequence, values, erased_at: None };
         let bytes = entry.encoded_len();
         if bytes > ENTRY_BYTES_MAX {
             let text =
