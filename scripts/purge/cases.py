@@ -66,6 +66,7 @@ def proof(work: Path) -> None:
         expect("the attestation without that cell is refused", trial.refusal(purge.attestation) is not None, True)
         expect("a silent cell leaves purged_before empty", purge.purged_before, None)
         expect("it still has its markers", "key" in markers.found([VICTIM]), True)
+        until("the record rests while the cell is silent", trial.is_resting)
 
         cluster.start()
         purge = trial.complete()

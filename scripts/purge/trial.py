@@ -18,6 +18,7 @@ from cluster import BINARY, LOOPBACK, Cluster, Failure, until
 COLLECT_AFTER_S = 600
 CLOCK_STEP_S = COLLECT_AFTER_S + 60
 STEP_TIMEOUT_S = 300
+REST_S = 4
 
 
 def expect(what: str, found: object, expected: object) -> None:
@@ -67,6 +68,12 @@ class Trial:
         columns = ", ".join(field.name for field in fields(Purge))
         query = f"select {columns} from meridian_catalog.purges where database = '{database}' order by job_id desc limit 1"
         return next((Purge(*row) for row in self.cluster.ask(query)), None)
+
+    def is_resting(self) -> bool:
+        """Whether the newest record stays the same for longer than the job takes to ask the cells again."""
+        before = self.newest()
+        time.sleep(REST_S)
+        return self.newest() == before
 
     def start(self, database: str = "app") -> None:
         self.cluster.ask(f"purge database {database} with detached")

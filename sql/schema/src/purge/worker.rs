@@ -258,6 +258,9 @@ impl Run<'_> {
             exceptions: self.purge.exceptions.clone(),
         };
         let progress = self.service.cells.advance(&order, self.purge.position.cells.clone()).await?;
+        let is_stalled = !progress.obstacles.is_empty()
+            && progress.obstacles == self.purge.obstacles
+            && progress.state == self.purge.position.cells;
         self.purge.position.cells = progress.state;
         let is_collected = progress.step == CellPurgeStep::Clean;
         if is_collected && !self.purge.position.is_rechecked {
@@ -266,7 +269,10 @@ impl Run<'_> {
 
         self.purge.set_step(if is_collected { PurgeStep::Clean } else { PurgeStep::Collect });
         (self.purge.done, self.purge.total) = (progress.done, progress.total);
-        self.purge.attestation = progress.attestation;
+        // Each seal has another time, so storing all would rewrite the record every few seconds for as long as a cell is silent.
+        if !is_stalled || self.purge.attestation.is_none() || progress.attestation.is_none() {
+            self.purge.attestation = progress.attestation;
+        }
         if self.purge.attestation.is_some() && progress.obstacles.is_empty() {
             self.purge.obstacles.clear();
             if !progress.is_complete && self.purge.exceptions.is_empty() {
