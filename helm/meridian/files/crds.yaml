@@ -239,6 +239,27 @@ spec:
                       minLength: 1
                       nullable: true
                       type: string
+                    purge:
+                      description: >-
+                        Removes deleted and overwritten data from the files of all cells, once or on a
+                        schedule. `status.purges` has the result.
+                      nullable: true
+                      properties:
+                        deletedBefore:
+                          description: >-
+                            A time in UTC, such as 2027-03-01T12:00:00Z. Once it has passed, one purge
+                            starts, unless one has started since. For another purge, set a later time.
+                          nullable: true
+                          pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$
+                          type: string
+                        every:
+                          description: >-
+                            The interval between purges, such as 7d, or `never` to remove the schedule.
+                            Without the field, SQL manages the schedule.
+                          nullable: true
+                          pattern: ^(never|[1-9][0-9]{0,3}[mhdw])$
+                          type: string
+                      type: object
                     regions:
                       description: >-
                         The regions where its rows may live, beside the primary one. Without it, all of
@@ -884,6 +905,15 @@ spec:
                     - NodePort
                     - LoadBalancer
                     type: string
+                  spillVolumeSize:
+                    description: >-
+                      Gives each router a volume of this size, such as 20Gi, for the rows that large
+                      queries spill. It has the storage class of the region's cells, and is deleted
+                      with its pod. Without it, they spill to the node's disk. A change restarts the
+                      routers.
+                    nullable: true
+                    pattern: ^[1-9][0-9]{0,5}(Gi|Ti)$
+                    type: string
                 type: object
               schema:
                 description: "SQL from ConfigMaps, run in this order by the database's owner: each text once, and again when it changes. Nothing is ever dropped unless a text says so. `meridian_catalog.scripts` shows what has run."
@@ -1311,6 +1341,48 @@ spec:
                   - effects
                   - hash
                   - kind
+                  type: object
+                type: array
+              purges:
+                description: The newest purge of each database with `purge`.
+                items:
+                  description: The purges of one database, from `meridian_catalog.purges`.
+                  properties:
+                    database:
+                      description: Its name in SQL.
+                      type: string
+                    heldBackBy:
+                      description: The slot, backup, job or period that it waits for.
+                      nullable: true
+                      type: string
+                    incompleteBecause:
+                      description: The cells and objects that make it incomplete.
+                      items:
+                        type: string
+                      type: array
+                    jobId:
+                      description: The job of the newest purge, which the fields below describe.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    purgedBefore:
+                      description: "Data that was deleted or overwritten before this time is in no file of any cell. Absent: no purge has been complete yet."
+                      nullable: true
+                      type: string
+                    started:
+                      description: When it started.
+                      nullable: true
+                      type: string
+                    state:
+                      description: One of running, paused, complete, incomplete, failed and cancelled.
+                      nullable: true
+                      type: string
+                    step:
+                      description: Its current step, until it ends.
+                      nullable: true
+                      type: string
+                  required:
+                  - database
                   type: object
                 type: array
               regions:
