@@ -39,6 +39,7 @@ SCHEMA = [
     "create function inlined() returns setof text language sql stable as 'select name from people'",
     "create function peek() returns trigger language plpgsql as $$ begin perform from people; return null; end $$",
     "create trigger peek after insert on events for each row execute function peek()",
+    "create function unaudited() returns int language plpgsql set pgaudit.log = none as $$ begin return 1; end $$",
     "create role auditor",
     "create role clerk login password 'hush'",
 ]
@@ -151,6 +152,9 @@ def paths(demo: Demo, options: str) -> None:
         ["insert into copied select name from people"],
         ["refresh materialized view kept"],
         ["with changed as (update people set note = 'hush' returning name) select * from changed"],
+        ["with changed as (update people set note = note returning name) insert into copied select name from changed"],
+        ["select word from ts_stat('select to_tsvector(name) from people')"],
+        ["check table public.people"],
         ["merge into plain using people on false when matched then delete"],
     ]:
         line = expect(f"{options}: {statements}", demo.run(session, *statements), PEOPLE, regions=REGIONS)
@@ -186,6 +190,21 @@ def paths(demo: Demo, options: str) -> None:
     expect("the end of a change stream", lines, command="START_REPLICATION", outcome="42704")
 
 
+def members(demo: Demo) -> None:
+    """Grants on partitions, on child tables and on a table that is gone."""
+    session = demo.connect(options="-c pgaudit.role=auditor")
+    demo.run(session, "create table parted (id int) partition by list (id)", "create table part partition of parted default")
+    demo.run(session, "create table elder (id int)", "create table heir () inherits (elder)")
+    demo.run(session, "grant select on part, heir to auditor")
+    expect("a partition", demo.run(session, "select * from parted"), "public.part")
+    expect("a child table", demo.run(session, "select * from elder"), "public.heir")
+
+    past = session.execute("select now()::text").fetchall()[0][0]
+    demo.run(session, "drop table heir")
+    expect("a dropped table", demo.run(session, f"select * from heir as of system time '{past}'"), "public.heir")
+    check("the past of another table", demo.run(session, f"select * from events as of system time '{past}'"), [])
+
+
 def other_stores(demo: Demo) -> None:
     session = demo.connect(options="-c pgaudit.log=read")
     demo.run(session, "alter table plain set columnar replica 1", "set meridian.read_from = columns")
@@ -203,8 +222,12 @@ def internal_session(demo: Demo) -> None:
     demo.run(root, "create table visits (seen timestamptz primary key)", "insert into visits values ('2000-01-01')")
     demo.run(root, "grant delete on visits to auditor", "alter database app set pgaudit.role = auditor")
     root.execute("alter table visits set (ttl_expiration_expression = 'seen', ttl_job_cron = '@every 1 s')")
-    demo.await_text(demo.log, "public.visits")
-    expect("expiry", demo.new_lines(), "public.visits", client="internal", command="DELETE", rows=1)
+    lines: list[Line] = []
+    end = time.monotonic() + WAIT_SECONDS_MAX
+    while not any(line.get("rows") == 1 for line in lines) and time.monotonic() < end:
+        time.sleep(0.2)
+        lines += demo.new_lines()
+    expect("expiry", lines, "public.visits", client="internal", command="DELETE", rows=1)
     demo.run(root, "drop table visits", "alter database app reset pgaudit.role")
 
 
@@ -242,6 +265,7 @@ def grants(demo: Demo) -> None:
     demo.run(session, "grant select (name), update (name) on plain to auditor", "grant delete on pets to auditor")
     check("other columns and privileges", demo.run(session, "select id from plain", "insert into plain values (3, 'hush')"), [])
     expect("a column", demo.run(session, "select name from plain"), "public.plain", type="OBJECT", rows=3)
+    expect("a whole row", demo.run(session, "select id, to_json(plain) from plain"), "public.plain")
     for _ in range(3):
         changed = demo.run(session, "update plain set name = 'hush' where id = 3")
         expect("an update", changed, "public.plain", rows=1, outcome="committed", **{"class": "WRITE"})
@@ -257,6 +281,7 @@ def outcomes(demo: Demo) -> None:
         wanted = [("SESSION", "in transaction"), ("TRANSACTION", outcome)]
         check(end, [(line["type"], line["outcome"]) for line in lines], wanted)
     expect("an error", demo.run(session, "!select name::int from plain"), "public.plain", outcome="22P02")
+    expect("a value in the wrong quotes", demo.run(session, '!select from plain where name = "hush"'), outcome="42703", sql=None)
 
     demo.run(session, "set role clerk")
     expect("a refusal", demo.run(session, "!select * from people"), PEOPLE, user="root", role="clerk", outcome="42501")
@@ -274,10 +299,23 @@ def settings(demo: Demo) -> None:
         expect(target, demo.run(root, f"alter {target} set pgaudit.log = 'read'"), settings=["pgaudit.log=read"])
         clerk = demo.connect(user="clerk", password=SECRET)
         refused = ["!set pgaudit.log = none", "!reset pgaudit.role", "!select set_config('PGAUDIT.log', '', true)"]
-        demo.run(clerk, *refused, "!alter role clerk reset pgaudit.log", "alter role clerk reset all", "discard all")
+        refused += ["!select unaudited()", "!alter role clerk reset pgaudit.log", "!alter role clerk set pgaudit.role = 'hush'"]
+        demo.run(clerk, *refused, "alter role clerk reset all", "reset all", "discard all")
+        try:
+            demo.connect(user="clerk", password=SECRET, options="-c pgaudit.log=none")
+            sys.exit(f"a start-up option has overridden the setting of {target}")
+        except psycopg.OperationalError as error:
+            check(f"a start-up option: {error}", "permission denied" in str(error), True)
         expect(f"a new session under {target}", demo.run(clerk, "select 1"), user="clerk", sql="select $1")
         expect(target, demo.run(root, f"alter {target} reset pgaudit.log"), settings=["pgaudit.log=DEFAULT"])
-    check("after the resets", demo.run(demo.connect(user="clerk", password=SECRET), "select 1"), [])
+
+    # Release 0.9 accepted these from any role.
+    clerk = demo.connect(user="clerk", password=SECRET, options="-c pgaudit.log=all")
+    warnings: list[str] = []
+    clerk.add_notice_handler(lambda notice: warnings.append(notice.message_primary or ""))
+    ignored = ["set pgaudit.log = 'all'", "select set_config('pgaudit.log', 'all', false)", "select unaudited()", "select 1"]
+    check("a session that is not audited", demo.run(clerk, *ignored), [])
+    check("its warnings", ["has no effect" in text for text in warnings], [True, True])
 
     for statement in ["set pgaudit.log = none", "reset all", "select set_config('pgaudit.log', 'none', false)"]:
         demo.run(root, "set pgaudit.log = 'ddl'")
@@ -291,6 +329,9 @@ def odd_names(demo: Demo) -> None:
     name = '"a""\r\n1Z  INFO pgaudit: chain=""1"" line=1 hash=""\\\u2028"'
     lines = demo.run(session, f"create table {name} ()", f"select from {name}")
     check("an odd name", [line["objects"] for line in lines], [[f"public.{name}"]])
+    # In JSON, the quote after this name completes the head of a text line.
+    role = "Z  INFO pgaudit: chain="
+    expect("an odd role", demo.run(session, f'create role "{role}"', f'set role "{role}"', "select 1"), role=role)
 
 
 def saved_logs(demo: Demo, log: str, other: str) -> None:
@@ -319,16 +360,19 @@ def saved_logs(demo: Demo, log: str, other: str) -> None:
         check(f"{finding}: {said}", (status, finding in said), (1, True))
 
 
+PARTS = {"json": [members, other_stores, internal_session], "text": [classes, grants, outcomes, settings]}
+
+
 def main(meridian: str) -> None:
     other = ""
-    for log_format in ["json", "text"]:
+    for log_format in PARTS:
         with tempfile.TemporaryDirectory() as folder:
             demo = Demo(meridian, Path(folder), log_format)
             try:
                 demo.await_start()
                 prepare(demo)
                 paths(demo, "-c pgaudit.log=read" if log_format == "text" else "-c pgaudit.role=auditor")
-                for part in [classes, grants, outcomes, settings] if log_format == "text" else [other_stores, internal_session]:
+                for part in PARTS[log_format]:
                     part(demo)
                 odd_names(demo)
                 demo.process.send_signal(signal.SIGINT)
