@@ -79,7 +79,12 @@ impl Statements {
         let indexed = self.index.as_ref().map(|index| &index.column);
         let order: Vec<&OrderColumn> = indexed.into_iter().chain(&self.key).collect();
         let expiration = if self.selects_all { "'-infinity'::timestamptz" } else { self.expiration.as_str() };
-        let mut condition = self.expired(expiration);
+        let mut condition = if is_continued || indexed.is_some() {
+            self.expired(expiration)
+        } else {
+            // Any index may serve the first page, which is often the only one.
+            format!("{} AND {expiration} <= $1::timestamptz", self.scope)
+        };
         if let Some(column) = indexed {
             condition += &format!(" AND {} <= $2::timestamptz", column.name);
         }
@@ -115,8 +120,10 @@ impl Statements {
         format!("SELECT count(*), extract(epoch FROM min({})) FROM {}", self.expiration, self.among(rows))
     }
 
+    /// No index can serve this condition. Statistics from before the rows expired would make an index on the expression look cheap,
+    /// and each batch would then read all expired rows.
     fn expired(&self, expiration: &str) -> String {
-        format!("{} AND {expiration} <= $1::timestamptz", self.scope)
+        format!("{} AND coalesce({expiration} <= $1::timestamptz, false)", self.scope)
     }
 
     fn key_list(&self) -> String {
