@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 from pathlib import Path
 from typing import Any
 
@@ -199,10 +200,54 @@ def members(demo: Demo) -> None:
     expect("a partition", demo.run(session, "select * from parted"), "public.part")
     expect("a child table", demo.run(session, "select * from elder"), "public.heir")
 
+    demo.run(session, "revoke all on part from auditor", "grant select on parted to auditor")
+    expect("a partition by its name", demo.run(session, "select * from part"), "public.part")
+
     past = session.execute("select now()::text").fetchall()[0][0]
     demo.run(session, "drop table heir")
     expect("a dropped table", demo.run(session, f"select * from heir as of system time '{past}'"), "public.heir")
     check("the past of another table", demo.run(session, f"select * from events as of system time '{past}'"), [])
+
+
+def cascade(demo: Demo) -> None:
+    session = demo.connect(options="-c pgaudit.log=write")
+    demo.run(session, 'create table toys (id int references plain on delete cascade) locality regional by table in "us-east"')
+    demo.run(session, "insert into plain values (9, 'hush')", "insert into toys values (9)")
+    deleted = demo.run(session, "delete from plain where id = 9")
+    expect("a cascade abroad", deleted, "public.toys", regions=["eu-west", "us-east"])
+
+
+def console(demo: Demo) -> None:
+    origin = re.findall(r"(http://\S+)/#once", demo.banner.read_text())[0]
+    headers = {"Origin": origin}
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
+
+    def call(name: str, **body: str) -> Any:
+        with opener.open(urllib.request.Request(f"{origin}/api/{name}", json.dumps(body).encode(), headers)) as answer:
+            return json.load(answer)
+
+    root = demo.connect()
+    demo.run(root, "grant select on plain to clerk", "alter role clerk set pgaudit.log = 'read'")
+    headers["X-Console-Token"] = call("log-in", user="clerk", password=SECRET, database="app")["token"]
+    call("run", sql="select * from plain where name = 'hush'")
+    line = expect("the console", demo.new_lines(), "public.plain", user="clerk")
+    check("the browser's address", line["client"].split(":")[0], "127.0.0.1")
+    demo.run(root, "alter role clerk reset all")
+
+
+def values(demo: Demo) -> None:
+    """`main` searches the whole log for SECRET."""
+    session = demo.connect(options="-c pgaudit.log=all")
+    demo.run(
+        session,
+        "select E'hush', $a$hush$a$, U&'hush', N'hush', 'a'\n'hush' -- hush",
+        "notify channel, 'hush'",
+        "!do $$ begin perform 'hush'; raise 'hush'; end $$",
+        "create function tuned() returns int set app.a.b = hush, hush set application_name to hush return 1",
+        'create trigger noisy after delete on events execute function peek(hush, "hush")',
+    )
+    sorted_by_value = demo.run(session, "select from plain order by 4711 between id and -1")
+    expect("a number in ORDER BY", sorted_by_value, sql="select from plain order by $1 between id and $2")
 
 
 def other_stores(demo: Demo) -> None:
@@ -360,19 +405,22 @@ def saved_logs(demo: Demo, log: str, other: str) -> None:
         check(f"{finding}: {said}", (status, finding in said), (1, True))
 
 
-PARTS = {"json": [members, other_stores, internal_session], "text": [classes, grants, outcomes, settings]}
+PARTS = {
+    "json": [members, cascade, console, values, other_stores, internal_session],
+    "text": [classes, grants, outcomes, settings],
+}
 
 
 def main(meridian: str) -> None:
     other = ""
-    for log_format in PARTS:
+    for log_format, parts in PARTS.items():
         with tempfile.TemporaryDirectory() as folder:
             demo = Demo(meridian, Path(folder), log_format)
             try:
                 demo.await_start()
                 prepare(demo)
                 paths(demo, "-c pgaudit.log=read" if log_format == "text" else "-c pgaudit.role=auditor")
-                for part in PARTS[log_format]:
+                for part in parts:
                     part(demo)
                 odd_names(demo)
                 demo.process.send_signal(signal.SIGINT)

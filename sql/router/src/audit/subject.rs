@@ -42,6 +42,8 @@ pub struct Subject {
     pub spans_domiciles: bool,
     /// The domiciles of all its tables.
     pub stored_in: Vec<DomicileId>,
+    /// The domiciles of the tables that the actions of foreign keys may change.
+    pub cascades_into: Vec<DomicileId>,
     /// The domiciles that it reads, unless `spans_domiciles`. The first execution fills it.
     pub domiciles: OnceLock<Vec<DomicileId>>,
 }
@@ -69,6 +71,13 @@ impl Subject {
 
         let mut accesses = plan.access.clone();
         add_cascades(&mut accesses, snapshot, if writes { UPDATE | DELETE } else { 0 });
+        for access in &accesses[plan.access.len()..] {
+            if let AccessObject::Table(id) = access.object
+                && let Some(child) = table(snapshot, id)
+            {
+                subject.cascades_into.extend(child.domiciles());
+            }
+        }
         for access in &accesses {
             subject.add_access(access, plan, snapshot, &auditors);
         }
@@ -146,7 +155,10 @@ impl Subject {
         let may_return =
             !plan.columns.is_empty() || (!plan.steps.is_empty() && plan.steps.first_action.is_none());
         self.reads |= access.privileges & SELECT != 0 && (!is_written || may_return);
-        self.add(name, is_written, table(snapshot, id).is_some_and(|table| selects(auditors, table, access)));
+        let is_selected = table(snapshot, id).is_some_and(|table| {
+            selects(auditors, table, access) || selects_ancestor(auditors, table, access.privileges, snapshot)
+        });
+        self.add(name, is_written, is_selected);
     }
 
     /// Partitions and child tables need no privileges of their own, and may be many. Only the selected ones are listed.
@@ -220,6 +232,28 @@ fn selects(auditors: &[u32], table: &TableDescriptor, access: &Access) -> bool {
             grant.privileges & access.privileges & privilege != 0 && uses_column(privilege, grant.column_id)
         })
     })
+}
+
+/// Whether a table above a partition or a child table is selected, for any of its columns. One that is not in memory may be.
+fn selects_ancestor(
+    auditors: &[u32],
+    member: &TableDescriptor,
+    privileges: u32,
+    snapshot: &CatalogSnapshot,
+) -> bool {
+    if auditors.is_empty() {
+        return false;
+    }
+
+    let (mut pending, mut seen) = (member.all_parent_ids().collect::<Vec<u32>>(), BTreeSet::new());
+    while let Some(id) = pending.pop() {
+        let Some(parent) = table(snapshot, id) else { return true };
+        if selects(auditors, parent, &on_whole_table(id, privileges)) {
+            return true;
+        }
+        pending.extend(parent.all_parent_ids().filter(|above| seen.insert(*above)));
+    }
+    false
 }
 
 /// The plan has loaded its tables. Any other look-up would make the statement run again.

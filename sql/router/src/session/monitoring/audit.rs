@@ -635,7 +635,9 @@ impl Session {
             subject.domiciles.get_or_init(|| self.reachable_domiciles(plan, params, &catalog))
         };
         let Some(entry) = self.auditor.entries.last_mut() else { return };
-        add_new(if is_watched { &mut entry.watched_domiciles } else { &mut entry.domiciles }, domiciles);
+        let known = if is_watched { &mut entry.watched_domiciles } else { &mut entry.domiciles };
+        add_new(known, domiciles);
+        add_new(known, &subject.cascades_into);
         if subject.shows_statistics {
             entry.regions = regions_of(&own_database(&catalog), &catalog.snapshot);
         }
