@@ -14,7 +14,7 @@ from random import Random
 
 from cluster import SECOND_BASE_PORT, Cluster, Failure, until
 
-from . import disaster, erasure, ledger, markers, memory, slow_bucket
+from . import disaster, erased_kinds, erasure, ledger, markers, memory, slow_bucket
 from .bank import DATABASE, REGIONS, Bank, timestamp
 from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
 from .proxy import FLAKY, Fault, Proxy
@@ -392,6 +392,11 @@ def erased_rows(trial: Trial) -> None:
     erasure.check_erasures(trial.cluster, trial.cluster.home.with_name("erasure"))
 
 
+def erased_tables(trial: Trial) -> None:
+    """Erasures are repeated in all kinds of table and index, and leave the materialized views above them unpopulated."""
+    erased_kinds.check_kinds(trial.cluster, trial.cluster.home.with_name("erased-kinds"))
+
+
 def limited_memory(trial: Trial) -> None:
     """A database is restored into cells whose cgroups have less memory than its size. It needs root."""
     if os.getuid() != 0:
@@ -405,4 +410,4 @@ SHORT: list[Case] = [any_second, no_row_abroad, damage, erased_rows]
 NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
 # The search for markers comes after the faults, and before retention deletes what they have left.
 ALL: list[Case] = [any_second, merges, rewrites, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
-ALL += [slow_table_restore, smaller_cluster, erased_rows, limited_memory]
+ALL += [slow_table_restore, smaller_cluster, erased_rows, erased_tables, limited_memory]

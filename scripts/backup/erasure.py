@@ -176,7 +176,8 @@ def in_same_cluster(cluster: Cluster, moment: str) -> None:
 
     cluster.ask(f"create database cloned template {DATABASE} as of system time '{moment}'")
     expect(cluster, "cloned", EXPECTED)
-    reports(restore(cluster, moment, "new_db_name = 'restored'"), "2 matched no row", '"orders" that referred', "are blank in")
+    remarks = ("2 matched no row", '"orders" that referred', "are blank in", 'are back in: "seats"')
+    reports(restore(cluster, moment, "new_db_name = 'restored'"), *remarks)
     expect(cluster, "restored", EXPECTED)
 
     restore(cluster, moment, "into_db = 'restored'", "new_table_name = 'notes_again'", tables="tables (notes)").succeed()

@@ -11,12 +11,13 @@ import psycopg
 
 from cluster import Failure, work_folder
 
-from . import cases, derived
+from . import cases, derived, ledger
 
 WHOLE_CASES = (
     *(cases.proof, cases.repeated, cases.large, cases.absent, cases.kills, cases.exceptions, cases.slot),
     *(cases.residency, cases.cell_command),
     *(derived.boundaries, derived.columns, derived.late_drops, derived.views, derived.stacked_views),
+    ledger.marked_updates,
 )
 CASES: dict[str, Callable[[Path], None]] = {case.__name__: case for case in WHOLE_CASES}
 CASES |= {f"without-{step}": partial(cases.leave_out, step=step) for step in cases.STEPS}
