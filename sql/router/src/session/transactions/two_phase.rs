@@ -106,7 +106,7 @@ impl Session {
             Box::pin(self.hold_schema_change(lease)).await?;
         }
         let txn = self.transaction();
-        txn.hold_for(name, schema::may_stay_locked).await.map_err(|error| self.prepare_error(error, name))
+        txn.hold_for(name, may_stay_locked).await.map_err(|error| self.prepare_error(error, name))
     }
 
     /// Locks the users out of what the transaction has changed, and writes the descriptors.
@@ -297,6 +297,11 @@ impl Session {
         *self.shared.shown_prepared.lock() = rows;
         Ok(())
     }
+}
+
+/// A marked erasure has read the ledger's secret, which nobody changes afterwards.
+fn may_stay_locked(span: &kv::Span) -> bool {
+    schema::may_stay_locked(span) || span.is_point() && span.start == catalog::erasure::secret_key()
 }
 
 fn cannot_prepare(what: &str) -> SqlError {
