@@ -18,7 +18,7 @@ PAIR = "(id int primary key, who text)"
 KINDS = {
     "heir": (
         f"""create table ancestor {PAIR}; create table heir (phone text) inherits (ancestor);
-        insert into ancestor values (1, 'Dan'), (2, 'Ann'); insert into heir values (1, 'Ann', '1'), (2, 'Dan'), (3, 'Eve')""",
+        insert into ancestor values (1, 'Dan'), (2, 'Ann'); insert into heir values (1, 'Ann', 1), (2, 'Dan', 2), (3, 'Eve', 3)""",
         "delete from ancestor where who = 'Ann'; update ancestor set who = 'x' where who = 'Eve'",
     ),
     "viewed": (
@@ -55,7 +55,7 @@ KINDS = {
     "typed": (
         """create extension citext; create type mood as enum ('sad', 'none'); create type place as (street text, mood mood);
         create collation loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
-        create table typed (a citext, b numeric, c text collate loose, d mood, mood mood, home place, primary key (a, b desc, c, d));
+        create table typed (a citext, b numeric, c text collate loose, d mood, mood mood, home place, primary key (a, b, c, d));
         insert into typed select who, 1.50, who, 'sad', 'sad', ('Elm', 'sad')::place from unnest('{Ann,Dan,Eve}'::text[]) who""",
         "delete from typed where a = 'ann'; update typed set mood = 'none', home = ('', 'none') where a = 'eve'",
     ),
