@@ -65,6 +65,7 @@ def options(cluster: Cluster) -> None:
         ("ttl_expiration_expression = 'note'", "42804"),
         ("ttl_expiration_expression = 'seen) or (true'", "42601"),
         ("ttl_expiration_expression = 'late(seen)'", "0A000"),
+        ("ttl_expiration_expression = '(t).seen'", "0A000"),
         ("ttl_expiration_expression = 'clock_timestamp()'", "0A000"),
         ("ttl_expiration_expression = '(select now())'", "0A000"),
         ("ttl_expire_after = 'soon'", "22023"),
@@ -89,10 +90,12 @@ def options(cluster: Cluster) -> None:
 
     db.run("insert into t values (1), (2), (3), (4); alter table t set (ttl_expire_after = '1 day')")
     db.run(f"update t set crdb_internal_expiration = {FUTURE}")
-    db.run("update t set note = 'a' where id = 1")
+    db.run("create role editor; grant select (id), update (note, crdb_internal_expiration) on t to editor")
+    db.run("set role editor; update t set note = 'a' where id = 1; reset role")
     db.run("insert into t values (2), (5) on conflict (id) do update set note = 'b'")
     db.run("merge into t using (values (3)) s (id) on t.id = s.id when matched then update set note = 'c'")
     db.expect("select id from t where crdb_internal_expiration < now() + interval '2 hours'", (4,))
+    db.run("drop owned by editor")
 
     [(_, definition)] = db.client.execute("show create table t").fetchall()
     db.run(f"drop table t; {definition}")
@@ -275,7 +278,7 @@ def foreign_code(cluster: Cluster) -> None:
     db.wait_for("select distinct status from cron.job_run_details where end_time is not null", ("succeeded",))
     db.expect("select id, (select count(*) from calls) from t", ("new", 0))
 
-    db.run("alter table cron.job owner to guest; alter table cron.job_run_details owner to guest")
+    db.run("; ".join(f"alter table cron.{name} owner to guest" for name in ("job", "job_run_details", "runid_seq")))
     db.run("update cron.job set username = 'root'")
     newest = "select return_message from cron.job_run_details order by runid desc limit 1"
     db.wait_for(newest, ('ERROR:  the owner of cron.job cannot act as role "root"',))
@@ -344,13 +347,17 @@ def regions(cluster: Cluster) -> None:
             return old;
         end $$;
         create trigger at_home before delete on t for each row execute function at_home();
+        create table whole (ends timestamptz, home text default gateway_region()) locality regional by table in eu;
+        create trigger at_home before delete on whole for each row execute function at_home();
     """)
     for cell in (1, 4):
         with db.session(cell) as client:
             client.execute(f"insert into t values ({cell}1, {PAST}), ({cell}2, {PAST}), ({cell}3, {FUTURE})")
     db.run(f"insert into everywhere values ({PAST}); alter table t set ({BY_ENDS}); alter table everywhere set ({BY_ENDS})")
-    deleted = f"select region, rows_deleted, error from {STATUS} order by 1"
-    db.wait_for(deleted, ("eu", 2, None), ("us", 2, None), (None, 1, None))
+    with db.session(1) as client:
+        client.execute(f"insert into whole values ({PAST}); alter table whole set ({BY_ENDS})")
+    deleted = f"select region, rows_deleted, error from {STATUS} order by 1, 2"
+    db.wait_for(deleted, ("eu", 1, None), ("eu", 2, None), ("us", 2, None), (None, 1, None))
 
     # The same error is recorded in its own region, and withheld from a database that has replicas everywhere.
     failing = "select ''sec''::text::int"

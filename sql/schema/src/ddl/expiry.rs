@@ -132,11 +132,13 @@ pub fn check_expression(catalog: &SessionCatalog, table: &TableDescriptor) -> Sq
     let sql = expiry.expression().to_owned();
     // The bound expression would not show a routine that the binder has inlined.
     let is_routine = |name: &String| !catalog.snapshot.routines_named(table.database_id, name).is_empty();
+    let is_whole_row = |name: &String| *name == table.name && table.column_by_name(name).is_none();
     let mut names_own_object = false;
     planner::parse::stored::visit_expressions(&sql, &mut |expr| {
         names_own_object |= match &expr.kind {
             ExprKind::Cast { ty, .. } => planner::parse::types::resolve_type(ty).is_err(),
             ExprKind::Call(call) => call.name[0] != "pg_catalog" && call.name.last().is_some_and(is_routine),
+            ExprKind::Column(parts) => parts.last().is_some_and(is_whole_row),
             _ => false,
         };
     });
@@ -151,8 +153,9 @@ pub fn check_expression(catalog: &SessionCatalog, table: &TableDescriptor) -> Sq
 
     let calls_routine = value.any(&mut |part| matches!(part, Scalar::Routine { .. } | Scalar::Pure { .. }));
     if names_own_object || calls_routine || planner::rules::is_volatile(&value) {
-        let text =
-            format!("{EXPRESSION} can use only built-in types, and built-in functions that are not volatile");
+        let text = format!(
+            "{EXPRESSION} can use only columns, built-in types, and built-in functions that are not volatile"
+        );
         return Err(SqlError::unsupported(text).with_hint("Store the time in a column, and name that."));
     }
     Ok(())
