@@ -103,6 +103,12 @@ insert into returned (meridian_region, who) values ('{HOME}', 'Ann'), ('{HOME}',
 create table accounts (id int primary key, email varchar(20) not null unique) locality regional by row;
 insert into accounts (meridian_region, id, email) values ('{HOME}', 1, 'ann'), ('{HOME}', 2, 'eve'), ('{HOME}', 3, 'dan');
 
+create table unlike (email citext primary key, number numeric unique, small smallint unique);
+insert into unlike values ('Ann', 1, 1), ('Dan', 2, 2);
+create table of_unlike (email citext references unlike, number int references unlike (number),
+  small bigint references unlike (small));
+insert into of_unlike values ('ANN', null, null), (null, 1, null), (null, null, 1), ('dan', 2, 2);
+
 create table colors {PAIR}; insert into colors values (1, 'red');
 create materialized view palette as select * from colors;
 create materialized view digest as select * from simple;
@@ -126,6 +132,9 @@ def erase_others(cluster: Cluster) -> None:
             client.execute(f"execute remove ({2 * number + 9 * (number > 0)})")
         client.execute("reset meridian.erasure")
 
+        client.execute("delete from of_unlike where email is distinct from 'dan'")
+        client.execute(f"begin; {MARK}; delete from unlike where number = 1; commit")
+
         for region in (ABROAD, HOME):
             client.execute(f"update returned set meridian_region = '{region}' where who = 'Ann'")
         client.execute(f"update accounts set meridian_region = '{ABROAD}' where id < 3")
@@ -141,6 +150,7 @@ def compare(cluster: Cluster, copy: str) -> None:
         "by_function",
         "of_function",
         "repeated",
+        "of_unlike",
         "returned",
         "palette",
     ]

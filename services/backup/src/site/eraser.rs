@@ -5,6 +5,7 @@
 
 use super::ledger::Entries;
 use super::origin::Row;
+use super::reference::KeyColumns;
 use crate::context::Context;
 use crate::failure::not_now;
 use crate::order::{Erased, Erasures, LedgerScope, Order, Part, Reference};
@@ -19,7 +20,7 @@ use planner::TableRef;
 use planner::plan::RelKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tables::compiled::erasure::{reference_hash, row_hash};
+use tables::compiled::erasure::row_hash;
 use tables::compiled::stored::bound_insert;
 use tables::error::{SqlError, SqlResult};
 
@@ -52,7 +53,7 @@ struct TableEraser {
 
 /// A foreign key of the table, some of whose parent rows are deleted.
 struct DeletedParents {
-    positions: Vec<usize>,
+    columns: KeyColumns,
     /// The time of each erasure, by the hash of the referenced key.
     erased_at: BTreeMap<Bytes, Timestamp>,
     /// The values that a child gets, by position. `None`: it is deleted.
@@ -64,7 +65,7 @@ pub struct ChildKey {
     pub table_id: u32,
     key_oid: u32,
     /// The referenced columns.
-    positions: Vec<usize>,
+    columns: KeyColumns,
 }
 
 /// The effect of the erasures on one row.
@@ -155,7 +156,7 @@ impl Eraser {
         let secret: &[u8] = self.secrets.first().map(|secret| &secret[..]).unwrap_or_default();
         let deleted = |at: Timestamp, orphan: Option<Erased>| {
             let reference = |child: &ChildKey| {
-                let hash = reference_hash(secret, descriptor, &child.positions, &old)?;
+                let hash = child.columns.hash(secret, &old)?;
                 Some(Reference { table_id: child.table_id, key_oid: child.key_oid, hash, at })
             };
             let references = table.children.iter().filter_map(reference).collect();
@@ -236,10 +237,13 @@ impl TableEraser {
         for key in &descriptor.foreign_keys {
             let own = erasures.references.iter().filter(|own| (own.table_id, own.key_oid) == (id, key.oid));
             let erased_at: BTreeMap<Bytes, Timestamp> = own.map(|own| (own.hash.clone(), own.at)).collect();
-            if !erased_at.is_empty() {
-                let (positions, replacements) =
-                    (eraser.positions(&key.column_ids), eraser.replacements(key)?);
-                eraser.parents.push(DeletedParents { positions, erased_at, replacements });
+            if !erased_at.is_empty()
+                && let Some(parent) = all.get(&key.parent_id)
+                && let Some(columns) =
+                    KeyColumns::new(key, parent, descriptor, &eraser.positions(&key.column_ids))
+            {
+                let replacements = eraser.replacements(key)?;
+                eraser.parents.push(DeletedParents { columns, erased_at, replacements });
             }
         }
         Ok(eraser)
@@ -276,7 +280,7 @@ impl TableEraser {
     fn lost_parents(&self, secret: &[u8], row: &[Datum]) -> Vec<(&DeletedParents, Timestamp)> {
         let mut lost = Vec::new();
         for parents in &self.parents {
-            let hash = reference_hash(secret, &self.table.descriptor, &parents.positions, row);
+            let hash = parents.columns.hash(secret, row);
             lost.extend(hash.and_then(|hash| parents.erased_at.get(&hash)).map(|at| (parents, *at)));
         }
         lost
@@ -289,7 +293,7 @@ impl TableEraser {
             return;
         }
         let table = &self.table.descriptor;
-        for &at in &parents.positions {
+        for at in parents.columns.positions() {
             if !self.is_in_key(at) && !table.refuses_null(&table.columns[at]) {
                 row[at] = Datum::Null;
             }
@@ -386,23 +390,24 @@ pub fn has_random_key(table: &TableDescriptor) -> bool {
 pub fn child_keys(table_id: u32, all: &Tables<'_>) -> Vec<ChildKey> {
     let Some(table) = all.get(&table_id) else { return Vec::new() };
     let above: Vec<u32> = std::iter::successors(Some(table_id), |id| all.get(id)?.parent_id()).collect();
-    let positions = |key: &ForeignKey| -> Option<Vec<usize>> {
+    let columns = |key: &ForeignKey| -> Option<KeyColumns> {
         let parent = all.get(&key.parent_id)?;
         let position = |id: &u32| match key.parent_id == table_id {
             true => table.columns.iter().position(|column| column.id == *id),
             false => table.shared_position(parent.column(*id)?),
         };
-        key.parent_column_ids.iter().map(position).collect()
+        let positions: Vec<usize> = key.parent_column_ids.iter().map(position).collect::<Option<_>>()?;
+        KeyColumns::new(key, parent, table, &positions)
     };
 
     let mut found = Vec::new();
     for (child_id, child) in all.iter().filter(|(_, child)| !child.is_partitioned()) {
         for key in child.foreign_keys.iter().filter(|key| !key.not_enforced && above.contains(&key.parent_id))
         {
-            found.extend(positions(key).map(|positions| ChildKey {
+            found.extend(columns(key).map(|columns| ChildKey {
                 table_id: *child_id,
                 key_oid: key.oid,
-                positions,
+                columns,
             }));
         }
     }

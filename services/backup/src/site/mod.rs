@@ -7,7 +7,8 @@
 //! stored    the backups that lead to one moment: their catalog, and the check of their files
 //! counters  chooses the values of restored sequences
 //! origin    reads a domicile's rows from a backup, or from the source of a clone
-//! eraser    repeats erasures on these rows
+//! reference hashes the columns of a foreign key
+//! eraser    repeats erasures on the rows that origin reads
 //! search    finds the rows that erasures concern
 //! fill      ingests the rows of a domicile
 //! compare   checks restored rows against their indexes, and against their originals
@@ -19,6 +20,7 @@ mod write;
 mod stored;
 mod counters;
 mod origin;
+mod reference;
 mod eraser;
 mod search;
 mod fill;
