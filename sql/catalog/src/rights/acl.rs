@@ -106,6 +106,11 @@ impl Acl {
         grants
     }
 
+    /// The entries that name one of the roles itself, on the whole object or on a column.
+    pub fn granted_to(&self, roles: &[u32]) -> impl Iterator<Item = &Grant> {
+        self.grants.iter().filter(|grant| roles.contains(&grant.grantee))
+    }
+
     /// The entries on single columns.
     pub fn on_columns(&self) -> impl Iterator<Item = &Grant> {
         self.grants.iter().filter(|grant| grant.column_id != 0)

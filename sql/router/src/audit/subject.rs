@@ -226,7 +226,7 @@ fn selects(auditors: &[u32], table: &TableDescriptor, access: &Access) -> bool {
         // A statement that names no column, such as `count(*)`, concerns all of them.
         column_id == 0 || named.peek().is_none() || named.any(|(_, id)| *id == column_id)
     };
-    table.grants.iter().filter(|grant| auditors.contains(&grant.grantee)).any(|grant| {
+    rights::Acl::of(rights::Object::table(table)).granted_to(auditors).any(|grant| {
         let mut shared = [SELECT, INSERT, UPDATE, DELETE].into_iter();
         shared.any(|privilege| {
             grant.privileges & access.privileges & privilege != 0 && uses_column(privilege, grant.column_id)
