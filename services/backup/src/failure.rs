@@ -2,7 +2,6 @@
 
 use layers::ErrorKind;
 use tables::error::{MessageSource, SqlError, SqlState};
-use txn::TxnError;
 
 /// Class 08 marks an error after which another attempt may succeed, also on its way from another router.
 const BUCKET_AWAY: &str = "08006";
@@ -18,9 +17,9 @@ pub fn of_bucket(error: layers::Error) -> SqlError {
     SqlError::new(code, error.to_string())
 }
 
-/// Whether old versions were read that are not kept any more. It does not survive the way from another router.
+/// Whether old versions were read that are not kept any more.
 pub fn is_collected(error: &SqlError) -> bool {
-    matches!(error.0.txn, Some(TxnError::BelowCollection { .. }))
+    error.is_collected()
 }
 
 pub fn not_now(text: impl Into<String>) -> SqlError {
@@ -76,6 +75,13 @@ pub fn without_values(work: &str, table_id: u32, error: SqlError) -> SqlError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_read_of_collected_versions_is_recognised_after_its_conversion() {
+        let cause = kv::KvError::BelowCollection(Default::default());
+        assert!(is_collected(&SqlError::from(txn::TxnError::BelowCollection { source: cause })));
+        assert!(!is_collected(&not_now("the restore has ended")));
+    }
 
     #[test]
     fn a_failed_check_names_no_value() {

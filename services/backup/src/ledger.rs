@@ -130,6 +130,9 @@ pub(crate) async fn read_domiciles(
 
     for (domicile_id, answer) in domiciles.into_iter().zip(join_all(asked).await) {
         match answer {
+            Ok(answer) if answer.is_collected => {
+                return Err(not_now("garbage collection has overtaken the read of the erasure ledger"));
+            }
             Ok(answer) => {
                 absorb(all, answer);
                 all.live_domicile_ids.push(domicile_id);

@@ -428,6 +428,11 @@ impl SqlError {
         self.0.source == MessageSource::Server
             && matches!(&self.code().as_str()[..2], "08" | "40" | "53" | "57")
     }
+    /// Whether a read has failed because garbage collection has removed the versions of its time.
+    pub fn is_collected(&self) -> bool {
+        let is_converted = self.0.source == MessageSource::Server && self.0.message == COLLECTED;
+        is_converted || matches!(self.0.txn, Some(txn::TxnError::BelowCollection { .. }))
+    }
     pub fn code(&self) -> SqlState {
         self.0.code
     }
@@ -773,6 +778,7 @@ pub fn read_there_hint(region: &str) -> String {
 
 /// PostgreSQL's own hint for 40001.
 const RETRY_HINT: &str = "The transaction might succeed if retried.";
+const COLLECTED: &str = "rows of that time are gone";
 
 impl From<txn::TxnError> for SqlError {
     fn from(e: txn::TxnError) -> SqlError {
@@ -837,7 +843,7 @@ E::Cancelled => SqlError::new(SqlState::QUERY_CANCELED, text),
             E::StoreFull { .. } => SqlError::new(SqlState::DISK_FULL, text),
             E::Unavailable { .. } => SqlError::new(SqlState::CANNOT_CONNECT_NOW, text),
             E::BelowCollection { .. } => {
-                SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "rows of that time are gone")
+                SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, COLLECTED)
                     .with_detail(text)
                     .with_hint("Cells keep what was replaced or deleted for as long as --collect-after says, by default four hours.")
             }

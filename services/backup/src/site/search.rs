@@ -122,12 +122,15 @@ async fn later_versions(
             }
         }
     }
-    let is_live =
-        part.erasures.as_ref().is_some_and(|erasures| erasures.live_domicile_ids.contains(&part.domicile_id));
-    if is_live {
+    if is_live(part) {
         read_live(cx, &mut later, part.moment, until).await?;
     }
     Ok(later)
+}
+
+/// Whether this cluster still has the original domicile.
+fn is_live(part: &Part) -> bool {
+    part.erasures.as_ref().is_some_and(|erasures| erasures.live_domicile_ids.contains(&part.domicile_id))
 }
 
 fn note(later: &mut LaterVersions, versions: Vec<Version>) {
@@ -149,6 +152,23 @@ async fn read_live(cx: &Context, later: &mut LaterVersions, from: Timestamp, to:
             _ => return Ok(()),
         }
     }
+}
+
+/// Looks up the keys of which no later version is known any more. If the original database still has such a row, it counts as updated.
+async fn read_present(cx: &Context, later: &mut LaterVersions, moment: Timestamp) -> SqlResult<()> {
+    let mut spans = Vec::new();
+    for (key, versions) in later.iter() {
+        if versions.is_empty() {
+            spans.push(Span::new(key.clone(), key::next(key)));
+        }
+    }
+
+    let options = ReaderOptions { newest_only: true, ..Default::default() };
+    let mut reader = ChangesReader::new(cx.db.clone(), spans, Timestamp::ZERO, cx.now(), options);
+    while let Some(page) = reader.next_page().await? {
+        note(later, page.into_iter().map(|version| Version { at: moment, ..version }).collect());
+    }
+    Ok(())
 }
 
 /// Returns when a key first got a row again after a deletion.
@@ -202,7 +222,10 @@ pub async fn find_references(cx: &Context, order: &Order, part: &Part) -> SqlRes
 
     let newest = orphans.values().map(|(orphan, _)| orphan.at).max().unwrap_or_default();
     let (keys, mut remarks) = (orphans.keys().cloned().collect(), Vec::new());
-    let later = later_versions(cx, part, &origin, keys, newest, &mut remarks).await?;
+    let mut later = later_versions(cx, part, &origin, keys, newest, &mut remarks).await?;
+    if is_live(part) {
+        read_present(cx, &mut later, part.moment).await?;
+    }
     for (key, (orphan, references)) in orphans {
         if later.get(&key).is_some_and(|versions| has_outlived(versions, orphan.at)) {
             found.survivors.push(Erased { found_in: Some(part.domicile_id), ..orphan });

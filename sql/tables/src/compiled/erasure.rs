@@ -186,24 +186,7 @@ pub fn row_hash(secret: &[u8], table_id: u32, table: &TableDescriptor, row: &[Da
     keyed_hash(secret, &plain)
 }
 
-/// Hashes the columns of a foreign key, in its parent or in its child. Returns `None` if one of them is NULL.
-pub fn reference_hash(
-    secret: &[u8],
-    table: &TableDescriptor,
-    positions: &[usize],
-    row: &[Datum],
-) -> Option<Bytes> {
-    let mut plain = Vec::new();
-    for &at in positions {
-        if row[at].is_null() {
-            return None;
-        }
-        put_value(&mut plain, TypeId(table.columns[at].type_oid), &row[at]);
-    }
-    Some(keyed_hash(secret, &plain))
-}
-
-/// Integers of all widths get one form, since a key may be widened, and a foreign key may be narrower than its parent.
+/// Integers of all widths get one form, since a key may be widened.
 fn put_value(out: &mut Vec<u8>, ty: TypeId, value: &Datum) {
     match value.as_i64() {
         Some(number) => datum::key::encode(out, TypeId::INT8, &Datum::Int8(number)),
