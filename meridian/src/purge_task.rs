@@ -14,6 +14,8 @@ const ASK_EVERY: Duration = Duration::from_millis(250);
 const ANSWER_WAIT: Duration = Duration::from_secs(10);
 /// Status 1 is any other error, and 2 a wrong command line.
 const EXIT_FOUND: i32 = 3;
+/// Every cell's directory has these.
+const STORE_FOLDERS: [&str; 2] = ["state", "log"];
 
 /// Waits until the cell has replaced its files. Ctrl-C ends only the waiting.
 ///
@@ -56,8 +58,15 @@ pub async fn purge(address: &str, certs: &Path) -> anyhow::Result<()> {
 /// Prints each text with each file that holds it, and ends the process if there is one.
 ///
 /// # Errors
-/// A file cannot be read.
+/// The directory holds no store, or a file cannot be read.
 pub fn search(store: &Path, texts: &[String]) -> anyhow::Result<()> {
+    // A wrong path, or a volume that is not mounted, must not pass for a clean cell.
+    anyhow::ensure!(
+        STORE_FOLDERS.iter().all(|folder| store.join(folder).is_dir()),
+        "{} holds no store; give the directory that the cell has as --store",
+        store.display()
+    );
+
     let needles: Vec<&[u8]> = texts.iter().map(String::as_bytes).collect();
     let found = cell::audit::search_bytes(store, &needles).context("the search has not finished")?;
     for (needle, path) in &found {

@@ -81,16 +81,16 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         }
         What::Verify { file, ca, region, html } => {
             are_apart(&[("the report", Some(&file)), ("--ca", Some(&ca)), ("--html", html.as_deref())])?;
-            // An unreadable file is reported below.
-            let purge =
-                PurgeAttestation::from_json(&read(&file).unwrap_or_default()).map_err(anyhow::Error::msg);
+            // The file may be a pipe, which can be read only once.
+            let text = read_document(&file).inspect_err(|_| warn_of_old_page(html.as_deref()))?;
+            let purge = PurgeAttestation::from_json(&text).map_err(anyhow::Error::msg);
             if let Some(attestation) = purge.with_context(|| file.display().to_string())? {
                 anyhow::ensure!(html.is_none(), "--html shows only residency reports; leave it out");
                 return verify_purge(&attestation, &authorities(&ca)?, &region);
             }
 
             let (report, verified) =
-                verify_file(&file, &ca, &region).inspect_err(|_| warn_of_old_page(html.as_deref()))?;
+                verify_file(&file, &text, &ca, &region).inspect_err(|_| warn_of_old_page(html.as_deref()))?;
 
             summary(&report, Some(&verified)).iter().for_each(|line| println!("{line}"));
             conclude(&report, Some(&verified), html.as_deref())
@@ -126,6 +126,16 @@ fn read(path: &Path) -> anyhow::Result<String> {
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
+fn read_document(path: &Path) -> anyhow::Result<String> {
+    let text = read(path)?;
+    anyhow::ensure!(
+        !text.trim().is_empty(),
+        "{} is empty; a purge has no attestation until its cells have signed",
+        path.display()
+    );
+    Ok(text)
+}
+
 fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }
@@ -142,8 +152,8 @@ async fn fetch(url: &str, database: Option<String>) -> anyhow::Result<Report> {
     Report::from_json(row.try_get::<_, &str>(0)?).map_err(anyhow::Error::msg)
 }
 
-fn verify_file(file: &Path, ca: &Path, regions: &[String]) -> anyhow::Result<(Report, Verified)> {
-    let report = Report::from_json(&read(file)?).map_err(anyhow::Error::msg);
+fn verify_file(file: &Path, text: &str, ca: &Path, regions: &[String]) -> anyhow::Result<(Report, Verified)> {
+    let report = Report::from_json(text).map_err(anyhow::Error::msg);
     let report = report.with_context(|| file.display().to_string())?;
     let verified = verify(&report, &authorities(ca)?, regions)?;
     Ok((report, verified))

@@ -1,11 +1,12 @@
 """The cases of the purge's proof. Each gets an empty folder, and starts its own cluster there."""
 
+import subprocess
 from contextlib import suppress
 from pathlib import Path
 
 import psycopg
 
-from cluster import ROUTER, Failure, connect, until
+from cluster import BINARY, ROUTER, Failure, connect, until
 
 from .faults import killing_at_steps, writing
 from .markers import PLACES, Markers, fill, marker, search
@@ -73,6 +74,9 @@ def proof(work: Path) -> None:
         expect_gone(markers, purge)
         forged = (purge.attestation or "").replace('"app"', '"other"')
         expect("an altered attestation is refused", trial.refusal(forged) is not None, True)
+        expect("a missing attestation is explained", "is empty" in (trial.refusal(None) or ""), True)
+        astray = subprocess.run([BINARY, "cell", "search", "--store", work / "certs", marker()], capture_output=True, check=False)
+        expect("a search of a directory without a store fails", astray.returncode, 1)
 
 
 def repeated(work: Path) -> None:
@@ -240,6 +244,8 @@ def leave(trial: Trial, database: str, before: list[str], change: str, by_cell: 
         trial.start(database)
         trial.complete(database)
     await_verdict("clean")
+    report = cluster.value("select meridian_residency_report()::text", database)
+    expect("the report is accepted offline, from a pipe", trial.refusal(report), None)
     expect("the row is at home only", [sorted(search(cluster, markers, cells)) for cells in (home, abroad)], [["row"], []])
 
 

@@ -124,11 +124,9 @@ class Trial:
             raise Failure(f"meridian cell purge has failed\n{done.stderr.strip()}")
 
     def refusal(self, attestation: str | None) -> str | None:
-        """Returns the output of `meridian residency verify`, unless that accepts the attestation."""
-        file, certs = self.cluster.home / "attestation.json", self.cluster.home / "certs"
-        file.write_text(attestation or "")
-        command: list[Any] = [BINARY, "residency", "verify", file, "--ca", certs / "ca/ca.crt"]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        """Returns the output of `meridian residency verify`, unless that accepts the document."""
+        command: list[Any] = [BINARY, "residency", "verify", "/dev/stdin", "--ca", self.cluster.home / "certs/ca/ca.crt"]
+        done = subprocess.run(command, input=attestation or "", capture_output=True, text=True, check=False)
         return done.stdout + done.stderr if done.returncode else None
 
 
