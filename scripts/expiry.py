@@ -134,6 +134,23 @@ def kinds_of_key(cluster: Cluster) -> None:
     cluster.ask("drop database kinds with (force)")
 
 
+def stale_statistics(cluster: Cluster) -> None:
+    """The statistics say that no row has expired, which makes the index look cheap for each batch and each page."""
+    db, rows = Database(cluster, "stale"), 3000
+    db.run("create table t (id int primary key, ends timestamptz) with (autovacuum_enabled = false); create index on t (ends)")
+    db.run(f"insert into t select n, {FUTURE} + n * interval '1 s' from generate_series(1, {rows}) n")
+    db.run("analyze t")
+    db.run(f"update t set ends = {PAST}")
+
+    before = cluster.counter("meridian_cell_versions_scanned_total")
+    db.run(f"alter table t set ({BY_ENDS}, ttl_select_batch_size = 30, ttl_delete_batch_size = 30)")
+    db.wait_for(f"select rows_deleted from {STATUS}", (rows,))
+    scanned = cluster.counter("meridian_cell_versions_scanned_total") - before
+    if scanned > 40 * rows:
+        raise Failure(f"the cost of a pass is not linear\n{scanned} versions were scanned for {rows} rows")
+    db.run("drop table t")
+
+
 def obstacles(cluster: Cluster) -> None:
     db = Database(cluster, "obstacles")
     db.run(f"""
@@ -374,6 +391,7 @@ LAYOUTS: dict[tuple[str, ...], list[Scenario]] = {
     ("local",) * 3: [
         options,
         kinds_of_key,
+        stale_statistics,
         obstacles,
         failing_expression,
         renewal_during_a_pass,
