@@ -16,7 +16,8 @@ from . import cases, derived, ledger
 WHOLE_CASES = (
     *(cases.proof, cases.repeated, cases.large, cases.absent, cases.kills, cases.exceptions, cases.slot),
     *(cases.residency, cases.cell_command),
-    *(derived.boundaries, derived.columns, derived.late_drops, derived.views, derived.stacked_views),
+    *(derived.boundaries, derived.columns, derived.views, derived.stacked_views),
+    *(derived.late_drops, derived.late_statistics),
     ledger.marked_updates,
 )
 CASES: dict[str, Callable[[Path], None]] = {case.__name__: case for case in WHOLE_CASES}

@@ -132,6 +132,23 @@ def stacked_views(work: Path) -> None:
         expect(f"it is named: {purge.incomplete_because}", purge.names("summary"), True)
 
 
+def late_statistics(work: Path) -> None:
+    """An ANALYZE has read rows before their deletion, and stores the table's first statistics while the purge collects."""
+    with trial_in(work) as trial:
+        cluster, markers = trial.cluster, {"statistic": marker()}
+        cluster.ask("create table visits (city text)")
+        cluster.ask(f"insert into visits select '{markers['statistic']}' from generate_series(1, 5)")
+
+        with cluster.connect("app") as client, client.transaction():
+            client.execute("analyze visits")
+            cluster.ask("delete from visits")
+            trial.start()
+            until("the purge collects", lambda: (purge := trial.newest()) and purge.step == "collect")
+
+        trial.complete()
+        expect("no file holds the statistics", search(cluster, markers), {})
+
+
 def late_drops(work: Path) -> None:
     """Tables with a dropped column are dropped and truncated after the start, before the purge has rewritten their rows."""
     with trial_in(work) as trial:

@@ -19,6 +19,8 @@ COLLECT_AFTER_S = 600
 CLOCK_STEP_S = COLLECT_AFTER_S + 60
 STEP_TIMEOUT_S = 300
 REST_S = 4
+# The protected timestamp of a pass outlasts it by an hour.
+PASS_HOLD_S = 3660
 
 
 def expect(what: str, found: object, expected: object) -> None:
@@ -83,6 +85,9 @@ class Trial:
         if (wait := purge.wait_for_age()) and wait not in self.skipped_waits:
             self.skipped_waits.add(wait)
             self.step_clocks()
+        # A pass that a step has overtaken, such as an automatic ANALYZE, counts as long and protects its timestamp.
+        if "a job that reads a whole table" in (purge.held_back_by or "") and self.ahead_s < PASS_HOLD_S:
+            self.step_clocks(PASS_HOLD_S)
 
     def await_purge(self, what: str, condition: Callable[[Purge], object], database: str = "app") -> Purge:
         """Fails at once if the purge ends without meeting the condition."""

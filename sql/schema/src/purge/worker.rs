@@ -5,7 +5,7 @@ use super::{boundaries, columns, ledger, leftovers, records, views};
 use crate::cell_purge::{CellPurge, CellPurgeStep, CellPurges};
 use crate::jobs::{JobService, Report, ServiceJobs, ServiceWorker, claim, failure};
 use crate::rows;
-use crate::statistics::store::{Present, Updates};
+use crate::statistics::store::{BATCH_TABLES_MAX, Present, Updates, read_counts};
 use crate::statistics::{Analyst, Request, Trigger};
 use catalog::job::JobState;
 use catalog::purge::{Purge, PurgeState, PurgeStep};
@@ -298,16 +298,35 @@ impl Run<'_> {
         let exceptions = Box::pin(self.look_at_boundaries()).await?;
         self.add_exceptions(exceptions);
         let are_views_refreshed = Box::pin(self.forget_refreshed_views()).await?;
+        // The statistics of a refreshed view were taken from its stale rows.
+        let are_statistics_stale = are_views_refreshed || Box::pin(self.has_older_statistics()).await?;
 
         self.purge.position.is_rechecked = true;
-        if self.purge.position.has_seen_stale_boundary || are_views_refreshed {
+        if self.purge.position.has_seen_stale_boundary || are_statistics_stale {
             self.purge.position.cells = Bytes::new();
-            // The statistics of a refreshed view were taken from its stale rows.
-            let first = if are_views_refreshed { PurgeStep::Statistics } else { PurgeStep::Boundaries };
+            let first = if are_statistics_stale { PurgeStep::Statistics } else { PurgeStep::Boundaries };
             return self.begin_step(first as i32).await;
         }
         self.purge.position.checked_range_ids.clear();
         self.save().await
+    }
+
+    /// Whether an ANALYZE that has read rows from before the start has stored a table's first statistics after the purge's own step.
+    async fn has_older_statistics(&self) -> SqlResult<bool> {
+        if self.skips(PurgeStep::Statistics) {
+            return Ok(false);
+        }
+
+        let db = &self.service.db;
+        let deleted_until = self.purge.started.add_ns(db.clock().max_offset_ns());
+        let ids: Vec<u32> = self.tables().await?.into_keys().collect();
+        for batch in ids.chunks(BATCH_TABLES_MAX) {
+            let stored = read_counts(db, batch).await?;
+            if stored.values().any(|counts| counts.rows() > 0 && counts.at < deleted_until) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// A range may split at a deleted key until garbage collection has removed that key. It may also merge again before the recheck,
