@@ -69,6 +69,8 @@ def options(cluster: Cluster) -> None:
         ("ttl_expiration_expression = 'clock_timestamp()'", "0A000"),
         ("ttl_expiration_expression = '(select now())'", "0A000"),
         ("ttl_expire_after = 'soon'", "22023"),
+        ("ttl_expire_after = '-1 day'", "22023"),
+        ("ttl_expire_after = 30", "22023"),
         ("ttl_expire_after = '1 day', ttl_job_cron = 'often'", "22023"),
         ("ttl_expire_after = '1 day', ttl_delete_batch_size = -1", "22023"),
     ]:

@@ -8,7 +8,7 @@ use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_literal;
 use datum::text_format::{self, parse_bool};
-use datum::{EvalContext, TypeId};
+use datum::{Datum, EvalContext, TypeId};
 use planner::Scalar;
 use planner::bind::conversion::assigned_value;
 use planner::parse::ast::ExprKind;
@@ -78,10 +78,10 @@ fn stored_value(name: &str, value: &str) -> SqlResult<String> {
         }
         // This also removes the table's name from columns, so that the table can be renamed.
         EXPRESSION => rename_columns(value.trim(), |_| None).map_err(|error| in_expression(error.into())),
-        EXPIRE_AFTER => match text_format::input(TypeId::INTERVAL.plain(), value, &EvalContext::default()) {
-            Ok(_) => Ok(value.to_owned()),
-            Err(_) => Err(refuse("Give an interval, such as '30 days'.")),
-        },
+        EXPIRE_AFTER if is_lifetime(value) => Ok(value.to_owned()),
+        EXPIRE_AFTER => {
+            Err(refuse("Give an interval that has a unit and is not negative, such as '30 days'."))
+        }
         JOB_CRON => match Cron::parse(value) {
             Some(_) => Ok(value.to_owned()),
             None => Err(refuse(
@@ -93,6 +93,13 @@ fn stored_value(name: &str, value: &str) -> SqlResult<String> {
             Err(_) => Err(refuse("Give a number of rows, or 0 for the default.")),
         },
     }
+}
+
+/// A negative interval would delete every row, and so would a number of days that is read as seconds.
+fn is_lifetime(text: &str) -> bool {
+    let parsed = text_format::input(TypeId::INTERVAL.plain(), text, &EvalContext::default());
+    let has_unit = text.trim().parse::<f64>().is_err();
+    has_unit && matches!(parsed, Ok(Datum::Interval(interval)) if interval.comparison_value() >= 0)
 }
 
 /// A position in the expression is none in the client's statement.
