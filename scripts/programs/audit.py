@@ -276,6 +276,14 @@ def internal_session(demo: Demo) -> None:
     demo.run(root, "drop table visits", "alter database app reset pgaudit.role")
 
 
+def absent_role(demo: Demo) -> None:
+    root = demo.connect()
+    warnings: list[str | None] = []
+    root.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+    demo.run(root, "alter database app set pgaudit.role = nobody", "alter database app reset pgaudit.role")
+    check("warnings", warnings, ['role "nobody" does not exist, so pgaudit.role selects nothing'])
+
+
 def classes(demo: Demo) -> None:
     session = demo.connect()
     statements = {
@@ -406,7 +414,7 @@ def saved_logs(demo: Demo, log: str, other: str) -> None:
 
 
 PARTS = {
-    "json": [members, cascade, console, values, other_stores, internal_session],
+    "json": [members, cascade, console, values, other_stores, internal_session, absent_role],
     "text": [classes, grants, outcomes, settings],
 }
 

@@ -44,9 +44,12 @@ impl Parser<'_> {
         if *self.peek_at(2) != Tok::Punct('.') && self.eat_all(&["reset", "purge"]) {
             return Ok(Some(Ddl::SchedulePurges { database, every_seconds: None }));
         }
-        if !self.eat_all(&["set", "purge", "every"]) {
+        if *self.peek_at(2) == Tok::Punct('.') || !self.eat_all(&["set", "purge"]) {
             return Ok(None);
         }
+        self.expect("every").map_err(|error| {
+            error.with_hint("Use SET PURGE EVERY '7 days' to schedule purges, and RESET PURGE to end them.")
+        })?;
 
         let (at, text) = (self.at(), self.string()?);
         let invalid = || {

@@ -6,6 +6,7 @@ use super::{advisory_locks, database, isolation, role};
 use crate::editor::Editor;
 use catalog::DescriptorKind;
 use catalog::descriptor::StoredSetting;
+use catalog::erasure;
 use catalog::locks::ADVISORY_LOCKS_SETTING;
 use catalog::reserved::ROOT_ROLE_ID;
 use planner::parse::ddl::SetValue;
@@ -58,6 +59,23 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
+    /// Reports values that a session accepts, but that would do harm as a default.
+    fn check_as_default(&self, edit: &mut Editor<'_>) -> SqlResult<()> {
+        let Some(value) = self.value.as_deref().filter(|value| !value.is_empty()) else { return Ok(()) };
+
+        // No restore would undo an accidental DELETE of any later session.
+        if self.concerns(erasure::SETTING) {
+            let text = format!("{} cannot be stored for a role or a database", erasure::SETTING);
+            return Err(SqlError::unsupported(text)
+                .with_hint("Use SET LOCAL in the transaction that erases the rows."));
+        }
+        if self.concerns("pgaudit.role") && edit.snapshot().role(value).is_none() {
+            let text = format!("role \"{value}\" does not exist, so pgaudit.role selects nothing");
+            edit.warn(text, "Create the role, and grant it the privileges whose use is to be logged.");
+        }
+        Ok(())
+    }
+
     fn is_only_of_isolation(&self) -> bool {
         self.name.is_some() && self.concerns(isolation::SETTING)
     }
@@ -74,6 +92,7 @@ pub async fn set_of_database(edit: &mut Editor<'_>, name: &str, change: &Change<
 
     let (id, old) = edit.snapshot().database(name).ok_or_else(|| database::undefined(name))?;
     let mut new = (**old).clone();
+    change.check_as_default(edit)?;
     change.apply(edit, &mut new.settings, 0)?;
     if change.concerns(ADVISORY_LOCKS_SETTING) {
         Box::pin(advisory_locks::place(edit, id, &mut new, change.value.as_deref())).await?;
@@ -91,6 +110,7 @@ async fn set_of_cluster(edit: &mut Editor<'_>, change: &Change<'_>) -> SqlResult
         .role_by_id(ROOT_ROLE_ID)
         .ok_or_else(|| SqlError::internal("the root role is missing"))?;
     let mut new = (**root).clone();
+    change.check_as_default(edit)?;
     change.apply(edit, &mut new.settings, StoredSetting::WHOLE_CLUSTER)?;
     edit.put(ROOT_ROLE_ID, DescriptorKind::Role(new)).await
 }
@@ -126,6 +146,7 @@ pub async fn set_of_role(
         new.default_isolation = level.map_or(String::new(), |level| level.name().to_owned());
     }
     if database_id != 0 || !change.is_only_of_isolation() {
+        change.check_as_default(edit)?;
         change.apply(edit, &mut new.settings, database_id)?;
     }
     edit.put(id, DescriptorKind::Role(new)).await
