@@ -8,13 +8,14 @@ use std::time::Duration;
 use workload::postgres::connect;
 
 /// Where metrics are declared. A demo does not show all: it has no operator, and a metric with labels appears with its first value.
-const DECLARED_IN: [&str; 8] = [
+const DECLARED_IN: [&str; 9] = [
     "src/metrics.rs",
     "src/clock/metrics.rs",
     "src/backup_metrics.rs",
     "src/subscription_metrics.rs",
     "src/slot_metrics.rs",
     "src/purge_schedules.rs",
+    "src/scheduler/metrics.rs",
     "../sql/router/src/metrics.rs",
     "../operator/src/metrics.rs",
 ];
