@@ -7,6 +7,7 @@ from .datatypes import draw_type
 from .draw import Draw, Features, need
 from .model import Table
 from .queries import query, search, searchable
+from .routines import MAY_EXPORT
 from .script import GUEST, HOMES, NO_CONFLICT, PLAIN, ROLE, SEVERAL_ROWS, WRAPPED, Unit, busy, listed, marker, ours, theirs
 from .sessions import another_router, atomic, session
 from .tables import if_placement_allows
@@ -180,7 +181,7 @@ def inherited_rows(draw: Draw, table: Table) -> list[Unit]:
     )
     wrapping.definitions += [
         f"create table {parent} (id bigint not null, part int, v int default 0)",
-        f"create function {schema}.route() returns trigger language plpgsql as $$ {route} $$",
+        f"create function {schema}.route() returns trigger language plpgsql {MAY_EXPORT} as $$ {route} $$",
         f"create trigger route before insert on {parent} for each row execute function {schema}.route()",
     ]
 
