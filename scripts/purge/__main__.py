@@ -14,8 +14,8 @@ from cluster import Failure, work_folder
 from . import cases, derived, ledger
 
 WHOLE_CASES = (
-    *(cases.proof, cases.repeated, cases.large, cases.absent, cases.kills, cases.exceptions, cases.slot),
-    *(cases.residency, cases.cell_command),
+    *(cases.proof, cases.repeated, cases.large, cases.segments, cases.absent, cases.kills, cases.exceptions),
+    *(cases.slot, cases.residency, cases.cell_command),
     *(derived.boundaries, derived.columns, derived.views, derived.stacked_views),
     *(derived.late_drops, derived.late_statistics),
     ledger.marked_updates,

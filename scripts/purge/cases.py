@@ -6,13 +6,15 @@ from pathlib import Path
 
 import psycopg
 
-from cluster import BINARY, ROUTER, Failure, connect, until
+from cluster import BINARY, ROUTER, Cluster, Failure, connect, until
 
 from .faults import killing_at_steps, writing
 from .markers import PLACES, Markers, fill, marker, search
 from .trial import Purge, Trial, expect, trial_in
 
 SPLIT_BYTES = 200_000
+# The size of the rows at which a columnar file ends.
+SEGMENT_KILOBYTES = 16 * 1024
 # The rows of a dropped table are erased a minute after the drop.
 ERASE_AFTER_S = 60
 # The steps that MERIDIAN_PURGE_SKIP can leave out, each with a marker that must then remain.
@@ -111,6 +113,29 @@ def large(work: Path) -> None:
         expect("no boundary holds it afterwards", search(cluster, markers), {})
 
 
+def plant_segment_bound(cluster: Cluster, text: str) -> None:
+    """Makes a deleted key the bound of two columnar files. A cell rebuilds such files by itself, but keeps their bounds."""
+    with connect(cluster.url(1)) as client:
+        client.execute("create table orders (name text primary key, filler text)")
+        fill(client, "orders", "0", SEGMENT_KILOBYTES * 5 // 8, 1024)
+        fill(client, "orders", text, SEGMENT_KILOBYTES // 2, 1024)
+        client.execute("alter table orders set columnar replica 1")
+    until("the replicas are built", lambda: cluster.value("select bool_and(available) from meridian_catalog.columnar_replicas"))
+    cluster.ask("delete from orders where name >= 'A'")
+
+
+def segments(work: Path) -> None:
+    """A deleted key is the bound of a columnar file."""
+    with trial_in(work) as trial:
+        cluster, markers = trial.cluster, {"bound": marker()}
+        plant_segment_bound(cluster, markers["bound"])
+        expect("the key is found before the purge", sorted(search(cluster, markers)), ["bound"])
+
+        trial.start()
+        trial.complete()
+        expect("no file holds it afterwards", search(cluster, markers), {})
+
+
 def leave_out(work: Path, step: str) -> None:
     with trial_in(work, left_out=step) as trial:
         markers = plant(trial)
@@ -119,6 +144,8 @@ def leave_out(work: Path, step: str) -> None:
             # The table that `plant` has dropped is erased by now.
             trial.cluster.ask(f"create table late as select '{markers.deleted['dropped table']}' as name")
             trial.cluster.ask("drop table late")
+        if step == "columns":
+            plant_segment_bound(trial.cluster, markers.deleted["columnar replica"])
         trial.start()
         purge = trial.await_end()
 

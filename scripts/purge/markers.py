@@ -84,7 +84,6 @@ class Markers:
             client.execute(insert, ["corrected", None, of["value"], None, None])
             client.execute(insert, ["kept", None, self.live, of["dropped column"], None])
             client.execute("insert into former values (%s)", [of["dropped table"]])
-            client.execute("select pg_notify('people', %s)", [of["notification"]])
 
             visits = "insert into visits select i, case when i <= 50 then %s else 'Paris' end from generate_series(1, 60) i"
             client.execute(visits, [of["statistic"]])
@@ -110,6 +109,7 @@ class Markers:
     def abandon_transaction(self, cell: int) -> None:
         """Kills the cell while its router has an open transaction, and a notification that it has not deleted yet. The cell stays down."""
         client = connect(self.cluster.url(cell))
+        # No other router may notify, because it would delete this notification along with its own.
         client.execute("select pg_notify('people', %s)", [self.deleted["notification"]])
         client.execute("begin")
         write_intents(client, self.deleted["abandoned transaction"])
