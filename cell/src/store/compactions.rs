@@ -4,20 +4,19 @@
 //! A compaction of versions waits for its turns while writers have room in level 0. Otherwise it is awaited: it goes on, and what it
 //! uses holds jobs back. Flushes of the memtable never yield.
 //!
-//! lsm-tree syncs the last table of a compaction under the lock that all readers take. The filter syncs that file just before.
+//! The filter also syncs the new tables in parts (`write_back`). That leaves little for lsm-tree's sync of the last table, which happens
+//! under the lock that all readers take.
 
 use super::tables::RUNS_MAX;
+use super::write_back::{TableFolder, WriteBack};
 use fjall::AbstractTree;
 use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
-use lsm_tree::{SequenceNumberCounter, TableId, file::TABLES_FOLDER};
 use runtime::background::{self, Class, Paced};
 use std::{
     cell::RefCell,
-    fs::File,
     io,
-    path::PathBuf,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -32,8 +31,10 @@ const NEW_RUNS_MAX: usize = 2;
 /// Threads that waiting compactions leave to flushes and to the compactions of other keyspaces.
 const SPARE_THREADS: usize = 3;
 
-/// Smaller files are synced quickly enough under the lock.
-const EARLY_SYNC_BYTES_MIN: u64 = 4 << 20;
+/// A sync of the Raft log may wait until the disk has written this much of a compaction in the background.
+const BACKGROUND_PART_BYTES: u64 = 256 << 10;
+/// Each sync takes time, so a compaction that writers wait for has larger parts.
+const AWAITED_PART_BYTES: u64 = 4 << 20;
 
 thread_local! {
     /// See `cancellable`.
@@ -55,8 +56,7 @@ type LookAtTree = Box<dyn Fn() -> Option<usize> + Send + Sync>;
 #[derive(Clone, Default)]
 pub(super) struct Compactions {
     look: Arc<OnceLock<LookAtTree>>,
-    /// The folder of the tree's tables, and the id of its next table.
-    files: Arc<OnceLock<(PathBuf, SequenceNumberCounter)>>,
+    folder: Arc<OnceLock<TableFolder>>,
     /// Those that run now.
     running: Arc<AtomicUsize>,
     /// While more than this run, none waits.
@@ -72,10 +72,13 @@ impl Compactions {
         Compactions { waiting_max: threads.saturating_sub(SPARE_THREADS), ..Compactions::default() }
     }
 
+    /// Names the tree whose new tables are synced in parts. Only the first call counts.
+    pub fn write_back(&self, tree: &lsm_tree::Tree) {
+        self.folder.get_or_init(|| TableFolder::of(tree));
+    }
+
     /// Only the first call counts.
     pub fn watch(&self, tree: &lsm_tree::Tree) {
-        self.files.get_or_init(|| (tree.config.path.join(TABLES_FOLDER), tree.table_id_counter.clone()));
-
         // The tree owns its filter.
         let tree = Arc::downgrade(&tree.0);
         self.look.get_or_init(|| Box::new(move || Some(lsm_tree::Tree(tree.upgrade()?).l0_run_count())));
@@ -88,7 +91,8 @@ impl Compactions {
             paced: Paced::begin(Class::Background),
             rows: 0,
             fewest_runs: usize::MAX,
-            first_table: self.files.get().map(|(_, next_id)| next_id.get()),
+            write_back: self.folder.get().cloned().map(WriteBack::begin),
+            part_bytes: AWAITED_PART_BYTES,
         }
     }
 }
@@ -110,8 +114,8 @@ struct Compaction {
     rows: u32,
     /// In level 0, at any look of this compaction.
     fewest_runs: usize,
-    /// This compaction writes no table with a lower id.
-    first_table: Option<TableId>,
+    write_back: Option<WriteBack>,
+    part_bytes: u64,
 }
 
 impl Compaction {
@@ -137,8 +141,11 @@ impl Drop for Compaction {
 }
 
 impl CompactionFilter for Compaction {
-    fn filter_item(&mut self, _: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
+    fn filter_item(&mut self, row: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
         background::step();
+        if let Some(write_back) = &mut self.write_back {
+            write_back.count_row(row.key().len() + row.value()?.len(), self.part_bytes);
+        }
 
         self.rows = (self.rows + 1) % PIECE_ROWS;
         if self.rows == 0 {
@@ -146,18 +153,16 @@ impl CompactionFilter for Compaction {
                 return Err(io::Error::other("the compaction was cancelled").into());
             }
             let class = self.class();
+            self.part_bytes =
+                if class == Class::Background { BACKGROUND_PART_BYTES } else { AWAITED_PART_BYTES };
             self.paced.next_piece(class);
         }
         Ok(Verdict::Keep)
     }
 
-    fn finish(self: Box<Self>) {
-        let (Some((folder, next_id)), Some(first)) = (self.all.files.get(), self.first_table) else { return };
-        let files = (first..next_id.get()).filter_map(|id| File::open(folder.join(id.to_string())).ok());
-        for file in files.filter(|file| file.metadata().is_ok_and(|file| file.len() >= EARLY_SYNC_BYTES_MIN))
-        {
-            // Linux reports a failed write to each open descriptor, so the writer's own sync fails too.
-            drop(file.sync_data());
+    fn finish(mut self: Box<Self>) {
+        if let Some(write_back) = self.write_back.take() {
+            write_back.finish(AWAITED_PART_BYTES);
         }
     }
 }

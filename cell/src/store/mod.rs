@@ -10,6 +10,7 @@ pub(crate) mod directory;
 mod options;
 mod journal;
 mod backlog;
+mod write_back;
 mod compactions;
 mod sweeper;
 mod rows;
@@ -143,14 +144,17 @@ impl FjallStore {
             }
         }
 
-        let of_versions = Compactions::new(options.worker_threads);
-        let database = Self::open_database(&data, options, &of_versions)?;
+        let compactions = Keyspace::ALL.map(|_| Compactions::new(options.worker_threads));
+        let database = Self::open_database(&data, options, &compactions)?;
         let open = |keyspace| {
             database.keyspace(name(keyspace), || options.of_keyspace(keyspace)).map_err(store_error)
         };
         let [versions, locks, markers, local, store, values] = Keyspace::ALL.map(open);
         let keyspaces = [versions?, locks?, markers?, local?, store?, values?];
-        of_versions.watch(standard(&keyspaces[Keyspace::Versions as usize]));
+        for (compactions, keyspace) in compactions.iter().zip(&keyspaces) {
+            compactions.write_back(standard(keyspace));
+        }
+        compactions[Keyspace::Versions as usize].watch(standard(&keyspaces[Keyspace::Versions as usize]));
 
         Ok(FjallStore {
             sweeper: Some(Sweeper::start(database.clone(), keyspaces.to_vec())?),
@@ -172,11 +176,12 @@ impl FjallStore {
     fn open_database(
         data: &Path,
         options: &StoreOptions,
-        of_versions: &Compactions,
+        compactions: &[Compactions],
     ) -> Result<Database, StoreError> {
-        let of_versions = of_versions.clone();
+        let compactions = compactions.to_vec();
         let filter_of = move |keyspace: &str| {
-            if keyspace == name(Keyspace::Versions) { of_versions.clone() } else { Compactions::default() }
+            let position = Keyspace::ALL.into_iter().position(|known| name(known) == keyspace);
+            position.map_or_else(Compactions::default, |position| compactions[position].clone())
         };
 
         let mut tries = 0;
