@@ -22,7 +22,8 @@ use tokio::time::{Instant, sleep};
 
 const PAGE_ROWS_DEFAULT: usize = 500;
 const PAGE_ROWS_MAX: usize = 50_000;
-const BATCH_ROWS_DEFAULT: usize = 100;
+/// A client's write may wait while its range applies a batch, so a batch costs about as much as a few small transactions.
+const BATCH_ROWS_DEFAULT: usize = 50;
 /// With 32 key columns, this keeps a statement below the protocol's limit on parameters.
 const BATCH_ROWS_MAX: usize = 1000;
 /// Cascades and triggers make a batch of any cost. The next batch is half as large if a DELETE takes longer than this.
