@@ -56,10 +56,11 @@ def measure(cluster: Cluster, options: argparse.Namespace, title: str, activity:
 def compare(cluster: Cluster, options: argparse.Namespace, title: str, activity: Callable[[], object]) -> None:
     rest = partial(time.sleep, options.seconds)
     measure(cluster, options, "after the load", rest)
-    alone = measure(cluster, options, "alone", rest)
-    print(
-        f"p99 is {measure(cluster, options, title, activity) / alone:.2f} times its value (aim: 2), and no statement has failed"
-    )
+    before = measure(cluster, options, "before", rest)
+    during = measure(cluster, options, title, activity)
+    # Compactions of the load may still have been running before.
+    alone = min(before, measure(cluster, options, "afterwards", rest))
+    print(f"p99 is {during / alone:.2f} times its value (aim: 2), and no statement has failed")
 
 
 def load(cluster: Cluster, table: str, columns: str, rows: int) -> None:
@@ -75,6 +76,8 @@ def purge(trial: Trial, options: argparse.Namespace) -> None:
     cluster.ask("create extension pgcrypto; create table documents (id int primary key, body bytea)")
     load(cluster, "documents", f"gen_random_bytes({ROW_BYTES})", options.megabytes * 1_000_000 // ROW_BYTES)
     cluster.ask("delete from documents where id % 100 = 0")
+    # An automatic ANALYZE that overlaps the purge's start would cause a second round.
+    cluster.ask("analyze documents")
 
     def await_end() -> None:
         cluster.ask(f"resume job {waiting.job_id}")
@@ -96,7 +99,7 @@ def expiry(trial: Trial, options: argparse.Namespace) -> None:
     load(cluster, "sessions", "now() - interval '1 day', md5(i::text)", options.expired_rows)
 
     def expire() -> None:
-        cluster.ask("alter table sessions set (ttl_expiration_expression = 'ends', ttl_job_cron = '@every 1 min')")
+        cluster.ask("alter table sessions set (ttl_expiration_expression = 'ends', ttl_job_cron = '@every 1 s')")
         last = f"select id from sessions where id = {options.expired_rows - 1}"
         until("the rows expire", lambda: cluster.value(last) is None, WAIT_S, poll_s=1)
 
