@@ -181,7 +181,7 @@ impl FjallStore {
         let compactions = compactions.to_vec();
         let filter_of = move |keyspace: &str| {
             let position = Keyspace::ALL.into_iter().position(|known| name(known) == keyspace);
-            position.map_or_else(Compactions::default, |position| compactions[position].clone())
+            position.and_then(|position| compactions.get(position)).cloned().unwrap_or_default()
         };
 
         let mut tries = 0;

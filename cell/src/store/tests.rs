@@ -117,12 +117,7 @@ fn pages_and_sectors_lost_in_the_unsynced_tail_lose_no_persisted_row() {
         let as_it_is = dir.path().join(format!("{seed}-uncut"));
         copy_as_on_disk(&torn, &as_it_is);
         refused_without_cut += u32::from(
-            FjallStore::open_database(
-                &as_it_is.join("data"),
-                &StoreOptions::small(),
-                &Compactions::default(),
-            )
-            .is_err(),
+            FjallStore::open_database(&as_it_is.join("data"), &StoreOptions::small(), &[]).is_err(),
         );
         let store = open(&torn);
         cut += u32::from(store.torn_bytes() > 0);
