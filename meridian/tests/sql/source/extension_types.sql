@@ -134,3 +134,18 @@ SET enable_seqscan = off; SELECT id, pg_get_indexdef('by_tags'::regclass) FROM m
 ALTER TABLE moved ALTER tags TYPE point USING NULL
 SELECT bool_and(amvalidate(oid)) FROM pg_opclass
 SELECT amvalidate(1)
+-- The indexes of partitions go with a function or an extension, whether or not they belong to an index of the parent.
+CREATE FUNCTION twice(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 2 * $1; END'
+CREATE TABLE parted (id int PRIMARY KEY, name text) PARTITION BY RANGE (id)
+CREATE TABLE parted_low PARTITION OF parted FOR VALUES FROM (0) TO (10)
+CREATE TABLE parted_high PARTITION OF parted FOR VALUES FROM (10) TO (100) PARTITION BY RANGE (id)
+CREATE TABLE parted_deep PARTITION OF parted_high DEFAULT
+CREATE INDEX ON parted (twice(id))
+CREATE INDEX ON parted ((hstore('a', name) -> 'a'))
+CREATE INDEX low_twice ON parted_low (twice(id + 1))
+CREATE INDEX low_hstore ON parted_low ((hstore('b', name) -> 'b'))
+DROP FUNCTION twice CASCADE
+SELECT tablename, count(*) FROM pg_indexes WHERE tablename LIKE 'parted%' GROUP BY 1 ORDER BY 1
+DROP EXTENSION hstore CASCADE
+SELECT tablename, count(*) FROM pg_indexes WHERE tablename LIKE 'parted%' GROUP BY 1 ORDER BY 1
+INSERT INTO parted VALUES (1, 'a'), (11, 'b')

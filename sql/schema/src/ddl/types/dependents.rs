@@ -2,7 +2,9 @@
 
 use super::shown;
 use super::texts::Part;
-use crate::ddl::{alter_statement, enums, index, row_security, statistics_object, table, triggers};
+use crate::ddl::{
+    alter_statement, enums, index, partitions, row_security, statistics_object, table, triggers,
+};
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, EnumDescriptor, TableDescriptor};
@@ -143,10 +145,19 @@ pub async fn release(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents)
 /// Whether a part of a partition goes with one of the `going` parts of a table above it.
 pub fn follows_parent(catalog: &CatalogSnapshot, going: &[(u32, Part)], id: u32, part: &Part) -> bool {
     going.iter().any(|(other, own)| {
-        let goes_along =
-            *own == Part::Whole || own == part || matches!((own, part), (Part::Index(_), Part::Index(_)));
+        let goes_along = match (own, part) {
+            (Part::Whole, _) => true,
+            (Part::Index(_), Part::Index(index_id)) => is_inherited(catalog, id, *index_id),
+            _ => own == part,
+        };
         *other != id && goes_along && catalog.subtree(*other).iter().any(|below| below.id == id)
     })
+}
+
+/// Whether an index of a partition belongs to an index of its parent.
+fn is_inherited(catalog: &CatalogSnapshot, table_id: u32, index_id: u32) -> bool {
+    let Some(table) = catalog.table(table_id).map(|table| table.descriptor) else { return false };
+    table.index(index_id).is_some_and(|index| table.inherited_from(index.oid).is_some())
 }
 
 /// Drops a part of a table or of a type under CASCADE. `what`: its name in the notice.
@@ -193,8 +204,10 @@ async fn drop_of_table(edit: &mut Editor<'_>, id: u32, own: TableDescriptor, par
         Part::Policy(oid) => return row_security::remove(edit, id, oid).await,
         Part::Trigger(oid) => return triggers::store::remove(edit, id, oid).await,
         Part::Rewrite => return rewrite_must_rest(&own),
-        Part::Index(index_id) if own.index(index_id).is_some() => {
-            return index::remove(edit, id, own, index_id).await;
+        Part::Index(index_id) => {
+            let Some(oid) = own.index(index_id).map(|index| index.oid) else { return Ok(()) };
+            index::remove(edit, id, own, index_id).await?;
+            return Box::pin(partitions::drop_index_below(edit, id, oid, Dependents::Cascade)).await;
         }
         Part::Column(name) if has_column(&name) => {
             AlterTable::DropColumn { name, if_exists: false, cascade: true }
