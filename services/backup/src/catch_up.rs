@@ -1,6 +1,5 @@
 //! Lets a restore right after DROP DATABASE wait for the log, which is some seconds behind the last commit.
 
-use crate::failure::is_collected;
 use crate::moment::{self, MINUTE_S};
 use crate::sites::Sites;
 use crate::source::Source;
@@ -53,7 +52,7 @@ async fn end_of(sites: &Sites<'_>, work: &Work, source: &Source) -> SqlResult<Op
     }
 
     match cx.histories.read(&cx.db, id, source.moment, now).await {
-        Err(error) if is_collected(&error) => Ok(None),
+        Err(error) if error.is_collected() => Ok(None),
         history => Ok(Some(history?.last_moment_named(name)).filter(|end| *end < now)),
     }
 }

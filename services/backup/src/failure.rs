@@ -17,11 +17,6 @@ pub fn of_bucket(error: layers::Error) -> SqlError {
     SqlError::new(code, error.to_string())
 }
 
-/// Whether old versions were read that are not kept any more.
-pub fn is_collected(error: &SqlError) -> bool {
-    error.is_collected()
-}
-
 pub fn not_now(text: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
 }
@@ -65,7 +60,7 @@ pub async fn with_last_whole(
 /// What a module or an expression says about a row may name its values, and the row of a job lies in all regions.
 pub fn without_values(work: &str, table_id: u32, error: SqlError) -> SqlError {
     let is_damage = error.0.source == MessageSource::Server && error.code().as_str().starts_with("XX");
-    if error.is_transient() || is_collected(&error) || is_damage {
+    if error.is_transient() || error.is_collected() || is_damage {
         return error;
     }
     let text = format!("{work} of restored table {table_id} has failed with SQLSTATE {}", error.code());
@@ -79,8 +74,8 @@ mod tests {
     #[test]
     fn a_read_of_collected_versions_is_recognised_after_its_conversion() {
         let cause = kv::KvError::BelowCollection(Default::default());
-        assert!(is_collected(&SqlError::from(txn::TxnError::BelowCollection { source: cause })));
-        assert!(!is_collected(&not_now("the restore has ended")));
+        assert!(SqlError::from(txn::TxnError::BelowCollection { source: cause }).is_collected());
+        assert!(!not_now("the restore has ended").is_collected());
     }
 
     #[test]

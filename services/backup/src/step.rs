@@ -7,7 +7,6 @@
 //! ```
 
 use crate::events::{self, DeletionCounter};
-use crate::failure::is_collected;
 use crate::order::{About, Commit, Step, Task};
 use crate::placement::site_for_past;
 use crate::records::{self, Subject};
@@ -49,7 +48,7 @@ pub async fn plan(
         Step { kind: kind as i32, window, about, job_id: sites.worker.job().id, ..Default::default() };
 
     let history = match cx.histories.read(&cx.db, database_id, step.start(), window.to).await {
-        Err(error) if is_collected(&error) => return Ok(None),
+        Err(error) if error.is_collected() => return Ok(None),
         history => history?,
     };
     let rows: Vec<DomicileDescriptor> =

@@ -6,7 +6,7 @@
 //! A copy only saves time. If it fails or is lost, the piece with the switch copies the rows itself.
 
 use super::following::Following;
-use crate::failure::{is_collected, not_now};
+use crate::failure::not_now;
 use crate::order::{CopyStandby, Step, Task};
 use crate::records::Subject;
 use crate::sites::{Asker, Sites};
@@ -52,7 +52,7 @@ async fn make_next(following: &Following<'_>) -> SqlResult<()> {
     let layers = match written {
         Ok(layers) => Some(layers),
         // It is tried again until the log has passed the end of its job.
-        Err(error) if error.is_transient() && !is_collected(&error) => return Err(error),
+        Err(error) if error.is_transient() && !error.is_collected() => return Err(error),
         Err(error) => {
             let schedule = following.schedule.name.as_str();
             tracing::warn!(schedule, job = job_id, %error, "the log copies the new rows of a job after its switch");

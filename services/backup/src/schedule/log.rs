@@ -16,7 +16,7 @@ use super::following::{Following, Frontier};
 use crate::backup::note_success;
 use crate::chain::Chain;
 use crate::events;
-use crate::failure::{is_collected, not_now};
+use crate::failure::not_now;
 use crate::moment::{self, MINUTE_S, SECOND_NS};
 use crate::order::{Expected, Step, Wanted};
 use crate::records::{self, Subject};
@@ -145,7 +145,7 @@ impl Log<'_> {
     async fn plan(&self, sites: &Sites<'_>, base: &Frontier, wanted: Timestamp) -> SqlResult<Option<Step>> {
         let (cx, name, from) = (self.following.cx, self.following.schedule.database.as_str(), base.chain.at);
         let history = match cx.histories.read(&cx.db, base.subject.database_id, from, wanted).await {
-            Err(error) if is_collected(&error) => return Ok(None),
+            Err(error) if error.is_collected() => return Ok(None),
             history => history?,
         };
         let to = history.last_moment_named(name).min(history.last_moment_in_same_regions());

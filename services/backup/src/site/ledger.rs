@@ -3,7 +3,7 @@
 //! Entries hold the new values of updates, so only their hashes are put into an answer.
 
 use crate::context::Context;
-use crate::failure::{is_collected, of_bucket};
+use crate::failure::of_bucket;
 use crate::order::{Answer, Erased, Erasures, LedgerScope, Order, Step};
 use crate::records;
 use catalog::backup::Site;
@@ -73,7 +73,7 @@ impl Entries {
 
         // Old versions also show the entries that retention has deleted lately. Without them, the present entries remain.
         match self.read_changes(reader(cx, domicile, after, until), after).await {
-            Err(error) if is_collected(&error) => {
+            Err(error) if error.is_collected() => {
                 self.read_changes(reader(cx, domicile, Timestamp::ZERO, until), after).await
             }
             read => read,

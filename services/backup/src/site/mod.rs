@@ -30,7 +30,7 @@ pub use eraser::child_keys;
 pub use ledger::{ENTRIES_MAX, REFERENCES_MAX, too_many};
 
 use crate::context::Context;
-use crate::failure::{is_collected, of_bucket};
+use crate::failure::of_bucket;
 use crate::order::{Answer, Expected, Expire, Order, Task};
 use futures::future::BoxFuture;
 use layers::{Retention, Series};
@@ -67,7 +67,7 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
         };
 
         match work.await {
-            Err(error) if is_collected(&error) => Ok(Answer { is_collected: true, ..Default::default() }),
+            Err(error) if error.is_collected() => Ok(Answer { is_collected: true, ..Default::default() }),
             done => done,
         }
     })

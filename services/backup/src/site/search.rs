@@ -4,7 +4,6 @@ use super::eraser::{Eraser, Outcome, has_random_key};
 use super::origin::{Medium, Origin};
 use super::stored::Stored;
 use crate::context::Context;
-use crate::failure::is_collected;
 use crate::history;
 use crate::order::{Answer, Erased, Erasures, Order, Part, Reference};
 use crate::remarks::listing;
@@ -148,7 +147,7 @@ async fn read_live(cx: &Context, later: &mut LaterVersions, from: Timestamp, to:
     loop {
         match reader.next_page().await.map_err(SqlError::from) {
             Ok(Some(page)) => note(later, page),
-            Err(error) if !is_collected(&error) => return Err(error),
+            Err(error) if !error.is_collected() => return Err(error),
             _ => return Ok(()),
         }
     }

@@ -13,7 +13,7 @@ use kv::{Span, Timestamp};
 use runtime::watch::{self, Kind};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 use tables::policy::Reader;
 use tables::snapshot::{CatalogSnapshot, Entry, Lack, Lacks};
 use tokio::sync::Mutex as AsyncMutex;
@@ -63,7 +63,7 @@ impl CatalogCache {
 
         let loaded = match self.read_parts(&base, parts).await {
             Ok((loaded, _)) => loaded,
-            Err(error) if is_collected(&error) => return self.refresh().await.map(drop),
+            Err(error) if error.is_collected() => return self.refresh().await.map(drop),
             Err(error) => return Err(error),
         };
         let merged = |current: Option<&CatalogSnapshot>| {
@@ -102,7 +102,7 @@ impl CatalogCache {
     ) -> SqlResult<(Loaded, Transaction)> {
         let then = self.near_reader(base.loaded_at);
         let error = match load::parts(&then, base, parts).await {
-            Err(error) if is_collected(&error) => error,
+            Err(error) if error.is_collected() => error,
             loaded => return Ok((loaded?, then)),
         };
 
@@ -205,9 +205,4 @@ impl CatalogCache {
 
 pub(super) fn covers_all(snapshot: &CatalogSnapshot, parts: &[Lack]) -> bool {
     parts.iter().all(|part| snapshot.covers(part))
-}
-
-/// Whether a read has failed because the rows of its time are gone.
-fn is_collected(error: &SqlError) -> bool {
-    error.code() == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
 }

@@ -13,17 +13,12 @@ pub fn pass_begins_anew() -> SqlError {
     try_again("what rows were when the job began to read them is not kept any more; it begins anew")
 }
 
-/// The error of a page's read. It keeps the cause that `is_collected` asks for.
+/// The error of a page's read. It keeps the cause that `SqlError::is_collected` asks for.
 pub fn of_page(cause: TxnError) -> SqlError {
     let TxnError::BelowCollection { .. } = cause else { return cause.into() };
     let mut error = pass_begins_anew();
     error.0.txn = Some(cause);
     error
-}
-
-/// Whether the rows at the timestamp of a pass are not kept any more.
-pub fn is_collected(error: &SqlError) -> bool {
-    matches!(error.0.txn, Some(TxnError::BelowCollection { .. }))
 }
 
 pub fn table_gone(table_id: u32) -> SqlError {

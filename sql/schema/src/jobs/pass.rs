@@ -165,7 +165,7 @@ async fn run_pages(
     // A failure of the pages waits for a position that is being written, which could otherwise come after its deletion.
     let (worked, ()) = try_join(worked.map(Ok), keep_positions(&cx.db, part, positions)).await?;
     match worked {
-        Err(error) if failure::is_collected(&error) => {
+        Err(error) if error.is_collected() => {
             record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
             Err(failure::pass_begins_anew())
         }
