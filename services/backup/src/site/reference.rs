@@ -8,10 +8,7 @@ use datum::cast::find_cast;
 use datum::collation::Order;
 use datum::{Datum, EvalContext, TypeId};
 use kv::Bytes;
-use sha2::{Digest, Sha256};
-
-/// Half of SHA-256, which also rules out extending a hash without the secret.
-const HASH_BYTES: usize = 16;
+use tables::compiled::erasure::keyed_hash;
 
 /// The columns of a foreign key in one of its tables.
 pub struct KeyColumns(Vec<KeyColumn>);
@@ -58,8 +55,7 @@ impl KeyColumns {
                 None => datum::key::encode(&mut plain, column.parent_type, &value),
             }
         }
-        let digest = Sha256::new().chain_update(secret).chain_update(&plain).finalize();
-        Some(digest.iter().copied().take(HASH_BYTES).collect())
+        Some(keyed_hash(secret, &plain))
     }
 }
 

@@ -194,7 +194,8 @@ fn put_value(out: &mut Vec<u8>, ty: TypeId, value: &Datum) {
     }
 }
 
-fn keyed_hash(secret: &[u8], plain: &[u8]) -> Bytes {
+/// The hash by which a value is compared across a border.
+pub fn keyed_hash(secret: &[u8], plain: &[u8]) -> Bytes {
     let digest = Sha256::new().chain_update(secret).chain_update(plain).finalize();
     digest.iter().copied().take(HASH_BYTES).collect()
 }
