@@ -141,7 +141,7 @@ pub fn trim_stack() {
 pub fn trim_stack() {}
 
 /// Without mapped files, which the system can take back. It allocates nothing. `None` on systems other than Linux.
-fn resident_bytes() -> Option<usize> {
+pub fn resident_bytes() -> Option<usize> {
     let mut status = [0; 2_048];
     let len = std::fs::File::open("/proc/self/status").ok()?.read(&mut status).ok()?;
     let line = status[..len].split(|byte| *byte == b'\n').find_map(|line| line.strip_prefix(b"RssAnon:"))?;

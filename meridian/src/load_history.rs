@@ -1,10 +1,10 @@
-//! The last hour of the load of each cell and router, which `meridian_catalog.load_history` fetches.
+//! The recent load of each cell and router, which `load_history`, `load_history_day` and `processes` in `meridian_catalog` fetch.
 //!
-//! It lies in the memory of the process and not in ranges, so it costs no writes and can be read while ranges are unavailable.
+//! It is kept in the memory of the process and not in ranges, so it costs no writes and can be read while ranges are unavailable.
 
-use crate::{cpu, watchdog};
+use crate::{allocator, cpu, watchdog};
 use cell::node::Cell;
-use kv::figures::{DiskSample, FigureSource, Figures, LoadSample, SqlSample, Topics};
+use kv::figures::{DiskSample, FigureSource, Figures, LoadSample, ProcessState, SqlSample, Topics};
 use parking_lot::Mutex;
 use prometheus::core::{Collector, Metric};
 use proto::Traffic;
@@ -17,6 +17,8 @@ use std::time::{Duration, Instant};
 
 const SAMPLE_EVERY_S: u64 = 10;
 const SAMPLES_MAX: usize = 3_600 / SAMPLE_EVERY_S as usize;
+const DAY_SAMPLE_S: u64 = 300;
+const DAY_SAMPLES_MAX: usize = 86_400 / DAY_SAMPLE_S as usize;
 
 /// The links whose counts a cell or router reports: those from its region. Of each process and region, one does that.
 pub struct OwnLinks {
@@ -24,45 +26,105 @@ pub struct OwnLinks {
     pub region: String,
 }
 
+/// Each queue has the oldest sample first.
+#[derive(Default)]
+struct Samples {
+    hour: VecDeque<LoadSample>,
+    day: VecDeque<LoadSample>,
+}
+
 /// Clones share the samples.
 #[derive(Clone, Default)]
-struct History(Arc<Mutex<VecDeque<LoadSample>>>);
+struct History(Arc<Mutex<Samples>>);
 
 impl History {
     fn source(&self, links: Option<OwnLinks>) -> FigureSource {
-        let history = self.clone();
+        let (history, started_s) = (self.clone(), now_s());
         Arc::new(move |topics: Topics| {
             let links = links.as_ref().filter(|_| topics.borders);
+            let borders = links.map(|links| links.traffic.borders_from(&links.region)).unwrap_or_default();
+            let process = topics.process.then(|| process_state(started_s));
+
+            let Samples { hour, day } = &*history.0.lock();
             Figures {
-                samples: if topics.load { history.0.lock().iter().copied().collect() } else { Vec::new() },
-                borders: links.map(|links| links.traffic.borders_from(&links.region)).unwrap_or_default(),
+                samples: if topics.load { hour.iter().copied().collect() } else { Vec::new() },
+                day_samples: if topics.day { day.iter().copied().collect() } else { Vec::new() },
+                process: process.map(|state| ProcessState { newest: hour.back().copied(), ..state }),
+                borders,
             }
         })
     }
 
-    /// A moment has one sample, also after a stall or a step of the clock.
-    fn add(&self, sample: LoadSample) {
-        let mut samples = self.0.lock();
-        while samples.back().is_some_and(|last| last.at_s >= sample.at_s) {
-            samples.pop_back();
-        }
-        samples.push_back(sample);
-        if samples.len() > SAMPLES_MAX {
-            samples.pop_front();
-        }
+    /// `day_sql` is a router's work since the start of the day sample that contains `sample`.
+    fn add(&self, sample: LoadSample, day_sql: Option<SqlSample>) {
+        let Samples { hour, day } = &mut *self.0.lock();
+        push(hour, sample, SAMPLES_MAX);
+
+        let at_s = day_sample_start_s(sample.at_s);
+        let earlier = day.back().filter(|last| last.at_s == at_s).unwrap_or(&sample);
+        let peaks = LoadSample {
+            at_s,
+            cpu_permille: sample.cpu_permille.max(earlier.cpu_permille),
+            stalled_waits: sample.stalled_waits.max(earlier.stalled_waits),
+            memory_bytes: sample.memory_bytes.max(earlier.memory_bytes),
+            lock_wait_us_per_second: sample.lock_wait_us_per_second.max(earlier.lock_wait_us_per_second),
+            sql: day_sql,
+            disk: sample.disk,
+        };
+        push(day, peaks, DAY_SAMPLES_MAX);
     }
 }
 
-/// Waits for the next moment, and takes what every process has.
+/// A moment has one sample, also after a stall or a step of the clock.
+fn push(samples: &mut VecDeque<LoadSample>, sample: LoadSample, samples_max: usize) {
+    while samples.back().is_some_and(|last| last.at_s >= sample.at_s) {
+        samples.pop_back();
+    }
+    samples.push_back(sample);
+    if samples.len() > samples_max {
+        samples.pop_front();
+    }
+}
+
+fn day_sample_start_s(sample_end_s: u64) -> u64 {
+    sample_end_s.saturating_sub(1) / DAY_SAMPLE_S * DAY_SAMPLE_S
+}
+
+fn now_s() -> u64 {
+    SystemClock.wall_ns() / 1_000_000_000
+}
+
+fn memory_bytes() -> Option<u64> {
+    allocator::resident_bytes().map(|bytes| bytes as u64)
+}
+
+fn process_state(started_s: u64) -> ProcessState {
+    let limit_bytes = runtime::heap::limit_bytes();
+    ProcessState {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        started_s,
+        memory_bytes: memory_bytes(),
+        memory_limit_bytes: (limit_bytes != usize::MAX).then_some(limit_bytes as u64),
+        newest: None,
+    }
+}
+
+/// Waits for the next moment, and measures what cells and routers have in common.
 async fn next_sample() -> LoadSample {
+    let lock_waits = || runtime::watch::waits().latencies(Kind::Lock).sum;
+    let (began, waited_before) = (Instant::now(), lock_waits());
     runtime::beat::tick(Duration::from_secs(SAMPLE_EVERY_S)).await;
 
-    let (now_s, found) = (SystemClock.wall_ns() / 1_000_000_000, watchdog::found());
+    let (waited, found) = (lock_waits().saturating_sub(waited_before), watchdog::found());
     let stalls = Kind::ALL.into_iter().flat_map(|kind| found.stalls(kind));
     LoadSample {
-        at_s: (now_s + SAMPLE_EVERY_S / 2) / SAMPLE_EVERY_S * SAMPLE_EVERY_S,
+        at_s: (now_s() + SAMPLE_EVERY_S / 2) / SAMPLE_EVERY_S * SAMPLE_EVERY_S,
         cpu_permille: (cpu::usage().load * 1e3) as u32,
         stalled_waits: stalls.map(|stall| stall.waiters).sum(),
+        memory_bytes: memory_bytes(),
+        lock_wait_us_per_second: Some(
+            (waited.as_micros() as f64 / began.elapsed().as_secs_f64().max(1.0)) as u64,
+        ),
         sql: None,
         disk: None,
     }
@@ -75,8 +137,8 @@ pub async fn record_cell(cell: Cell, links: Option<OwnLinks>) {
     loop {
         let (sample, disk) = (next_sample().await, cell.disk());
         let free_bytes = (disk.free_bytes != u64::MAX).then_some(disk.free_bytes);
-        history
-            .add(LoadSample { disk: Some(DiskSample { used_bytes: disk.used_bytes, free_bytes }), ..sample });
+        let disk = Some(DiskSample { used_bytes: disk.used_bytes, free_bytes });
+        history.add(LoadSample { disk, ..sample }, None);
     }
 }
 
@@ -86,16 +148,23 @@ pub async fn record_router(services: Arc<Services>, links: Option<OwnLinks>) {
     services.figures.get_or_init(|| history.source(links));
 
     let mut earlier = Totals::of(&services.metrics);
+    let (mut day_start_s, mut at_day_start) = (0, earlier.clone());
     loop {
         let sample = next_sample().await;
+        if day_start_s != day_sample_start_s(sample.at_s) {
+            (day_start_s, at_day_start) = (day_sample_start_s(sample.at_s), earlier.clone());
+        }
+
         let now = Totals::of(&services.metrics);
         let sessions = services.metrics.connections.get().unsigned_abs();
-        history.add(LoadSample { sql: Some(SqlSample { sessions, ..now.since(&earlier) }), ..sample });
+        let since = |start: &Totals| Some(SqlSample { sessions, ..now.since(start) });
+        history.add(LoadSample { sql: since(&earlier), ..sample }, since(&at_day_start));
         earlier = now;
     }
 }
 
 /// A router's counters at one moment.
+#[derive(Clone)]
 struct Totals {
     at: Instant,
     statements: u64,
@@ -179,10 +248,23 @@ mod tests {
     fn the_history_holds_an_hour_and_each_moment_once() {
         let history = History::default();
         for at_s in (0..=5_000).step_by(10).chain([4_990]) {
-            history.add(LoadSample { at_s, ..Default::default() });
+            history.add(LoadSample { at_s, ..Default::default() }, None);
         }
 
-        let samples = history.source(None)(Topics { load: true, borders: false }).samples;
+        let samples = history.source(None)(Topics { load: true, ..Default::default() }).samples;
         assert!(samples.iter().map(|sample| sample.at_s).eq((1_410..=4_990).step_by(10)));
+    }
+
+    #[test]
+    fn the_history_holds_a_day_in_longer_samples_with_their_peaks() {
+        let history = History::default();
+        for at_s in (10..=90_010).step_by(10) {
+            let cpu_permille = if at_s == 89_800 { 900 } else { 5 };
+            history.add(LoadSample { at_s, cpu_permille, ..Default::default() }, None);
+        }
+
+        let samples = history.source(None)(Topics { day: true, ..Default::default() }).day_samples;
+        assert!(samples.iter().map(|sample| sample.at_s).eq((3_900..=90_000).step_by(300)));
+        assert!(samples.iter().rev().take(3).map(|sample| sample.cpu_permille).eq([5, 900, 5]));
     }
 }

@@ -1,4 +1,4 @@
-//! What a process remembers of its own work: the last hour of its load, and what it has sent over borders.
+//! What a process remembers of its own work: its recent load, and what it has sent over borders.
 //!
 //! It is kept in the memory of each process and fetched when a view is read. It names no key, so it may cross any border.
 
@@ -12,6 +12,11 @@ pub struct Topics {
     pub load: bool,
     #[prost(bool, tag = "2")]
     pub borders: bool,
+    /// Releases before 0.10 ignore this topic and the next.
+    #[prost(bool, tag = "3")]
+    pub day: bool,
+    #[prost(bool, tag = "4")]
+    pub process: bool,
 }
 
 /// Gives the figures of one cell or router. The binary makes it.
@@ -24,6 +29,28 @@ pub struct Figures {
     pub samples: Vec<LoadSample>,
     #[prost(message, repeated, tag = "2")]
     pub borders: Vec<BorderBytes>,
+    /// The last day in longer samples, the oldest first. Each has the time of its start, and the peak of each gauge.
+    #[prost(message, repeated, tag = "3")]
+    pub day_samples: Vec<LoadSample>,
+    #[prost(message, optional, tag = "4")]
+    pub process: Option<ProcessState>,
+}
+
+/// The present state of a cell or router.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct ProcessState {
+    #[prost(string, tag = "1")]
+    pub version: String,
+    /// Seconds since 1970.
+    #[prost(uint64, tag = "2")]
+    pub started_s: u64,
+    #[prost(uint64, optional, tag = "3")]
+    pub memory_bytes: Option<u64>,
+    #[prost(uint64, optional, tag = "4")]
+    pub memory_limit_bytes: Option<u64>,
+    /// Absent in the first seconds.
+    #[prost(message, optional, tag = "5")]
+    pub newest: Option<LoadSample>,
 }
 
 /// The load of a process over some seconds.
@@ -43,6 +70,12 @@ pub struct LoadSample {
     /// Only a cell has it.
     #[prost(message, optional, tag = "5")]
     pub disk: Option<DiskSample>,
+    /// Resident memory. Absent on systems other than Linux. Releases before 0.10 send neither this field nor the next.
+    #[prost(uint64, optional, tag = "6")]
+    pub memory_bytes: Option<u64>,
+    /// The total duration of the lock waits that have ended, for each second of the sample.
+    #[prost(uint64, optional, tag = "7")]
+    pub lock_wait_us_per_second: Option<u64>,
 }
 
 /// What a router has done within `span_ms`.

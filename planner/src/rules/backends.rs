@@ -4,17 +4,26 @@ use super::node_scalars_mut;
 use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
 
-const VIEWS: [&str; 7] = [
+const VIEWS: [&str; 10] = [
     "pg_stat_activity",
     "pg_locks",
     "pg_stat_replication",
     "clocks",
     "round_trips",
     "load_history",
+    "load_history_day",
+    "processes",
+    "session_routers",
     "table_traffic",
 ];
 /// These need the past statements of all routers too.
-pub const STATEMENT_VIEWS: [&str; 3] = ["pg_stat_statements", "pg_stat_statements_info", "statement_plans"];
+pub const STATEMENT_VIEWS: [&str; 5] = [
+    "pg_stat_statements",
+    "pg_stat_statements_info",
+    "statement_plans",
+    "statement_latencies",
+    "index_usage",
+];
 /// And these need their tenants.
 pub const TENANT_VIEWS: [&str; 2] = ["citus_stat_tenants", "hot_tenants"];
 const FUNCTIONS: [&str; 3] = ["pg_blocking_pids", "pg_cancel_backend", "pg_terminate_backend"];

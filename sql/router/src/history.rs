@@ -3,9 +3,15 @@
 //! A plan holds on to its entry, so another execution locks only that entry. The map is read when a statement has a new plan, and
 //! written when its fingerprint is new.
 
+mod indexes;
+mod periods;
+
+use indexes::IndexCounters;
 use parking_lot::{Mutex, RwLock};
+use periods::Periods;
 use planner::parse::Statement;
 use planner::parse::normal_form::normal_text;
+use runtime::{PhysicalClock, SystemClock};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,15 +21,23 @@ use tables::activity::past::{PastStatement, Report, StatementKey, Tally};
 pub const ENTRIES_MAX: usize = 5_000;
 /// So many go at once when there is no room: those that have not run for the longest time.
 const EVICTED_ENTRIES: usize = ENTRIES_MAX / 20;
+const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
 const TEXT_BYTES_MAX: usize = 4 << 10;
 pub const PLAN_BYTES_MAX: usize = 2 << 10;
+
+#[derive(Default)]
+struct Executions {
+    tally: Tally,
+    periods: Periods,
+    /// The outline of the last plan.
+    plan: Arc<str>,
+}
 
 /// One statement of one role in one database.
 pub struct Entry {
     key: StatementKey,
     text: String,
-    /// With the outline of the last plan.
-    executions: Mutex<(Tally, Arc<str>)>,
+    executions: Mutex<Executions>,
     /// It has left the map.
     is_gone: AtomicBool,
 }
@@ -35,8 +49,9 @@ impl Entry {
     }
 
     pub fn add(&self, execution: &Tally, plan: &Arc<str>) {
-        let (tally, last_plan) = &mut *self.executions.lock();
+        let Executions { tally, periods, plan: last_plan } = &mut *self.executions.lock();
         tally.add(execution);
+        periods.record(execution);
         if !Arc::ptr_eq(last_plan, plan) {
             *last_plan = plan.clone();
         }
@@ -58,7 +73,7 @@ impl State {
     }
 
     fn evict(&mut self) {
-        let age = |entry: &Arc<Entry>| (entry.executions.lock().0.last_micros, entry.key);
+        let age = |entry: &Arc<Entry>| (entry.executions.lock().tally.last_micros, entry.key);
         let mut by_age: Vec<_> = self.entries.values().map(age).collect();
         for (_, key) in by_age.select_nth_unstable(EVICTED_ENTRIES).0 {
             self.remove(key);
@@ -68,25 +83,31 @@ impl State {
 }
 
 /// See the module.
-pub struct History(RwLock<State>);
+pub struct History {
+    state: RwLock<State>,
+    pub indexes: IndexCounters,
+}
 
 impl History {
     pub fn new(since_micros: i64) -> History {
-        History(RwLock::new(State { since_micros, ..Default::default() }))
+        History {
+            state: RwLock::new(State { since_micros, ..Default::default() }),
+            indexes: IndexCounters::new(since_micros),
+        }
     }
 
     /// The entry of a statement that has begun at `began_micros`.
     pub fn entry(&self, key: StatementKey, statement: &Statement, began_micros: i64) -> Arc<Entry> {
-        if let Some(entry) = self.0.read().entries.get(&key) {
+        if let Some(entry) = self.state.read().entries.get(&key) {
             return entry.clone();
         }
 
         let text = normal_text(&statement.text, TEXT_BYTES_MAX);
-        let executions =
-            Mutex::new((Tally { last_micros: began_micros, ..Default::default() }, Arc::default()));
+        let tally = Tally { last_micros: began_micros, ..Default::default() };
+        let executions = Mutex::new(Executions { tally, ..Default::default() });
         let new = Arc::new(Entry { key, text, executions, is_gone: AtomicBool::new(false) });
 
-        let mut state = self.0.write();
+        let mut state = self.state.write();
         if state.entries.len() >= ENTRIES_MAX {
             state.evict();
         }
@@ -101,7 +122,7 @@ impl History {
                 && [0, key.fingerprint].contains(&pattern.fingerprint)
         };
 
-        let mut state = self.0.write();
+        let mut state = self.state.write();
         for key in state.entries.keys().copied().filter(fits).collect::<Vec<_>>() {
             state.remove(&key);
         }
@@ -111,17 +132,24 @@ impl History {
     }
 
     pub fn report(&self) -> Report {
-        let state = self.0.read();
+        let state = self.state.read();
         let (evictions, since_micros) = (state.evictions, state.since_micros);
         let entries: Vec<_> = state.entries.values().cloned().collect();
         drop(state);
 
+        let now_micros = (SystemClock.wall_ns() / 1_000).cast_signed() - POSTGRES_EPOCH_MICROS;
         let describe = |entry: Arc<Entry>| {
-            let (tally, plan) = entry.executions.lock().clone();
-            let (key, text) = (entry.key, entry.text.clone());
-            (tally.calls > 0).then(|| PastStatement { key, tally, text, plan: plan.to_string() })
+            let executions = entry.executions.lock();
+            (executions.tally.calls > 0).then(|| PastStatement {
+                key: entry.key,
+                tally: executions.tally,
+                text: entry.text.clone(),
+                plan: executions.plan.to_string(),
+                periods: executions.periods.report(now_micros),
+            })
         };
-        Report { statements: entries.into_iter().filter_map(describe).collect(), evictions, since_micros }
+        let statements = entries.into_iter().filter_map(describe).collect();
+        Report { statements, evictions, since_micros, indexes: self.indexes.report() }
     }
 }
 

@@ -1,4 +1,4 @@
-//! `meridian_catalog.load_history` and `table_traffic`, from what each cell and router remembers of its own work.
+//! The views of `meridian_catalog` about processes, their load and `table_traffic`, from what each cell and router reports of itself.
 
 use super::cluster::{CellAnswer, RangeRow, micros};
 use super::definition::{Rows, row};
@@ -8,46 +8,124 @@ use kv::figures::{BorderBytes, Figures, LoadSample, Topics};
 use kv::{DomicileId, Timestamp, key};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::SessionCatalog;
-use tables::activity::RouterReport;
+use tables::activity::{RouterReport, Survey};
 
-pub(super) const LOAD: Topics = Topics { load: true, borders: false };
-pub(super) const BORDERS: Topics = Topics { load: false, borders: true };
+const NONE: Topics = Topics { load: false, borders: false, day: false, process: false };
+pub(super) const LOAD: Topics = Topics { load: true, ..NONE };
+pub(super) const BORDERS: Topics = Topics { borders: true, ..NONE };
+pub(super) const DAY: Topics = Topics { day: true, ..NONE };
+pub(super) const PROCESS: Topics = Topics { process: true, ..NONE };
 
 fn of_cell((_, report): &CellAnswer) -> Option<&Figures> {
     report.as_ref()?.figures.as_deref()
 }
 
-/// A cell that has not answered has one row without figures.
+struct Process<'a> {
+    kind: &'static str,
+    id: u64,
+    region: &'a str,
+    figures: Option<&'a Figures>,
+}
+
+fn all_processes<'a>(
+    cells: &'a [CellAnswer],
+    routers: &'a [RouterReport],
+) -> impl Iterator<Item = Process<'a>> {
+    let cell = |answer: &'a CellAnswer| Process {
+        kind: "cell",
+        id: answer.0.store_id,
+        region: &answer.0.region,
+        figures: of_cell(answer),
+    };
+    let router = |report: &'a RouterReport| Process {
+        kind: "router",
+        id: report.router_id,
+        region: &report.region,
+        figures: report.figures.as_ref(),
+    };
+    cells.iter().map(cell).chain(routers.iter().map(router))
+}
+
+fn time(epoch_s: u64) -> Datum {
+    Datum::Timestamptz(micros(Timestamp::new(epoch_s.saturating_mul(1_000_000_000), 0)))
+}
+
 pub(super) fn load_history(rows: &mut Rows<'_>, cells: &[CellAnswer], routers: &[RouterReport]) {
-    for answer in cells {
-        let cell = &answer.0;
-        match of_cell(answer) {
-            Some(figures) => add_samples(rows, "cell", cell.store_id, &cell.region, &figures.samples),
-            None => row!(rows, { kind: "cell", id: cell.store_id.cast_signed(), region: &cell.region }),
-        }
-    }
-    for router in routers {
-        if let Some(figures) = &router.figures {
-            add_samples(rows, "router", router.router_id, &router.region, &figures.samples);
+    add_histories(rows, all_processes(cells, routers), |figures| &figures.samples);
+}
+
+pub(super) fn load_history_day(rows: &mut Rows<'_>, cells: &[CellAnswer], routers: &[RouterReport]) {
+    add_histories(rows, all_processes(cells, routers), |figures| &figures.day_samples);
+}
+
+/// A cell that has not answered has one row without figures.
+fn add_histories<'a>(
+    rows: &mut Rows<'_>,
+    processes: impl Iterator<Item = Process<'a>>,
+    samples: fn(&Figures) -> &[LoadSample],
+) {
+    for Process { kind, id, region, figures } in processes {
+        match figures {
+            Some(figures) => add_samples(rows, kind, id, region, samples(figures)),
+            None if kind == "cell" => row!(rows, { kind: kind, id: id.cast_signed(), region: region }),
+            None => {}
         }
     }
 }
 
 fn add_samples(rows: &mut Rows<'_>, kind: &str, id: u64, region: &str, samples: &[LoadSample]) {
     let milliseconds = |us: u64| Datum::Float8(us as f64 / 1e3);
-    for LoadSample { at_s, cpu_permille, stalled_waits, sql, disk } in samples.iter().copied() {
+    for sample in samples {
+        let LoadSample {
+            at_s,
+            cpu_permille,
+            stalled_waits,
+            sql,
+            disk,
+            memory_bytes,
+            lock_wait_us_per_second,
+        } = *sample;
         let seconds = sql.map_or(1.0, |sql| sql.span_ms.max(1) as f64 / 1e3);
         let rate = |count: u64| Datum::Float8(count as f64 / seconds);
         row!(rows, {
             kind: kind, id: id.cast_signed(), region: region,
-            sampled: Datum::Timestamptz(micros(Timestamp::new(at_s.saturating_mul(1_000_000_000), 0))),
+            sampled: time(at_s),
             cpu_percent: Datum::Float8(f64::from(cpu_permille) / 10.0), stalled_waits: stalled_waits.cast_signed(),
             statements_per_second: sql.map(|sql| rate(sql.statements)), retries_per_second: sql.map(|sql| rate(sql.retries)),
             errors_per_second: sql.map(|sql| rate(sql.errors)), p50_ms: sql.and_then(|sql| sql.p50_us).map(milliseconds),
             p99_ms: sql.and_then(|sql| sql.p99_us).map(milliseconds), sessions: sql.map(|sql| sql.sessions.cast_signed()),
             disk_used_bytes: disk.map(|disk| disk.used_bytes.cast_signed()),
             disk_free_bytes: disk.and_then(|disk| disk.free_bytes).map(u64::cast_signed),
+            memory_bytes: memory_bytes.map(u64::cast_signed),
+            lock_wait_ms_per_second: lock_wait_us_per_second.map(milliseconds),
         });
+    }
+}
+
+/// A process of a release before 0.10 answers without its state.
+pub(super) fn processes(rows: &mut Rows<'_>, cells: &[CellAnswer], routers: &[RouterReport]) {
+    for Process { kind, id, region, figures } in all_processes(cells, routers) {
+        let state = figures.and_then(|figures| figures.process.as_ref());
+        let newest = state.and_then(|state| state.newest);
+        let disk = newest.and_then(|sample| sample.disk);
+        row!(rows, {
+            kind: kind, id: id.cast_signed(), region: region, responds: figures.is_some() || kind == "router",
+            version: state.map(|state| &state.version), started: state.map(|state| time(state.started_s)),
+            memory_bytes: state.and_then(|state| state.memory_bytes).map(u64::cast_signed),
+            memory_limit_bytes: state.and_then(|state| state.memory_limit_bytes).map(u64::cast_signed),
+            cpu_percent: newest.map(|sample| Datum::Float8(f64::from(sample.cpu_permille) / 10.0)),
+            sessions: newest.and_then(|sample| sample.sql).map(|sql| sql.sessions.cast_signed()),
+            disk_used_bytes: disk.map(|disk| disk.used_bytes.cast_signed()),
+            disk_free_bytes: disk.and_then(|disk| disk.free_bytes).map(u64::cast_signed),
+        });
+    }
+}
+
+pub(super) fn session_routers(rows: &mut Rows<'_>, survey: &Survey) {
+    let regions: BTreeMap<u64, &String> =
+        survey.routers.iter().map(|router| (router.router_id, &router.region)).collect();
+    for backend in survey.backends() {
+        row!(rows, { pid: backend.pid, router_id: backend.router_id.cast_signed(), region: regions.get(&backend.router_id).copied() });
     }
 }
 

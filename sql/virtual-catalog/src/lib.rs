@@ -260,6 +260,17 @@ impl VirtualCatalog for Virtuals {
                     let cells = self.cluster.figures(figures::LOAD).await;
                     figures::load_history(&mut rows, &cells, &(catalog.survey)().routers)
                 }
+                "load_history_day" => {
+                    let cells = self.cluster.figures(figures::DAY).await;
+                    figures::load_history_day(&mut rows, &cells, &(catalog.survey)().routers)
+                }
+                "processes" => {
+                    let cells = self.cluster.figures(figures::PROCESS).await;
+                    figures::processes(&mut rows, &cells, &(catalog.survey)().routers)
+                }
+                "session_routers" => figures::session_routers(&mut rows, &(catalog.survey)()),
+                "statement_latencies" => statements::statement_latencies(&mut rows, catalog),
+                "index_usage" => statements::index_usage(&mut rows, catalog),
                 "table_traffic" => {
                     let ranges = self.cluster.ranges(RangeDetail::default()).await?;
                     let cells = self.cluster.figures(figures::BORDERS).await;

@@ -27,6 +27,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
         ) => Source::AllDatabases,
         (_, "pg_replication_slots" | "pg_stat_replication" | "replication_slots") => Source::Outline,
         ("meridian_catalog", "row_expiry" | "table_traffic" | "subscriptions") => Source::Database,
+        ("meridian_catalog", "index_usage") => Source::Database,
         ("meridian_catalog", "purges" | "purge_schedules") => Source::Outline,
         ("meridian_catalog", "domiciles" | "publications" | "super_regions") => Source::Outline,
         ("meridian_catalog", "hot_ranges" | "hot_tenants" | "placement" | "whatif" | layout::WHATIF) => {

@@ -1,6 +1,7 @@
 //! What sessions show of themselves to the system views.
 
 mod backend;
+pub mod latencies;
 pub mod past;
 pub mod tenants;
 mod survey;

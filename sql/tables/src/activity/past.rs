@@ -2,8 +2,12 @@
 //!
 //! Nothing here holds a value of a row, a constant or a parameter, so it may travel to any region.
 
+use super::latencies::Latencies;
 use prost::Message;
 use std::collections::BTreeMap;
+
+/// The key in `PastStatement::periods` of all executions that the router has counted.
+pub const ALL_TIME: u32 = 0;
 
 /// Whose statement it is, and which.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Message)]
@@ -95,6 +99,38 @@ pub struct PastStatement {
     /// The outline of the last execution's plan. Empty where there is none, or no room for it.
     #[prost(string, tag = 4)]
     pub plan: String,
+    /// The executions of recent periods, by their length in minutes. Routers before 0.10 send none.
+    #[prost(btree_map = "uint32, message", tag = 5)]
+    pub periods: BTreeMap<u32, Latencies>,
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct IndexScans {
+    #[prost(uint64, tag = 1)]
+    pub scans: u64,
+    /// Since 2000-01-01.
+    #[prost(int64, tag = 2)]
+    pub last_micros: i64,
+}
+
+/// The secondary indexes that statements have scanned.
+#[derive(Clone, PartialEq, Message)]
+pub struct IndexUsage {
+    #[prost(btree_map = "uint32, message", tag = 1)]
+    pub by_oid: BTreeMap<u32, IndexScans>,
+    /// All routers of the report have counted since this time. `None`: one is of a release before 0.10, which counts nothing.
+    #[prost(int64, optional, tag = 2)]
+    pub since_micros: Option<i64>,
+}
+
+impl IndexUsage {
+    fn add(&mut self, other: IndexUsage) {
+        self.since_micros = self.since_micros.zip(other.since_micros).map(|(own, other)| own.max(other));
+        for (oid, IndexScans { scans, last_micros }) in other.by_oid {
+            let sum = self.by_oid.entry(oid).or_default();
+            (sum.scans, sum.last_micros) = (sum.scans + scans, sum.last_micros.max(last_micros));
+        }
+    }
 }
 
 /// The past statements of one router, or of several.
@@ -108,25 +144,32 @@ pub struct Report {
     /// The start of the router or the last reset of all entries, since 2000-01-01. Of several routers the earliest.
     #[prost(int64, tag = 3)]
     pub since_micros: i64,
+    #[prost(message, required, tag = 4)]
+    pub indexes: IndexUsage,
 }
 
 impl Report {
     pub fn sum(reports: impl IntoIterator<Item = Report>) -> Report {
         let mut by_key: BTreeMap<StatementKey, PastStatement> = BTreeMap::new();
         let (mut evictions, mut since_micros) = (0, i64::MAX);
+        let mut indexes = IndexUsage { since_micros: Some(i64::MIN), ..Default::default() };
         for report in reports {
+            indexes.add(report.indexes);
             evictions += report.evictions;
             since_micros = since_micros.min(report.since_micros);
 
-            for PastStatement { key, tally, text, plan } in report.statements {
+            for PastStatement { key, tally, text, plan, periods } in report.statements {
                 let sum = by_key.entry(key).or_insert_with(|| PastStatement { key, ..Default::default() });
                 if !text.is_empty() && (sum.text.is_empty() || tally.last_micros > sum.tally.last_micros) {
                     (sum.text, sum.plan) = (text, plan);
                 }
                 sum.tally.add(&tally);
+                for (minutes, period) in periods {
+                    sum.periods.entry(minutes).or_default().add(&period);
+                }
             }
         }
-        Report { statements: by_key.into_values().collect(), evictions, since_micros }
+        Report { statements: by_key.into_values().collect(), evictions, since_micros, indexes }
     }
 
     /// Leaves texts and plans to the statements that have taken the most time, as far as `bytes_max` reach.
@@ -151,12 +194,19 @@ mod tests {
             let mut tally = Tally::default();
             times.iter().for_each(|ms| tally.add(&Tally::one(last_micros, *ms, 2)));
             let key = StatementKey { fingerprint, ..Default::default() };
-            PastStatement { key, tally, text: text.to_owned(), plan: format!("plan {last_micros}") }
+            PastStatement {
+                key,
+                tally,
+                text: text.to_owned(),
+                plan: format!("plan {last_micros}"),
+                ..Default::default()
+            }
         };
         Report {
             statements: statements.iter().map(statement).collect(),
             evictions: 1,
             since_micros: last_micros,
+            ..Default::default()
         }
     }
 
@@ -172,6 +222,19 @@ mod tests {
         );
         assert!((tally.deviation_ms() - 2.0).abs() < 1e-9);
         assert_eq!((plan.as_str(), sum.evictions, sum.since_micros), ("plan 30", 3, 10));
+    }
+
+    #[test]
+    fn index_scans_are_complete_only_since_every_router_counts() {
+        let counting = |since: i64| {
+            let by_oid = [(7, IndexScans { scans: 2, last_micros: since + 1 })].into();
+            Report { indexes: IndexUsage { by_oid, since_micros: Some(since) }, ..Default::default() }
+        };
+        let sum = Report::sum([counting(30), counting(10)]).indexes;
+        assert_eq!((sum.by_oid[&7], sum.since_micros), (IndexScans { scans: 4, last_micros: 31 }, Some(30)));
+
+        let of_older_release = Report::decode(&[][..]).unwrap();
+        assert_eq!(Report::sum([counting(30), of_older_release]).indexes.since_micros, None);
     }
 
     #[test]

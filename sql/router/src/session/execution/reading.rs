@@ -186,12 +186,13 @@ impl Session {
         Ok(())
     }
 
-    /// Reports the scans of a plan to the audit log, and to the `ReadTracker` unless their values reach only the client.
+    /// Reports the scans of a plan to the audit log, the index counters, and the `ReadTracker` unless their values reach only the client.
     ///
     /// # Errors
     /// As `ReadTracker::admit`.
     pub(crate) fn track_reads(&mut self, plan: &Arc<Plan>, params: &Arc<[Datum]>) -> SqlResult<()> {
         self.audit_reads(plan, params);
+        self.services.history.indexes.count_plan(plan, self.statement_micros);
         let is_filling = self.reads.is_filling();
         if !(is_filling || self.frames.is_nested() || plan.calls.has_routines() || plan.fires_triggers) {
             return Ok(());

@@ -61,7 +61,12 @@ impl Session {
     pub(crate) async fn take_survey(&mut self, plan: &Plan) {
         let reads =
             |views: &[&str]| plan.lookups.views.iter().any(|(_, view)| views.contains(&view.as_str()));
-        let topics = Topics { load: reads(&["load_history"]), borders: reads(&["table_traffic"]) };
+        let topics = Topics {
+            load: reads(&["load_history"]),
+            borders: reads(&["table_traffic"]),
+            day: reads(&["load_history_day"]),
+            process: reads(&["processes"]),
+        };
         let figures = (topics != Topics::default()).then_some(topics);
         let extras = ask::Extras { past: reads(&STATEMENT_VIEWS), tenants: reads(&TENANT_VIEWS), figures };
 
