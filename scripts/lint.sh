@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Lints the shell and Python programs: shellcheck, ruff and mypy. scripts/lint/exempt.txt lists those that were written without them.
-# Then the console's pages.
+# Then the console's pages, and the other JavaScript with the same tools.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/prerequisites.sh lint
@@ -26,3 +26,6 @@ shellcheck --external-sources "${shell[@]}"
 "$tools/bin/ruff" format --check --quiet --no-cache --line-length 130 "${python[@]}"
 "$tools/bin/mypy" --strict --no-error-summary --cache-dir "$tools/mypy" "${python[@]}"
 scripts/console.sh lint
+node_tools=services/console/node_modules/.bin
+"$node_tools/prettier" --config services/console/.prettierrc.json --check --log-level warn scripts/access/provider/server.js
+"$node_tools/eslint" --config services/console/eslint.config.js --max-warnings 0 scripts/access/provider/server.js

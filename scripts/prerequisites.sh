@@ -17,7 +17,8 @@ for purpose in "$@"; do
     ;;
   test)
     packages+=("${postgres[@]}" "${CHROMIUM:-chromium}=chromium" script=bsdutils zstd=zstd dpkg-shlibdeps=dpkg-dev readelf=binutils
-      /usr/lib/python3/dist-packages/cryptography=python3-cryptography systemd-analyze=systemd)
+      /usr/lib/python3/dist-packages/cryptography=python3-cryptography systemd-analyze=systemd
+      /usr/lib/python3/dist-packages/jwt=python3-jwt /usr/sbin/haproxy=haproxy)
     ;;
   *) echo "$0: '$purpose' is not one of build, demo, test, lint, bench and console" >&2 && exit 2 ;;
   esac

@@ -90,6 +90,8 @@ after_0_9=(
   "alter role keeper set temp_file_limit = '1GB'"
   "create extension pgaudit"
   "alter system set pgaudit.log_relation = on"
+  "alter system set meridian.hba = 'host all all all scram-sha-256'"
+  "alter role keeper record declaration 'none'"
   "create extension ltree; create table paths (path ltree primary key)"
   "create view versions as select id, xmin as version from parents"
   "create table ancestors (id int); create table heirs () inherits (ancestors)"

@@ -7,6 +7,7 @@ use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::load_history::{self, OwnLinks};
 use crate::own_relay::OwnRelay;
+use crate::proxied::ProxiedPorts;
 use crate::residency::{DiskAttester, Purger, Reporter};
 use crate::traffic::{Counted, Meter};
 use crate::wiring::{CellSettings, SqlCatalog};
@@ -242,6 +243,11 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         None => None,
     };
     let console = ConsolePort::bind_if_wanted(options.listen_console).await?;
+    anyhow::ensure!(
+        sql_listener.is_some() || !options.clients.proxied.has_ports(),
+        "a cell serves load balancers only with --listen-sql"
+    );
+    let proxied = options.clients.proxied.bind().await?;
     let sql_address = match &sql_listener {
         Some(listener) => listener.local_addr()?.to_string(),
         None => String::new(),
@@ -303,7 +309,7 @@ pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Resul
         if resumed {
             node.resume().await.with_context(place)?;
         }
-        let sql = sql_listener.map(|listener| SqlPorts { listener, console, relay });
+        let sql = sql_listener.map(|listener| SqlPorts { listener, console, proxied, relay });
         live(&node, &options, sql, &tls, &metrics, &readiness, &stop).await
     };
     let outcome = node.peers.superseded().run_until_cancelled(outcome).await;
@@ -474,13 +480,14 @@ async fn live(
 struct SqlPorts {
     listener: TcpListener,
     console: Option<ConsolePort>,
+    proxied: ProxiedPorts,
     relay: Relay,
 }
 
 async fn serve_sql(
     node: &Arc<Node>,
     options: &Options,
-    SqlPorts { listener, console, relay }: SqlPorts,
+    SqlPorts { listener, console, proxied, relay }: SqlPorts,
     tls: &Arc<TlsFiles>,
     metrics: &Registry,
     stop: &CancellationToken,
@@ -519,6 +526,7 @@ async fn serve_sql(
     if let Some(console) = console {
         console.serve(&router, tls.clone(), stop.clone());
     }
+    proxied.serve(&router, tls, stop);
     let (stopping, stop) = (router.clone(), stop.clone());
     tokio::spawn(async move {
         stop.cancelled().await;

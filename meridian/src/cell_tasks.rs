@@ -1,4 +1,4 @@
-//! `meridian cell list|compare|drain|decommission|pin|unpin|password|purge|search|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
+//! `meridian cell list|compare|drain|decommission|pin|unpin|password|access|purge|search|replicas|repair`: what people do to cells that run. The cells answer; the tool asks them.
 
 use crate::progress::{self, Step};
 use crate::{compare_task, purge_task, remote, repair_task};
@@ -14,6 +14,15 @@ use std::time::Duration;
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// For a cell to read registry and ranges.
 const ANSWER: Duration = Duration::from_secs(35);
+
+#[derive(Subcommand)]
+pub enum AccessTask {
+    /// Removes meridian.hba and prints it, so that every role logs in with its password again
+    Reset {
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+}
 
 #[derive(Subcommand)]
 pub enum Task {
@@ -82,6 +91,9 @@ pub enum Task {
         #[command(flatten)]
         cluster: Cluster,
     },
+    /// Changes the login rules without logging in
+    #[command(subcommand)]
+    Access(AccessTask),
     /// Has one cell replace all files of its log and store, which removes the remains of replicas that it no longer has
     Purge {
         /// host:port of the cell
@@ -190,6 +202,15 @@ pub async fn run(task: Task) -> anyhow::Result<()> {
             let request = wire::SetPasswordRequest { role: role.clone(), password };
             cluster.connect().await?.set_password(request).await?;
             println!("{role} has a new password");
+            Ok(())
+        }
+        Task::Access(AccessTask::Reset { cluster }) => {
+            match cluster.connect().await?.reset_access().await?.removed_rules {
+                Some(rules) => {
+                    println!("# These rules were removed. Every role logs in with its password now.\n{rules}")
+                }
+                None => println!("there are no login rules"),
+            }
             Ok(())
         }
         Task::Purge { address, certs } => purge_task::purge(&address, &certs).await,

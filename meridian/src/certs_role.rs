@@ -1,4 +1,4 @@
-//! `meridian certs`: a CA, and a certificate for each process.
+//! `meridian certs`: a CA, and a certificate for each process or SQL client.
 
 use clap::{Args, Subcommand, ValueEnum};
 use proto::identity::{Claims, Scope};
@@ -14,7 +14,7 @@ pub struct Options {
 
 #[derive(Subcommand)]
 enum What {
-    /// Makes the CA of a cluster: ca.crt and ca.key
+    /// Makes the CA of a cluster, or of its SQL clients: ca.crt and ca.key
     Ca {
         /// Where to put it; the key is needed only to make more certificates
         #[arg(long)]
@@ -46,6 +46,24 @@ enum What {
         /// Days until it expires; without this it never does
         #[arg(long, value_parser = clap::value_parser!(u64).range(1..=36_500))]
         valid_days: Option<u64>,
+    },
+    /// Makes the certificate of a SQL client, for a login rule: client.crt and client.key
+    Client {
+        /// The directory of the clients' CA, whose ca.crt is in meridian.client_ca
+        #[arg(long)]
+        ca: PathBuf,
+        /// Where to put it
+        #[arg(long)]
+        dir: PathBuf,
+        /// Its common name: the role, or an identity that meridian.ident maps to the role
+        #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        name: String,
+        /// A URI for rules with clientname=URI, such as a SPIFFE id
+        #[arg(long)]
+        uri: Option<String>,
+        /// Days until it expires
+        #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=36_500))]
+        valid_days: u64,
     },
 }
 
@@ -83,6 +101,15 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
             });
             let valid = valid_days.map(|days| Duration::from_secs(days * 86_400));
             certs::make_node(ca, dir, &Claims { role: Some(identity), scope }, names, valid)?;
+        }
+        What::Client { ca, dir, name, uri, valid_days } => {
+            certs::make_client(
+                ca,
+                dir,
+                name,
+                uri.as_deref(),
+                Some(Duration::from_secs(valid_days * 86_400)),
+            )?;
         }
     }
     Ok(())

@@ -1,11 +1,14 @@
 //! Options that say which SQL clients get in, and what is logged of them. Routers and cells with `--listen-sql` share them.
 
 use crate::faults::RemoteFaults;
+use crate::proxied::ProxyOptions;
 use clap::Args;
 use proto::{Peers, TlsFiles};
 use router::RouterOptions;
+use router::access::KeyAccess;
 use router::admission::RESERVED_SLOTS;
 use router::faults::FaultInjector;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 const CONNECTIONS_MAX: u64 = 100_000;
@@ -23,6 +26,11 @@ pub struct ClientOptions {
     /// A superuser must show an admin certificate of this cluster besides the password
     #[arg(long, env = "MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE")]
     require_superuser_certificate: bool,
+    /// Folder with the files that token providers name as keys_file
+    #[arg(long, value_name = "DIR", env = "MERIDIAN_TOKEN_KEYS")]
+    token_keys: Option<PathBuf>,
+    #[command(flatten)]
+    pub proxied: ProxyOptions,
     /// Logs each log-in; refused ones are always logged
     #[arg(long, env = "MERIDIAN_LOG_CONNECTIONS")]
     log_connections: bool,
@@ -47,6 +55,7 @@ impl ClientOptions {
             tls_required: self.require_tls,
             superuser_certificate_required: self.require_superuser_certificate,
             log_connections: self.log_connections,
+            key_access: KeyAccess { https: None, folder: self.token_keys.clone() },
             auto_analyze: self.auto_analyze,
             slow_statement_ms: self.log_min_duration_statement,
             connections_max: self.max_connections,

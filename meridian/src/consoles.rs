@@ -1,9 +1,10 @@
 //! Puts a console in front of a router: over TLS in a cluster, and one for each region in the demo.
 
 use anyhow::Context;
-use console::{Console, Credentials, SqlPort, TlsSource};
+use console::{Console, Credentials, ProxyHeader, SqlPort, TlsSource};
 use proto::TlsFiles;
 use router::Router;
+use router::access::proxy::Proxies;
 use router::server::{Endpoints, Proxied};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -18,6 +19,8 @@ const DEMO_PORT: u16 = 26281;
 pub struct ConsolePort {
     listener: TcpListener,
     address: SocketAddr,
+    /// If present, each connection must come from one of them, and begin with a PROXY header.
+    proxies: Option<Arc<Proxies>>,
 }
 
 impl ConsolePort {
@@ -26,7 +29,11 @@ impl ConsolePort {
     pub async fn bind(address: SocketAddr) -> anyhow::Result<ConsolePort> {
         let taken = || format!("cannot listen on {address}; choose another --listen-console");
         let listener = TcpListener::bind(address).await.with_context(taken)?;
-        Ok(ConsolePort { address: listener.local_addr()?, listener })
+        Ok(ConsolePort { address: listener.local_addr()?, listener, proxies: None })
+    }
+
+    pub fn behind(self, proxies: Arc<Proxies>) -> ConsolePort {
+        ConsolePort { proxies: Some(proxies), ..self }
     }
 
     /// # Errors
@@ -93,9 +100,15 @@ impl ConsolePort {
             own.serve_proxied(stream, Proxied { endpoints: Endpoints { client, server }, is_encrypted })
         });
         let tls = tls.map(|files| -> TlsSource { Arc::new(move || files.sql_server().anonymous) });
+        let proxy = self.proxies.map(|proxies| -> ProxyHeader {
+            Arc::new(move |stream| {
+                let proxies = proxies.clone();
+                Box::pin(async move { Some(proxies.accept(stream).await?.client) })
+            })
+        });
 
         let served = Console::new(&router.services().options.region, port);
-        runtime::watch::spawn("console", console::serve(served.clone(), self.listener, tls, stop));
+        runtime::watch::spawn("console", console::serve(served.clone(), self.listener, tls, proxy, stop));
         served
     }
 }

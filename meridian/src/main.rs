@@ -42,6 +42,8 @@ mod demo_load;
 mod wan;
 mod upgrade;
 mod consoles;
+mod proxied;
+mod token_keys;
 mod demo;
 mod quarantine;
 mod wiring;

@@ -96,6 +96,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         .await
         .with_context(|| format!("cannot listen on {}; choose another --listen-sql", options.listen_sql))?;
     let console = ConsolePort::bind_if_wanted(options.listen_console).await?;
+    let proxied = options.clients.proxied.bind().await?;
     let metrics = Registry::new();
     metrics.register(Box::new(Meter::new(traffic)?))?;
     // Ends with this function, so that probes are answered while transactions finish.
@@ -152,6 +153,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     if let Some(console) = console {
         console.serve(&router, tls.clone(), stop.clone());
     }
+    proxied.serve(&router, &tls, &stop);
     let (stopping, asked, linger_seconds) = (router.clone(), stop.clone(), options.linger);
     tokio::spawn(async move {
         asked.cancelled().await;

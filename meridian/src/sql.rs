@@ -11,6 +11,7 @@ use crate::queries::Queries;
 use crate::scheduler::{self, Scheduler};
 use crate::slot_metrics;
 use crate::subscription_metrics;
+use crate::token_keys;
 use crate::traffic::Counted;
 use catalog::job::ServiceKind;
 use control::view::LocalCells;
@@ -19,6 +20,7 @@ use replication::changes::Source;
 use replication::sender::Sender;
 use replication::slots::Slots;
 use replication::subscription;
+use router::access::KeyAccess;
 use router::backends::{self, Relays};
 use router::{Metrics, Router, RouterOptions};
 use schema::{CatalogOptions, KvCatalogStore};
@@ -85,6 +87,9 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let sender = Sender::new(slots.clone(), &options.salt_seed);
     let options = RouterOptions { slots: Some(slots.clone()), replication: Some(sender), ..options };
 
+    let key_access = KeyAccess { https: Some(Arc::new(token_keys::Https)), ..options.key_access.clone() };
+    let options = RouterOptions { key_access, ..options };
+
     let mut metrics = Metrics::new();
     metrics.further = backup_metrics::gauges();
     let (read_slots, slot_readings) = tokio::sync::watch::channel(None);
@@ -97,6 +102,8 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let lags = subscription_metrics::gauges();
     metrics.further.extend(lags.clone());
     let lags = subscription_metrics::follow(parts.db.clone(), catalog.clone(), lags);
+    let key_gauges = token_keys::gauges();
+    metrics.further.extend(key_gauges.clone());
     let expiry_gauges = scheduler::metrics::gauges();
     metrics.further.extend(expiry_gauges.clone());
     let expiry_gauges =
@@ -126,6 +133,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let statistics = router::statistics::upkeep(router.services().clone());
     let notifications = router::delivery::upkeep(router.services().clone());
     let clones = Box::pin(clone_expiry::drop_expired_clones(router.services().clone()));
+    let keys = Box::pin(token_keys::follow(router.services().clone(), key_gauges));
     let load = load_history::record_router(router.services().clone(), links);
     let services = router.services().clone();
     let upkeep = async move {
@@ -142,6 +150,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
             slots,
             lags,
             expiry_gauges,
+            keys,
             Box::pin(scheduler.keep_running()),
             distances,
             load

@@ -51,6 +51,15 @@ impl Catalog for SqlCatalog {
             .map_err(|error| ControlError::Catalog(error.into()))
     }
 
+    async fn remove_login_rules(&self, db: &Db) -> ControlResult<Option<String>> {
+        let removed =
+            schema::remove_login_rules(db).await.map_err(|error| ControlError::Catalog(error.into()))?;
+        if removed.is_some() {
+            tracing::info!(target: "audit", outcome = "committed", command = "meridian cell access reset");
+        }
+        Ok(removed)
+    }
+
     async fn export_rows(&self, db: &Db, rows: Vec<QuarantinedRow>) -> Result<Vec<String>, AdminError> {
         crate::quarantine::to_json(db, rows).await.map_err(failed)
     }

@@ -406,6 +406,8 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         })],
         Ddl::Purge(purge) => vec![Own(Database(&purge.database))],
         Ddl::Subscription(_) => vec![Superuser("change subscriptions")],
+        Ddl::Access(_) => vec![Superuser("change login rules and token providers"), StoreInCluster],
+        Ddl::RecordDeclaration { role, .. } => vec![Superuser("record declarations"), ManageRole(role)],
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
         // It skips the tables of others with a warning.
         Ddl::Analyze(_) => vec![],

@@ -17,6 +17,7 @@ SHORT = {
     "restore": 'scripts/test-backup.sh --short "$@"',
     "logical": 'scripts/test-replication.sh --short "$@"',
     "purge": "scripts/test-purge.sh --cases proof",
+    "access": "scripts/test-access.sh --short",
     "expiry": "scripts/test-expiry.sh options obstacles cron_jobs",
     "mix": 'scripts/test-mix.sh --short --seeds 1 --no-dump "$@"',
     "executors": 'scripts/test-queries.sh --executors "$@"',
@@ -112,6 +113,8 @@ LONG = {
     "purge": 'scripts/test-purge.sh "$@"',
     "copies": "scripts/test-copies.sh",
     "chaos": 'scripts/test-chaos.sh "$@"',
+    "access": "POSTGRES_BIN=$(scripts/postgres-programs.sh 18) SEED=${SEED:-$RANDOM} ROUNDS=${ROUNDS:-200} "
+    'scripts/test-access.sh "$@"',
     "expiry": 'scripts/test-expiry.sh "$@"',
     "healing": 'scripts/test-healing.sh "$@"',
     "leases": "scripts/test-leases.sh",

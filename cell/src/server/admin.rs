@@ -48,6 +48,10 @@ pub trait AdminHandler: Send + Sync {
         Err(no_registry())
     }
     /// Refused by a cell without a registry.
+    async fn reset_access(&self) -> Result<wire::ResetAccessReply, AdminError> {
+        Err(no_registry())
+    }
+    /// Refused by a cell without a registry.
     async fn pin_lease(&self, _: wire::PinLeaseRequest) -> Result<(), AdminError> {
         Err(no_registry())
     }
@@ -187,6 +191,14 @@ impl Admin for AdminService {
         let request = from(r, Call::SetPassword)?;
         self.0.set_password(request).await.map_err(status)?;
         Ok(Response::new(wire::SetPasswordReply {}))
+    }
+
+    async fn reset_access(
+        &self,
+        r: Request<wire::ResetAccessRequest>,
+    ) -> Result<Response<wire::ResetAccessReply>, Status> {
+        from(r, Call::ResetAccess)?;
+        self.0.reset_access().await.map(Response::new).map_err(status)
     }
 
     async fn permits(

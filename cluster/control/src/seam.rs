@@ -45,6 +45,11 @@ pub trait Catalog: Send + Sync {
     /// Returns false if there is no such role.
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool>;
 
+    /// Returns the rules that it has removed, if there were any.
+    async fn remove_login_rules(&self, _db: &Db) -> ControlResult<Option<String>> {
+        Ok(None)
+    }
+
     /// The version whose features the catalog allows, and what keeps it from being raised.
     async fn upgrade_status(&self, db: &Db, view: &View) -> Result<wire::UpgradeStatus, AdminError>;
 

@@ -134,6 +134,12 @@ impl AdminClient {
     pub async fn set_password(&mut self, request: wire::SetPasswordRequest) -> Result<(), AdminError> {
         within(self.way.with(&request), self.client.set_password(request)).await.map(|_| ())
     }
+    /// # Errors
+    /// The cell does not answer, or the catalog cannot be written.
+    pub async fn reset_access(&mut self) -> Result<wire::ResetAccessReply, AdminError> {
+        let request = wire::ResetAccessRequest {};
+        within(self.way.with(&request), self.client.reset_access(request)).await
+    }
 
     pub async fn permits(&mut self, request: wire::PermitsRequest) -> Result<wire::PermitsReply, AdminError> {
         within(self.way.with(&request), self.client.permits(request)).await

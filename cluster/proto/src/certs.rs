@@ -3,6 +3,7 @@
 //! ```text
 //! DIR/ca.crt, DIR/ca.key      the CA; the key is needed only to make more certificates
 //! DIR/node.crt, DIR/node.key  of one process; its names say what it is (see `identity`)
+//! DIR/client.crt, DIR/client.key  of a SQL client, for a login rule (see `clients`)
 //! ```
 //! Keys are written readable by their owner only.
 
@@ -24,6 +25,8 @@ pub const CA_CERT: &str = "ca.crt";
 pub const CA_KEY: &str = "ca.key";
 pub const NODE_CERT: &str = "node.crt";
 pub const NODE_KEY: &str = "node.key";
+pub const CLIENT_CERT: &str = "client.crt";
+pub const CLIENT_KEY: &str = "client.key";
 
 /// Why certificates were not made.
 #[derive(Debug, thiserror::Error)]
@@ -120,6 +123,35 @@ pub fn node(
     Ok(Pair { cert: cert.pem(), key: key.serialize_pem() })
 }
 
+/// Makes the certificate of a SQL client. It has no DNS name, so it allows no call to a cell, whichever CA signs it.
+///
+/// # Errors
+/// `ca` is not the certificate and key of a CA, or `uri` is not ASCII.
+pub fn client(
+    ca: &Pair,
+    common_name: &str,
+    uri: Option<&str>,
+    valid: Option<Duration>,
+) -> Result<Pair, CertsError> {
+    let issuer = Issuer::from_ca_cert_pem(&ca.cert, KeyPair::from_pem(&ca.key)?)?;
+    let mut params = params(Vec::new(), common_name, valid)?;
+    if let Some(uri) = uri {
+        params.subject_alt_names.push(SanType::URI(uri.try_into()?));
+    }
+
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    params.use_authority_key_identifier_extension = true;
+    let key = KeyPair::generate()?;
+    let cert = params.signed_by(&key, &issuer)?;
+    Ok(Pair { cert: cert.pem(), key: key.serialize_pem() })
+}
+
+/// Removes the indentation and the byte order mark that PEM has when it comes from a statement, a manifest or an editor.
+pub fn unindented(pem: &str) -> String {
+    pem.lines().flat_map(|line| [line.trim_start_matches('\u{feff}').trim(), "\n"]).collect()
+}
+
 /// What is to be known of a certificate (PEM) to decide whether it still does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts {
@@ -210,20 +242,40 @@ pub fn make_node(
     names: &[String],
     valid: Option<Duration>,
 ) -> Result<(), CertsError> {
-    fs::create_dir_all(dir).map_err(|source| CertsError::Io { path: dir.to_owned(), source })?;
-    let ca = Pair { cert: read(ca_dir.join(CA_CERT))?, key: read(ca_dir.join(CA_KEY))? };
-    let made = node(&ca, claims, names, valid)?;
-    for name in [NODE_CERT, NODE_KEY] {
-        if dir.join(name).exists() {
-            return Err(CertsError::Exists(dir.join(name)));
-        }
-    }
-    write_new(dir.join(NODE_KEY), &made.key, 0o600)?;
-    write_new(dir.join(NODE_CERT), &made.cert, 0o644)?;
+    let ca = read_ca(ca_dir)?;
+    write_pair(dir, [NODE_CERT, NODE_KEY], &node(&ca, claims, names, valid)?)?;
     match write_new(dir.join(CA_CERT), &ca.cert, 0o644) {
         Err(CertsError::Exists(_)) => Ok(()),
         other => other,
     }
+}
+
+/// Makes `client.crt` and `client.key` in `dir`, signed by the CA in `ca_dir`.
+///
+/// # Errors
+/// As `make_node`.
+pub fn make_client(
+    ca_dir: &Path,
+    dir: &Path,
+    common_name: &str,
+    uri: Option<&str>,
+    valid: Option<Duration>,
+) -> Result<(), CertsError> {
+    write_pair(dir, [CLIENT_CERT, CLIENT_KEY], &client(&read_ca(ca_dir)?, common_name, uri, valid)?)
+}
+
+fn read_ca(dir: &Path) -> Result<Pair, CertsError> {
+    Ok(Pair { cert: read(dir.join(CA_CERT))?, key: read(dir.join(CA_KEY))? })
+}
+
+fn write_pair(dir: &Path, names: [&str; 2], pair: &Pair) -> Result<(), CertsError> {
+    fs::create_dir_all(dir).map_err(|source| CertsError::Io { path: dir.to_owned(), source })?;
+    let [cert, key] = names.map(|name| dir.join(name));
+    if let Some(existing) = [&cert, &key].into_iter().find(|path| path.exists()) {
+        return Err(CertsError::Exists(existing.clone()));
+    }
+    write_new(key, &pair.key, 0o600)?;
+    write_new(cert, &pair.cert, 0o644)
 }
 
 /// Certificate and key, as PEM, for a listener of SQL that was given none. Clients can use it with `sslmode=require`.

@@ -84,6 +84,7 @@ pub enum Call {
     Decommission,
     Configure,
     SetPassword,
+    ResetAccess,
     Drain,
     FinishUpgrade,
     InjectFault,
@@ -182,6 +183,7 @@ impl Claims {
             | Call::Decommission
             | Call::Configure
             | Call::SetPassword
+            | Call::ResetAccess
             | Call::Drain
             | Call::Repair
             | Call::FinishUpgrade => &[Admin],

@@ -32,7 +32,9 @@ pub mod peers;
 pub mod permits;
 pub mod signature;
 pub mod stream;
+mod possession;
 pub mod tls;
+pub mod clients;
 pub mod traffic;
 
 pub use admin::AdminClient;

@@ -5,6 +5,7 @@
 
 use crate::certs::{self, Pair};
 use crate::identity::{Claims, Identity, Refusal};
+use crate::possession::KeyPossession;
 use parking_lot::Mutex;
 use rustls::{
     ClientConfig, RootCertStore, ServerConfig, crypto::CryptoProvider, server::WebPkiClientVerifier,
@@ -53,7 +54,7 @@ struct Configs {
 pub struct SqlServer {
     /// Asks clients for no certificate.
     pub anonymous: Arc<ServerConfig>,
-    /// Asks for a certificate of our CA, and also lets clients without any in.
+    /// Asks for a certificate, and accepts any or none. `clients::ClientChain` verifies it afterwards.
     pub asking: Arc<ServerConfig>,
     /// The certificate that both show, as PEM.
     pub certificate: Arc<str>,
@@ -159,7 +160,8 @@ impl TlsFiles {
         ServerName::try_from(Identity::Cell.name()).expect("it is a DNS name")
     }
 
-    /// What the verified certificate of a peer says, if the peer belongs to this process's cluster.
+    /// What the certificate of a peer says, if the peer belongs to this process's cluster. The handshake of `server` or `client` must
+    /// have verified the chain. That of a SQL listener has not.
     ///
     /// # Errors
     /// As `Claims::admit`.
@@ -193,7 +195,7 @@ fn configs(ca: &str, cert: &str, key: &str) -> Result<Configs, String> {
     let claims = certs::claims(&chain);
 
     let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
-    let optional = verifier.clone().allow_unauthenticated().build().map_err(|e| e.to_string())?;
+    let possession = Arc::new(KeyPossession(provider.signature_verification_algorithms));
     let required = verifier.build().map_err(|e| e.to_string())?;
     let server = |verifier, protocols: &[&[u8]]| {
         let mut config = ServerConfig::builder_with_provider(provider.clone())
@@ -207,7 +209,7 @@ fn configs(ca: &str, cert: &str, key: &str) -> Result<Configs, String> {
     };
     let sql = SqlServer {
         anonymous: server(WebPkiClientVerifier::no_client_auth(), &[SQL_PROTOCOL])?,
-        asking: server(optional, &[SQL_PROTOCOL])?,
+        asking: server(possession, &[SQL_PROTOCOL])?,
         certificate: cert.into(),
     };
     let server = server(required, &[FRAMES_PROTOCOL, GRPC_PROTOCOL])?;

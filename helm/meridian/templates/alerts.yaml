@@ -167,6 +167,13 @@ spec:
           annotations:
             summary: The deletion of a table's expired rows has been due for six hours.
             description: Read meridian_catalog.row_expiry.
+        - alert: MeridianTokenKeysFailing
+          expr: max by (namespace, job, provider) (meridian_token_keys_failing) == 1
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: A router cannot load the keys of a token provider, and will refuse its tokens within a day.
+            description: Read the router's log.
     - name: meridian-backups
       # Every router of a Database reports every schedule, and `job` names the Database.
       rules:

@@ -358,6 +358,13 @@ pub enum Ddl {
         variable: String,
         value: Option<SetValue>,
     },
+    /// ALTER ROLE ... RECORD DECLARATION.
+    RecordDeclaration {
+        role: String,
+        text: Option<String>,
+    },
+    /// A change of the login rules or of a token provider.
+    Access(Box<catalog::access::AccessChange>),
     RenameRole {
         name: String,
         to: String,

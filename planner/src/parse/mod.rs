@@ -35,6 +35,7 @@ pub mod partitions;
 mod policy;
 mod procedure;
 mod purge;
+mod access;
 mod query;
 pub mod range_type;
 pub mod redact;

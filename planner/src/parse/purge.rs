@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 /// From one minute to ten years.
 const INTERVAL_SECONDS: RangeInclusive<u64> = 60..=3_660 * 86_400;
 
-fn interval_seconds(text: &str) -> Option<u64> {
+pub(super) fn interval_seconds(text: &str) -> Option<u64> {
     // A number without a unit would mean seconds, which is more likely a mistake.
     if text.trim().parse::<f64>().is_ok() {
         return None;

@@ -46,6 +46,10 @@ impl Parser<'_> {
         }
 
         let Some(name) = name else { return self.unexpected() };
+        if self.eat_all(&["record", "declaration"]) {
+            let text = if self.eat("null") { None } else { Some(self.string()?) };
+            return Ok(Ddl::RecordDeclaration { role: name, text });
+        }
         if self.eat_all(&["rename", "to"]) {
             return Ok(Ddl::RenameRole { name, to: self.new_role()? });
         }

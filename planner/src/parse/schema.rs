@@ -27,7 +27,10 @@ impl Parser<'_> {
                 let (variable, value) = self.stored_setting()?;
                 Ddl::AlterRoleSet { name: None, database: None, variable, value }
             }
-            "alter" => self.alter(at)?,
+            "alter" => match self.access_setting()? {
+                Some(change) => change,
+                None => self.alter(at)?,
+            },
             "truncate" => {
                 self.eat("table");
                 let names = self.comma_list(Self::table_name)?;
@@ -73,6 +76,9 @@ impl Parser<'_> {
     }
 
     fn create(&mut self, at: usize) -> Result<Ddl> {
+        if let Some(provider) = self.create_token_provider()? {
+            return Ok(provider);
+        }
         if let Some(routine) = self.create_routine(at)? {
             return Ok(routine);
         }
@@ -347,6 +353,9 @@ impl Parser<'_> {
     }
 
     fn drop(&mut self, at: usize) -> Result<Ddl> {
+        if self.eat_all(&["token", "provider"]) {
+            return self.drop_token_provider();
+        }
         if let Some(word) = self.routine_word() {
             return self.drop_routine(word);
         }

@@ -4,8 +4,9 @@ use super::node_scalars_mut;
 use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
 
-const VIEWS: [&str; 10] = [
+const VIEWS: [&str; 11] = [
     "pg_stat_activity",
+    "logins",
     "pg_locks",
     "pg_stat_replication",
     "clocks",

@@ -215,7 +215,10 @@ impl<'a> Given<'a> {
         };
         match scope {
             Scope::Database(_) => self.destination(&mut restore)?,
-            Scope::Cluster => restore.skips_existing = self.is_set("skip_existing")?,
+            Scope::Cluster => {
+                restore.skips_existing = self.is_set("skip_existing")?;
+                restore.restores_login_rules = self.is_set("login_rules")?;
+            }
         }
         let series = self.text("series", NAME_BYTES_MAX)?;
         self.job(

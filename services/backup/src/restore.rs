@@ -55,6 +55,13 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
     let age = Duration::from_nanos(cx.now().wall_ns.saturating_sub(worker.job().created.wall_ns));
     worker.waiting("the backup of its new rows", Box::pin(restore.have_copied(Some(age)))).await?;
 
+    // Before the databases open, so that no client reaches them without the rules.
+    if restore.work.restore.restores_login_rules
+        && let Some(rules) = restore.roles().await?.other_login_rules()
+    {
+        restore.catalog.provide_login_rules(rules).await?;
+    }
+
     let ids = restore.database_ids();
     let settings = restore.role_settings();
     restore.catalog.open(&ids, &settings).await
@@ -100,6 +107,9 @@ impl<'a> Restore<'a> {
         if work.moment.is_zero() {
             let version = schema::cluster_version(&cx.db).await?;
             work.restore.has_rules_of_0_10 = version.allows(Feature::Of0_10("the rules of a restore"));
+            if work.restore.restores_login_rules {
+                version.require(Feature::Of0_10("the option login_rules"))?;
+            }
         }
 
         let mut source = Box::pin(Source::choose(sites, &work)).await?;
@@ -329,7 +339,10 @@ impl<'a> Restore<'a> {
                         transplant::select(&self.source.descriptors, destination, &self.work.restore)?;
                     roles.remarks_for_database(&roles.needed_by(destination.source_id, &selection))
                 }
-                None if self.work.database.is_empty() => roles.remarks_for_cluster(),
+                None if self.work.database.is_empty() => {
+                    let of_rules = roles.remark_on_login_rules(&self.work.restore);
+                    of_rules.into_iter().chain(roles.remarks_for_cluster()).collect()
+                }
                 None => Vec::new(),
             };
             remarks::add(&mut self.work.remarks, notes);

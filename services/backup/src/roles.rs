@@ -4,6 +4,8 @@ use crate::history::bare_role;
 use crate::options::NAME_BYTES_MAX;
 use crate::remarks::listing;
 use crate::transplant::{Lineage, Owners, Selection};
+use catalog::access::AccessConfig;
+use catalog::backup::RestoreOptions;
 use catalog::{Descriptor, DescriptorKind, RoleDescriptor, reserved, rights};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -114,6 +116,22 @@ impl Roles {
         remarks
     }
 
+    /// The login rules of the backup, unless this cluster has the same.
+    pub fn other_login_rules(&self) -> Option<&AccessConfig> {
+        login_rules(&self.backup).filter(|old| Some(*old) != login_rules(&self.present))
+    }
+
+    /// Says why the login rules of the backup are left out, if they are. They name addresses, so they come only on request.
+    pub fn remark_on_login_rules(&self, options: &RestoreOptions) -> Option<String> {
+        self.other_login_rules()?;
+        let why = match login_rules(&self.present) {
+            Some(_) => "this cluster has its own",
+            None if options.restores_login_rules => return None,
+            None => "every role logs in with its password; the option login_rules restores them",
+        };
+        Some(format!("the login rules and token providers of the backup are not restored: {why}"))
+    }
+
     /// Remarks on the roles that have other names now, and on the names that belong to other roles now.
     fn name_changes(&self, among: &RolesById) -> Vec<String> {
         let renaming = |(id, old): (&u32, &String)| {
@@ -131,6 +149,10 @@ impl Roles {
     }
 }
 
+fn login_rules(roles: &RolesById) -> Option<&AccessConfig> {
+    roles.get(&reserved::ROOT_ROLE_ID)?.access.as_deref()
+}
+
 struct Members<'r>(&'r RolesById);
 
 impl rights::Roles for Members<'_> {
@@ -140,7 +162,13 @@ impl rights::Roles for Members<'_> {
 }
 
 fn attributes(role: &RoleDescriptor) -> RoleDescriptor {
-    let mut bare = RoleDescriptor { name: String::new(), settings: Vec::new(), ..role.clone() };
+    let mut bare = RoleDescriptor {
+        name: String::new(),
+        settings: Vec::new(),
+        access: None,
+        declaration: None,
+        ..role.clone()
+    };
     bare.map_memberships(|_| None);
     bare
 }

@@ -28,4 +28,4 @@ mod server;
 
 pub use api::Console;
 pub use connection::{Credentials, SqlPort};
-pub use server::{TlsSource, serve};
+pub use server::{ProxyHeader, TlsSource, serve};

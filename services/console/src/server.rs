@@ -33,11 +33,15 @@ const SWEEP_EVERY: Duration = Duration::from_secs(30);
 /// Gives the certificate for each new connection, so that a renewed one needs no restart.
 pub type TlsSource = Arc<dyn Fn() -> Arc<rustls::ServerConfig> + Send + Sync>;
 
+/// Takes a load balancer's header from a new connection, and gives the browser's address. `None` closes the connection.
+pub type ProxyHeader = Arc<dyn for<'a> Fn(&'a mut TcpStream) -> BoxFuture<'a, Option<SocketAddr>> + Send + Sync>;
+
 /// Serves until `stop`. Without `tls` it speaks only with clients on loopback.
 pub fn serve(
     console: Arc<Console>,
     listener: TcpListener,
     tls: Option<TlsSource>,
+    proxy: Option<ProxyHeader>,
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
@@ -49,7 +53,7 @@ pub fn serve(
                 Some(_) = connections.join_next() => {}
                 accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
                     Ok((stream, client)) => {
-                        connections.spawn(connection(console.clone(), stream, client, tls.clone()));
+                        connections.spawn(connection(console.clone(), stream, client, tls.clone(), proxy.clone()));
                     }
                     Err(error) => {
                         tracing::warn!(%error, "the console could not accept a connection");
@@ -61,10 +65,15 @@ pub fn serve(
     })
 }
 
-async fn connection(console: Arc<Console>, stream: TcpStream, client: SocketAddr, tls: Option<TlsSource>) {
+async fn connection(console: Arc<Console>, mut stream: TcpStream, mut client: SocketAddr, tls: Option<TlsSource>, proxy: Option<ProxyHeader>) {
     if let Err(error) = set_options(&stream) {
         tracing::debug!(%client, %error, "a connection to the console has ended at once");
         return;
+    }
+
+    if let Some(read_header) = proxy {
+        let Ok(Some(browser)) = timeout(SILENCE_MAX, read_header(&mut stream)).await else { return };
+        client = browser;
     }
 
     let served = match tls {

@@ -492,6 +492,9 @@ pub struct RestoreOptions {
     /// The erasure ledger is not read, so erased rows come back.
     #[prost(bool, tag = "11")]
     pub keeps_erased: bool,
+    /// A cluster without login rules gets those of the backup.
+    #[prost(bool, tag = "12")]
+    pub restores_login_rules: bool,
 }
 
 /// The survival goal of a restored database, from the strongest to the weakest.

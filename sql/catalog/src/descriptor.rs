@@ -351,6 +351,12 @@ pub struct RoleDescriptor {
     /// When its password expires, in microseconds since 2000-01-01.
     #[prost(sint64, optional, tag = "117")]
     pub valid_until_micros: Option<i64>,
+    /// The login rules of the cluster. Only the root role has them, so they are published as a role is.
+    #[prost(message, optional, boxed, tag = "1900")]
+    pub access: Option<Box<crate::access::AccessConfig>>,
+    /// The text of ALTER ROLE ... RECORD DECLARATION, in which a tool notes what it has granted.
+    #[prost(string, optional, tag = "1901")]
+    pub declaration: Option<String>,
 }
 
 /// A type: an enum type, unless it has a `definition`. Its id tells its kind, and the next one is that of the type of its arrays

@@ -21,6 +21,7 @@ mod collation_rules;
 pub mod built_routines;
 pub mod routine;
 pub mod routine_copies;
+pub mod access;
 pub mod descriptor;
 pub mod collation;
 pub mod types;

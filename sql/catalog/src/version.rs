@@ -320,6 +320,8 @@ fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
         }
         DescriptorKind::Role(role) => {
             used.extend((!role.settings.is_empty()).then_some(Feature::StoredSettings));
+            used.extend(role.access.is_some().then_some(Feature::Of0_10("login rules and token providers")));
+            used.extend(role.declaration.is_some().then_some(Feature::Of0_10("RECORD DECLARATION")));
             if role
                 .settings
                 .iter()

@@ -1,5 +1,6 @@
-//! From a fresh connection to a session: TLS, start-up parameters, SCRAM-SHA-256, role and database.
+//! From a fresh connection to a session: TLS, start-up parameters, authentication, role and database.
 
+use crate::access::{self, Client, Login, Policies, Refusal, can_become_superuser};
 use crate::admission::{Limit, Limits, Slot};
 use crate::server::{Endpoints, Proxied, Registration, Services};
 use crate::session::LogIn;
@@ -8,14 +9,13 @@ use crate::session::config::ineffective;
 use crate::session::config::settings::{BackendType, Settings};
 use crate::session::config::stored_settings::StoredSettings;
 use crate::wire::startup::{self, Opening, Startup};
-use crate::wire::{Frontend, Socket, Wire, WireError, backend, scram};
+use crate::wire::{Socket, Wire, backend, scram};
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
 use datum::datetime::civil::UNIX_EPOCH_MICROS;
-use proto::Identity;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use tables::error::{Severity, SqlError, SqlResult, SqlState};
-use tables::snapshot::CatalogSnapshot;
 
 pub use crate::wire::scram::make_verifier;
 
@@ -27,17 +27,13 @@ pub async fn open(
 ) -> Option<(Wire, Registration, LogIn, Slot)> {
     let options = &services.options;
     let endpoints = proxied.map(|client| client.endpoints).or_else(|| stream.tcp().and_then(Endpoints::of));
-    // libpq shows any certificate that it has when it is asked, also one of another CA; so clients are asked only if need be.
-    let (config, certificate) = options
-        .tls
-        .as_ref()
-        .map(|tls| tls.sql_server())
-        .map(|tls| {
-            (if options.superuser_certificate_required { tls.asking } else { tls.anonymous }, tls.certificate)
-        })
-        .unzip();
+    let tls = options.tls.as_ref().map(|tls| tls.sql_server());
+    let config = tls.as_ref().map(|tls| {
+        move || if wants_certificates(services) { tls.asking.clone() } else { tls.anonymous.clone() }
+    });
 
-    let (mut wire, mut startup) = match startup::open(stream, config).await {
+    let (mut wire, mut startup) = match startup::open(stream, config.as_ref().map(|config| config as _)).await
+    {
         Ok((mut wire, Opening::Cancel { pid, secret })) => {
             services.cancel(pid, &secret).await;
             // In order: a client over TLS takes a bare end for a failed cancel.
@@ -56,19 +52,30 @@ pub async fn open(
         }
     };
 
-    let offer = scram::Offer::new(certificate.as_deref().filter(|_| startup.tls));
+    let offer = scram::Offer::new(tls.as_ref().map(|tls| &*tls.certificate).filter(|_| startup.tls));
     // Only now, because a proxied client cannot bind its proof to a certificate.
     startup.tls |= proxied.is_some_and(|client| client.is_encrypted);
     let client = endpoints.map(|ends| ends.client.to_string());
     let (role, database) = (startup.parameters.get("user"), startup.parameters.get("database"));
-    match log_in(services, &mut wire, &startup, &offer).await {
-        Ok((log_in, slot)) => {
+    // A client within this process has no address.
+    let address = endpoints.map_or(Ipv4Addr::LOCALHOST.into(), |ends| ends.client.ip().to_canonical());
+    match log_in(services, &mut wire, &startup, address, &offer).await {
+        Ok((log_in, login, slot)) => {
             if options.log_connections {
-                tracing::info!(client, role, database, tls = startup.tls, "a client has logged in");
+                let (method, identity) = (login.method.name(), login.identity());
+                tracing::info!(
+                    client,
+                    role,
+                    database,
+                    tls = startup.tls,
+                    method,
+                    identity,
+                    "a client has logged in"
+                );
             }
             wire.keep_alive(log_in.settings.derived().keepalive);
 
-            let registration = services.register(log_in.user_id, startup.minor, endpoints);
+            let registration = services.register(log_in.user_id, startup.minor, endpoints, Some(login));
             for (name, value) in log_in.settings.reported() {
                 backend::parameter_status(&mut wire.out, name, &value);
             }
@@ -89,30 +96,19 @@ pub async fn open(
     }
 }
 
-enum Refusal {
-    Sql(SqlError),
-    Gone,
-}
-impl From<SqlError> for Refusal {
-    fn from(e: SqlError) -> Self {
-        Refusal::Sql(e)
-    }
-}
-impl From<WireError> for Refusal {
-    fn from(e: WireError) -> Self {
-        match e {
-            WireError::Protocol(text) => Refusal::Sql(SqlError::protocol(text)),
-            _ => Refusal::Gone,
-        }
-    }
+/// Whether a client's certificate could matter. Without a lease the router does not know the newest rules yet, and asks to be safe.
+fn wants_certificates(services: &Services) -> bool {
+    services.options.superuser_certificate_required
+        || services.catalog.current().is_none_or(|snapshot| Policies::has_rules(&snapshot))
 }
 
 async fn log_in(
     services: &Arc<Services>,
     wire: &mut Wire,
     startup: &Startup,
+    address: IpAddr,
     offer: &scram::Offer,
-) -> Result<(LogIn, Slot), Refusal> {
+) -> Result<(LogIn, Login, Slot), Refusal> {
     let options = &services.options;
     if options.tls_required && !startup.tls {
         let error = SqlError::new(
@@ -129,13 +125,30 @@ async fn log_in(
             "no PostgreSQL user name specified in startup packet",
         )
     })?;
-    let role = services.catalog.role_for_login(user).await?;
-    // Before the exchange, whose answer would tell that an expired password is the right one.
-    let now_micros = (services.db.clock().now().wall_ns / 1_000) as i64 + UNIX_EPOCH_MICROS;
-    let role = role.filter(|(_, role)| role.valid_until_micros.is_none_or(|until| now_micros <= until));
-    let verifier = role.as_ref().map(|r| r.1.scram_verifier.as_str()).filter(|v| !v.is_empty());
-    authenticate(wire, user, offer, scram::Secret::of(user, verifier, &options.salt_seed)).await?;
-    let (user_id, role) = role.ok_or_else(|| wrong_password(user))?;
+    let database = parameter("database").unwrap_or(user);
+    let chain = wire.client_chain();
+    let admin_certificate =
+        chain.as_ref().zip(options.tls.as_ref()).and_then(|(chain, tls)| chain.verify_admin(tls));
+    let client = Client {
+        role: user.clone(),
+        database: database.clone(),
+        address,
+        is_encrypted: startup.tls,
+        chain,
+        admin_certificate,
+    };
+
+    let known = services.catalog.for_login(user).await?;
+    let role = known.role(user).map(|(id, role)| (id, role.clone()));
+    let secret = password_secret(services, user, role.as_ref().map(|(_, role)| role.as_ref()));
+    let login =
+        Box::pin(access::authenticate(wire, &services.policies, &known, client, (offer, secret))).await?;
+    let (user_id, role) = role.ok_or_else(|| {
+        SqlError::new(
+            SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+            format!("role \"{user}\" does not exist"),
+        )
+    })?;
     if !role.login {
         return Err(SqlError::new(
             SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
@@ -145,7 +158,6 @@ async fn log_in(
     }
 
     let backend_type = backend_type(services, startup)?;
-    let database = parameter("database").unwrap_or(user);
     let mut snapshot = match services.catalog.current() {
         Some(s) => s,
         None => services.catalog.refresh_or_last().await?,
@@ -156,8 +168,11 @@ async fn log_in(
         // It may have been made or opened a moment ago, elsewhere.
         snapshot = services.catalog.refresh_or_last().await?;
     }
-    if options.superuser_certificate_required && can_become_superuser(&snapshot, user_id) {
-        require_admin_certificate(services, wire, user)?;
+    if options.superuser_certificate_required
+        && login.client.admin_certificate.is_none()
+        && can_become_superuser(&snapshot, user_id)
+    {
+        return Err(lacks_admin_certificate(user).into());
     }
 
     let (database_id, descriptor) = snapshot.database(database).ok_or_else(|| {
@@ -217,7 +232,15 @@ async fn log_in(
         snapshot = cache.provide(&[tables::snapshot::Lack::Outline(database_id)]).await?;
     }
     let (user, database) = (Arc::from(user.as_str()), Arc::from(database.as_str()));
-    Ok((LogIn { user_id, user, database_id, database, settings, snapshot }, slot))
+    Ok((LogIn { user_id, user, database_id, database, settings, snapshot }, login, slot))
+}
+
+/// The secret against which a password is checked. An expired password counts as none, so the answer does not tell that it was right.
+fn password_secret(services: &Services, name: &str, role: Option<&catalog::RoleDescriptor>) -> scram::Secret {
+    let now_micros = (services.db.clock().now().wall_ns / 1_000) as i64 + UNIX_EPOCH_MICROS;
+    let role = role.filter(|role| role.valid_until_micros.is_none_or(|until| now_micros <= until));
+    let verifier = role.map(|role| role.scram_verifier.as_str()).filter(|verifier| !verifier.is_empty());
+    scram::Secret::of(name, verifier, &services.options.salt_seed)
 }
 
 /// Reads the start-up parameter `replication`.
@@ -232,50 +255,11 @@ fn backend_type(services: &Services, startup: &Startup) -> SqlResult<BackendType
     }
 }
 
-/// Whether the role is a superuser, or a member of one. An ADMIN option may let it lift a SET FALSE.
-fn can_become_superuser(snapshot: &CatalogSnapshot, user_id: u32) -> bool {
-    snapshot.roles().any(|(id, _)| {
-        snapshot.may(id, Need::Superuser).is_ok() && snapshot.may(user_id, Need::Member(id)).is_ok()
-    })
-}
-
-fn require_admin_certificate(services: &Services, wire: &Wire, user: &str) -> SqlResult<()> {
-    let claims =
-        services.options.tls.as_ref().and_then(|tls| tls.admit(wire.client_certificates().as_deref()).ok());
-    if claims.is_some_and(|claims| claims.role == Some(Identity::Admin)) {
-        return Ok(());
-    }
+fn lacks_admin_certificate(user: &str) -> SqlError {
     let message =
         format!("role \"{user}\" can act as a superuser and must show an admin certificate of this cluster");
-    Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
-        .with_hint("Connect with sslcert=DIR/node.crt and sslkey=DIR/node.key."))
-}
-
-async fn authenticate(
-    wire: &mut Wire,
-    user: &str,
-    offer: &scram::Offer,
-    secret: scram::Secret,
-) -> Result<(), Refusal> {
-    startup::authentication(&mut wire.out, startup::AUTH_SASL, &offer.mechanisms());
-    wire.flush().await?;
-    let Frontend::Password(first) = wire.next_auth().await? else {
-        return Err(SqlError::protocol("expected SASL response").into());
-    };
-    let (reply, exchange) = offer.begin(&first, secret).map_err(SqlError::protocol)?;
-    startup::authentication(&mut wire.out, startup::AUTH_SASL_CONTINUE, &reply);
-    wire.flush().await?;
-    let Frontend::Password(last) = wire.next_auth().await? else {
-        return Err(SqlError::protocol("expected SASL response").into());
-    };
-    let signature = exchange.finish(&last).map_err(|_| wrong_password(user))?;
-    startup::authentication(&mut wire.out, startup::AUTH_SASL_FINAL, &signature);
-    startup::authentication(&mut wire.out, startup::AUTH_OK, &[]);
-    Ok(())
-}
-
-fn wrong_password(user: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PASSWORD, format!("password authentication failed for user \"{user}\""))
+    SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
+        .with_hint("Connect with sslcert=DIR/node.crt and sslkey=DIR/node.key.")
 }
 
 /// The session's settings from the start-up packet: parameters by name, and `options` as psql's PGOPTIONS.

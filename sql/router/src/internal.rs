@@ -39,7 +39,7 @@ pub fn serve(services: Arc<Services>, stream: DuplexStream, wanted: InternalLogI
             }
         };
 
-        let registration = services.register(wanted.role_id, startup.minor, None);
+        let registration = services.register(wanted.role_id, startup.minor, None, None);
         let handle = registration.handle.clone();
         handle.driver.get_or_init(|| wanted.driver);
         startup::authentication(&mut wire.out, startup::AUTH_OK, &[]);

@@ -4,6 +4,7 @@
 //! server    connections, cancel requests, stopping
 //! signals   what others ask of a session
 //! admission limits of connections
+//! access    login rules, tokens and the PROXY header
 //! auth      from a connection to a session
 //! internal  sessions of jobs, which need no log-in
 //! session   statements, transactions, settings
@@ -22,6 +23,7 @@
 
 #![recursion_limit = "256"] // the future of a connection is deep
 
+pub mod access;
 pub mod admission;
 pub mod audit;
 pub mod auth;

@@ -1,5 +1,8 @@
 //! The router: accepts connections, knows its sessions, cancels statements, stops in order.
 
+pub use crate::access::proxy::Endpoints;
+use crate::access::proxy::Proxies;
+use crate::access::{KeyAccess, Login, Policies};
 use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
@@ -19,8 +22,7 @@ use kv::figures::{FigureSource, Topics};
 use parking_lot::Mutex;
 use schema::CatalogStore;
 use std::collections::HashMap;
-use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tables::VirtualCatalog;
@@ -28,12 +30,14 @@ use tables::activity::RouterReport;
 use tables::activity::statistics::Statistics;
 use tables::activity::tenants::TenantLoad;
 use tables::compiled::row_ids::RowIds;
+use tables::error::{SqlError, SqlState};
 use tables::policy::Monitor;
 use tables::query::QueryRunner;
 use tokio::io::DuplexStream;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use txn::Db;
 
 /// How a router is set up.
@@ -49,6 +53,8 @@ pub struct RouterOptions {
     /// A superuser must show an admin certificate of this cluster besides the password.
     pub superuser_certificate_required: bool,
     pub log_connections: bool,
+    /// The places from which it may load the keys of token providers.
+    pub key_access: KeyAccess,
     /// Whether `statistics::upkeep` analyses the tables that sessions change.
     pub auto_analyze: bool,
     /// The `log_min_duration_statement` with which sessions begin; `None`: off.
@@ -86,6 +92,7 @@ impl Default for RouterOptions {
             tls_required: false,
             superuser_certificate_required: false,
             log_connections: false,
+            key_access: KeyAccess::default(),
             auto_analyze: false,
             slow_statement_ms: None,
             salt_seed: rand::random::<[u8; 16]>().to_vec(),
@@ -122,6 +129,7 @@ pub struct Services {
     pub(crate) changes: crate::statistics::Changes,
     pub(crate) notifications: Arc<crate::notifications::hub::Hub>,
     pub admission: Admission,
+    pub policies: Policies,
     /// Admits statements, as `admission` does connections.
     pub controller: Arc<runtime::admission::Admission>,
     pub options: RouterOptions,
@@ -135,19 +143,6 @@ pub struct Services {
     stop: CancellationToken,
 }
 
-/// The two ends of a client's connection.
-#[derive(Clone, Copy)]
-pub struct Endpoints {
-    pub client: SocketAddr,
-    pub server: SocketAddr,
-}
-
-impl Endpoints {
-    pub fn of(stream: &TcpStream) -> Option<Endpoints> {
-        Some(Endpoints { client: stream.peer_addr().ok()?, server: stream.local_addr().ok()? })
-    }
-}
-
 /// A client that has reached another port of this process, such as that of the console.
 #[derive(Clone, Copy)]
 pub struct Proxied {
@@ -156,12 +151,25 @@ pub struct Proxied {
     pub is_encrypted: bool,
 }
 
+/// The source from which a router learns the address of a connection's client.
+#[derive(Clone)]
+enum Origin {
+    Direct,
+    OtherPort(Proxied),
+    /// The connection begins with a PROXY header.
+    LoadBalancer(Arc<Proxies>),
+}
+
 /// A session as others reach it: cancel requests, `pg_terminate_backend`.
 pub struct SessionHandle {
     pub pid: i32,
     pub user_id: u32,
     secret: Vec<u8>,
     pub(crate) endpoints: Option<Endpoints>,
+    /// `None` for the session of a job.
+    pub(crate) login: Option<Login>,
+    /// It has been terminated for the `session_max` of its token provider.
+    has_expired: AtomicBool,
     pub(crate) signals: Arc<Signals>,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,
@@ -177,6 +185,17 @@ impl SessionHandle {
     pub(crate) fn show(&self, shared: &Arc<SessionShared>) {
         // A handle has one session.
         let _ = self.shared.set(Arc::downgrade(shared));
+    }
+
+    /// The error with which the session ends, if it has reached the `session_max` of its token provider.
+    pub(crate) fn expiry(&self) -> Option<SqlError> {
+        self.has_expired.load(Ordering::SeqCst).then(|| {
+            SqlError::fatal(
+                SqlState::ADMIN_SHUTDOWN,
+                "terminating connection due to the session_max of its token provider",
+            )
+            .with_hint("Connect again with a new token.")
+        })
     }
 
     pub fn is_terminated(&self) -> bool {
@@ -235,11 +254,12 @@ impl Services {
     }
 
     /// Makes a session known. `minor`: of the protocol, which decides how long a cancel key may be.
-    pub fn register(
+    pub(crate) fn register(
         self: &Arc<Self>,
         user_id: u32,
         minor: u16,
         endpoints: Option<Endpoints>,
+        login: Option<Login>,
     ) -> Registration {
         let router = ((self.options.router_id & PID_ROUTER_MASK) as u32) << PID_SESSION_BITS;
         let secret = if minor >= 2 {
@@ -262,6 +282,8 @@ impl Services {
             user_id,
             secret,
             endpoints,
+            login,
+            has_expired: AtomicBool::new(false),
             signals: Arc::default(),
             shared: OnceLock::new(),
             driver: OnceLock::new(),
@@ -302,7 +324,15 @@ impl Services {
         let backend = |handle: &Arc<SessionHandle>| {
             let shared = handle.shared.get()?.upgrade()?;
             let client = handle.endpoints.map(|ends| ends.client.to_string()).unwrap_or_default();
-            Some(Backend { router_id: self.options.router_id, client, ..shared.backend(handle.user_id) })
+            let login = handle.login.as_ref();
+            Some(Backend {
+                router_id: self.options.router_id,
+                client,
+                auth_method: login.map(|login| login.method.name().to_owned()),
+                identity: login.and_then(Login::identity).map(str::to_owned),
+                rule_line: login.and_then(|login| login.rule_line),
+                ..shared.backend(handle.user_id)
+            })
         };
         handles.iter().filter_map(backend).collect()
     }
@@ -398,6 +428,7 @@ impl Router {
                 changes: Default::default(),
                 notifications: Arc::default(),
                 admission: Admission::new(options.connections_max),
+                policies: Policies::new(options.key_access.clone()),
                 controller: runtime::admission::Admission::of_process(),
                 options,
                 started_micros,
@@ -421,29 +452,9 @@ impl Router {
     /// The listener is broken.
     pub fn serve(&self, listener: TcpListener) -> BoxFuture<'_, std::io::Result<()>> {
         Box::pin(async move {
-            let services = &self.services;
-            loop {
-                let stream = tokio::select! {
-                    biased;
-                    () = services.stop.cancelled() => break,
-                    accepted = listener.accept() => match accepted {
-                        Ok((stream, _)) => stream,
-                        // Out of descriptors, or the client went: the next may be fine.
-                        Err(e) if is_transient(&e) => {
-                            tracing::warn!(error = %e, "could not accept a connection");
-                            tokio::time::sleep(Duration::from_millis(50)).await;
-                            continue;
-                        }
-                        Err(e) => return Err(e),
-                    },
-                };
-                let logging_in = services.admission.begin_log_in().await;
-                let _ = stream.set_nodelay(true);
-                tokio::spawn(connection(services.clone(), Socket::Plain(stream), None, logging_in));
-            }
-            drop(listener);
+            self.accept(listener, Origin::Direct).await?;
             self.drained().await;
-            if let Some(lease) = services.catalog.lease() {
+            if let Some(lease) = self.services.catalog.lease() {
                 // If this fails, schema changes wait until the lease ends.
                 let _ = tokio::time::timeout(RELEASE_WAIT, lease.release()).await;
             }
@@ -451,12 +462,47 @@ impl Router {
         })
     }
 
+    /// Accepts the connections of load balancers until `shutdown` is called. `serve` waits for their sessions too.
+    ///
+    /// # Errors
+    /// The listener is broken.
+    pub fn serve_behind(
+        &self,
+        listener: TcpListener,
+        proxies: Arc<Proxies>,
+    ) -> BoxFuture<'_, std::io::Result<()>> {
+        Box::pin(self.accept(listener, Origin::LoadBalancer(proxies)))
+    }
+
+    async fn accept(&self, listener: TcpListener, origin: Origin) -> std::io::Result<()> {
+        let services = &self.services;
+        loop {
+            let stream = tokio::select! {
+                biased;
+                () = services.stop.cancelled() => return Ok(()),
+                accepted = listener.accept() => match accepted {
+                    Ok((stream, _)) => stream,
+                    // Out of descriptors, or the client went: the next may be fine.
+                    Err(e) if is_transient(&e) => {
+                        tracing::warn!(error = %e, "could not accept a connection");
+                        tokio::time::sleep(Duration::from_millis(50)).await;
+                        continue;
+                    }
+                    Err(e) => return Err(e),
+                },
+            };
+            let logging_in = services.admission.begin_log_in().await;
+            let _ = stream.set_nodelay(true);
+            tokio::spawn(connection(services.clone(), Socket::Plain(stream), origin.clone(), logging_in));
+        }
+    }
+
     /// Serves one client of this process until it leaves. It logs in like any other, without TLS.
     pub fn serve_in_memory(&self, stream: DuplexStream) -> BoxFuture<'static, ()> {
         let services = self.services.clone();
         Box::pin(async move {
             let logging_in = services.admission.begin_log_in().await;
-            connection(services, Socket::Memory(stream), None, logging_in).await;
+            connection(services, Socket::Memory(stream), Origin::Direct, logging_in).await;
         })
     }
 
@@ -465,7 +511,7 @@ impl Router {
         let services = self.services.clone();
         Box::pin(async move {
             let logging_in = services.admission.begin_log_in().await;
-            connection(services, Socket::Memory(stream), Some(client), logging_in).await;
+            connection(services, Socket::Memory(stream), Origin::OtherPort(client), logging_in).await;
         })
     }
 
@@ -514,14 +560,22 @@ fn is_transient(e: &std::io::Error) -> bool {
 /// One connection from its first byte to its last. It holds `logging_in` until it is a session.
 async fn connection(
     services: Arc<Services>,
-    stream: Socket,
-    proxied: Option<Proxied>,
+    mut stream: Socket,
+    origin: Origin,
     logging_in: OwnedSemaphorePermit,
 ) {
     services.metrics.connections_total.inc();
 
-    let opening =
-        tokio::time::timeout(services.options.authentication_timeout, auth::open(&services, stream, proxied));
+    let opening = tokio::time::timeout(services.options.authentication_timeout, async {
+        let proxied = match (origin, &mut stream) {
+            (Origin::OtherPort(client), _) => Some(client),
+            (Origin::LoadBalancer(proxies), Socket::Plain(tcp)) => {
+                Some(Proxied { endpoints: proxies.accept(tcp).await?, is_encrypted: false })
+            }
+            _ => None,
+        };
+        auth::open(&services, stream, proxied).await
+    });
     let opened = tokio::select! {
         opened = opening => opened.ok().flatten(),
         () = services.admission.crowded_out() => {
@@ -531,6 +585,15 @@ async fn connection(
     };
     drop(logging_in);
     let Some((wire, registration, log_in, _slot)) = opened else { return };
+
+    let handle = registration.handle.clone();
+    let _expiry = registration.handle.login.as_ref().and_then(|login| login.session_max).map(|session_max| {
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            tokio::time::sleep(session_max).await;
+            handle.has_expired.store(true, Ordering::SeqCst);
+            handle.signals.raise(Demand::Terminate);
+        }))
+    });
 
     // On the heap, so that a connection that never logs in does not pay for a session's state.
     let session = Session::new(services, registration.handle.clone(), log_in);

@@ -83,7 +83,7 @@ pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
 pub use rows::{check_catalog, read_database};
 pub use seam::{Backups, CatalogStore, CheckedBy, DdlOutcome, DdlSession, Forecast, Obstacle};
-pub use seed::{SeedOptions, seed, set_password};
+pub use seed::{SeedOptions, remove_login_rules, seed, set_password};
 pub use store::KvCatalogStore;
 pub use transaction::SchemaTransaction;
 pub use two_phase::may_stay_locked;

@@ -2,7 +2,6 @@
 
 use crate::lease::{Lease, Waiter};
 use crate::transaction::SchemaTransaction;
-use catalog::RoleDescriptor;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use planner::calls::Wait;
@@ -207,14 +206,25 @@ pub trait CatalogStore: Send + Sync {
     ) -> BoxFuture<'a, SqlResult<Option<SqlError>>> {
         Box::pin(async { Ok(None) })
     }
-    /// The role of that name, read as newly as a log-in needs.
+    /// A catalog that is new enough to decide a login as this role.
+    ///
+    /// A change of a role is acknowledged only when every router with a lease has it. So an unknown name causes no read, whose delay would
+    /// tell strangers which roles exist. Only beside release 0.9 it must, because that did not wait for a new role.
     ///
     /// # Errors
     /// The system domicile cannot be read.
-    fn role_for_login<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>>;
+    fn for_login<'a>(&'a self, role: &'a str) -> BoxFuture<'a, SqlResult<Arc<CatalogSnapshot>>> {
+        Box::pin(async move {
+            let is_complete = |known: &Arc<CatalogSnapshot>| {
+                known.cluster_version.allows(catalog::Feature::Of0_10("announced roles"))
+                    || known.role(role).is_some()
+            };
+            match self.current().filter(is_complete) {
+                Some(known) => Ok(known),
+                None => self.refresh_or_last().await,
+            }
+        })
+    }
     /// SHOW JOBS, PAUSE, RESUME, CANCEL JOB, SHOW RANGES: rows for the columns that the planner declares.
     ///
     /// # Errors

@@ -113,3 +113,31 @@ async fn with_verifier(txn: Transaction, role: &str, verifier: &str) -> SqlResul
     let found = rows::read_named(&txn, &[Span::point(Name::role(role).key())]).await?;
     Ok(found.into_iter().map(change).collect())
 }
+
+/// Removes `meridian.hba` without a session, and returns the text that it had.
+///
+/// # Errors
+/// The system domicile cannot be written.
+pub fn remove_login_rules(db: &Db) -> BoxFuture<'_, SqlResult<Option<String>>> {
+    Box::pin(async move {
+        let removed = parking_lot::Mutex::new(None);
+        let noted = &removed;
+        let remove = |txn: Transaction| async move {
+            let Some(before) = rows::read(&txn, &[reserved::ROOT_ROLE_ID]).await?.pop().flatten() else {
+                return Ok(Vec::new());
+            };
+            let mut after = Descriptor { version: before.version + 1, ..before.clone() };
+            let Some(DescriptorKind::Role(root)) = &mut after.kind else { return Ok(Vec::new()) };
+            let mut config = root.access.take().unwrap_or_default();
+            let rules = config.hba.take();
+            root.access = config.into_stored();
+
+            let change = DescriptorChange { id: before.id, before: Some(before), after: Some(after) };
+            let changes = Vec::from_iter(rules.is_some().then_some(change));
+            *noted.lock() = rules;
+            Ok(changes)
+        };
+        unattended::change(&Publisher::alone(db.clone()), Default::default(), remove).await?;
+        Ok(removed.into_inner())
+    })
+}

@@ -11,7 +11,6 @@ use crate::publish::Publisher;
 use crate::seam::{CatalogStore, DdlOutcome, DdlSession, Forecast};
 use crate::statement::Statement;
 use crate::transaction::SchemaTransaction;
-use catalog::RoleDescriptor;
 use futures::future::BoxFuture;
 use kv::Timestamp;
 use planner::parse::ddl::Ddl;
@@ -237,20 +236,6 @@ impl CatalogStore for KvCatalogStore {
             self.publisher().wait_for_older(&[], waiter).await?;
             let cuts = NewCuts::of_grouped(details.database_id, &change.grouped_ids);
             Ok(self.follow_groups(&cuts).await.err())
-        })
-    }
-
-    fn role_for_login<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>> {
-        Box::pin(async move {
-            // A change of a role is acknowledged only when every router with a lease has it. Release 0.9 did not wait for a new role.
-            let snapshot = match self.current().filter(|known| known.role(name).is_some()) {
-                Some(known) => known,
-                None => self.refresh_or_last().await?,
-            };
-            Ok(snapshot.role(name).map(|(id, r)| (id, r.clone())))
         })
     }
 

@@ -54,6 +54,7 @@
 //! foreign_keys        their rows in both, and their SQL text
 //! views               their rules and their SQL text
 //! usage               what objects use of each other and of roles
+//! access              login rules, token providers, and how sessions have logged in
 //! access_lists        aclexplode, makeaclitem
 //! comments            on objects other than tables and their parts
 //! row_security        row-security policies
@@ -68,6 +69,7 @@
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
 //! (event triggers, foreign tables, ...).
 
+mod access;
 mod access_lists;
 mod audience;
 mod backends;
@@ -308,6 +310,10 @@ impl VirtualCatalog for Virtuals {
                     policies::watched_policies(&mut rows, catalog, &self.cluster.watched_writes().await?);
                 }
                 "publications" => publications::residency(&mut rows, catalog),
+                "access_settings" => access::settings(&mut rows, catalog),
+                "token_providers" => access::token_providers(&mut rows, catalog),
+                "declared_roles" => access::declared_roles(&mut rows, catalog),
+                "logins" => access::logins(&mut rows, catalog),
                 "scripts" => roles::scripts(&mut rows, catalog),
                 "statement_plans" => statements::statement_plans(&mut rows, catalog),
                 "jobs" => cluster::jobs(&mut rows, self.cluster.jobs().await?),
@@ -420,6 +426,8 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_default_acl" => privileges::pg_default_acl(rows, catalog),
         "citus_tables" => together::citus_tables(rows, catalog),
         "citus_stat_tenants" => tenants::citus_stat_tenants(rows, catalog),
+        "pg_hba_file_rules" => access::pg_hba_file_rules(rows, catalog),
+        "pg_ident_file_mappings" => access::pg_ident_file_mappings(rows, catalog),
         "pg_authid" => roles::pg_authid(rows, catalog),
         "pg_roles" => roles::pg_roles(rows, catalog),
         "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),

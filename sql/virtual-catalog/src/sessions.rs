@@ -54,10 +54,14 @@ pub fn pg_stat_ssl(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         if session.user_id.is_none_or(|user| catalog.may(Need::Observe(user)).is_err()) {
             continue;
         }
-        let tls = session.encryption.as_ref();
+        let (tls, certificate) = (session.encryption.as_ref(), session.certificate.as_ref());
+        let serial = certificate.and_then(|names| {
+            datum::text_format::input(datum::TypeId::NUMERIC.plain(), &names.serial, &Default::default()).ok()
+        });
         row!(rows, {
             pid: session.pid, ssl: tls.is_some(), version: tls.map(|t| t.version), cipher: tls.map(|t| &t.cipher),
-            bits: tls.map(|t| t.bits),
+            bits: tls.map(|t| t.bits), client_dn: certificate.map(|names| &names.subject), client_serial: serial,
+            issuer_dn: certificate.map(|names| &names.issuer),
         });
     }
 }

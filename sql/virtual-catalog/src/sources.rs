@@ -27,6 +27,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
         ) => Source::AllDatabases,
         (_, "pg_replication_slots" | "pg_stat_replication" | "replication_slots") => Source::Outline,
         ("meridian_catalog", "row_expiry" | "table_traffic" | "subscriptions") => Source::Database,
+        ("meridian_catalog", "access_settings" | "token_providers" | "declared_roles") => Source::Outline,
         ("meridian_catalog", "index_usage") => Source::Database,
         ("meridian_catalog", "purges" | "purge_schedules") => Source::Outline,
         ("meridian_catalog", "domiciles" | "publications" | "super_regions") => Source::Outline,
@@ -73,7 +74,7 @@ const OF_NOTHING: [&str; 16] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 22] = [
+const OF_OUTLINE: [&str; 24] = [
     "pg_aggregate",
     "pg_auth_members",
     "pg_authid",
@@ -87,6 +88,8 @@ const OF_OUTLINE: [&str; 22] = [
     "pg_enum",
     "pg_extension",
     "pg_group",
+    "pg_hba_file_rules",
+    "pg_ident_file_mappings",
     "pg_namespace",
     "pg_operator",
     "pg_proc",

@@ -169,6 +169,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("frostem::", &["sql/text-search/src/language.rs"]),
     ("rust_stemmers::", &["sql/text-search/src/language.rs"]),
     ("pgwire::", &["sql/router/src/wire"]),
+    ("jsonwebtoken::", &["sql/router/src/access"]),
+    ("ppp::", &["sql/router/src/access/proxy.rs"]),
     ("object_store::", &["services/connectors/src"]),
     ("zstd::", &["services/layers/src/object.rs"]),
     ("wasmtime::", &["wasm-policies/host"]),

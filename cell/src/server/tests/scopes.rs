@@ -76,7 +76,7 @@ async fn each_role_makes_only_its_own_calls() {
         (Identity::Router, "status peers kv create attest purge"),
         (
             Identity::Admin,
-            "status peers purge overview init decommission plan configure pin quarantine permits password drain finish",
+            "status peers purge overview init decommission plan configure pin quarantine permits password access drain finish",
         ),
     ];
 
@@ -106,6 +106,7 @@ async fn each_role_makes_only_its_own_calls() {
             ("quarantine", refusal(admin.quarantine(Default::default()).await)),
             ("permits", refusal(admin.permits(Default::default()).await)),
             ("password", refusal(admin.set_password(Default::default()).await)),
+            ("access", refusal(admin.reset_access().await)),
             ("drain", refusal(admin.drain().await)),
             ("finish", refusal(admin.finish_upgrade().await)),
         ];

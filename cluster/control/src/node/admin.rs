@@ -158,6 +158,10 @@ impl AdminHandler for Node {
         }
     }
 
+    async fn reset_access(&self) -> Result<wire::ResetAccessReply, AdminError> {
+        Ok(wire::ResetAccessReply { removed_rules: self.catalog.remove_login_rules(&self.db).await? })
+    }
+
     async fn inject_fault(&self, request: wire::InjectFaultRequest) -> Result<(), AdminError> {
         self.cell().ok_or(ControlError::NotMember)?.inject_fault(request)
     }

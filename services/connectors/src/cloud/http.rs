@@ -1,12 +1,13 @@
-//! HTTP for `object_store`, by the libraries that the rest of the product uses. It follows no redirection and uses no proxy.
+//! HTTP for `object_store`.
 //!
 //! An answer is read whole before it is handed on. So a connection that stalls or breaks in the middle of a body is tried again like
 //! any other, and no answer takes more memory than the longest object.
 
 use crate::failure::BAD_CERTIFICATE;
+use crate::https;
 use crate::secrets::SecretFile;
 use http_body_util::BodyExt;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::{Client, connect};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use layers::Error;
@@ -16,14 +17,9 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
     HttpService,
 };
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
-use rustls::{ClientConfig, RootCertStore};
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 /// A request may take this long, and the time that its bytes and those of its answer take at the least rate.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
@@ -39,36 +35,15 @@ pub(super) struct Http(Client<HttpsConnector<connect::HttpConnector>, HttpReques
 impl Http {
     /// Trusts `authorities` if they are given, else those of the system.
     pub(super) fn new(authorities: Option<&SecretFile>) -> layers::Result<Http> {
-        let mut roots = RootCertStore::empty();
-        match authorities {
-            None => {
-                roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            }
-            Some(file) => {
-                let certificates = CertificateDer::pem_slice_iter(file.text.as_bytes());
-                roots.add_parsable_certificates(certificates.map_while(Result::ok));
-                if roots.is_empty() {
-                    let problem = "it holds no certificate in PEM form".to_string();
-                    return Err(Error::BadSecret { path: file.path.clone(), problem });
-                }
-            }
-        }
-
-        let tls =
-            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-                .with_safe_default_protocol_versions()
-                .expect("the provider has the default versions")
-                .with_root_certificates(roots)
-                .with_no_client_auth();
-        let mut tcp = connect::HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        tcp.set_connect_timeout(Some(CONNECT_TIME_MAX));
-        let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
+        let connector =
+            https::connector(authorities.map(|file| file.text.as_str())).ok_or_else(|| Error::BadSecret {
+                path: authorities.map(|file| file.path.clone()).unwrap_or_default(),
+                problem: "it holds no certificate in PEM form".to_string(),
+            })?;
 
         let mut client = Client::builder(TokioExecutor::new());
         client.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_TIME_MAX);
-        Ok(Http(client.build(connector.wrap_connector(tcp))))
+        Ok(Http(client.build(connector)))
     }
 }
 
@@ -123,11 +98,7 @@ fn time_of(bytes: usize) -> Duration {
 
 /// `Request` is the kind that is always tried again. That is safe, because objects never change: a repeated write has the same bytes.
 fn broken(error: &dyn std::error::Error) -> HttpError {
-    let (mut text, mut source) = (error.to_string(), error.source());
-    while let Some(cause) = source {
-        text = format!("{text}: {cause}");
-        source = cause.source();
-    }
+    let text = https::with_causes(error);
 
     // The I/O errors around the error of rustls hide its type from `source`.
     let Some((_, problem)) = text.split_once("invalid peer certificate: ") else {

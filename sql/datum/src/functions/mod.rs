@@ -250,6 +250,9 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
         _ if name.starts_with("pg_logical_slot_") => {
             &[("slot_name", None), ("upto_lsn", None), ("upto_nchanges", None), ("options", Some("{}"))]
         }
+        "meridian_explain_login" => {
+            &[("role_name", None), ("database", None), ("address", None), ("tls", Some("true"))]
+        }
         "meridian_whatif" => &[("lose", None)],
         "meridian_decommission_plan" => &[("cells", None)],
         "get_rebalance_table_shards_plan" => &[

@@ -198,6 +198,7 @@ pub static FUNCTIONS: &[Function] = &[
         eval!(ctx, || session(ctx).map(|s| s.setting("client_encoding"))),
     ),
     fv(3810, "pg_is_in_recovery", &[], T::BOOL, pure!(|| false)),
+    fv(2621, "pg_reload_conf", &[], T::BOOL, catalog!("pg_reload_conf")).since(crate::Release::V0_10),
     fv(315, "pg_jit_available", &[], T::BOOL, pure!(|| false)),
     fs(2854, "pg_my_temp_schema", &[], T::OID, catalog!("pg_my_temp_schema")),
     fs(2855, "pg_is_other_temp_schema", &[T::OID], T::BOOL, catalog!("pg_is_other_temp_schema")),

@@ -48,6 +48,11 @@ pub(super) static FUNCTIONS: &[TableFunction] = &[
         param3 INT8, param4 INT8, param5 INT8, param6 INT8, param7 INT8, param8 INT8, param9 INT8, param10 INT8,
         param11 INT8, param12 INT8, param13 INT8, param14 INT8, param15 INT8, param16 INT8, param17 INT8, param18 INT8,
         param19 INT8, param20 INT8),
+    TableFunction {
+        optional: 1,
+        ..asked!(9976, "meridian_explain_login", &[T::TEXT, T::TEXT, T::INET, T::BOOL], line_number INT4, rule TEXT,
+            matches BOOL, reason TEXT).since(crate::Release::V0_10)
+    },
     asked!(1689, "aclexplode", &[T::ACLITEM_ARRAY], grantor OID, grantee OID, privilege_type TEXT, is_grantable BOOL),
     asked!(3082, "pg_available_extensions", &[], name NAME, default_version TEXT, comment TEXT),
     asked!(3083, "pg_available_extension_versions", &[], name NAME, version TEXT, superuser BOOL, trusted BOOL,

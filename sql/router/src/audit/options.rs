@@ -1,9 +1,11 @@
 //! pgaudit's settings, and the classes into which they sort statements.
 
+use catalog::access::AccessChange;
 use catalog::descriptor::StoredSetting;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::backup::{BackupStatement, Scope};
 use planner::parse::ddl::{Ddl, Session as Command, SetValue};
+use sha2::{Digest, Sha256};
 use tables::error::Severity;
 use tables::snapshot::CatalogSnapshot;
 
@@ -78,6 +80,8 @@ impl Class {
             Ddl::CreateRole { .. }
             | Ddl::AlterRole { .. }
             | Ddl::AlterRoleSet { name: Some(_), .. }
+            | Ddl::RecordDeclaration { .. }
+            | Ddl::Access(_)
             | Ddl::RenameRole { .. }
             | Ddl::DropRole { .. }
             | Ddl::Grant { .. }
@@ -174,9 +178,27 @@ impl Options {
     }
 }
 
-/// The change that a statement makes to pgaudit's stored settings, as `name=value`. RESET ALL may remove any of them.
+/// A change of the login rules, as `name=value`. Their texts name people, so a digest stands for the value.
+fn access_change(change: &AccessChange) -> String {
+    let digest = |bytes: &[u8]| {
+        Sha256::digest(bytes).iter().fold("sha256:".to_owned(), |hex, byte| format!("{hex}{byte:02x}"))
+    };
+    match change {
+        AccessChange::Set { setting, value: Some(text) } => {
+            format!("{}={}", setting.name(), digest(text.as_bytes()))
+        }
+        AccessChange::Set { setting, value: None } => format!("{}=DEFAULT", setting.name()),
+        AccessChange::CreateProvider { provider, .. } => format!("token_provider={}", provider.name),
+        AccessChange::DropProvider { name, .. } => format!("token_provider={name}"),
+    }
+}
+
+/// The change that a statement makes to the login rules or to pgaudit's stored settings, as `name=value`. RESET ALL may remove any of those.
 pub fn stored_change(kind: &StatementKind) -> Option<String> {
     let StatementKind::Ddl(ddl) = kind else { return None };
+    if let Ddl::Access(change) = &**ddl {
+        return Some(access_change(change));
+    }
     let (Ddl::AlterRoleSet { variable, value, .. } | Ddl::AlterDatabaseSet { variable, value, .. }) = &**ddl
     else {
         return None;

@@ -178,6 +178,7 @@ impl Session {
             handle.pid,
             user.clone(),
             client,
+            handle.login.as_ref().and_then(|login| login.identity()).map(str::to_owned),
             settings.derived().audit.clone(),
         );
         let clock = services.db.clock().clone();

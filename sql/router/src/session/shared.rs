@@ -1,6 +1,7 @@
 //! The part of a session that functions may ask: settings, sequences, the catalog at hand. Behind small locks that are
 //! never held while something is awaited.
 
+use crate::access::Login;
 use crate::audit::options as audit;
 use crate::backends::Signal;
 use crate::server::{Endpoints, Services};
@@ -399,7 +400,11 @@ impl SessionInfo for SessionShared {
             "system_user" => {
                 let catalog = self.catalog();
                 let (_, name) = identity::log_in_user(&self.settings.lock(), &catalog.snapshot);
-                Ok(Datum::text(format!("scram-sha-256:{name}")))
+                let handle = self.handle.upgrade();
+                let login = handle.as_ref().and_then(|handle| handle.login.as_ref());
+                let identity =
+                    |login: &Login| format!("{}:{}", login.method.name(), login.identity().unwrap_or(&name));
+                Ok(login.map(identity).map_or(Datum::Null, Datum::text))
             }
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),

@@ -23,8 +23,10 @@ pub use stream::Socket;
 
 /// Longest message that a client may send in the query phase, bytes.
 pub const MESSAGE_BYTES_MAX: usize = 256 << 20;
-/// Longest message that a client may send before it is authenticated, bytes (as PostgreSQL's).
+/// Longest start-up packet, bytes (as PostgreSQL's).
 pub const STARTUP_BYTES_MAX: usize = 10_000;
+/// Longest answer to a request for authentication, bytes (as PostgreSQL's). A token with many groups needs it.
+pub const AUTHENTICATION_BYTES_MAX: usize = 65_535;
 /// Output is sent when it reaches this many bytes, and not before the end of the statement otherwise: until then a
 /// statement can be retried without the client's knowledge.
 pub const OUTPUT_BYTES_FLUSH: usize = 64 << 10;

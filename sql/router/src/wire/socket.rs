@@ -101,10 +101,10 @@ impl Wire {
     }
 
     /// The verified certificates that the client has shown.
-    pub fn client_certificates(&self) -> Option<Vec<rustls::pki_types::CertificateDer<'static>>> {
+    pub fn client_chain(&self) -> Option<proto::clients::ClientChain> {
         self.stream.with_socket(|socket| match socket {
             Socket::Plain(_) | Socket::Memory(_) => None,
-            Socket::Tls(stream) => stream.get_ref().1.peer_certificates().map(<[_]>::to_vec),
+            Socket::Tls(stream) => proto::clients::ClientChain::of(stream.get_ref().1),
         })
     }
 
@@ -243,7 +243,7 @@ impl Wire {
     /// As `next`.
     pub async fn next_auth(&mut self) -> Result<Frontend, WireError> {
         loop {
-            if let Some(frame) = self.take_frame(super::STARTUP_BYTES_MAX)? {
+            if let Some(frame) = self.take_frame(super::AUTHENTICATION_BYTES_MAX)? {
                 return Frontend::decode(frame.0, frame.1);
             }
             self.fill().await?;

@@ -35,14 +35,14 @@ pub struct Startup {
     pub tls: bool,
 }
 
-/// Brings a fresh connection to its start-up packet. The caller bounds the time.
+/// Gives the TLS configuration for one connection.
+pub type TlsSource<'a> = &'a (dyn Fn() -> Arc<rustls::ServerConfig> + Sync);
+
+/// Brings a fresh connection to its start-up packet. It calls `tls` only when a handshake begins. The caller bounds the time.
 ///
 /// # Errors
 /// The client broke the protocol or has gone.
-pub async fn open(
-    socket: Socket,
-    tls: Option<Arc<rustls::ServerConfig>>,
-) -> Result<(Wire, Opening), WireError> {
+pub async fn open(socket: Socket, tls: Option<TlsSource<'_>>) -> Result<(Wire, Opening), WireError> {
     let mut is_tls = false;
     let tls = tls.filter(|_| matches!(socket, Socket::Plain(_)));
     let mut first = [0u8; 1];
@@ -54,7 +54,7 @@ pub async fn open(
     let mut wire = match (socket, first[0], &tls) {
         (Socket::Plain(stream), TLS_HANDSHAKE, Some(config)) => {
             is_tls = true;
-            Wire::new(handshake(stream, config.clone()).await?)
+            Wire::new(handshake(stream, config()).await?)
         }
         (socket, ..) => Wire::new(socket),
     };
@@ -70,7 +70,7 @@ pub async fn open(
                     let Socket::Plain(stream) = wire.into_socket()? else {
                         unreachable!("TLS is begun once, above")
                     };
-                    wire = Wire::new(handshake(stream, config.clone()).await?);
+                    wire = Wire::new(handshake(stream, config()).await?);
                     is_tls = true;
                 }
                 _ => {
@@ -159,7 +159,7 @@ fn negotiate(out: &mut BytesMut, minor: u16, unknown: &[String]) {
     backend::set_len(out, at);
 }
 
-/// AuthenticationOk, SASL, SASLContinue, SASLFinal.
+/// AuthenticationOk, CleartextPassword, SASL, SASLContinue, SASLFinal.
 pub fn authentication(out: &mut BytesMut, code: u32, data: &[u8]) {
     out.put_u8(b'R');
     out.put_u32(8 + data.len() as u32);
@@ -167,6 +167,7 @@ pub fn authentication(out: &mut BytesMut, code: u32, data: &[u8]) {
     out.put_slice(data);
 }
 pub const AUTH_OK: u32 = 0;
+pub const AUTH_CLEARTEXT: u32 = 3;
 pub const AUTH_SASL: u32 = 10;
 pub const AUTH_SASL_CONTINUE: u32 = 11;
 pub const AUTH_SASL_FINAL: u32 = 12;

@@ -299,12 +299,6 @@ impl CatalogStore for Fixed {
     ) -> BoxFuture<'a, SqlResult<Option<SqlError>>> {
         Box::pin(async move { Ok(None) })
     }
-    fn role_for_login<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>> {
-        Box::pin(async move { Ok(self.snapshot.lock().role(name).map(|(id, d)| (id, d.clone()))) })
-    }
     fn session_command<'a>(
         &'a self,
         _: &'a DdlSession,

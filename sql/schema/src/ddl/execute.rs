@@ -203,6 +203,8 @@ fn edits<'a>(
             let change = settings::Change::new(variable, value.as_ref());
             settings::set_of_role(edit, name.as_deref(), database.as_deref(), &change).await
         }),
+        Ddl::RecordDeclaration { role, text } => tagged("ALTER ROLE", role::record_declaration(edit, role, text.as_deref())),
+        Ddl::Access(change) => tagged(super::access::tag(change), super::access::change(edit, change)),
         Ddl::RenameRole { name, to } => tagged("ALTER ROLE", role::rename(edit, name, to)),
         Ddl::DropRole { names, if_exists } => tagged("DROP ROLE", role::drop_all(edit, names, *if_exists)),
         Ddl::GrantRole { roles, members, options, .. } => {

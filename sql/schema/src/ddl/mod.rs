@@ -67,6 +67,7 @@ mod routines;
 
 mod membership;
 mod role;
+mod access;
 mod advisory_locks;
 mod settings;
 mod grant;

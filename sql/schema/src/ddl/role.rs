@@ -9,6 +9,9 @@ use planner::parse::ddl::RoleOptions;
 use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
 
+/// Every router keeps all roles in memory.
+const DECLARATION_BYTES_MAX: usize = 256 << 10;
+
 fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
     if let Some(v) = options.replication {
         role.replication = v;
@@ -127,6 +130,17 @@ pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> 
     let group = [old.name.clone()];
     membership::change(edit, &group, &options.members, Change::Grant(MembershipOptions::default())).await?;
     membership::change(edit, &group, &options.former_members, Change::Revoke(None)).await
+}
+
+pub async fn record_declaration(edit: &mut Editor<'_>, name: &str, text: Option<&str>) -> SqlResult<()> {
+    let (id, old) = edit.role(name)?;
+    must_not_be_predefined(id, name)?;
+    if let Some(bytes) = text.map(str::len).filter(|bytes| *bytes > DECLARATION_BYTES_MAX) {
+        let text = format!("a declaration of {bytes} bytes exceeds {DECLARATION_BYTES_MAX}");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
+    }
+    let role = RoleDescriptor { declaration: text.map(str::to_owned), ..(*old).clone() };
+    edit.put(id, DescriptorKind::Role(role)).await
 }
 
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {

@@ -14,6 +14,7 @@ use crate::publish::Manner;
 use crate::rows::garbage::Garbage;
 use crate::rows::locks::{self, Lock};
 use crate::{domiciles, rows};
+use catalog::access::AccessConfig;
 use catalog::backup::Destination;
 use catalog::descriptor::StoredSetting;
 use catalog::job::Job;
@@ -314,6 +315,19 @@ impl Restoring {
                 {
                     role.settings.push(setting.clone());
                 }
+            }
+            self.commit(&step, &step.changes()).await
+        }))
+    }
+
+    /// Stores the login rules of a backup, unless the cluster has some.
+    ///
+    /// # Errors
+    /// The system domicile cannot be written, or the job has been taken over.
+    pub fn provide_login_rules<'a>(&'a self, config: &'a AccessConfig) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(step::run(&self.cx, &self.job, &[reserved::ROOT_ROLE_ID], move |mut step| async move {
+            if let Some(DescriptorKind::Role(root)) = step.descriptors.0.get_mut(&reserved::ROOT_ROLE_ID) {
+                root.access.get_or_insert_with(|| Box::new(config.clone()));
             }
             self.commit(&step, &step.changes()).await
         }))

@@ -64,4 +64,13 @@ pub struct Backend {
     /// Absent for an ordinary client.
     #[prost(string, optional, tag = 1786)]
     pub backend_type: Option<String>,
+    /// Absent for the session of a job. Routers before 0.10 do not report it.
+    #[prost(string, optional, tag = 1900)]
+    pub auth_method: Option<String>,
+    /// From the token or certificate of the login.
+    #[prost(string, optional, tag = 1901)]
+    pub identity: Option<String>,
+    /// The line of `meridian.hba` that has admitted it.
+    #[prost(uint32, optional, tag = 1902)]
+    pub rule_line: Option<u32>,
 }

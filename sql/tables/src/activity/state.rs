@@ -27,6 +27,8 @@ pub struct Connection {
     pub database_id: u32,
     pub age_micros: i64,
     pub encryption: Option<Encryption>,
+    /// The client's, if the login has verified one.
+    pub certificate: Option<proto::clients::ClientNames>,
 }
 
 /// The router of a session.

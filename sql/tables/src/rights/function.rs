@@ -43,6 +43,14 @@ pub const SUPERUSER_PARAMETERS: [&str; 29] = [
 ];
 
 impl CatalogSnapshot {
+    /// Calls `decide` with a role as login rules see it. The role need not exist.
+    pub fn with_login_role<T>(&self, name: &str, decide: impl FnOnce(catalog::access::Role<'_>) -> T) -> T {
+        let groups =
+            self.role(name).map(|(id, _)| catalog::rights::memberships(self, id)).unwrap_or_default();
+        let is_member_of = |group: &str| self.role(group).is_some_and(|(id, _)| groups.contains(&id));
+        decide(catalog::access::Role { name, is_member_of: &is_member_of })
+    }
+
     /// Whether a role may set a parameter: by SET, by `set_config` or when it connects.
     ///
     /// # Errors

@@ -224,6 +224,7 @@ parameters! {
     "meridian.consistency" = "standard", Kind::Enum(&["standard", "external"]), false, "With external, the order of commits agrees with real time, and each waits out the clock's error.";
     "meridian.erasure" = "", Kind::Text, false, "Marks deletions and updates as an erasure with this label, so that a restore repeats them.";
     "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
+    "meridian.force_access_rules" = "off", Kind::Bool, false, "Allows a change of the login rules after which this connection could not log in as it did.";
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";
     "meridian.may_export" = "off", Kind::Bool, false, "In the SET clause of a trigger's function: lets it store values outside the region of its rows.";
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";

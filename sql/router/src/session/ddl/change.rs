@@ -132,6 +132,7 @@ impl Session {
                 Box::pin(schema::statistics::turn::set_switch(&self.services.db, *is_on)).await?;
                 Ok("ALTER SYSTEM".to_owned())
             }
+            Ddl::Access(change) => Box::pin(self.change_access(catalog, (ddl, text), change)).await,
             Ddl::SetPostgresVersion { database, version } => {
                 catalog.allow_change(ddl)?;
                 self.stand_alone("ALTER DATABASE ... POSTGRES_VERSION")?;

@@ -1,5 +1,6 @@
 //! The session's part in schema changes. `schema` edits the descriptors and runs the jobs.
 
+mod access;
 pub(super) mod copies;
 mod force_drop;
 mod postgres_version;

@@ -147,6 +147,8 @@ pub(crate) struct Auditor {
     pid: i32,
     log_in_user: Arc<str>,
     client: Option<String>,
+    /// From the token or certificate of the login.
+    identity: Option<String>,
     /// The settings as the log last knew them.
     options: Option<Arc<Options>>,
     /// The innermost statement is last. The depth of routines bounds it.
@@ -188,12 +190,14 @@ impl Auditor {
         pid: i32,
         log_in_user: Arc<str>,
         client: Option<String>,
+        identity: Option<String>,
         options: Option<Arc<Options>>,
     ) -> Auditor {
         Auditor {
             pid,
             log_in_user,
             client,
+            identity,
             options,
             entries: Vec::new(),
             statements: 0,
@@ -352,6 +356,9 @@ impl Auditor {
             actor.clear();
             actor.number("pid", self.pid.unsigned_abs().into());
             actor.text("user", &self.log_in_user);
+            if let Some(identity) = &self.identity {
+                actor.text("identity", identity);
+            }
             actor.text("role", &catalog.user);
             actor.text("database", &catalog.database);
             actor.text("client", self.client.as_deref().unwrap_or("internal"));

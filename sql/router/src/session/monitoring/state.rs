@@ -85,6 +85,10 @@ impl RouterState for Services {
             database_id: session.catalog().database_id,
             age_micros: session.clock_micros() - session.started_micros,
             encryption: session.encryption.get().cloned().flatten(),
+            certificate: session
+                .handle
+                .upgrade()
+                .and_then(|handle| handle.login.as_ref()?.certificate.clone()),
         };
         self.sessions().into_iter().map(describe).collect()
     }

@@ -180,6 +180,7 @@ impl Session {
             target: "audit",
             pid = self.shared.pid,
             user = &*user,
+            identity = self.handle.login.as_ref().and_then(|login| login.identity()),
             role = &*catalog.user,
             database = &*catalog.database,
             outcome,
@@ -220,6 +221,8 @@ fn is_audited(ddl: &Ddl) -> bool {
         Ddl::CreateRole { .. }
         | Ddl::AlterRole { .. }
         | Ddl::AlterRoleSet { .. }
+        | Ddl::RecordDeclaration { .. }
+        | Ddl::Access(_)
         | Ddl::RenameRole { .. }
         | Ddl::DropRole { .. }
         | Ddl::GrantRole { .. }

@@ -61,8 +61,11 @@ impl Session {
             let message = match received {
                 Ok(m) => m,
                 Err(Some(error)) => {
-                    let error =
-                        self.listener_loss().or_else(|| self.shared.locks.lock().loss()).unwrap_or(error);
+                    let error = self
+                        .listener_loss()
+                        .or_else(|| self.shared.locks.lock().loss())
+                        .or_else(|| self.handle.expiry())
+                        .unwrap_or(error);
                     self.report(&mut wire, &error);
                     let _ = tokio::time::timeout(LAST_WORDS, wire.flush()).await;
                     break;

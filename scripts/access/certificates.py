@@ -1,0 +1,119 @@
+"""Logins with client certificates, from a company's CA and from `meridian certs client`."""
+
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from cryptography import x509
+from cryptography.x509.oid import ExtendedKeyUsageOID
+
+from cluster import BINARY, LOOPBACK, Failure, run_script
+
+from . import pki
+from .scene import Scene, expect, refused
+
+SPIFFE_ID = "spiffe://shop/etl"
+JDBC_JAR = "/usr/share/java/postgresql.jar"
+
+
+def certificates(scene: Scene) -> None:
+    """Good certificates log in, and each kind of bad one is refused."""
+    root, stranger = pki.authority("Shop CA"), pki.authority("Shop CA")
+    branch, closed_branch = (root.issue(name, [pki.IS_AUTHORITY]) for name in ("Branch", "Closed branch"))
+    revoked = root.issue("etl")
+
+    def files(holder: pki.Holder) -> dict[str, Any]:
+        return holder.save(scene.home / "client")
+
+    refused("a private key", lambda: scene.set("client_ca", Path(files(root)["sslkey"]).read_text()), "private key")
+    refused("a text that is no PEM", lambda: scene.set("client_crl", "revoke etl"), "BEGIN X509 CRL")
+    scene.set("client_ca", "\r\n    ".join(["", *root.pem.splitlines()]))
+    scene.set("client_crl", root.revocation_list() + root.revocation_list(revoked, closed_branch))
+    scene.set_rules("hostssl all bob all scram-sha-256 clientcert=verify-full\nhostssl all all all cert")
+
+    shown = (
+        "select concat_ws(' ', system_user, client_dn, issuer_dn, client_serial) from pg_stat_ssl where pid = pg_backend_pid()"
+    )
+    for holder, issuer in [(root.issue("etl"), "/O=Security/CN=Shop CA"), (branch.issue("etl"), "/O=Shop/CN=Branch")]:
+        for version in ("TLSv1.2", "TLSv1.3"):
+            found = scene.value_as("etl", shown, "", dbname="eighteen", ssl_max_protocol_version=version, **files(holder))
+            expect("a good certificate", found, f"cert:CN=etl,O=Shop /O=Shop/CN=etl {issuer} {holder.certificate.serial_number}")
+
+    bad = {
+        "has expired": root.issue("etl", days=(-3, -2)),
+        "is not valid yet": root.issue("etl", days=(2, 3)),
+        "has been revoked": revoked,
+        "been revoked": closed_branch.issue("etl"),
+        "no CA of meridian.client_ca": stranger.issue("etl"),
+        "certificate is refused": root.issue("ana").issue("etl"),
+        "extended key usage": root.issue("etl", [x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH])]),
+        "certificate of a CA": root.issue("etl", [pki.IS_AUTHORITY]),
+        "may not log in as": root.issue("ana"),
+        "no usable common name": root.issue("etl\0.example.org"),
+    }
+    for words, holder in bad.items():
+        scene.refuses(f"a bad certificate: {words}", words, "etl", **files(holder))
+    scene.refuses("no certificate", "requires a valid client certificate", "etl")
+    logs = scene.logs()
+    if any(str(own.certificate.serial_number) in logs or own.pem.splitlines()[1] in logs for own in bad.values()):
+        raise Failure("a log holds a part of a refused certificate")
+
+    expect("a password and a certificate", scene.value_as("bob", **files(root.issue("bob"))), "bob")
+    scene.refuses("only the certificate", "password authentication failed", "bob", "wrong", **files(root.issue("bob")))
+    scene.refuses("another's certificate", "may not log in as", "bob", **files(root.issue("ana")))
+    scene.set_rules("host all all all scram-sha-256")
+    expect("a certificate that no rule asks for is ignored", scene.value_as("bob", **files(stranger.issue("x"))), "bob")
+
+
+def administrators(scene: Scene) -> None:
+    """A clients' CA cannot make an administrator, neither by the cluster's names nor by a superuser's."""
+    root = pki.authority("Shop CA")
+    names = x509.SubjectAlternativeName([x509.DNSName("meridian-admin"), x509.UniformResourceIdentifier("meridian://shop")])
+    scene.set("client_ca", root.pem)
+    scene.set_rules("hostssl all bob all reject\nhostssl all all all cert")
+
+    impostor: dict[str, Any] = root.issue("meridian-admin", [names]).save(scene.home / "impostor")
+    scene.refuses("the fixed first rule", "rejects connection", "bob", **impostor)
+    chief: dict[str, Any] = root.issue("chief").save(scene.home / "chief")
+    scene.refuses("a member of a superuser", "may not log in as", "chief", **chief)
+
+    scene.set("ident", 'people "CN=chief,O=Shop" chief')
+    scene.set_rules("hostssl all all all cert map=people clientname=DN")
+    with scene.log_in("chief", **chief) as client:
+        client.execute("set role admins")
+        refused("removing one's own map", lambda: client.execute("alter system reset meridian.ident"), "your own connection")
+
+
+def issue(scene: Scene, folder: Path) -> None:
+    """Makes a clients' CA and a certificate with a SPIFFE id, and admits it as etl."""
+    subprocess.check_call([BINARY, "certs", "ca", "--dir", folder / "ca"])
+    subprocess.check_call([BINARY, "certs", "client", "--ca", folder / "ca", "--dir", folder, "--name", "x", "--uri", SPIFFE_ID])
+    scene.set("client_ca", (folder / "ca/ca.crt").read_text())
+    scene.set("ident", f"services {SPIFFE_ID} etl")
+    scene.set_rules("hostssl all all all cert map=services clientname=URI")
+
+
+def psql(scene: Scene) -> None:
+    """psql logs in with the files of `meridian certs client`."""
+    folder = scene.home / "psql"
+    issue(scene, folder)
+    url = f"host={LOOPBACK} port={scene.port} user=etl dbname=app sslmode=verify-full sslrootcert={scene.home}/certs/ca/ca.crt"
+    url += f" sslcert={folder}/client.crt sslkey={folder}/client.key"
+    expect("psql", subprocess.check_output(["psql", "-XAtw", url, "-c", "select current_user"], text=True), "etl\n")
+
+
+def jdbc(scene: Scene) -> None:
+    """The JDBC driver logs in with the same files as PKCS #12."""
+    run_script("packages.sh", f"{JDBC_JAR}=libpostgresql-jdbc-java", "javac=default-jdk-headless", "openssl=openssl")
+    folder = scene.home / "jdbc"
+    issue(scene, folder)
+    export = "openssl pkcs12 -export -name user -in client.crt -inkey client.key -out client.p12 -passout pass:secret"
+    subprocess.check_call(export.split(), cwd=folder)
+
+    url = f"jdbc:postgresql://{LOOPBACK}:{scene.port}/app?user=etl&sslmode=verify-full&sslrootcert={scene.home}/certs/ca/ca.crt"
+    url += f"&sslkey={folder}/client.p12&sslpassword=secret"
+    (folder / "Login.java").write_text("""class Login { public static void main(String[] urls) throws Exception {
+        var rows = java.sql.DriverManager.getConnection(urls[0]).createStatement().executeQuery("select current_user");
+        rows.next();
+        System.out.print(rows.getString(1)); } }""")
+    expect("JDBC", subprocess.check_output(["java", "-cp", JDBC_JAR, folder / "Login.java", url], text=True), "etl")
