@@ -1,6 +1,7 @@
 -- What the first page of the console and `meridian status` say in words.
 --
 -- Each check is one query, which runs alone. It gives `level` (error, warning, note or ok) and `finding`.
+-- Names that users have chosen stand in double quotes.
 
 -- check: Cells
 WITH asked AS MATERIALIZED (
@@ -14,7 +15,7 @@ SELECT CASE state WHEN 'silent' THEN 'error' WHEN 'full' THEN 'error' WHEN 'unhe
        format('%s %s in %s %s.', CASE count(*) WHEN 1 THEN 'Cell' ELSE 'Cells' END,
               string_agg('s' || store_id::text, ', ' ORDER BY store_id), region,
               CASE state WHEN 'silent' THEN 'sent no heartbeat for ten seconds or more'
-                         WHEN 'unheard' THEN 'did not answer just now; the other findings take ten seconds to count that'
+                         WHEN 'unheard' THEN 'did not answer just now. The other checks notice that within ten seconds'
                          WHEN 'full' THEN 'ran out of disk, so writes are refused'
                          WHEN 'leaving' THEN 'will be decommissioned'
                          ELSE 'can be shut down for good' END) AS finding
@@ -30,6 +31,11 @@ WITH alike AS (
   FROM meridian_catalog.ranges GROUP BY 1, 2, 3
 ), counted AS MATERIALIZED (
   SELECT domicile, sum(ranges) AS ranges,
+         CASE WHEN domicile = 'system' THEN 'the catalog'
+              WHEN domicile LIKE '%/global' THEN format('the global tables of database "%s"', left(domicile, -7))
+              WHEN domicile LIKE '%/primary' THEN format('the tables of database "%s" in its primary region', left(domicile, -8))
+              WHEN domicile LIKE '%/%' THEN regexp_replace(domicile, '^(.*)/([^/]*)$', 'the rows of database "\1" in \2')
+              ELSE format('database "%s"', domicile) END AS contents,
          count(*) FILTER (WHERE state = 'unheard') AS unheard,
          sum(CASE state WHEN 'unavailable' THEN ranges ELSE 0 END) AS unavailable,
          sum(CASE state WHEN 'under_replicated' THEN ranges ELSE 0 END) AS short,
@@ -42,61 +48,83 @@ WITH alike AS (
   GROUP BY domicile
 )
 SELECT 'error' AS level,
-       format('%s no majority and cannot be written, in %s.',
-              CASE sum(unavailable) WHEN 1 THEN 'One range has' ELSE format('%s ranges have', sum(unavailable)) END,
-              string_agg(domicile, ', ' ORDER BY domicile)) AS finding
+       format('%s cannot be written, because too many voting replicas are down. This affects %s.',
+              CASE sum(unavailable) WHEN 1 THEN 'One range' ELSE format('%s ranges', sum(unavailable)) END,
+              string_agg(contents, '; ' ORDER BY domicile)) AS finding
 FROM counted WHERE unavailable > 0 HAVING count(*) > 0
 UNION ALL
 SELECT 'error',
-       format('The rows of %s are unavailable. Each of these domiciles counts as one range, because no cell that knows its ranges answers.',
-              string_agg(domicile, ', ' ORDER BY domicile))
+       format('Some ranges are unavailable and cannot be counted, because none of their cells answers. This affects %s.',
+              string_agg(contents, '; ' ORDER BY domicile))
 FROM counted WHERE unheard > 0 HAVING count(*) > 0
 UNION ALL
 SELECT 'warning',
-       format('%s fewer live copies than wanted, in %s.',
+       format('%s too few live replicas, but can still be written. This affects %s.',
               CASE sum(short) WHEN 1 THEN 'One range has' ELSE format('%s ranges have', sum(short)) END,
-              string_agg(domicile, ', ' ORDER BY domicile))
+              string_agg(contents, '; ' ORDER BY domicile))
 FROM counted WHERE short > 0 HAVING count(*) > 0
 UNION ALL
-SELECT 'ok', format('All %s ranges have their copies.', sum(ranges))
+SELECT 'ok', format('All %s ranges are fully replicated.', sum(ranges))
 FROM counted HAVING sum(unavailable + short + unheard) = 0
 UNION ALL
-SELECT 'warning', format('Copies of %s still lie in a region that is not permitted.', string_agg(domicile, ', ' ORDER BY domicile))
+SELECT 'warning', format('Some replicas are still stored in a region that is not permitted. This affects %s.', string_agg(contents, '; ' ORDER BY domicile))
 FROM counted WHERE abroad > 0 HAVING count(*) > 0
 UNION ALL
-SELECT 'ok', format('Every %s lies in a region that is permitted.', CASE sum(unheard) WHEN 0 THEN 'copy' ELSE 'known copy' END)
+SELECT 'ok', format('Every %s is stored in a permitted region.', CASE sum(unheard) WHEN 0 THEN 'replica' ELSE 'known replica' END)
 FROM counted HAVING sum(abroad) = 0
 
+-- check: Residency
+SELECT 'warning' AS level,
+       format('Database "%s" has materialized views with rows that must stay in another region: %s.', database,
+              string_agg(DISTINCT format('"%s"', view_name), ', ')) AS finding
+FROM meridian_catalog.misplaced_views GROUP BY database
+UNION ALL
+SELECT 'warning', format('The last purge of database "%s" %s.', database, CASE state WHEN 'failed' THEN 'failed' ELSE 'is incomplete' END)
+FROM (SELECT DISTINCT ON (database) database, state FROM meridian_catalog.purges ORDER BY database, started DESC) newest
+WHERE state IN ('failed', 'incomplete')
+
 -- check: Clocks
-SELECT 'warning' AS level, format('The clock of %s %s in %s: %s.', kind, id, region, trouble) AS finding
+SELECT 'warning' AS level,
+       format('The clock of %s%s in %s has a problem: %s.', CASE kind WHEN 'cell' THEN 'cell s' ELSE 'router ' END, id, region, trouble) AS finding
 FROM meridian_catalog.clocks WHERE error_ms IS NOT NULL AND trouble IS NOT NULL
 
 -- check: Backups
 SELECT CASE WHEN coalesce(error, verify_error) IS NULL THEN 'ok' ELSE 'warning' END AS level,
-       format('%s in location %s %s.', coalesce('The backup of ' || database, 'The backup of the cluster'), location,
-              CASE WHEN error IS NOT NULL THEN 'fails: ' || error
-                   WHEN verify_error IS NOT NULL THEN 'was not verified: ' || verify_error
-                   ELSE 'reaches to ' || to_char(last_restorable AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS') || ' UTC' END) AS finding
-FROM meridian_catalog.backup_status WHERE last_restorable IS NOT NULL OR error IS NOT NULL
+       CASE WHEN error IS NOT NULL THEN format('The backup of %s to "%s" fails: %s.', subject, location, error)
+            WHEN verify_error IS NOT NULL THEN format('The backup of %s in "%s" failed its verification: %s.', subject, location, verify_error)
+            ELSE format('You can restore %s from "%s" up to %s UTC.', subject, location,
+                        to_char(last_restorable AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS')) END AS finding
+FROM (SELECT *, coalesce('database "' || database || '"', 'the cluster') AS subject FROM meridian_catalog.backup_status) b
+WHERE last_restorable IS NOT NULL OR error IS NOT NULL
 UNION ALL
 SELECT 'note', 'No backup can be restored yet.'
 FROM meridian_catalog.backup_status HAVING count(last_restorable) = 0 AND pg_has_role('pg_read_all_stats', 'USAGE')
 
+-- check: Replication
+SELECT 'warning' AS level, format('Subscription "%s" %s.', name, CASE state WHEN 'failed' THEN 'has failed' ELSE 'is retrying' END) AS finding
+FROM meridian_catalog.subscriptions WHERE state IN ('failed', 'retrying')
+UNION ALL
+SELECT 'warning', format('Replication slot "%s" is lost.', name) FROM meridian_catalog.replication_slots WHERE lost IS NOT NULL
+
 -- check: Jobs
-SELECT 'warning' AS level, format('Job %s %s.', id, CASE state WHEN 'paused' THEN 'is paused' ELSE 'failed in the last hour' END) AS finding
+SELECT 'warning' AS level,
+       format('%s %s.', CASE count(*) WHEN 1 THEN format('Job %s', min(id)) ELSE format('%s jobs', count(*)) END,
+              CASE WHEN state = 'failed' THEN 'failed in the last hour' WHEN count(*) = 1 THEN 'is paused' ELSE 'are paused' END) AS finding
 FROM meridian_catalog.jobs WHERE state = 'paused' OR (state = 'failed' AND finished > now() - interval '1 hour')
+GROUP BY state ORDER BY state
 
 -- check: Failures
 SELECT CASE WHEN bool_and(is_harmless) AND is_whole THEN 'ok'
             WHEN bool_and(is_harmless) OR kind = 'region' THEN 'note' ELSE 'warning' END AS level,
-       CASE WHEN bool_and(is_harmless) AND is_whole THEN format('Any one %s may fail, and %s goes on.', kind, current_database())
-            WHEN bool_and(is_harmless) THEN format('The loss of one more %s would stop no further writes of %s.', kind, current_database())
-            WHEN NOT bool_or(is_harmless) THEN format('No %s may fail: %s of %s would stop taking writes.', kind, part, current_database())
-            ELSE format('%s of %s would stop taking writes without %s %s.%s', initcap(part), current_database(), kind,
-                        string_agg(name, ' or ' ORDER BY name) FILTER (WHERE NOT is_harmless),
-                        CASE WHEN is_whole THEN format(' Any other %s may fail.', kind) END) END AS finding
--- During an outage, this names the losses that stop further ranges. It calls no other safe: that may take a stopped range's last copy.
-FROM (SELECT kind, substr(lose, strpos(lose, '=') + 1) AS name, ranges_stopped = ranges_stopped_now AS is_harmless,
-             ranges_stopped_now = 0 AS is_whole, CASE ranges_stopped_now WHEN 0 THEN 'part' ELSE 'more' END AS part
+       CASE WHEN bool_and(is_harmless) AND is_whole THEN format('Database "%s" survives the loss of any one %s.', current_database(), kind)
+            WHEN bool_and(is_harmless) THEN format('Losing one more %s would stop no further writes in database "%s".', kind, current_database())
+            WHEN NOT bool_or(is_harmless) THEN format('Losing any %s would stop %s writes in database "%s".', kind, amount, current_database())
+            ELSE format('Losing %s %s would stop %s writes in database "%s".%s', kind,
+                        string_agg(name, ' or ' ORDER BY length(name), name) FILTER (WHERE NOT is_harmless), amount, current_database(),
+                        CASE WHEN is_whole THEN format(' It survives the loss of any other %s.', kind) END) END AS finding
+-- During an outage, this names the losses that stop further ranges. It calls no other safe: that may take a stopped range's last replica.
+FROM (SELECT kind, CASE kind WHEN 'cell' THEN 's' ELSE '' END || substr(lose, strpos(lose, '=') + 1) AS name,
+             ranges_stopped = ranges_stopped_now AS is_harmless,
+             ranges_stopped_now = 0 AS is_whole, CASE ranges_stopped_now WHEN 0 THEN 'some' ELSE 'further' END AS amount
       FROM meridian_catalog.whatif WHERE database = current_database()) losses
-GROUP BY kind, is_whole, part ORDER BY CASE kind WHEN 'cell' THEN 1 WHEN 'zone' THEN 2 ELSE 3 END
+GROUP BY kind, is_whole, amount ORDER BY CASE kind WHEN 'cell' THEN 1 WHEN 'zone' THEN 2 ELSE 3 END

@@ -1,16 +1,20 @@
 // Logs in, draws the frame around the pages, and follows the address.
 
-import { logIn, logInEvents, logOut, query, reportOf, rowsOf, session } from './lib/api.js';
+import { changeDatabase, logIn, logInEvents, logOut, query, reportOf, rowsOf, session } from './lib/api.js';
 import { CELLS, SILENT, ZONES, inSilentRegions } from './lib/cells.js';
 import { Slot, changes, html, replace } from './lib/dom.js';
 import { and, groupBy } from './lib/format.js';
 import { follow, isDenial } from './lib/panel.js';
-import { colourOf, icon, message, regionTag } from './lib/widgets.js';
+import { ask, colourOf, icon, message, regionTag } from './lib/widgets.js';
+import { backupsPage } from './pages/backups.js';
+import { clusterPage } from './pages/cluster.js';
 import { editorPage } from './pages/editor.js';
 import { jobsPage } from './pages/jobs.js';
 import { loadPage } from './pages/load.js';
 import { logInPage } from './pages/log-in.js';
 import { mapPage } from './pages/map.js';
+import { replicationPage } from './pages/replication.js';
+import { residencyPage } from './pages/residency.js';
 import { sessionsPage } from './pages/sessions.js';
 import { statementsPage } from './pages/statements.js';
 import { tablesPage } from './pages/tables.js';
@@ -23,15 +27,21 @@ import { tablesPage } from './pages/tables.js';
 /** @type {[string, string, (visit: Visit) => Children][]} */
 const PAGES = [
   ['map', 'Map', mapPage],
+  ['cluster', 'Cluster', clusterPage],
+  ['residency', 'Residency', residencyPage],
   ['load', 'Load', loadPage],
   ['tables', 'Tables', tablesPage],
   ['statements', 'Statements', statementsPage],
   ['sessions', 'Sessions', sessionsPage],
   ['jobs', 'Jobs', jobsPage],
+  ['backups', 'Backups', backupsPage],
+  ['replication', 'Replication', replicationPage],
   ['editor', 'Editor', editorPage],
 ];
 const REGIONS = `
 SELECT region FROM meridian_catalog.regions WHERE database = current_database() ORDER BY is_primary DESC, domicile_id`;
+const DATABASES = `
+SELECT datname FROM pg_catalog.pg_database WHERE datallowconn AND has_database_privilege(oid, 'CONNECT') ORDER BY datname`;
 const REGIONS_WAIT_MS = 1000;
 
 async function start() {
@@ -67,7 +77,7 @@ async function enter(own) {
   const main = html('main', { tabindex: -1 }, heading, content.element);
   const links = PAGES.map(([name, title]) => html('a', { href: `#/${name}` }, title));
   const skip = html('button', { class: 'skip', click: () => main.focus() }, 'Skip to the page');
-  replace(document.body, skip, topBar(own, links), banner(forever), main);
+  replace(document.body, skip, topBar(forever, own, links), banner(forever), main);
 
   function visit() {
     const [path, search] = location.hash.slice(2).split('?');
@@ -96,10 +106,46 @@ async function giveOutColours() {
 }
 
 /**
+ * Changes the database without asking for the password again.
+ * @param {AbortSignal} signal
+ * @param {string} current
+ */
+function databaseChooser(signal, current) {
+  const [chooser, areNew] = [html('select', { 'aria-label': 'Current database', change }), changes()];
+  const offer = (/** @type {string[]} */ names) =>
+    areNew(names) &&
+    replace(
+      chooser,
+      [...new Set([...names, current])].map((name) => html('option', { value: name, selected: name === current }, name)),
+    );
+  offer([]);
+  follow(signal, { sql: DATABASES, everyMs: 30_000 }, ({ rows = [] }) => offer(rows.map((row) => row.datname)));
+
+  async function change() {
+    const wanted = chooser.value;
+    try {
+      const warning = html('p', {}, "The editor's statement is cancelled, and its transaction is rolled back.");
+      if ((await session())?.transaction === 'idle' || (await ask('Change the database?', warning, 'Change it', 'Stay here'))) {
+        await changeDatabase(wanted);
+        localStorage.setItem('database', wanted);
+        // The parameters may name a table of the old database.
+        history.replaceState(null, '', location.hash.split('?')[0] || '/');
+        return location.reload();
+      }
+    } catch (error) {
+      await ask('The database was not changed', message(reportOf(error), 'error'));
+    }
+    chooser.value = current;
+  }
+  return chooser;
+}
+
+/**
+ * @param {AbortSignal} signal
  * @param {Session} own
  * @param {HTMLElement[]} links
  */
-function topBar({ user, database, region, version }, links) {
+function topBar(signal, { user, database, region, version }, links) {
   const leave = async () => {
     await logOut().catch(() => undefined);
     sessionStorage.clear();
@@ -108,12 +154,18 @@ function topBar({ user, database, region, version }, links) {
   return html(
     'header',
     { class: 'top' },
-    html('span', { class: 'brand', title: `Meridian ${version}` }, html('img', { src: '/icon.svg', alt: '' }), 'Meridian'),
+    html(
+      'span',
+      { class: 'brand', title: `Meridian ${version}` },
+      html('img', { src: '/icon.svg', alt: '' }),
+      html('span', {}, 'Meridian'),
+    ),
     html('nav', { 'aria-label': 'Pages' }, links),
     html(
       'div',
       { class: 'who' },
-      html('span', { class: 'role' }, `${user} in ${database}`),
+      html('span', { class: 'role' }, `${user} in`),
+      databaseChooser(signal, database),
       region && html('span', { title: `You see what psql sees at this router in ${region}.` }, regionTag(region)),
       html('button', { class: 'quiet', 'aria-label': 'Switch between light and dark', click: switchTheme }, icon('theme')),
       html('button', { class: 'quiet', click: leave }, 'Log out'),
@@ -157,7 +209,7 @@ function banner(signal) {
       severity: 'WARNING',
       code: '01000',
       message: `No answer from ${names}`,
-      detail: 'Ranges that only they know are shown as unavailable, without their number or size.',
+      detail: 'Rows that only they store are unavailable, and their measurements are missing.',
     };
     replace(element, names && message(report, 'error'));
   }

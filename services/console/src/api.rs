@@ -2,7 +2,8 @@
 //!
 //! | call | takes | gives |
 //! |---|---|---|
-//! | `/api/log-in` | credentials, or `once` | the cookie, and `token` |
+//! | `/api/log-in` | credentials, or `once` | the cookie, `token` and `password_key` |
+//! | `/api/database` | `database`, `password_key` | the same, for a log-in that replaces this one |
 //! | `/api/session` | | who is logged in, and where |
 //! | `/api/query`, `/api/run` | a statement of a panel, or of the editor | its outcome, also if it has failed |
 //! | `/api/export` | `sql`, `flavour` | see `export` |
@@ -11,7 +12,7 @@
 use crate::connection::{Credentials, REQUEST_BYTES_MAX, SqlPort};
 use crate::export::{self, Flavour};
 use crate::guard::{self, Scheme, Site};
-use crate::log_ins::{LogIn, LogIns};
+use crate::log_ins::{Issued, LogIn, LogIns, PasswordKey};
 use crate::outcome::Report;
 use crate::{assets, statements};
 use bytes::Bytes;
@@ -55,6 +56,12 @@ impl Refusal {
 enum LogInBy {
     Link { once: String },
     Password(Credentials),
+}
+
+#[derive(Deserialize)]
+struct DatabaseChange {
+    database: String,
+    password_key: PasswordKey,
 }
 
 #[derive(Deserialize)]
@@ -138,6 +145,14 @@ impl Console {
             response.headers_mut().insert(SET_COOKIE, site.cookie(None));
             return Ok(response);
         }
+        if path == "/api/database" {
+            let DatabaseChange { database, password_key } = parse(&body)?;
+            let begun = self.log_ins.begin_in(client, &log_in, database, &password_key).await;
+            // Not 401, because the earlier log-in is still valid.
+            let issued = begun.map_err(|report| Refusal(StatusCode::FORBIDDEN, report))?;
+            self.log_ins.end(&key);
+            return Ok(with_secrets(&site, &issued));
+        }
         self.call(path, log_in, &body).await
     }
 
@@ -149,11 +164,8 @@ impl Console {
             LogInBy::Password(credentials) => credentials,
         };
         let begun = self.log_ins.begin(client, &credentials).await;
-        let key = begun.map_err(|report| Refusal(StatusCode::UNAUTHORIZED, report))?;
-
-        let mut response = with_json(&json!({ "token": key.token }));
-        response.headers_mut().insert(SET_COOKIE, site.cookie(Some(&key.cookie)));
-        Ok(response)
+        let issued = begun.map_err(|report| Refusal(StatusCode::UNAUTHORIZED, report))?;
+        Ok(with_secrets(site, &issued))
     }
 
     async fn call(&self, path: &str, log_in: Arc<LogIn>, body: &[u8]) -> Result<Response, Refusal> {
@@ -190,6 +202,12 @@ impl Console {
             "editor_pid": log_in.editor_handle.pid, "panel_pids": panel_pids, "transaction": transaction,
         }))
     }
+}
+
+fn with_secrets(site: &Site, Issued { key, password_key }: &Issued) -> Response {
+    let mut response = with_json(&json!({ "token": key.token, "password_key": password_key }));
+    response.headers_mut().insert(SET_COOKIE, site.cookie(Some(&key.cookie)));
+    response
 }
 
 fn with_chunks(mut chunks: tokio::sync::mpsc::Receiver<Bytes>) -> Response {

@@ -1,10 +1,11 @@
 //! Who is logged in. A log-in is some live sessions of the router: one for the editor, and a few that the panels share.
 //!
-//! All are opened at once, because the password is not kept. They count against the limits of the router, the role and the
+//! All are opened at once, because the server cannot read the password afterwards (`SealedPassword`). They count against the limits of the router, the role and the
 //! database, which so bound the number of log-ins. If one of them ends, as by `pg_terminate_backend`, the log-in ends.
 
 use crate::connection::{Connection, Credentials, Handle, SqlPort};
 use crate::outcome::{Report, Transaction};
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -40,6 +41,31 @@ pub struct Editor {
     pub last_used: Instant,
 }
 
+/// An AES-256 key, which encrypts one password and nothing else. Its nonce can therefore be constant.
+pub type PasswordKey = [u8; 32];
+
+/// The password, encrypted with a key that only the browser keeps. Neither side alone can read it, and a change of database needs both.
+struct SealedPassword(Vec<u8>);
+
+impl SealedPassword {
+    fn new(password: &str, key: &PasswordKey) -> SealedPassword {
+        let (mut bytes, (cipher, nonce)) = (password.as_bytes().to_vec(), cipher_of(key));
+        cipher.seal_in_place_append_tag(nonce, Aad::empty(), &mut bytes).expect("a password is short");
+        SealedPassword(bytes)
+    }
+
+    /// Returns `None` for a wrong key.
+    fn open(&self, key: &PasswordKey) -> Option<String> {
+        let (mut bytes, (cipher, nonce)) = (self.0.clone(), cipher_of(key));
+        String::from_utf8(cipher.open_in_place(nonce, Aad::empty(), &mut bytes).ok()?.to_vec()).ok()
+    }
+}
+
+fn cipher_of(key: &PasswordKey) -> (LessSafeKey, Nonce) {
+    let key = UnboundKey::new(&AES_256_GCM, key).expect("the key has 32 bytes");
+    (LessSafeKey::new(key), Nonce::assume_unique_for_key([0; NONCE_LEN]))
+}
+
 pub struct LogIn {
     pub user: String,
     pub database: String,
@@ -49,6 +75,8 @@ pub struct LogIn {
     pub free_panels: Arc<Semaphore>,
     pub editor_handle: Handle,
     pub panel_handles: Vec<Handle>,
+    password: SealedPassword,
+    /// When the password was typed. A change of database does not prolong the log-in.
     began: Instant,
     last_request: Mutex<Instant>,
 }
@@ -58,6 +86,7 @@ impl LogIn {
         port: &SqlPort,
         client: SocketAddr,
         credentials: &Credentials,
+        password: SealedPassword,
     ) -> Result<LogIn, Box<Report>> {
         let editor = Connection::open(port, client, credentials, &EDITOR_SETTINGS).await?;
 
@@ -84,6 +113,7 @@ impl LogIn {
             editor: Arc::new(tokio::sync::Mutex::new(Editor { connection: editor, last_used: now })),
             free_panels: Arc::new(Semaphore::new(panels.len())),
             panels: Mutex::new(panels),
+            password,
             began: now,
             last_request: Mutex::new(now),
         })
@@ -117,6 +147,12 @@ pub struct Key {
     pub token: String,
 }
 
+/// The secrets that a browser receives for a new log-in.
+pub struct Issued {
+    pub key: Key,
+    pub password_key: PasswordKey,
+}
+
 fn secret() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
@@ -137,10 +173,39 @@ impl LogIns {
 
     /// # Errors
     /// The router's refusal.
-    pub async fn begin(&self, client: SocketAddr, credentials: &Credentials) -> Result<Key, Box<Report>> {
+    pub async fn begin(&self, client: SocketAddr, credentials: &Credentials) -> Result<Issued, Box<Report>> {
+        self.open(client, credentials, Instant::now()).await
+    }
+
+    /// Logs the role of `earlier` in to another database. The router authenticates it again, by that database's rules.
+    ///
+    /// # Errors
+    /// The router's refusal.
+    pub async fn begin_in(
+        &self,
+        client: SocketAddr,
+        earlier: &LogIn,
+        database: String,
+        password_key: &PasswordKey,
+    ) -> Result<Issued, Box<Report>> {
+        let wrong_key =
+            || Report::error("28000", "the browser's key does not belong to this log-in; log in again");
+        let password = earlier.password.open(password_key).ok_or_else(wrong_key)?;
+        let credentials = Credentials { user: earlier.user.clone(), password, database };
+        self.open(client, &credentials, earlier.began).await
+    }
+
+    async fn open(
+        &self,
+        client: SocketAddr,
+        credentials: &Credentials,
+        began: Instant,
+    ) -> Result<Issued, Box<Report>> {
+        let password_key: PasswordKey = rand::random();
+        let password = SealedPassword::new(&credentials.password, &password_key);
         let opening = async {
             let _turn = self.logging_in.acquire().await.expect("it is never closed");
-            LogIn::open(&self.port, client, credentials).await
+            LogIn::open(&self.port, client, credentials, password).await
         };
         let log_in = timeout(LOG_IN_TIMEOUT, opening).await.unwrap_or_else(|_| {
             let seconds = LOG_IN_TIMEOUT.as_secs();
@@ -151,8 +216,8 @@ impl LogIns {
         })?;
 
         let key = Key { cookie: secret(), token: secret() };
-        self.by_key.lock().insert(key.clone(), Arc::new(log_in));
-        Ok(key)
+        self.by_key.lock().insert(key.clone(), Arc::new(LogIn { began, ..log_in }));
+        Ok(Issued { key, password_key })
     }
 
     /// Counts as a request.

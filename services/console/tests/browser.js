@@ -9,7 +9,19 @@ import { chromium } from 'playwright-core';
 
 /** @import { Browser, BrowserContextOptions, Page, Route } from 'playwright-core' */
 
-export const PAGES = ['Map', 'Load', 'Tables', 'Statements', 'Sessions', 'Jobs', 'Editor'];
+export const PAGES = [
+  'Map',
+  'Cluster',
+  'Residency',
+  'Load',
+  'Tables',
+  'Statements',
+  'Sessions',
+  'Jobs',
+  'Backups',
+  'Replication',
+  'Editor',
+];
 
 const ASSETS = join(import.meta.dirname, '../assets');
 const WAIT_MS_MAX = 60_000;
@@ -132,8 +144,16 @@ export class Visitor {
   async inspect(table) {
     await this.open('Tables');
     await this.page.getByRole('searchbox').fill(table);
-    await this.page.getByRole('link', { name: table, exact: true }).click();
+    await this.panel('Tables').getByRole('link', { name: table, exact: true }).click();
     await this.panel('Ranges').waitFor();
+    await this.settled();
+  }
+
+  /** @param {string} name */
+  async changeDatabase(name) {
+    // The list of databases is read when the console loads, and then only seldom.
+    await this.page.reload();
+    await Promise.all([this.page.waitForEvent('load'), this.page.getByRole('combobox', { name: 'Current database' }).selectOption(name)]);
     await this.settled();
   }
 

@@ -4,6 +4,7 @@ import { after, before, describe } from 'node:test';
 import { Fixture } from './fixture.js';
 import { editorCases } from './editor.js';
 import { guardCases } from './guards.js';
+import { operationCases } from './operations.js';
 import { outageCases } from './outage.js';
 import { pageCases } from './pages.js';
 import { residencyCases } from './residency.js';
@@ -18,6 +19,7 @@ describe('the console', () => {
   describe('log-ins and guards', () => guardCases(fixture));
   describe('the editor', () => editorCases(fixture));
   describe('pages', () => pageCases(fixture));
+  describe('operations', () => operationCases(fixture));
   describe('residency', () => residencyCases(fixture));
   describe('a region that is cut off', () => outageCases(fixture));
   describe('a super region', () => superRegionCases(fixture));

@@ -88,13 +88,19 @@ export class Demo {
   }
 
   /** A session that stays open. Whoever wants to know how far it is asks the catalog. */
-  session(region = 'eu-west', name = 'test') {
-    const child = spawn('psql', [...PSQL, `${this.url(region)}&application_name=${name}`], { stdio: ['pipe', 'ignore', 'pipe'] });
+  session(region = 'eu-west', name = 'test', url = this.url(region)) {
+    const child = spawn('psql', [...PSQL, `${url}&application_name=${name}`], { stdio: ['pipe', 'ignore', 'pipe'] });
     this.#children.push(child);
     const session = { errors: '', send: (/** @type {string} */ sql) => child.stdin.write(`${sql}\n`), end: () => child.stdin.end() };
     child.stderr.on('data', (text) => (session.errors += text));
     child.stdin.on('error', () => undefined);
     return session;
+  }
+
+  /** @param {string} report The path of a residency report. Fails unless it is genuine and clean. */
+  async verify(report) {
+    const regions = [...this.urls.keys()].join(',');
+    await execute(BINARY, ['residency', 'verify', report, `--ca=${join(this.#directory, 'certs/ca.crt')}`, `--region=${regions}`]);
   }
 
   /** @param {string[]} options Gives what `meridian status` prints, and its exit code. */

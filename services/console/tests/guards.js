@@ -37,7 +37,7 @@ export function guardCases(fixture) {
     const [visitor, link] = [await fixture.visitor(), demo.links.get('eu-west') ?? ''];
     const { page } = visitor;
     await page.goto(link);
-    await shows(page.getByRole('banner'), 'root in app');
+    await shows(page.getByRole('banner'), /root in.*app/);
     assert.doesNotMatch(page.url(), /once/);
     await page.getByRole('button', { name: 'Log out' }).click();
     await page.getByLabel('Password').waitFor();
@@ -63,6 +63,23 @@ export function guardCases(fixture) {
     await call('log-out', {}, key);
     assert.equal(await status(key), 401);
     await fixture.until(`SELECT count(*) FROM pg_stat_activity WHERE usename = 'watcher'`, '0');
+  });
+
+  test("a change of database needs the browser's key and the privilege, and ends the old log-in", async () => {
+    await demo.sql('REVOKE CONNECT ON DATABASE postgres FROM PUBLIC');
+    const response = await logIn('watcher');
+    const [{ password_key: secret }, key] = [await response.clone().json(), await keyOf(response)];
+    const change = (/** @type {string} */ database, passwordKey = secret) => call('database', { database, password_key: passwordKey }, key);
+
+    assert.equal((await (await change('postgres', secret.with(0, secret[0] ^ 1))).json()).error.code, '28000');
+    assert.equal((await (await change('postgres')).json()).error.code, '42501');
+    assert.equal((await (await call('session', {}, key)).json()).database, 'app');
+
+    await demo.sql('GRANT CONNECT ON DATABASE postgres TO PUBLIC');
+    const changed = await keyOf(await change('postgres'));
+    assert.equal((await (await call('session', {}, changed)).json()).database, 'postgres');
+    assert.equal((await call('session', {}, key)).status, 401);
+    await call('log-out', {}, changed);
   });
 
   test('pages are not kept, load nothing from elsewhere, and answer to no foreign name', async () => {

@@ -16,24 +16,55 @@ const ROLES = [
   { kind: 'a plain role', role: MARKUP, seesCluster: false, seesOthers: false },
 ];
 
-/** @type {Record<string, (visitor: Visitor, rights: { seesCluster: boolean, seesOthers: boolean }) => Promise<void>>} */
+/** @type {Record<string, (visitor: Visitor, privileges: { seesCluster: boolean, seesOthers: boolean }) => Promise<void>>} */
 const CHECKS = {
   async Map(visitor, { seesCluster }) {
-    await shows(visitor.panel('Health'), seesCluster ? /All 9 cells answer.*Any one zone may fail/s : 'Not checked: cells, ranges');
+    await shows(
+      visitor.panel('Health'),
+      seesCluster ? /All 9 cells answer.*Database app survives the loss of any one zone/s : 'Not checked: cells, ranges',
+    );
+    if (seesCluster) {
+      await shows(visitor.panel('Health'), /All \d+ ranges are fully replicated/);
+      await shows(visitor.panel('Where rows are stored'), /Catalog.*5 ranges of this database and 1 of the catalog/s);
+    }
     await visitor.choose('customers');
     const abroad = visitor.panel('us-east');
     await shows(abroad, /Closed to rows of eu-west.*Rows of us-east.*Closed to rows of ap-south/s);
     assert.equal(await abroad.locator('.lane:not(.barred)').count(), 1);
-    await shows(visitor.panel('Where the rows are'), seesCluster ? /us-east.* to eu-west[\d.,]+ k?B/ : 'Copies have the colour');
+    await shows(visitor.panel('Where rows are stored'), /eu-west – us-east: .*round trip/);
+    // Queries have crossed the closed border, and replication has not.
+    await shows(visitor.panel('Traffic between regions'), seesCluster ? /us-easteu-west[\d.,]+ k?B0 B/ : 'Permission denied');
+  },
+  async Cluster(visitor, { seesCluster }) {
+    const cell = /s4liveus-eastus-east-a\d+\.\d+\.\d+[\d.]+ (s|min)\d+ %[\d.,]+ [MG]B of [\d.,]+ [MGT]B[\d.,]+ [kM]?B[\d.,]+ [MGT]B/;
+    await shows(visitor.panel('Cells and routers'), seesCluster ? cell : 'Permission denied');
+    if (seesCluster) await shows(visitor.panel('Cells and routers').getByRole('row'), /^3ap-south\d+\.\d+\.\d+/);
+    await shows(visitor.panel('Replica lag'), seesCluster ? /s9ap-south\d of \d/ : 'Permission denied');
+    await shows(visitor.panel('Round trips').getByRole('row'), /^us-east[\d.]+ ms–[\d.]+ ms$/);
+    assert.equal(await visitor.panel('Clocks').getByRole('row').filter({ hasText: '±' }).count(), 12);
+  },
+  async Residency(visitor, { seesOthers }) {
+    await shows(
+      visitor.panel('Placement rules').getByRole('row'),
+      /^Rows of us-eastapp\/us-eastas permittedus-eastus-eastcards and customers$/,
+    );
+    assert.equal(await visitor.page.getByRole('button', { name: 'Create a report' }).count(), seesOthers ? 1 : 0);
   },
   async Load(visitor, { seesCluster }) {
-    await shows(visitor.panel('The last hour'), seesCluster ? /Disk used by all cells.*eu-west[\d.,]+ [kM]?B/s : 'Permission denied');
+    await shows(visitor.panel('Load by region'), seesCluster ? /Disk used by all cells.*eu-west[\d.,]+ [kM]?B/s : 'Permission denied');
   },
   async Tables(visitor) {
-    await shows(visitor.page.getByRole('row'), /customers.*regional by row.*by_country\(country\).*eu-west.*us-east.*ap-south/);
+    await shows(visitor.page.getByRole('row'), /^customers.*by_country\(country\)eu-westorus-eastorap-southEach row in only one region/);
+    await shows(visitor.page.getByRole('row'), /^books.*globaleu-westus-eastap-southEvery row in each of these regions/);
     await visitor.inspect(MARKUP);
-    await shows(visitor.panel('Table'), `${MARKUP}All rows live in eu-west`);
-    await shows(visitor.panel('Ranges').getByRole('row'), /r\d+.*s1/);
+    await shows(visitor.panel('Table'), `${MARKUP}The home region of all rows is eu-west`);
+    await shows(visitor.panel('Columns').getByRole('row'), `${MARKUP}text`);
+    await shows(visitor.panel('Privileges').getByRole('row'), 'PUBLICSELECT');
+    await shows(visitor.panel('Definition'), `CREATE TABLE public."${MARKUP}"`);
+    await shows(
+      visitor.panel('Ranges').getByRole('row'),
+      /r\d+.*s1.*Only eu-west may store these rows\. The range has the 3 voting replicas/,
+    );
   },
   async Statements(visitor, { seesOthers }) {
     await visitor.page.getByRole('searchbox').fill('select name from customers');
@@ -44,11 +75,20 @@ const CHECKS = {
     await shows(visitor.page.getByRole('group', { name: 'Plan' }), /crosses.*on customers/s);
   },
   async Sessions(visitor, { seesOthers }) {
-    await shows(visitor.page.getByRole('row').filter({ hasText: 'bystander' }), seesOthers ? 'FROM customers' : '<insufficient privilege>');
+    await shows(
+      visitor.page.getByRole('row').filter({ hasText: 'bystander' }),
+      seesOthers ? /eu-westpassword.*FROM customers/ : /eu-westbystander<insufficient privilege>/,
+    );
   },
   async Jobs(visitor, { seesOthers }) {
-    await shows(visitor.panel('Backups'), seesOthers ? 'The cluster, in location local' : 'There is no backup, or your role');
-    assert.equal(await visitor.panel('Clocks').getByRole('row').filter({ hasText: '±' }).count(), 12);
+    await shows(visitor.panel('Jobs'), seesOthers ? 'BACKUP SCHEDULE demo' : 'No job has run');
+  },
+  async Backups(visitor, { seesOthers }) {
+    await shows(visitor.panel('Backups'), seesOthers ? 'The cluster, in location "local"' : 'There is no backup, or your role');
+    await shows(visitor.panel('Recent runs'), seesOthers ? 'Full backup' : 'There is no run');
+  },
+  async Replication(visitor, { seesCluster }) {
+    await shows(visitor.panel('Subscriptions'), seesCluster ? 'has no subscription' : 'Permission denied');
   },
   async Editor(visitor, { seesCluster }) {
     await shows(await visitor.run('SELECT count(*) AS cells FROM meridian_catalog.cells'), seesCluster ? 'cells9' : 'error 42501');
@@ -72,12 +112,12 @@ export function pageCases(fixture) {
     assert.match(await classes('customers'), /^(fragments\n)?statements$/);
   });
 
-  for (const { kind, role, ...rights } of ROLES) {
+  for (const { kind, role, ...privileges } of ROLES) {
     test(`each page shows ${kind} what psql would`, () =>
       fixture.as(role, async (visitor) => {
         for (const title of PAGES) {
           await visitor.open(title);
-          await CHECKS[title](visitor, rights);
+          await CHECKS[title](visitor, privileges);
           if (title !== 'Editor') assert.deepEqual(await visitor.page.getByRole('alert').allTextContents(), [], title);
           assert.doesNotMatch(await visitor.page.locator('main').innerText(), /could not be checked|NaN|undefined/, title);
           assert.equal(await visitor.page.locator('img[src=x]').count(), 0, title);
@@ -105,6 +145,7 @@ export function pageCases(fixture) {
       await page.keyboard.press('Enter');
       const behindHolder = page.getByRole('listitem').filter({ hasText: 'holder' }).getByRole('listitem');
       await shows(behindHolder, /waits for a row.*waiter/s);
+      await shows(visitor.panel('Open transactions').getByRole('row'), /us-eastholderidle in transactioncounters[\d.]+ (s|min)1$/);
 
       await press(behindHolder.getByRole('button', { name: 'Cancel' }));
       await page.getByRole('dialog').waitFor();
@@ -116,6 +157,13 @@ export function pageCases(fixture) {
       const job = await demo.sql('SELECT job_id FROM meridian_catalog.backup_schedules');
       await visitor.open('Jobs');
       await press(page.getByRole('button', { name: `Pause job ${job}` }));
+      await visitor.open('Map');
+      await press(
+        page
+          .getByRole('listitem')
+          .filter({ hasText: `Job ${job} is paused` })
+          .getByRole('link', { name: 'Open Jobs' }),
+      );
       await press(page.getByRole('button', { name: `Resume job ${job}` }));
       await press(page.getByRole('button', { name: `Cancel job ${job}` }));
       await press(page.getByRole('dialog').getByRole('button', { name: `Cancel job ${job}` }));
@@ -124,8 +172,8 @@ export function pageCases(fixture) {
         't',
       );
 
-      await press(page.getByRole('button', { name: 'SQL of Clocks' }));
-      await shows(visitor.panel('Clocks'), /FROM meridian_catalog.clocks.*12 rows/s);
+      await press(page.getByRole('button', { name: 'SQL of Reshards' }));
+      await shows(visitor.panel('Reshards'), /FROM meridian_catalog.reshards.*0 rows/s);
     }));
 
   test('meridian status says the same in a terminal', async () => {

@@ -51,6 +51,13 @@ export function residencyCases(fixture) {
       for (const table of ['notes', 'accounts']) await visitor.inspect(table);
       for (const title of PAGES) await visitor.open(title);
 
+      await visitor.open('Sessions');
+      await shows(visitor.page.getByRole('row'), `Open the console in ${HOME} to read it`);
+      await visitor.open('Residency');
+      await visitor.page.getByRole('button', { name: 'Create a report' }).click();
+      await shows(visitor.panel('Residency report'), '9 of 9 cells');
+      await visitor.open('Editor');
+
       const all = (await Promise.all(answers)).join('\n');
       assert.match(all, /<kept in its region>/);
       assert.doesNotMatch(all, new RegExp(`${MARKER}|${Buffer.from(MARKER).toString('hex')}`, 'i'));

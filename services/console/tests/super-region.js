@@ -17,7 +17,7 @@ export function superRegionCases(fixture) {
       await shows(visitor.panel('us-east'), 'Closed to rows of eu-west');
 
       await visitor.inspect('customers');
-      await shows(visitor.panel('Table'), 'have copies only in ap-south and eu-west. The other rows live in us-east.');
+      await shows(visitor.panel('Table'), 'have replicas only in ap-south and eu-west. The other rows are stored in us-east.');
     });
   });
 }

@@ -5,7 +5,7 @@
 
 import { statfs } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
-import { Visitor, launch } from '../tests/browser.js';
+import { PAGES, Visitor, launch } from '../tests/browser.js';
 import { Demo, until } from '../tests/demo.js';
 
 const AIM_MS = 1000;
@@ -127,7 +127,7 @@ try {
 
   const visitor = await Visitor.of(browser, demo.origin());
   await visitor.logIn('root', demo.password);
-  const pages = ['load', 'map', `map?table=${largest}`, 'tables', `tables?table=${largest}`, 'statements', 'sessions', 'jobs', 'editor'];
+  const pages = [...PAGES.map((title) => title.toLowerCase()).toReversed(), `map?table=${largest}`, `tables?table=${largest}`];
   const times = pages.map(() => /** @type {number[]} */ ([]));
   const failed = new Set();
   for (let round = 0; round < rounds; round += 1) {

@@ -34,6 +34,8 @@
 /** @typedef {Record<string, string>} Row By the names of its columns. NULL is empty. */
 
 const TOKEN = 'token';
+/** Decrypts the password that the server keeps for a change of database. */
+const PASSWORD_KEY = 'password key';
 /** The outcome of an export ends with its length in so many hexadecimal digits. */
 const LENGTH_DIGITS = 8;
 
@@ -63,28 +65,49 @@ export function reportOf(error) {
  * @param {AbortSignal} [signal]
  */
 async function post(name, body = {}, signal) {
-  const headers = { 'content-type': 'application/json', 'x-console-token': localStorage.getItem(TOKEN) ?? '' };
+  const token = localStorage.getItem(TOKEN);
+  const headers = { 'content-type': 'application/json', 'x-console-token': token ?? '' };
   const response = await fetch(`/api/${name}`, { method: 'POST', headers, body: JSON.stringify(body), signal });
   if (response.ok) return response;
 
   if (response.status === 401 && name !== 'log-in') {
-    localStorage.removeItem(TOKEN);
-    logInEvents.dispatchEvent(new Event('ended'));
+    // A change of database, in any tab, ends the old log-in before it stores the new token. It holds this lock meanwhile.
+    navigator.locks.request(TOKEN, () => {
+      if (localStorage.getItem(TOKEN) !== token) return;
+      forgetSecrets();
+      logInEvents.dispatchEvent(new Event('ended'));
+    });
   }
   throw new Refusal((await response.json()).error);
 }
 
+/** @param {Response} response */
+async function keepSecrets(response) {
+  const { token, password_key: key } = await response.json();
+  localStorage.setItem(PASSWORD_KEY, JSON.stringify(key));
+  localStorage.setItem(TOKEN, token);
+}
+
+function forgetSecrets() {
+  [PASSWORD_KEY, TOKEN].forEach((name) => localStorage.removeItem(name));
+}
+
 /** @param {{ once: string } | { user: string, password: string, database: string }} proof */
 export async function logIn(proof) {
-  const { token } = await (await post('log-in', proof)).json();
-  localStorage.setItem(TOKEN, token);
+  await keepSecrets(await post('log-in', proof));
+}
+
+/** @param {string} database A log-in to it replaces the present one, which stays if the router refuses. */
+export function changeDatabase(database) {
+  const body = { database, password_key: JSON.parse(localStorage.getItem(PASSWORD_KEY) ?? 'null') };
+  return navigator.locks.request(TOKEN, async () => keepSecrets(await post('database', body)));
 }
 
 export async function logOut() {
   try {
     await post('log-out');
   } finally {
-    localStorage.removeItem(TOKEN);
+    forgetSecrets();
   }
 }
 
@@ -118,6 +141,21 @@ export async function query(sql, parameters = [], signal) {
  */
 export async function run(sql, stopsEarly = false) {
   return (await post('run', { sql, stops_early: stopsEarly })).json();
+}
+
+/**
+ * Runs a page's slow statement in the editor's session, which has no deadline. It never joins the user's transaction.
+ * @param {string} sql
+ * @returns {Promise<Outcome>}
+ */
+export async function runOutsideTransaction(sql) {
+  try {
+    if ((await session())?.transaction === 'idle') return await run(sql);
+    const hint = 'Wait for its statement or end its transaction, and try again.';
+    throw new Refusal({ severity: 'ERROR', code: '55006', message: "this needs the editor's session, which is in use", hint });
+  } catch (error) {
+    return { columns: [], rows: [], is_cut: false, tag: null, notices: [], error: reportOf(error), transaction: 'idle', milliseconds: 0 };
+  }
 }
 
 export async function cancel() {

@@ -1,4 +1,4 @@
-// The queries about cells that the map and the banner share.
+// The queries about cells that the banner and several pages share.
 
 /** @import { Row } from './api.js' */
 
@@ -16,6 +16,12 @@ export const CELLS = {
   sql: `
 SELECT 's' || store_id::text AS cell, region, zone, state FROM meridian_catalog.cells ORDER BY store_id`,
   isOptional: true,
+};
+
+export const ROUND_TRIPS = {
+  sql: `
+SELECT from_region, to_region, round_trip_ms FROM meridian_catalog.round_trips ORDER BY from_region, to_region`,
+  everyMs: 30_000,
 };
 
 export const ZONES = {

@@ -6,8 +6,7 @@ import { colourOf } from './widgets.js';
 
 /** @typedef {{ region: string, values: Map<number, number> }} Line By seconds since 1970. */
 
-const STEP_S = 10;
-const SPAN_S_MIN = 60;
+const STEPS_MIN = 6;
 /** Of the drawing's own coordinates, which are stretched to its place. */
 const SIZE = 1000;
 
@@ -27,6 +26,7 @@ export class Chart {
   #lines = [];
   #start = 0;
   #end = 0;
+  #step = 1;
   /** @type {number | undefined} */
   #chosen;
   #format;
@@ -60,9 +60,11 @@ export class Chart {
    * @param {Line[]} lines
    * @param {number} first
    * @param {number} last
+   * @param {number} step The seconds between two samples.
    */
-  show(lines, first, last) {
-    [this.#lines, this.#start, this.#end] = [lines, Math.min(first, last - SPAN_S_MIN), last];
+  show(lines, first, last, step) {
+    this.#step = step;
+    [this.#lines, this.#start, this.#end] = [lines, Math.min(first, last - STEPS_MIN * step), last];
     const highest = Math.max(0, ...lines.map((line) => Math.max(...line.values.values())));
     const top = this.#options.top ?? roundUp(highest || 1, this.#options.base ?? 1000);
 
@@ -85,7 +87,7 @@ export class Chart {
   #path({ values }, top) {
     const point = (/** @type {[number, number]} */ [at, value]) => {
       const place = `${(this.#share(at) * SIZE).toFixed(1)} ${(SIZE - (value / top) * SIZE).toFixed(1)}`;
-      return values.has(at - STEP_S) ? `L${place}` : `M${place}h0`;
+      return values.has(at - this.#step) ? `L${place}` : `M${place}h0`;
     };
     return Array.from(values, point).join('');
   }
@@ -93,17 +95,17 @@ export class Chart {
   /** @param {PointerEvent} event */
   #point({ clientX }) {
     const { left, width } = this.#plot.getBoundingClientRect();
-    this.#choose(Math.round((this.#start + ((clientX - left) / width) * (this.#end - this.#start)) / STEP_S) * STEP_S);
+    this.#choose(Math.round((this.#start + ((clientX - left) / width) * (this.#end - this.#start)) / this.#step) * this.#step);
   }
 
   /** @param {KeyboardEvent} event */
   #press(event) {
     const at = this.#chosen ?? this.#end;
     const wanted = {
-      ArrowLeft: at - STEP_S,
-      ArrowRight: at + STEP_S,
-      PageUp: at - 6 * STEP_S,
-      PageDown: at + 6 * STEP_S,
+      ArrowLeft: at - this.#step,
+      ArrowRight: at + this.#step,
+      PageUp: at - 6 * this.#step,
+      PageDown: at + 6 * this.#step,
       Home: this.#start,
       End: this.#end,
     }[event.key];
@@ -121,7 +123,7 @@ export class Chart {
 
     const texts = this.#lines.map(({ values }) => {
       // Processes take their newest samples a moment apart.
-      const value = values.get(at) ?? (this.#chosen ? undefined : values.get(at - STEP_S));
+      const value = values.get(at) ?? (this.#chosen ? undefined : values.get(at - this.#step));
       return value === undefined ? '–' : this.#format(value);
     });
     const entries = this.#lines.map(({ region }, line) =>

@@ -40,6 +40,11 @@ export function seconds(value) {
   return `${number(Number((all / size).toFixed(all / size < 10 ? 1 : 0)))} ${unit}`;
 }
 
+/** @param {string} age In seconds. */
+export function ago(age) {
+  return age && `${seconds(age)} ago`;
+}
+
 /** @param {string | number} epoch Seconds since 1970. */
 export function timeOfDay(epoch) {
   return new Date(Number(epoch) * 1000).toLocaleTimeString('en-GB');

@@ -11,12 +11,13 @@ import { empty } from './widgets.js';
  * @property {string} title
  * @property {string} [key] The value by which it sorts, and which it shows unless it has `show`.
  * @property {(row: Row) => Children} [show]
- * @property {'number' | 'code' | 'text' | 'actions'} [kind] A text may wrap.
+ * @property {'number' | 'code' | 'text' | 'main' | 'name' | 'actions'} [kind] `code`, `text`, `main` and `name` may wrap. `main` takes the spare
+ *   width, and a long `name` takes no more than a text.
  */
 
 const PAGE_ROWS = 50;
 /** With more, a narrow screen shows each row as a block. */
-const NARROW_COLUMNS_MAX = 4;
+const NARROW_COLUMNS_MAX = 3;
 const COLLATOR = new Intl.Collator('en', { numeric: true });
 
 export class Grid {

@@ -1,4 +1,4 @@
-// In which regions the rows of each table live, by its locality. Plans are marked from this.
+// The home regions of each table, by its locality. Plans are marked from this.
 
 import { elements, groupBy } from './format.js';
 
@@ -12,6 +12,11 @@ FROM meridian_catalog.tables t JOIN meridian_catalog.databases d ON d.name = t.d
 WHERE t.database = current_database() AND t.locality IS NOT NULL`,
   isOptional: true,
   everyMs: 60_000,
+};
+
+export const DOMICILES = {
+  sql: `
+SELECT domicile, permitted_regions, home_region, is_global, is_restricted FROM meridian_catalog.domiciles`,
 };
 
 export const SUPER_REGIONS = {

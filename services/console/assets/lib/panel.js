@@ -105,10 +105,11 @@ async function next(earlier, asked) {
  * @param {Record<Name, Query>} options.queries
  * @param {(rows: Record<Name, Row[]>, answers: Partial<Record<Name, Answer>>) => Children} options.draw
  *   Called once the queries that are not optional have rows. The others have none until then.
+ * @param {string} [options.actionSql] The statement of a button, which is listed with the queries.
  * @param {boolean} [options.drawsErrors] `draw` tells of failed queries itself.
  * @param {boolean} [options.drawsTitle] `draw` begins with a heading of its own, so only screen readers get `title`.
  */
-export function panel(signal, { title, lead, tools, queries, draw, drawsErrors, drawsTitle }) {
+export function panel(signal, { title, lead, tools, queries, draw, actionSql, drawsErrors, drawsTitle }) {
   const names = /** @type {Name[]} */ (Object.keys(queries));
   /** @type {Partial<Record<Name, Answer>>} */
   const answers = {};
@@ -133,6 +134,7 @@ export function panel(signal, { title, lead, tools, queries, draw, drawsErrors, 
     replace(
       source,
       names.map((name) => sourceOf(queries[name], answers[name])),
+      actionSql && sourceOf({ sql: actionSql }, undefined),
     );
   }
 

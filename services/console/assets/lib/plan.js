@@ -84,7 +84,7 @@ function figuresOf({ 'Actual Loops': loops, 'Actual Rows': rows, 'Plan Rows': pl
 }
 
 /**
- * EXPLAIN names the crossings of fragments only. Those of other reads and writes follow from where the table lives.
+ * EXPLAIN names the crossings of fragments only. Those of other reads and writes follow from the table's home regions.
  * @param {PlanNode} node
  * @param {Place} place
  * @returns {Crossing[]}
@@ -98,7 +98,7 @@ function crossingsOfTable(node, { homes, gateway, readsPast }) {
   const abroad = (spelt.length > 0 ? spelt : home.regions).filter((region) => region !== gateway);
   if (abroad.length === 0 || chosen === 'none') return [];
 
-  // A copy in this region may serve a read of the past.
+  // A replica in this region may serve a read of the past.
   const isCertain = !readsPast && (home.kind !== 'row' || spelt.length > 0 || chosen.endsWith('(at once)'));
   const way = isRead ? `from ${and(abroad)} to ${gateway}` : `from ${gateway} to ${and(abroad)}`;
   return [{ text: `${isCertain ? 'crosses' : 'may cross'} ${way}`, isCertain }];
@@ -119,7 +119,7 @@ export function ofOutline(outline, homes) {
 
     const crossings = home ? crossingsOfOutline(title, home) : [];
     const region = home?.kind === 'table' ? home.regions[0] : '';
-    const details = home?.kind === 'global' && crossings.length === 0 ? ['Every region reads its own copy.'] : [];
+    const details = home?.kind === 'global' && crossings.length === 0 ? ['Every region reads its own replica.'] : [];
     /** @type {Operator} */
     const operator = { title, details, figures: '', region, crossings, inputs: [] };
     levels[depth].push(operator);
@@ -136,9 +136,9 @@ export function ofOutline(outline, homes) {
  */
 function crossingsOfOutline(title, { kind, regions }) {
   const isWrite = /^(Insert|Update|Delete) on /.test(title);
-  if (kind === 'global') return isWrite ? [{ text: 'crosses to every region', isCertain: true }] : [];
-  if (kind === 'table') return [{ text: `crosses, except in ${regions[0]}`, isCertain: false }];
-  return regions.length > 1 ? [{ text: 'crosses for rows abroad', isCertain: false }] : [];
+  if (kind === 'global') return isWrite ? [{ text: 'replicated to every region', isCertain: true }] : [];
+  if (kind === 'table') return [{ text: `crosses a border if the client is outside ${regions[0]}`, isCertain: false }];
+  return regions.length > 1 ? [{ text: 'crosses a border for rows of other regions', isCertain: false }] : [];
 }
 
 /**

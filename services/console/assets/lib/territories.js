@@ -1,10 +1,10 @@
-// Draws the map: a territory for each region, and in it a lane for each domicile. Copies have the colour of their home region.
+// Draws the map: a territory for each region, and in it a lane for each domicile. Replicas have the colour of their home region.
 // The members of a super region stand side by side, inside its border.
 
 import { html } from './dom.js';
-import { and, bytes, count, elements, groupBy, number, sum } from './format.js';
+import { and, bytes, count, elements, groupBy, milliseconds, number } from './format.js';
 import { superRegionOf } from './homes.js';
-import { copiesIn } from './placement.js';
+import { replicasIn } from './placement.js';
 import { badge, colourOf, icon } from './widgets.js';
 
 /** @import { Row } from './api.js' */
@@ -15,18 +15,18 @@ const IN_LINE_MAX = 4;
 const CELLS_NAMED_MAX = 6;
 const KINDS = /** @type {const} */ ([
   ['voter', 'voting'],
-  ['reader', 'read-only'],
-  ['witness', 'log-only'],
+  ['reader', 'non-voting'],
+  ['witness', 'witness'],
 ]);
 
 /**
  * @param {Region[]} regions
  * @param {Row[]} superRegions
  * @param {Domicile[]} domiciles
- * @param {Row[] | undefined} traffic Bytes by `from_region`, `to_region` and `class`.
+ * @param {Row[]} trips Of `meridian_catalog.round_trips`.
  * @param {string} gateway
  */
-export function drawMap(regions, superRegions, domiciles, traffic, gateway) {
+export function drawMap(regions, superRegions, domiciles, trips, gateway) {
   const firstMember = (/** @type {Region} */ { name }) => elements(superRegionOf(name, superRegions)?.regions ?? '')[0] ?? name;
   const groups = [...groupBy(regions, firstMember).values()];
   const drawGroup = (/** @type {Region[]} */ members) => {
@@ -40,7 +40,7 @@ export function drawMap(regions, superRegions, domiciles, traffic, gateway) {
     'div',
     { class: regions.length > IN_LINE_MAX ? 'map many' : 'map', style },
     html('div', { class: 'territories' }, groups.map(drawGroup)),
-    traffic && html('ul', { class: 'borders', 'aria-label': 'Bytes across each border' }, borders(groups.flat(), traffic)),
+    trips.length > 0 && html('ul', { class: 'borders', 'aria-label': 'Round trips between regions' }, borders(groups.flat(), trips)),
     legend(domiciles),
   );
 }
@@ -59,6 +59,11 @@ function enclosed({ super_region_name: name, survival_goal: goal }, territories)
   );
 }
 
+/** @param {Region} region */
+function isDown({ zones }) {
+  return zones.length > 0 && zones.every((zone) => zone.cells.every((cell) => cell.isSilent));
+}
+
 /**
  * @param {Region} region
  * @param {Domicile[]} domiciles
@@ -66,11 +71,9 @@ function enclosed({ super_region_name: name, survival_goal: goal }, territories)
  */
 function territory(region, domiciles, gateway) {
   const { name, zones } = region;
-  const cells = zones.flatMap((zone) => zone.cells);
-  const silent = cells.filter((cell) => cell.isSilent).length;
-  const isDown = silent > 0 && silent === cells.length;
+  const silent = zones.flatMap((zone) => zone.cells).filter((cell) => cell.isSilent).length;
 
-  const state = isDown ? badge('does not answer', 'error') : silent > 0 && badge(`${count(silent, 'cell')} silent`, 'warning');
+  const state = isDown(region) ? badge('does not answer', 'error') : silent > 0 && badge(`${count(silent, 'cell')} silent`, 'warning');
   const header = html(
     'header',
     {},
@@ -81,7 +84,7 @@ function territory(region, domiciles, gateway) {
   const style = { ...colourOf(name), '--zones': Math.max(zones.length, 1) };
   return html(
     'section',
-    { class: isDown ? 'territory down' : 'territory', 'aria-label': name, style },
+    { class: isDown(region) ? 'territory down' : 'territory', 'aria-label': name, style },
     header,
     html(
       'div',
@@ -115,7 +118,7 @@ function zoneHead({ name, cells }, region) {
  */
 function lane(domicile, { name, zones }) {
   const { label, home, permitted } = domicile;
-  const all = copiesIn(
+  const all = replicasIn(
     domicile,
     zones.flatMap((zone) => zone.cells),
   );
@@ -138,7 +141,9 @@ function lane(domicile, { name, zones }) {
       : html(
           'span',
           {},
-          isHome ? `${count(domicile.ranges, 'range')} · ${bytes(domicile.bytes)}` : !hasRows && all.witness === 0 && 'permitted, no copy',
+          isHome
+            ? `${count(domicile.ranges, 'range')} · ${bytes(domicile.bytes)}`
+            : !hasRows && all.witness === 0 && 'permitted, no replica',
         );
   return html(
     'div',
@@ -147,7 +152,7 @@ function lane(domicile, { name, zones }) {
     html(
       'div',
       { class: 'zones' },
-      zones.map((zone) => html('div', { class: 'copies' }, chips(domicile, zone))),
+      zones.map((zone) => html('div', { class: 'replicas' }, chips(domicile, zone))),
     ),
   );
 }
@@ -157,18 +162,18 @@ function lane(domicile, { name, zones }) {
  * @param {Zone} zone
  */
 function chips(domicile, { name, cells }) {
-  const copies = copiesIn(domicile, cells);
+  const replicas = replicasIn(domicile, cells);
   const holders = cells.filter((cell) => domicile.byCell.has(cell.name));
-  return KINDS.filter(([kind]) => copies[kind] > 0).map(([kind, word]) => {
-    const leases = kind === 'voter' ? copies.leases : 0;
+  return KINDS.filter(([kind]) => replicas[kind] > 0).map(([kind, word]) => {
+    const leases = kind === 'voter' ? replicas.leases : 0;
     const where = name ? `in ${name}` : `on ${and(holders.map((cell) => cell.name))}`;
-    const told = `${number(copies[kind])} ${word} ${copies[kind] === 1 ? 'copy' : 'copies'} ${where}${leases ? `, with ${count(leases, 'lease')}` : ''}`;
-    const classes = `copy ${kind}${holders.every((cell) => cell.isSilent) ? ' silent' : ''}`;
+    const told = `${number(replicas[kind])} ${word} ${replicas[kind] === 1 ? 'replica' : 'replicas'} ${where}${leases ? `, with ${count(leases, 'lease')}` : ''}`;
+    const classes = `replica ${kind}${holders.every((cell) => cell.isSilent) ? ' silent' : ''}`;
     return html(
       'span',
       { class: classes, role: 'img', 'aria-label': told, title: told },
       icon('rows'),
-      number(copies[kind]),
+      number(replicas[kind]),
       leases > 0 && icon('lease'),
     );
   });
@@ -177,51 +182,45 @@ function chips(domicile, { name, cells }) {
 /**
  * A bracket below each pair of territories.
  * @param {Region[]} regions
- * @param {Row[]} traffic
+ * @param {Row[]} trips
  */
-function borders(regions, traffic) {
-  const byWay = groupBy(traffic, (row) => JSON.stringify([row.from_region, row.to_region]));
-  const sent = (/** @type {string} */ from, /** @type {string} */ to) => byWay.get(JSON.stringify([from, to])) ?? [];
-  const way = (/** @type {string} */ from, /** @type {string} */ to) => {
-    const title = sent(from, to)
-      .map((row) => `${row.class}: ${bytes(row.bytes)}`)
-      .join('\n');
-    return html(
-      'span',
-      { title },
-      from,
-      icon('arrow'),
-      html('span', { class: 'unseen' }, ' to '),
-      to,
-      html('b', {}, bytes(sum(sent(from, to), 'bytes'))),
-    );
-  };
-
+function borders(regions, trips) {
   const pairs = regions.flatMap((one, left) =>
-    regions.slice(left + 1).map((other, gap) => ({ one: one.name, other: other.name, left, gap })),
+    regions.slice(left + 1).map((other, gap) => ({ ends: [one.name, other.name], isCut: isDown(one) || isDown(other), left, gap })),
   );
   return pairs
     .sort((first, second) => first.gap - second.gap)
-    .map(({ one, other, left, gap }) => {
-      const isUsed = sent(one, other).length + sent(other, one).length > 0;
-      const words = isUsed ? [way(one, other), way(other, one)] : `No traffic between ${one} and ${other}`;
+    .map(({ ends, isCut, left, gap }) => {
+      const times = trips
+        .filter((row) => ends.includes(row.from_region) && ends.includes(row.to_region))
+        .map((row) => Number(row.round_trip_ms));
+      const shortest = Math.min(...times);
+      const time = isCut
+        ? 'no answer'
+        : times.length === 0
+          ? 'not measured'
+          : [html('b', {}, shortest < 1 ? 'under 1 ms' : milliseconds(Math.round(shortest))), ' round trip'];
       const style = { '--from': 2 * left + 2, '--to': 2 * (left + gap) + 4, '--apart': gap };
-      return html('li', { class: isUsed ? 'used' : undefined, style }, html('p', {}, words));
+      return html(
+        'li',
+        { class: !isCut && times.length > 0 && 'used', style },
+        html('p', {}, html('span', {}, `${ends.join(' – ')}: `), html('span', {}, time)),
+      );
     });
 }
 
 /** @param {Domicile[]} domiciles */
 function legend(domiciles) {
-  const hasWitness = domiciles.some(({ byCell }) => [...byCell.values()].some((copies) => copies.witness > 0));
+  const hasWitness = domiciles.some(({ byCell }) => [...byCell.values()].some((replicas) => replicas.witness > 0));
   const sample = (/** @type {string} */ kind, /** @type {'rows' | 'lease'} */ sign, /** @type {string} */ text) =>
-    html('li', {}, html('span', { class: `copy ${kind}` }, icon(sign)), text);
+    html('li', {}, html('span', { class: `replica ${kind}` }, icon(sign)), text);
   return html(
     'ul',
     { class: 'key', style: colourOf('') },
-    sample('voter', 'rows', 'copies that vote, counted in ranges'),
-    sample('voter', 'lease', 'with a lease'),
-    sample('reader', 'rows', 'copies for reading'),
-    hasWitness && sample('witness', 'rows', 'witnesses, with the log only'),
-    html('li', {}, 'Copies have the colour of their home region. Bytes count since each process started.'),
+    sample('voter', 'rows', 'voting replicas, with their number'),
+    sample('voter', 'lease', 'holds a lease'),
+    sample('reader', 'rows', 'non-voting replicas'),
+    hasWitness && sample('witness', 'rows', 'witnesses, which store only the log'),
+    html('li', {}, 'Replicas have the colour of their home region.'),
   );
 }

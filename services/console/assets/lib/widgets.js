@@ -1,13 +1,14 @@
 // Small parts that several pages use.
 
-import { query, reportOf } from './api.js';
-import { html, svg } from './dom.js';
+import { query, reportOf, runOutsideTransaction } from './api.js';
+import { Slot, html, svg } from './dom.js';
 import { sentence } from './format.js';
 
 /** @import { Report } from './api.js' */
 /** @import { Children } from './dom.js' */
 
 const REGION_COLOURS = 8;
+const FINDINGS_SHOWN = 8;
 /** On a grid of 16 by 16. */
 const ICONS = {
   ok: 'M3.5 8.5l3 3 6-7',
@@ -17,12 +18,13 @@ const ICONS = {
   barred: 'M8 2.5a5.5 5.5 0 1 0 .01 0zM4.2 11.8l7.6-7.6',
   rows: 'M3 4.5h10M3 8h10M3 11.5h10',
   lease: 'M8 2l1.8 3.9 4.2.5-3.1 2.9.8 4.2L8 11.4l-3.7 2.1.8-4.2L2 6.4l4.2-.5z',
-  arrow: 'M3 8h10M9.5 4.5L13 8l-3.5 3.5',
   theme: 'M8 2.5a5.5 5.5 0 1 0 .01 0zM8 2.5v11M10.5 3.5v9',
 };
 
 /** @type {string[]} */
 const regions = [];
+/** Panels draw their findings anew every few seconds, which must not fold the list. */
+let showsAllFindings = false;
 
 /** @param {keyof typeof ICONS} name */
 export function icon(name) {
@@ -115,19 +117,75 @@ export function ask(title, body, verb, refusal = verb ? 'Keep it' : 'Close') {
  * @param {string} action.subject Such as "job 7".
  * @param {string} action.sql
  * @param {string} [action.consequence] If there is one, the button asks first.
+ * @param {boolean} [action.isSlow] The statement may take longer than a panel's deadline.
  * @param {() => void} action.done
  */
-export function actionButton({ label, subject, sql, consequence, done }) {
+export function actionButton({ label, subject, sql, consequence, isSlow, done }) {
   const name = `${label} ${subject}`;
   const click = async () => {
     const question = [html('p', {}, consequence), html('pre', {}, sql)];
     if (consequence && !(await ask(`${name}?`, question, name))) return;
 
-    const { error, notices } = await query(sql).catch((failure) => ({ error: reportOf(failure), notices: [] }));
+    button.setAttribute('aria-disabled', 'true');
+    const running = isSlow ? runOutsideTransaction(sql) : query(sql);
+    const { error, notices } = await running.catch((failure) => ({ error: reportOf(failure), notices: [] }));
+    button.removeAttribute('aria-disabled');
     done();
     if (error || notices.length > 0) {
       await ask(name, [error && message(error, 'error'), ...notices.map((notice) => message(notice, 'warning'))]);
     }
   };
-  return html('button', { class: 'small', 'aria-label': name, 'data-key': name, click }, label);
+  const button = html('button', { class: 'small', 'aria-label': name, 'data-key': name, click }, isSlow ? name : label);
+  return button;
+}
+
+/**
+ * @param {Blob} file
+ * @param {string} name
+ */
+export function download(file, name) {
+  const address = URL.createObjectURL(file);
+  html('a', { href: address, download: name }).click();
+  URL.revokeObjectURL(address);
+}
+
+/**
+ * Lists sentences with a sign for their level. A name in double quotes is set apart from the words around it.
+ * @param {{ level: 'error' | 'warning' | 'ok' | 'note', text: string, link?: HTMLElement }[]} findings The worst first.
+ */
+export function findingList(findings) {
+  const lines = findings.map(({ level, text, link }) => {
+    const parts = text.split(/"([^"]+)"/).map((part, at) => (at % 2 ? html('q', {}, part) : part));
+    const words = html('span', {}, parts, link && [' ', link]);
+    return html('li', { class: level }, icon(level), html('span', { class: 'unseen' }, `${level}: `), words);
+  });
+  const toggle = (/** @type {ToggleEvent} */ { newState }) => (showsAllFindings = newState === 'open');
+  const rest = lines.slice(FINDINGS_SHOWN);
+  const more =
+    rest.length > 0 &&
+    html('details', { open: showsAllFindings, toggle }, html('summary', {}, `${rest.length} more`), html('ul', {}, rest));
+  return html('div', { class: 'finding-list' }, html('ul', {}, lines.slice(0, FINDINGS_SHOWN)), more);
+}
+
+/**
+ * Shows content for a period that the user chooses. The choice is part of the page's address.
+ * @param {{ signal: AbortSignal, parameters: URLSearchParams }} visit
+ * @param {[string, string][]} periods Each with its minutes and its label.
+ * @param {string} usual The minutes that are chosen at first.
+ * @param {(signal: AbortSignal, minutes: string, chooser: HTMLElement) => Children} make
+ */
+export function byPeriod({ signal, parameters }, periods, usual, make) {
+  const slot = new Slot(signal);
+  const options = periods.map(([value, label]) => html('option', { value }, label));
+  const chooser = html('select', { 'aria-label': 'Period' }, options);
+  const show = () => slot.show((own) => make(own, chooser.value, chooser));
+
+  chooser.value = periods.find(([minutes]) => minutes === parameters.get('minutes'))?.[0] ?? usual;
+  chooser.addEventListener('change', () => {
+    history.replaceState(null, '', `${location.hash.split('?')[0]}?minutes=${chooser.value}`);
+    show();
+    chooser.focus();
+  });
+  show();
+  return slot.element;
 }

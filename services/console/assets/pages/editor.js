@@ -6,7 +6,7 @@ import { EditorSession } from '../lib/editor-session.js';
 import { HOMES, homesByName } from '../lib/homes.js';
 import { planPicture, resultBox, valuesTable } from '../lib/result.js';
 import { isQuery, split } from '../lib/script.js';
-import { ask, badge, empty, message } from '../lib/widgets.js';
+import { ask, badge, download, empty, message } from '../lib/widgets.js';
 
 /** @import { Outcome, Session } from '../lib/api.js' */
 /** @import { CodeField } from '../lib/code.js' */
@@ -209,9 +209,7 @@ class Editor {
       });
       if (error) return void ask('No file was saved', message(error, 'error'));
 
-      const address = URL.createObjectURL(file);
-      html('a', { href: address, download: 'rows.csv' }).click();
-      URL.revokeObjectURL(address);
+      download(file, 'rows.csv');
     });
   }
 

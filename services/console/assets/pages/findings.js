@@ -4,7 +4,7 @@ import { reportOf } from '../lib/api.js';
 import { html, replace } from '../lib/dom.js';
 import { and, sentence } from '../lib/format.js';
 import { isDenial, panel } from '../lib/panel.js';
-import { icon, message } from '../lib/widgets.js';
+import { findingList, message } from '../lib/widgets.js';
 
 /** @import { Answer } from '../lib/panel.js' */
 /** @typedef {{ level: 'error' | 'warning' | 'ok' | 'note', check: string, text: string }} Finding */
@@ -12,7 +12,16 @@ import { icon, message } from '../lib/widgets.js';
 const LEVELS = ['error', 'warning', 'ok', 'note'];
 /** This check tells of the future, and has a column of its own. */
 const OUTLOOK = 'Failures';
-const FINDINGS_MAX = 8;
+/** @type {Record<string, string>} The page that has the details of each check. */
+const DETAILS = {
+  Cells: 'Cluster',
+  Ranges: 'Tables',
+  Residency: 'Residency',
+  Clocks: 'Cluster',
+  Backups: 'Backups',
+  Replication: 'Replication',
+  Jobs: 'Jobs',
+};
 
 /** @param {AbortSignal} signal */
 export function findingsPanel(signal) {
@@ -73,7 +82,7 @@ function draw(checks, answers) {
     worst === 'error'
       ? 'Something is wrong'
       : worst === 'warning'
-        ? 'Something needs a look'
+        ? 'Something needs attention'
         : isWaiting
           ? 'Checking'
           : denied.length > 0
@@ -85,19 +94,15 @@ function draw(checks, answers) {
     'div',
     { class: 'findings' },
     html('div', {}, html('h3', { class: worst }, title), list(now), denied.length > 0 && html('p', { class: 'lead' }, unchecked)),
-    outlook.length > 0 && html('div', {}, html('h3', {}, 'What may fail'), list(outlook)),
+    outlook.length > 0 && html('div', {}, html('h3', {}, 'Fault tolerance'), list(outlook)),
   );
 }
 
 /** @param {Finding[]} findings The worst first. */
 function list(findings) {
-  const line = (/** @type {Finding} */ { level, text }) =>
-    html('li', { class: level }, icon(level), html('span', { class: 'unseen' }, `${level}: `), html('span', {}, text));
-  const rest = findings.length - FINDINGS_MAX;
-  return html(
-    'ul',
-    {},
-    findings.slice(0, FINDINGS_MAX).map(line),
-    rest > 0 && line({ level: 'note', check: '', text: `And ${rest} more, which meridian status lists.` }),
-  );
+  const withLink = (/** @type {Finding} */ finding) => {
+    const page = finding.level !== 'ok' && DETAILS[finding.check];
+    return page ? { ...finding, link: html('a', { href: `#/${page.toLowerCase()}` }, `Open ${page}`) } : finding;
+  };
+  return findingList(findings.map(withLink));
 }

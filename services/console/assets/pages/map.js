@@ -1,17 +1,17 @@
-// The map: where rows may be, where they are, and what has crossed each border.
+// The map: where rows may be stored, and where they are.
 
-import { CELLS, SILENT, ZONES } from '../lib/cells.js';
+import { CELLS, ROUND_TRIPS, SILENT, ZONES } from '../lib/cells.js';
 import { Slot, changes, html, replace } from '../lib/dom.js';
-import { bytes, groupBy, sum, tableName } from '../lib/format.js';
-import { Grid } from '../lib/grid.js';
-import { SUPER_REGIONS } from '../lib/homes.js';
+import { count, groupBy, number, sum, tableName } from '../lib/format.js';
+import { DOMICILES, SUPER_REGIONS } from '../lib/homes.js';
 import { follow, panel } from '../lib/panel.js';
-import { domicilesOf, regionsOf } from '../lib/placement.js';
+import { CATALOG, domicilesOf, regionsOf } from '../lib/placement.js';
 import { drawMap } from '../lib/territories.js';
-import { regionTag } from '../lib/widgets.js';
 import { findingsPanel } from './findings.js';
+import { trafficPanel } from './traffic.js';
 
 /** @import { Row } from '../lib/api.js' */
+/** @import { Query } from '../lib/panel.js' */
 /** @import { Visit } from '../main.js' */
 
 const TABLES = `
@@ -21,27 +21,18 @@ FROM meridian_catalog.tables t LEFT JOIN pg_catalog.pg_inherits i
 WHERE t.database = current_database()
 ORDER BY t.schema_name <> 'public', t.schema_name, t.table_name`;
 
-const DOMICILES = `
-SELECT domicile, permitted_regions, home_region, is_global FROM meridian_catalog.domiciles`;
-
 /** Range 0 stands for the ranges that only silent cells know. */
-const copiesWhere = (/** @type {string} */ condition) => `
+const replicasFrom = (/** @type {string} */ source) => `
 SELECT domicile, replicas, replica_regions, non_voters, witnesses, leaseholder, state,
        count(*) FILTER (WHERE range_id <> 0) AS ranges, sum(bytes) AS bytes
 FROM (SELECT DISTINCT range_id, domicile, replicas::text, replica_regions::text, non_voters::text, witnesses::text,
              leaseholder, state, bytes
-      FROM meridian_catalog.table_ranges WHERE ${condition}) r
+      FROM meridian_catalog.${source}) r
 GROUP BY domicile, replicas, replica_regions, non_voters, witnesses, leaseholder, state
 ORDER BY domicile, replicas, leaseholder`;
 
-const TRAFFIC = `
-SELECT from_region, to_region, class, bytes FROM meridian_catalog.traffic
-WHERE from_region <> to_region AND from_region <> '' AND to_region <> '' ORDER BY from_region, to_region, class`;
-
-/** Partitions may share a range or a domicile, whose bytes the view shows for each of them. */
-const TABLE_TRAFFIC = `
-SELECT from_region, to_region, class, sum(bytes) AS bytes FROM meridian_catalog.table_traffic
-WHERE table_id = ANY ($1::oid[]) GROUP BY from_region, to_region, class ORDER BY from_region, to_region, class`;
+/** Only this view has the catalog's ranges, and most roles may not read it. */
+const ALL_RANGES = { sql: replicasFrom('ranges'), isOptional: true, everyMs: 15_000 };
 
 /** @param {Visit} visit */
 export function mapPage({ signal, session, parameters }) {
@@ -59,7 +50,8 @@ export function mapPage({ signal, session, parameters }) {
     history.replaceState(null, '', table ? `#/map?table=${id}` : '#/map');
 
     const hadFocus = document.activeElement === chooser;
-    slot.show((own) => placementPanel(own, session.region, chooser, table && withPartitions(id, tables)));
+    const ids = table && [`{${withPartitions(id, tables).join(',')}}`];
+    slot.show((own) => [placementPanel(own, session.region, chooser, ids), trafficPanel(own, ids)]);
     if (hadFocus) chooser.focus();
   }
 
@@ -91,85 +83,45 @@ function withPartitions(id, tables) {
 }
 
 /**
- * @param {AbortSignal} signal
- * @param {string} gateway
- * @param {HTMLElement} chooser
- * @param {string[] | undefined} ids Of the chosen table and its partitions.
+ * Reconciles the map with the number of ranges that the health check gives.
+ * @param {Row[]} own
+ * @param {Row[]} catalog
+ * @param {Row[]} all
  */
-function placementPanel(signal, gateway, chooser, ids) {
-  const parameters = ids && [`{${ids.join(',')}}`];
-  const condition = ids ? 'table_id = ANY ($1::oid[])' : 'database = current_database()';
-  const classes = ids ? ['statements', 'fragments', 'replication'] : ['statements', 'replication', 'snapshots', 'leases', 'registry'];
-  const grid = trafficGrid(classes);
-  const about = ids
-    ? 'Fragments and replication also count what other tables of the same domicile or range have sent.'
-    : 'Of all databases of the cluster.';
-  const details = html(
-    'details',
-    {},
-    html('summary', {}, 'Bytes across each border, by purpose'),
-    html('p', { class: 'lead' }, about),
-    grid.element,
-  );
-
-  const [drawing, body] = [html('div'), html('div')];
-  return panel(signal, {
-    title: 'Where the rows are',
-    tools: chooser,
-    queries: {
-      copies: { sql: copiesWhere(condition), parameters },
-      rules: { sql: DOMICILES },
-      superRegions: SUPER_REGIONS,
-      zones: ZONES,
-      cells: CELLS,
-      silent: SILENT,
-      traffic: { sql: ids ? TABLE_TRAFFIC : TRAFFIC, parameters, isOptional: true },
-    },
-    draw(rows, answers) {
-      const traffic = answers.traffic?.rows;
-      const domiciles = domicilesOf(rows.copies, rows.rules);
-      replace(drawing, drawMap(regionsOf(rows), rows.superRegions, domiciles, traffic, gateway));
-      grid.show(byWay(rows.traffic, classes));
-      replace(body, drawing, rows.traffic.length > 0 && details);
-      return body;
-    },
-  }).element;
-}
-
-/** @param {string[]} classes */
-function trafficGrid(classes) {
-  const ofClass = (/** @type {string} */ key) =>
-    /** @type {const} */ ({
-      title: key[0].toUpperCase() + key.slice(1),
-      key,
-      kind: 'number',
-      show: (/** @type {Row} */ row) => bytes(row[key]),
-    });
-  return new Grid(
-    [
-      { title: 'From', key: 'from', show: (row) => regionTag(row.from) },
-      { title: 'To', key: 'to', show: (row) => regionTag(row.to) },
-      ...classes.map(ofClass),
-    ],
-    'Nothing has crossed.',
-  );
+function rangeCounts(own, catalog, all) {
+  const [drawn, ofCatalog] = [sum(own, 'ranges'), sum(catalog, 'ranges')];
+  const others = sum(all, 'ranges') - drawn - ofCatalog;
+  const rest = others > 0 ? ` It omits ${count(others, 'range')} without a table of this database.` : '';
+  return `The map shows ${count(drawn, 'range')} of this database and ${number(ofCatalog)} of the catalog, which every database needs.${rest}`;
 }
 
 /**
- * @param {Row[]} traffic
- * @param {string[]} classes
+ * @param {AbortSignal} signal
+ * @param {string} gateway
+ * @param {HTMLElement} chooser
+ * @param {string[] | undefined} parameters The array of the chosen table's id and those of its partitions.
  */
-function byWay(traffic, classes) {
-  return Array.from(groupBy(traffic, (row) => JSON.stringify([row.from_region, row.to_region])).values(), (rows) => {
-    const sums = classes.map((name) => [
-      name,
-      String(
-        sum(
-          rows.filter((row) => row.class === name),
-          'bytes',
-        ),
-      ),
-    ]);
-    return { from: rows[0].from_region, to: rows[0].to_region, ...Object.fromEntries(sums) };
-  });
+function placementPanel(signal, gateway, chooser, parameters) {
+  const condition = parameters ? 'table_id = ANY ($1::oid[])' : 'database = current_database()';
+  const queries = {
+    replicas: { sql: replicasFrom(`table_ranges WHERE ${condition}`), parameters },
+    rules: DOMICILES,
+    superRegions: SUPER_REGIONS,
+    zones: ZONES,
+    cells: CELLS,
+    silent: SILENT,
+    trips: { ...ROUND_TRIPS, isOptional: true },
+  };
+
+  return panel(signal, {
+    title: 'Where rows are stored',
+    tools: chooser,
+    queries: /** @type {typeof queries & { all: Query }} */ (parameters ? queries : { ...queries, all: ALL_RANGES }),
+    draw({ all = [], ...rows }) {
+      const catalog = all.filter((row) => row.domicile === CATALOG);
+      const replicas = [...rows.replicas, ...catalog];
+      const map = drawMap(regionsOf({ ...rows, replicas }), rows.superRegions, domicilesOf(replicas, rows.rules), rows.trips, gateway);
+      return [map, catalog.length > 0 && html('p', { class: 'lead footnote' }, rangeCounts(rows.replicas, catalog, all))];
+    },
+  }).element;
 }
