@@ -1,5 +1,6 @@
 //! `Database`: what a person asks for.
 
+use crate::access::Access;
 use crate::clusters::KubernetesCluster;
 use crate::logical::LogicalDatabase;
 use crate::moves::Approval;
@@ -81,6 +82,10 @@ use std::collections::BTreeMap;
     .message("all clusters must trust one CA: set tls.secretName or tls.readyMade"))]
 #[x_kube(validation = Rule::new("!has(self.clusters) || (has(self.operatorSecretName) && self.databases.all(d, has(d.secretName)) && (!has(self.users) || self.users.all(u, has(u.secretName))))")
     .message("all clusters must know the same passwords: set operatorSecretName, and secretName in each of databases and users"))]
+#[x_kube(validation = Rule::new("!has(self.hibernate) || !self.hibernate || !has(self.clusters)")
+    .message("hibernate is for a Database in one Kubernetes cluster, because all cells must stop together: leave it out"))]
+#[x_kube(validation = Rule::new("!has(self.hibernate) || !self.hibernate || self.databases.all(d, !has(d.migrateFrom))")
+    .message("hibernate and migrateFrom exclude each other, because the source would keep its log meanwhile: finish the migration first"))]
 #[serde(rename_all = "camelCase")]
 pub struct DatabaseSpec {
     /// Where rows may live, and how many cells (storage processes) each place has.
@@ -123,6 +128,11 @@ pub struct DatabaseSpec {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
     #[schemars(length(max = 64))]
     pub users: Option<Vec<User>>,
+
+    /// Who may log in, from where and how. With this field, the manifest owns all rules, maps, token providers and clients' CAs, and
+    /// `{}` removes them. Without it, SQL manages them, and they stay as they are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<Access>,
 
     /// A Secret of yours whose key `password` is the password of the operator's own role. Without it, one is generated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -188,6 +198,10 @@ pub struct DatabaseSpec {
     /// The operator changes nothing while this is true. The database goes on.
     #[serde(default)]
     pub paused: bool,
+
+    /// Stops all pods and keeps the volumes, once running backups have finished. Other changes of the spec wait until it has woken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hibernate: Option<bool>,
 }
 
 fn three() -> i32 {
@@ -328,7 +342,11 @@ fn router_amounts() -> Amounts {
 }
 
 /// SQL processes.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[x_kube(validation = Rule::new("!has(self.externalTrafficPolicy) || self.serviceType != 'ClusterIP'")
+    .message("externalTrafficPolicy needs the serviceType NodePort or LoadBalancer"))]
+#[x_kube(validation = Rule::new("!has(self.loadBalancerSourceRanges) || self.serviceType == 'LoadBalancer'")
+    .message("loadBalancerSourceRanges needs the serviceType LoadBalancer"))]
 #[serde(rename_all = "camelCase")]
 pub struct Routers {
     /// The number of routers, divided among the regions of this Kubernetes cluster. Every region except a witness gets at least one,
@@ -336,9 +354,23 @@ pub struct Routers {
     #[serde(default = "two")]
     #[schemars(range(min = 1, max = 1000))]
     pub replicas: i32,
-    /// How clients reach the Service of the database's name.
+    /// How clients reach the Service of the database's name, or with `proxyProtocol` the Service `NAME-proxied`.
     #[serde(default)]
     pub service_type: ServiceType,
+    /// Annotations of that Service, such as those that configure a cloud's load balancer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_annotations: Option<BTreeMap<String, String>>,
+    /// With Local, that Service keeps the addresses of clients, so that access rules see them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub external_traffic_policy: Option<ExternalTrafficPolicy>,
+    /// The address ranges that its load balancer admits, such as 203.0.113.0/24.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64), inner(length(max = 50), regex(pattern = "^[0-9a-f:.]+/[0-9]+$")))]
+    pub load_balancer_source_ranges: Option<Vec<String>>,
+    /// Adds the Service `NAME-proxied`, whose connections must begin with a PROXY header. The Service of the database's name stays
+    /// for clients within the cluster. A change restarts the routers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy_protocol: Option<ProxyProtocol>,
     /// CPU and memory of each.
     #[serde(default = "router_amounts")]
     pub resources: Amounts,
@@ -384,6 +416,10 @@ impl Default for Routers {
         Routers {
             replicas: two(),
             service_type: ServiceType::default(),
+            service_annotations: None,
+            external_traffic_policy: None,
+            load_balancer_source_ranges: None,
+            proxy_protocol: None,
             resources: router_amounts(),
             linger_seconds: None,
             max_connections: None,
@@ -405,6 +441,21 @@ pub enum ServiceType {
     ClusterIP,
     NodePort,
     LoadBalancer,
+}
+
+/// The field of the same name in a Kubernetes Service.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExternalTrafficPolicy {
+    Cluster,
+    Local,
+}
+
+/// Load balancers that send the client's address in a PROXY header, of version 1 or 2.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct ProxyProtocol {
+    /// The address ranges from which they connect. Anybody in these ranges can claim any address.
+    #[schemars(length(min = 1, max = 64), inner(length(max = 50), regex(pattern = "^[0-9a-f:.]+/[0-9]+$")))]
+    pub proxies: Vec<String>,
 }
 
 /// A role with a login.

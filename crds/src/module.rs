@@ -26,8 +26,8 @@ use std::collections::BTreeMap;
     validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$')")
         .message("metadata.name is the module's name in SQL, with underscores for hyphens: it must begin with a letter, have at most 63 characters and no dot"),
 )]
-#[x_kube(validation = Rule::new("[has(self.bytes), has(self.configMapRef), has(self.builtin)].filter(x, x).size() == 1")
-    .message("the module's code comes from exactly one of bytes, configMapRef and builtin"))]
+#[x_kube(validation = Rule::new("[has(self.bytes), has(self.configMapRef), has(self.builtin), has(self.oci)].filter(x, x).size() == 1")
+    .message("the module's code comes from exactly one of bytes, configMapRef and builtin, or from oci alone"))]
 #[x_kube(validation = Rule::new("self.databaseRef == oldSelf.databaseRef && self.database == oldSelf.database")
     .message("databaseRef and database cannot change, since tables there use the module: make another PolicyModule"))]
 #[x_kube(validation = Rule::new("self.mode == 'Enforce' || !has(self.kind) || self.kind == 'Residency'")
@@ -53,6 +53,9 @@ pub struct PolicyModuleSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub builtin: Option<String>,
+    /// The code is an artifact in an OCI registry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oci: Option<OciArtifact>,
     /// What the module asks for. It refuses what it does not know.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
@@ -76,6 +79,31 @@ pub struct ConfigMapKey {
     /// As `kubectl create configmap NAME --from-file=KEY=FILE` makes it.
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
+}
+
+/// An artifact with one layer of WebAssembly, as `oras push` and `kwctl push` make it.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct OciArtifact {
+    /// `REGISTRY/REPOSITORY@sha256:DIGEST`, with the digest of the manifest. A tag before the `@` is ignored.
+    #[x_kube(validation = Rule::new("self.matches('^[-a-zA-Z0-9.]+(:[0-9]+)?(/[a-z0-9][-a-z0-9._]*)+(:[-a-zA-Z0-9._]+)?@sha256:[0-9a-f]{64}$')")
+        .message("reference must be REGISTRY/REPOSITORY@sha256:DIGEST, because a tag can move: `oras resolve` prints the digest"))]
+    #[schemars(length(max = 500))]
+    pub reference: String,
+
+    /// A Secret of type kubernetes.io/dockerconfigjson with the credentials for the registry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub pull_secret_name: Option<String>,
+
+    /// A Secret whose key `ca.crt` has the registry's CA. It is trusted beside the CAs of the operator's image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub ca_secret_name: Option<String>,
+
+    /// Connects without TLS. The digest still protects the code, but credentials travel in clear text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plain_http: Option<bool>,
 }
 
 /// What a module is for.

@@ -14,6 +14,10 @@ use serde::{Deserialize, Serialize};
 pub const CONDITION_READY: &str = "Ready";
 /// Present while a failure needs manual action. kstatus and Flux then report the resource as failed, instead of waiting for it.
 pub const CONDITION_STALLED: &str = "Stalled";
+/// Present while a Database is on its way to its spec. kstatus and Flux then wait, even if it is `Ready`.
+pub const CONDITION_RECONCILING: &str = "Reconciling";
+/// Present with `spec.hibernate`, and true once all pods have stopped.
+pub const CONDITION_HIBERNATED: &str = "Hibernated";
 /// Something is on its way to what the spec asks for.
 pub const CONDITION_PROGRESSING: &str = "Progressing";
 /// It answers, with less safety than the spec asks for, or somebody must do something.
@@ -36,7 +40,8 @@ pub struct DatabaseStatus {
     pub observed_generation: Option<i64>,
     /// Ready, Progressing and Degraded, with a reason for programs and a message for people. With a BackupLocation or a
     /// BackupSchedule also BackupCurrent and RestoreProven. With `spec.clusters` also PeersReachable and ManifestCurrent.
-    /// With a restricted database, a super region or a ResidencyReport also ResidencyHolds.
+    /// With a restricted database, a super region or a ResidencyReport also ResidencyHolds. With `spec.hibernate` also Hibernated, and
+    /// no Ready once that is true. Reconciling and Stalled are present only while they are true.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]
     pub conditions: Vec<Condition>,
@@ -176,7 +181,8 @@ pub struct RegionStatus {
 /// A change that takes several steps.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
 pub struct Operation {
-    /// Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade, SetReplicas, RemoveRouters, Reshard or AwaitApproval.
+    /// Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade, SetReplicas, RemoveRouters, Reshard, AwaitApproval,
+    /// Hibernate, Hibernated or Wake.
     pub kind: String,
     /// What it works at now, and how far it is.
     pub message: String,

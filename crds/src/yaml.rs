@@ -1,9 +1,11 @@
 //! The definitions as YAML, as the chart carries them.
 
-use crate::{Backup, BackupLocation, BackupSchedule, Database, PolicyModule, ResidencyReport, Restore};
+use crate::{
+    Backup, BackupLocation, BackupSchedule, Database, DatabaseRole, PolicyModule, ResidencyReport, Restore,
+};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Helm leaves objects with it where they are when the chart goes: with a definition, every database would go too.
 const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
@@ -18,7 +20,7 @@ pub fn definitions() -> String {
 }
 
 /// All definitions, as the API server gets them.
-pub fn definitions_as_json() -> [Value; 7] {
+pub fn definitions_as_json() -> [Value; 8] {
     let all = [
         Database::crd(),
         PolicyModule::crd(),
@@ -27,6 +29,7 @@ pub fn definitions_as_json() -> [Value; 7] {
         Backup::crd(),
         Restore::crd(),
         ResidencyReport::crd(),
+        DatabaseRole::crd(),
     ];
     all.each_ref().map(to_json)
 }
@@ -35,6 +38,11 @@ fn to_json(crd: &CustomResourceDefinition) -> Value {
     let mut crd = serde_json::to_value(crd).expect("a definition is JSON");
     crd["metadata"]["annotations"] =
         Value::Object([(KEEP.0.to_owned(), KEEP.1.into())].into_iter().collect());
+
+    // kstatus takes a resource without a status for healthy, so Flux would not wait for the operator to see a new one.
+    let status = &mut crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"];
+    status["default"] = json!({ "observedGeneration": -1 });
+
     shorten(&mut crd);
     crd
 }

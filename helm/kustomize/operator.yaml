@@ -61,6 +61,115 @@ spec:
 
               Names of pods and Services begin with its name, so that is short.
             properties:
+              access:
+                description: >-
+                  Who may log in, from where and how. With this field, the manifest owns all
+                  rules, maps, token providers and clients' CAs, and `{}` removes them. Without it, SQL
+                  manages them, and they stay as they are.
+                nullable: true
+                properties:
+                  clientCaSecretName:
+                    description: >-
+                      A Secret whose key `ca.crt` has the CAs of clients' certificates. Its optional
+                      key `ca.crl` has their revocation lists, as PEM.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  maps:
+                    description: Maps from identities to roles, in the syntax of pg_ident.conf.
+                    maxLength: 65536
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  rules:
+                    description: >-
+                      Rules in the syntax of pg_hba.conf. A log-in that matches none is refused. The
+                      rules of DatabaseRoles come first, or in place of the line `# DatabaseRoles`.
+                      Without this field, every role may use its password.
+                    maxLength: 65536
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  tokenProviders:
+                    description: Issuers of tokens, which rules name with `jwt provider=NAME`.
+                    items:
+                      description: An OpenID Connect issuer.
+                      properties:
+                        audience:
+                          description: >-
+                            The value that the claim `aud` must contain. Choose one that no other service
+                            accepts.
+                          maxLength: 500
+                          minLength: 1
+                          type: string
+                        caSecretName:
+                          description: >-
+                            A Secret whose key `ca.crt` has the CA of the issuer's HTTPS server. Without
+                            it, the CAs of the image.
+                          maxLength: 253
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        groupsClaim:
+                          description: The claim that lists the client's groups, which maps name as `group:NAME`.
+                          maxLength: 200
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        identityClaim:
+                          description: The claim that identifies the client. Without it, `sub`.
+                          maxLength: 200
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        issuer:
+                          description: The exact value of the claim `iss`.
+                          maxLength: 500
+                          minLength: 1
+                          type: string
+                        keys:
+                          description: Its public keys as a JWKS, for routers that cannot reach the issuer.
+                          maxLength: 32768
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        keysUrl:
+                          description: >-
+                            The HTTPS address of its keys. Without it and `keys`, routers discover the
+                            address from the issuer.
+                          maxLength: 500
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        name:
+                          description: Its name in rules.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z][a-z0-9_]*$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: "names that begin with k8s_ are reserved for the operator: choose another"
+                            rule: "!self.startsWith('k8s_')"
+                        sessionMax:
+                          description: "Sessions end this long after their log-in: a number and one of s, m, h, d and w. Without it, they outlive their tokens."
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,5}[smhdw]$
+                          type: string
+                      required:
+                      - audience
+                      - issuer
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: "keys and keysUrl exclude each other: give one, or neither for discovery"
+                        rule: "!has(self.keys) || !has(self.keysUrl)"
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                type: object
               approval:
                 description: Who decides that data moves.
                 enum:
@@ -563,6 +672,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              hibernate:
+                description: >-
+                  Stops all pods and keeps the volumes, once running backups have finished. Other
+                  changes of the spec wait until it has woken.
+                nullable: true
+                type: boolean
               holdUpgrade:
                 description: >-
                   Keeps the way back to the previous image open. While this is true, an upgrade
@@ -834,6 +949,16 @@ spec:
                     description: Serves the console over TLS, on port 8443 of the Services `NAME-console-REGION`.
                     nullable: true
                     type: boolean
+                  externalTrafficPolicy:
+                    description: >-
+                      With Local, that Service keeps the addresses of clients, so that access rules
+                      see them.
+                    enum:
+                    - Cluster
+                    - Local
+                    - null
+                    nullable: true
+                    type: string
                   inCells:
                     description: >-
                       Cells also serve SQL, and the Service `NAME-leaseholder-REGION` leads to the
@@ -847,6 +972,16 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  loadBalancerSourceRanges:
+                    description: The address ranges that its load balancer admits, such as 203.0.113.0/24.
+                    items:
+                      maxLength: 50
+                      pattern: ^[0-9a-f:.]+/[0-9]+$
+                      type: string
+                    maxItems: 64
+                    minItems: 1
+                    nullable: true
+                    type: array
                   logConnections:
                     description: Logs each log-in. Refused ones are always logged.
                     nullable: true
@@ -867,6 +1002,27 @@ spec:
                       Further labels of the pods, such as `azure.workload.identity/use`. They cannot
                       replace the operator's own labels.
                     nullable: true
+                    type: object
+                  proxyProtocol:
+                    description: >-
+                      Adds the Service `NAME-proxied`, whose connections must begin with a PROXY
+                      header. The Service of the database's name stays for clients within the cluster. A
+                      change restarts the routers.
+                    nullable: true
+                    properties:
+                      proxies:
+                        description: >-
+                          The address ranges from which they connect. Anybody in these ranges can claim
+                          any address.
+                        items:
+                          maxLength: 50
+                          pattern: ^[0-9a-f:.]+/[0-9]+$
+                          type: string
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                    required:
+                    - proxies
                     type: object
                   replicas:
                     default: 2
@@ -910,9 +1066,19 @@ spec:
                         nullable: true
                         type: object
                     type: object
+                  serviceAnnotations:
+                    additionalProperties:
+                      type: string
+                    description: >-
+                      Annotations of that Service, such as those that configure a cloud's load
+                      balancer.
+                    nullable: true
+                    type: object
                   serviceType:
                     default: ClusterIP
-                    description: How clients reach the Service of the database's name.
+                    description: >-
+                      How clients reach the Service of the database's name, or with `proxyProtocol`
+                      the Service `NAME-proxied`.
                     enum:
                     - ClusterIP
                     - NodePort
@@ -928,6 +1094,11 @@ spec:
                     pattern: ^[1-9][0-9]{0,5}(Gi|Ti)$
                     type: string
                 type: object
+                x-kubernetes-validations:
+                - message: externalTrafficPolicy needs the serviceType NodePort or LoadBalancer
+                  rule: "!has(self.externalTrafficPolicy) || self.serviceType != 'ClusterIP'"
+                - message: loadBalancerSourceRanges needs the serviceType LoadBalancer
+                  rule: "!has(self.loadBalancerSourceRanges) || self.serviceType == 'LoadBalancer'"
               schema:
                 description: "SQL from ConfigMaps, run in this order by the database's owner: each text once, and again when it changes. Nothing is ever dropped unless a text says so. `meridian_catalog.scripts` shows what has run."
                 items:
@@ -1114,7 +1285,13 @@ spec:
               rule: "!has(self.clusters) || (has(self.tls) && (has(self.tls.secretName) || (has(self.tls.readyMade) && self.tls.readyMade)))"
             - message: "all clusters must know the same passwords: set operatorSecretName, and secretName in each of databases and users"
               rule: "!has(self.clusters) || (has(self.operatorSecretName) && self.databases.all(d, has(d.secretName)) && (!has(self.users) || self.users.all(u, has(u.secretName))))"
+            - message: "hibernate is for a Database in one Kubernetes cluster, because all cells must stop together: leave it out"
+              rule: "!has(self.hibernate) || !self.hibernate || !has(self.clusters)"
+            - message: "hibernate and migrateFrom exclude each other, because the source would keep its log meanwhile: finish the migration first"
+              rule: "!has(self.hibernate) || !self.hibernate || self.databases.all(d, !has(d.migrateFrom))"
           status:
+            default:
+              observedGeneration: -1
             description: What the operator last saw.
             nullable: true
             properties:
@@ -1181,7 +1358,9 @@ spec:
                   Ready, Progressing and Degraded, with a reason for programs and a message for
                   people. With a BackupLocation or a BackupSchedule also BackupCurrent and
                   RestoreProven. With `spec.clusters` also PeersReachable and ManifestCurrent. With a
-                  restricted database, a super region or a ResidencyReport also ResidencyHolds.
+                  restricted database, a super region or a ResidencyReport also ResidencyHolds. With
+                  `spec.hibernate` also Hibernated, and no Ready once that is true. Reconciling and
+                  Stalled are present only while they are true.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -1300,7 +1479,7 @@ spec:
                   kind:
                     description: >-
                       Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade,
-                      SetReplicas, RemoveRouters, Reshard or AwaitApproval.
+                      SetReplicas, RemoveRouters, Reshard, AwaitApproval, Hibernate, Hibernated or Wake.
                     type: string
                   message:
                     description: What it works at now, and how far it is.
@@ -1663,6 +1842,43 @@ spec:
                 - Enforce
                 - Monitor
                 type: string
+              oci:
+                description: The code is an artifact in an OCI registry.
+                nullable: true
+                properties:
+                  caSecretName:
+                    description: >-
+                      A Secret whose key `ca.crt` has the registry's CA. It is trusted beside the CAs
+                      of the operator's image.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  plainHttp:
+                    description: >-
+                      Connects without TLS. The digest still protects the code, but credentials
+                      travel in clear text.
+                    nullable: true
+                    type: boolean
+                  pullSecretName:
+                    description: >-
+                      A Secret of type kubernetes.io/dockerconfigjson with the credentials for the
+                      registry.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  reference:
+                    description: "`REGISTRY/REPOSITORY@sha256:DIGEST`, with the digest of the manifest. A tag before the `@` is ignored."
+                    maxLength: 500
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "reference must be REGISTRY/REPOSITORY@sha256:DIGEST, because a tag can move: `oras resolve` prints the digest"
+                      rule: >-
+                        self.matches('^[-a-zA-Z0-9.]+(:[0-9]+)?(/[a-z0-9][-a-z0-9._]*)+(:[-a-zA-Z0-9._]+)?@sha256:[0-9a-f]{64}$')
+                required:
+                - reference
+                type: object
               settings:
                 additionalProperties:
                   type: string
@@ -1672,13 +1888,17 @@ spec:
             - databaseRef
             type: object
             x-kubernetes-validations:
-            - message: the module's code comes from exactly one of bytes, configMapRef and builtin
-              rule: "[has(self.bytes), has(self.configMapRef), has(self.builtin)].filter(x, x).size() == 1"
+            - message: >-
+                the module's code comes from exactly one of bytes, configMapRef and builtin, or
+                from oci alone
+              rule: "[has(self.bytes), has(self.configMapRef), has(self.builtin), has(self.oci)].filter(x, x).size() == 1"
             - message: "databaseRef and database cannot change, since tables there use the module: make another PolicyModule"
               rule: self.databaseRef == oldSelf.databaseRef && self.database == oldSelf.database
             - message: "mode: Monitor is for kind: Residency, since a shard key says where a row is found again"
               rule: self.mode == 'Enforce' || !has(self.kind) || self.kind == 'Residency'
           status:
+            default:
+              observedGeneration: -1
             description: What the operator last saw.
             nullable: true
             properties:
@@ -1987,6 +2207,8 @@ spec:
                 self.sites.all(a, !has(a.superRegion) || self.sites.exists_one(b,
                 has(b.superRegion) && a.superRegion.name == b.superRegion.name))
           status:
+            default:
+              observedGeneration: -1
             description: What the operator last saw.
             nullable: true
             properties:
@@ -2186,6 +2408,8 @@ spec:
             - message: "verifyLevel: Restore is for one database: name it, or choose Decode"
               rule: "!has(self.verifyLevel) || self.verifyLevel != 'Restore' || has(self.database)"
           status:
+            default:
+              observedGeneration: -1
             description: What the operator last saw.
             nullable: true
             properties:
@@ -2329,6 +2553,8 @@ spec:
             - message: "a Backup runs once, so its spec cannot change: make another"
               rule: self == oldSelf
           status:
+            default:
+              observedGeneration: -1
             description: What the operator last saw.
             nullable: true
             properties:
@@ -2596,6 +2822,8 @@ spec:
             - message: newTableName needs intoDatabase and exactly one table
               rule: "!has(self.newTableName) || (has(self.intoDatabase) && has(self.tables) && size(self.tables) == 1)"
           status:
+            default:
+              observedGeneration: -1
             description: What the operator last saw.
             nullable: true
             properties:
@@ -2783,6 +3011,8 @@ spec:
             - databaseRef
             type: object
           status:
+            default:
+              observedGeneration: -1
             description: "What the operator last saw. It is not signed: the evidence is the report itself."
             nullable: true
             properties:
@@ -2933,6 +3163,331 @@ spec:
     subresources:
       status: {}
 ---
+# Source: meridian/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: databaseroles.meridiandb.dev
+spec:
+  group: meridiandb.dev
+  names:
+    categories:
+    - meridian
+    kind: DatabaseRole
+    plural: databaseroles
+    singular: databaserole
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.databaseRef
+      name: Database
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.secretName
+      name: Secret
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: >-
+          A role with its log-in, memberships, settings and grants. The operator restores
+          whatever SQL removes of these, and revokes only what this resource has declared.
+          Deleting the resource ends the role's log-in.
+        properties:
+          spec:
+            description: A role of a Database.
+            properties:
+              adopt:
+                default: false
+                description: >-
+                  Takes over a role that exists already. Its attributes and its log-in are
+                  replaced, and its other privileges stay.
+                type: boolean
+              bypassRls:
+                default: false
+                description: The attribute BYPASSRLS.
+                type: boolean
+              certificate:
+                description: >-
+                  The role logs in with a client certificate, which the operator issues and
+                  renews.
+                nullable: true
+                type: boolean
+              connectionLimit:
+                description: >-
+                  The most sessions that it may have on each router. Without it, there is no
+                  limit.
+                format: int32
+                maximum: 100000.0
+                minimum: 0.0
+                nullable: true
+                type: integer
+              createDb:
+                default: false
+                description: The attribute CREATEDB.
+                type: boolean
+              createRole:
+                default: false
+                description: The attribute CREATEROLE.
+                type: boolean
+              databaseRef:
+                description: The Database, in the same namespace.
+                maxLength: 20
+                minLength: 1
+                type: string
+              grants:
+                description: >-
+                  Its privileges. Each grant includes CONNECT on the database and USAGE on the
+                  schema.
+                items:
+                  description: Privileges in one schema.
+                  properties:
+                    allTables:
+                      default: false
+                      description: >-
+                        All tables, views and sequences of the schema. Those that the database's or the
+                        schema's owner creates are included at once, and others within a minute.
+                      type: boolean
+                    create:
+                      default: false
+                      description: The role may create objects in the schema.
+                      type: boolean
+                    database:
+                      description: The database's name in SQL.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    privileges:
+                      description: >-
+                        The privileges on those tables. On their sequences, SELECT gives SELECT, and
+                        INSERT or UPDATE gives USAGE.
+                      items:
+                        description: A privilege on a table.
+                        enum:
+                        - SELECT
+                        - INSERT
+                        - UPDATE
+                        - DELETE
+                        - TRUNCATE
+                        - REFERENCES
+                        - TRIGGER
+                        type: string
+                      maxItems: 7
+                      minItems: 1
+                      type: array
+                    schema:
+                      default: public
+                      description: The schema's name, without quotes.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                      - message: "system schemas take no grants: put pg_monitor into inRoles instead"
+                        rule: "!self.startsWith('pg_') && !(self in ['information_schema', 'meridian_catalog'])"
+                    tables:
+                      description: >-
+                        Tables and views, without quotes, with the sequences of their serial columns.
+                        One that does not exist yet is waited for.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 100
+                      minItems: 1
+                      type: array
+                  required:
+                  - database
+                  type: object
+                  x-kubernetes-validations:
+                  - message: tables and allTables exclude each other
+                    rule: "!has(self.tables) || !self.allTables"
+                  - message: "privileges go with tables or allTables: give both, or neither for the schema alone"
+                    rule: has(self.privileges) == (has(self.tables) || self.allTables)
+                maxItems: 32
+                type: array
+              inRoles:
+                description: >-
+                  The roles that it is a member of. None may lead to a superuser. One that does
+                  not exist yet is waited for.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: set
+              inherit:
+                description: Whether it has the privileges of its roles without SET ROLE. Without it, true.
+                nullable: true
+                type: boolean
+              name:
+                description: The role's name in SQL. Without it, metadata.name with underscores for hyphens.
+                maxLength: 63
+                minLength: 1
+                nullable: true
+                pattern: ^[A-Za-z0-9_][-A-Za-z0-9_.@]*$
+                type: string
+              password:
+                description: The role logs in with a password. `{}` generates one.
+                nullable: true
+                properties:
+                  secretName:
+                    description: >-
+                      A Secret of yours whose key `password` is the password. A Database with
+                      `clusters` needs it.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  validUntil:
+                    description: The password is refused after this time, such as 2027-06-30T00:00:00Z.
+                    format: date-time
+                    nullable: true
+                    type: string
+                type: object
+              reclaimPolicy:
+                default: Retain
+                description: "Retain: when this resource is deleted, the role loses only its log-in. Delete: it is dropped too, unless it owns objects or has privileges that this resource has not declared."
+                enum:
+                - Retain
+                - Delete
+                type: string
+              replication:
+                default: false
+                description: The attribute REPLICATION, which consumers of change streams need.
+                type: boolean
+              serviceAccounts:
+                description: >-
+                  Pods of these ServiceAccounts log in with their token as the password. The
+                  token's audience must be `DATABASE.NAMESPACE.svc`.
+                items:
+                  description: A ServiceAccount.
+                  properties:
+                    name:
+                      description: Its name.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                      type: string
+                    namespace:
+                      description: Without it, the namespace of this resource.
+                      maxLength: 63
+                      minLength: 1
+                      nullable: true
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 64
+                minItems: 1
+                nullable: true
+                type: array
+              settings:
+                additionalProperties:
+                  type: string
+                description: "Defaults for its sessions, such as `statement_timeout: 30s`."
+                maxProperties: 64
+                type: object
+            required:
+            - databaseRef
+            type: object
+            x-kubernetes-validations:
+            - message: "a role logs in by at most one of password, certificate and serviceAccounts: for another method, add a role with this one in its inRoles"
+              rule: "[has(self.password), has(self.certificate) && self.certificate, has(self.serviceAccounts)].filter(x, x).size() <= 1"
+            - message: "databaseRef and name cannot change: make another DatabaseRole"
+              rule: >-
+                self.databaseRef == oldSelf.databaseRef && has(self.name) == has(oldSelf.name)
+                && (!has(self.name) || self.name == oldSelf.name)
+          status:
+            default:
+              observedGeneration: -1
+            description: The state of the role, as the operator last saw it.
+            nullable: true
+            properties:
+              conditions:
+                description: "Ready: the role is as the spec says. Stalled: it was refused."
+                items:
+                  description: >-
+                    Condition contains details for one aspect of the current state of this API
+                    Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: >-
+                        lastTransitionTime is the last time the condition transitioned from one status
+                        to another. This should be when the underlying condition changed.  If that is not
+                        known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: >-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      type: string
+                    observedGeneration:
+                      description: >-
+                        observedGeneration represents the .metadata.generation that the condition was
+                        set based upon. For instance, if .metadata.generation is currently 12, but the
+                        .status.conditions[x].observedGeneration is 9, the condition is out of date with
+                        respect to the current state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: >-
+                        reason contains a programmatic identifier indicating the reason for the
+                        condition's last transition. Producers of specific condition types may define expected
+                        values and meanings for this field, and whether the values are considered a
+                        guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: The generation of the spec that the conditions are about.
+                format: int64
+                nullable: true
+                type: integer
+              secretName:
+                description: The Secret with the address, the server's CA, and the password or certificate.
+                nullable: true
+                type: string
+            type: object
+        required:
+        - spec
+        title: DatabaseRole
+        type: object
+        x-kubernetes-validations:
+        - message: "metadata.name must begin with a letter, have at most 63 characters and no dot: give any other name in spec.name"
+          rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$')
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
 # Source: meridian/templates/rbac.yaml
 # What the operator makes for databases, in the namespaces where this role is bound.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -2950,7 +3505,7 @@ rules:
     resources: [databases]
     verbs: [get, list, watch, patch]
   - apiGroups: [meridiandb.dev]
-    resources: [policymodules, backupschedules, backups, restores]
+    resources: [policymodules, backupschedules, backups, restores, databaseroles]
     verbs: [list, watch]
   - apiGroups: [meridiandb.dev]
     resources: [backuplocations, residencyreports]
@@ -2959,7 +3514,7 @@ rules:
     resources: [databases/status, policymodules/status, backuplocations/status, backupschedules/status, backups/status, restores/status]
     verbs: [patch]
   - apiGroups: [meridiandb.dev]
-    resources: [residencyreports/status]
+    resources: [residencyreports/status, databaseroles/status]
     verbs: [patch]
   - apiGroups: [meridiandb.dev]
     resources: [databases/finalizers]
@@ -2975,7 +3530,7 @@ rules:
     verbs: [get, create, patch, deletecollection]
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
@@ -3008,7 +3563,7 @@ rules:
     verbs: [create, patch]
 ---
 # Source: meridian/templates/rbac.yaml
-# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their PolicyModules, backups and reports.
+# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their roles, PolicyModules, backups and reports.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -3023,7 +3578,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, databases/scale, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
+    resources: [databases, databases/scale, databaseroles, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
     verbs: [get, list, watch, create, update, patch, delete]
 ---
 # Source: meridian/templates/rbac.yaml
@@ -3040,7 +3595,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
+    resources: [databases, databaseroles, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
     verbs: [get, list, watch]
 ---
 # Source: meridian/templates/rbac.yaml

@@ -19,6 +19,7 @@ use crate::apply::params;
 use crate::backup_sql::Session;
 use crate::error::{OperatorError, Problem};
 use crate::events::publish;
+use crate::hibernation::is_hibernated;
 use crate::names::Names;
 use crate::reach::Reach;
 use crate::secrets;
@@ -146,6 +147,9 @@ async fn look<K: Kind>(resource: &K, context: &Context) -> Result<Outcome, SqlPr
     };
     if database.spec.paused {
         return Ok(Outcome::Silent("spec.paused of the Database: nothing is changed".to_owned()));
+    }
+    if is_hibernated(&database) {
+        return Ok(Outcome::Silent("it is hibernated".to_owned()));
     }
 
     let Some((tls, password)) = secrets::own_login(client, &names).await? else {

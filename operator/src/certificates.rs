@@ -15,9 +15,9 @@ use std::time::{Duration, SystemTime};
 
 const DAY: Duration = Duration::from_secs(86_400);
 pub const CA_VALID: Duration = DAY.saturating_mul(3_650);
-const VALID: Duration = DAY.saturating_mul(90);
+pub const VALID: Duration = DAY.saturating_mul(90);
 /// Certificates with less left are renewed.
-const RENEW_BEFORE: Duration = DAY.saturating_mul(30);
+pub const RENEW_BEFORE: Duration = DAY.saturating_mul(30);
 /// For the kubelet to bring a changed Secret to every pod.
 const SPREAD: Duration = Duration::from_secs(300);
 const PEM_BEGIN: &str = "-----BEGIN CERTIFICATE-----";

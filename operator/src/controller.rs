@@ -9,7 +9,8 @@ use crate::names::{LABEL_DATABASE, OPERATOR_NAME};
 use crate::reach::Reach;
 use crate::reconcile::{Context, reconcile};
 use crate::reports;
-use crds::{BackupLocation, BackupSchedule, Database, PolicyModule};
+use crate::roles;
+use crds::{BackupLocation, BackupSchedule, Database, DatabaseRole, PolicyModule};
 use futures::StreamExt;
 use futures::future::LocalBoxFuture;
 use k8s_openapi::api::{
@@ -99,8 +100,9 @@ pub fn run<'a>(
             let modules =
                 modules::run(reach.clone(), reporter.clone(), context.stewards.clone(), stop.clone());
             let reports = reports::run(reach.clone(), reporter.clone(), stop.clone());
+            let roles = roles::run(reach.clone(), stop.clone());
             let backups = backups::run(reach, reporter.clone(), context.stewards.clone(), stop.clone());
-            futures::future::join4(databases, modules, backups, reports)
+            futures::future::join5(databases, modules, backups, reports, roles)
         };
         let outcome = tokio::select! {
             _ = futures::future::join_all(reaches.into_iter().map(work)) => Ok(()),
@@ -159,6 +161,11 @@ fn controller(reach: &Reach) -> Controller<Database> {
     let schedules = reach.api::<BackupSchedule>();
     let controller = controller.watches(schedules, watcher::Config::default(), |schedule: BackupSchedule| {
         Some(ObjectRef::new(&schedule.spec.database_ref).within(&schedule.namespace()?))
+    });
+    // All roles of a Database share one text of rules, so its reconciliation applies them together.
+    let roles = reach.api::<DatabaseRole>();
+    let controller = controller.watches(roles, watcher::Config::default(), |role: DatabaseRole| {
+        Some(ObjectRef::new(&role.spec.database_ref).within(&role.namespace()?))
     });
     // ConfigMaps with scripts are their authors': they are found by the databases that name them.
     let databases = controller.store();

@@ -55,6 +55,8 @@ struct State {
     /// When the places of rows were looked at.
     placed: Option<Instant>,
     problems: Vec<Problem>,
+    /// The digest of the spec that `problems` are about.
+    problems_for: u64,
     /// For the spec with this digest.
     refusals: (u64, Refusals),
     running: Option<JoinHandle<Result<Outcome, SqlProblem>>>,
@@ -85,6 +87,8 @@ pub struct Sql {
     pub is_changing: bool,
     /// A look goes on.
     pub is_running: bool,
+    /// The problems that SQL has reported are those of an earlier spec.
+    pub is_stale: bool,
 }
 
 impl Sql {
@@ -312,7 +316,7 @@ impl Converging {
         let (spec, uid) = (&database.spec, database.uid());
         let before = self.0.lock().entry(uid.clone()).or_default().serves();
         let served = |why: &str| before.clone().unwrap_or_else(|| Err(why.to_owned()));
-        let idle = |serves| Sql { serves, is_changing: false, is_running: false };
+        let idle = |serves| Sql { serves, is_changing: false, is_running: false, is_stale: false };
         let logins = match secrets::logins(client, names, spec, &keys.certificates.ca).await {
             Err(OperatorError::Missing { reason, message }) => {
                 let answer = served(&message);
@@ -337,14 +341,14 @@ impl Converging {
         let ended = {
             let mut all = self.0.lock();
             let state = all.entry(uid.clone()).or_default();
-            let is_changing = state.tried != Some(wanted);
+            let (is_changing, is_stale) = (state.tried != Some(wanted), state.problems_for != wanted);
             match state.running.take() {
                 Some(task) if task.is_finished() => (task, state.running_for),
                 Some(task) => {
                     state.running = Some(task);
                     problems.extend(state.problems.clone());
                     let serves = served("roles and databases are being made");
-                    return Ok(Sql { serves, is_changing, is_running: true });
+                    return Ok(Sql { serves, is_changing, is_running: true, is_stale });
                 }
                 None => {
                     problems.extend(state.problems.clone());
@@ -376,7 +380,7 @@ impl Converging {
                     });
                     (state.running, state.running_for) = (Some(tokio::spawn(task)), wanted);
                     let serves = served("roles and databases are being made");
-                    return Ok(Sql { serves, is_changing, is_running: true });
+                    return Ok(Sql { serves, is_changing, is_running: true, is_stale });
                 }
             }
         };
@@ -392,7 +396,8 @@ impl Converging {
         let state = all.entry(uid).or_default();
         let serves = state.take(hash, outcome)?;
         problems.extend(state.problems.clone());
-        Ok(Sql { serves, is_changing: state.tried != Some(wanted), is_running: false })
+        let (is_changing, is_stale) = (state.tried != Some(wanted), state.problems_for != wanted);
+        Ok(Sql { serves, is_changing, is_running: false, is_stale })
     }
 }
 
@@ -439,6 +444,7 @@ impl State {
             Err(SqlProblem::Refused { reason, message }) => {
                 self.tried = Some(hash);
                 self.right = None;
+                self.problems_for = hash;
                 self.problems = vec![Problem { reason, message: message.clone() }];
                 return Ok(served(message));
             }
@@ -447,7 +453,7 @@ impl State {
         self.done = true;
         self.awaited = outcome.awaited;
         self.refusals = (hash, outcome.refusals);
-        self.problems = outcome.problems;
+        (self.problems, self.problems_for) = (outcome.problems, hash);
         self.placed = Some(Instant::now());
         if outcome.waits {
             // What was right may not be: scripts wait too.

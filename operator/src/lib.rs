@@ -8,6 +8,7 @@
 //! reconcile   the steps, by name:
 //!   observe     what Kubernetes has                        (observe, sites)
 //!   secrets     CA, certificates, passwords                (secrets, certificates, ready_made)
+//!   hibernate   stops and starts all pods                  (hibernation)
 //!   ask         what the cells say                         (cells)
 //!   hold        changes of cells that are not approved     (cell_moves, approval)
 //!   decide      the one next step                          (decide, pure)
@@ -16,6 +17,7 @@
 //!   direct      which cell each region's Service selects   (leaseholders)
 //!   act         the step                                   (reconcile)
 //!   migrate     databases that come from a PostgreSQL      (migrations)
+//!   access      rules and DatabaseRoles, in the background (access)
 //!   converge    SQL, in the background                     (converge)
 //!     roles, databases, scripts                            (sql)
 //!     databases that begin from a backup                   (first_restore)
@@ -28,12 +30,14 @@
 //!   status      conditions for people and programs         (status, pure)
 //!               reshards and plans                         (move_status, pure)
 //!               whether reports show that rows stay home (residency_holds)
-//!               and events, when they change               (events)
+//!               the verdict for GitOps tools               (health, pure)
+//!               and events, when they change               (announce, events)
 //! several     what these steps add for several Kubernetes clusters (clusters, steward)
 //! finalize    what goes with a deleted database
 //! modules     PolicyModules, by a controller of their own
 //! backups     BackupLocations, BackupSchedules, Backups and Restores, likewise
 //! reports     ResidencyReports, likewise
+//! roles       the status of DatabaseRoles whose Database cannot be asked
 //! ```
 //! Nothing is remembered between two reconciles that could not be read again: an operator that is killed at any point goes on
 //! where it was. Whether a cluster exists is asked of its cells, never read from the status.
@@ -77,17 +81,22 @@ mod backup_status;
 mod migrations;
 mod converge;
 mod status;
+mod health;
+mod hibernation;
 mod move_status;
 mod residency_holds;
 mod several;
 mod events;
+mod access;
 mod finalize;
 mod metrics;
+mod announce;
 mod reconcile;
 mod reach;
 mod modules;
 mod backups;
 mod reports;
+mod roles;
 mod leader;
 mod controller;
 
@@ -108,6 +117,10 @@ pub mod ports {
     pub const HTTP: u16 = 8080;
     /// Of a router, for browsers.
     pub const CONSOLE: u16 = 8443;
+    /// A router's port for SQL behind a PROXY header.
+    pub const SQL_PROXIED: u16 = 26258;
+    /// A router's port for browsers behind a PROXY header.
+    pub const CONSOLE_PROXIED: u16 = 8444;
     /// Of the Service for SQL clients: PostgreSQL's.
     pub const CLIENT: u16 = 5432;
 }

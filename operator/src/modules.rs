@@ -2,6 +2,8 @@
 //! not.
 //!
 //! ```text
+//! registry a client of OCI registries
+//! artifacts the code that it has pulled
 //! wanted   the module as the spec says, with its code
 //! load     what SQL has, and how it is changed
 //! approval a new version that waits for a person
@@ -10,6 +12,8 @@
 //! SQL tests a module before it takes it: one that is refused changes nothing. None is ever dropped here, since tables may need it; so a
 //! PolicyModule can be deleted whether an operator runs or not.
 
+mod registry;
+mod artifacts;
 mod wanted;
 mod load;
 mod approval;
@@ -19,11 +23,13 @@ use crate::apply::params;
 use crate::approval::Approvals;
 use crate::error::{OperatorError, Problem};
 use crate::events::publish;
+use crate::hibernation::is_hibernated;
 use crate::names::{Names, module_name};
 use crate::reach::Reach;
 use crate::secrets;
 use crate::sql::{Server, SqlProblem, explain};
 use crate::steward::{self, Stewards};
+use artifacts::Artifacts;
 use crds::{Database, PolicyModule, PolicyModuleStatus};
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -71,6 +77,7 @@ struct Modules {
     recorder: Recorder,
     stewards: Arc<Stewards>,
     stop: CancellationToken,
+    artifacts: Artifacts,
     /// What was refused, with the time and the reason, by the resource's uid. Only spares work.
     refused: Mutex<HashMap<Option<String>, (Wanted, Instant, Problem)>>,
 }
@@ -92,10 +99,18 @@ pub async fn run(reach: Reach, reporter: Reporter, stewards: Arc<Stewards>, stop
     let client = reach.client;
     let ending = stop.clone();
     let recorder = Recorder::new(client.clone(), reporter);
+    let modules = Modules {
+        client,
+        recorder,
+        stewards,
+        stop,
+        artifacts: Artifacts::default(),
+        refused: Mutex::default(),
+    };
     controller
         .watches(maps, watcher::Config::default(), users)
         .graceful_shutdown_on(async move { ending.cancelled().await })
-        .run(traced, retry, Arc::new(Modules { client, recorder, stewards, stop, refused: Mutex::default() }))
+        .run(traced, retry, Arc::new(modules))
         .for_each(|_| std::future::ready(()))
         .await;
 }
@@ -130,6 +145,15 @@ fn missing(message: String) -> Outcome {
     Outcome::Missing(Problem { reason: "DatabaseMissing", message })
 }
 
+/// Returns the module if SQL still has the artifact that was pulled for this spec. A registry is thus needed only for a change.
+async fn pulled_before(
+    sql: &tokio_postgres::Client,
+    module: &PolicyModule,
+) -> Result<Option<Found>, SqlProblem> {
+    let Some(wanted) = wanted::pulled(module) else { return Ok(None) };
+    Ok(load::find(sql, &module_name(module)).await?.filter(|found| found.is(&wanted)))
+}
+
 impl Modules {
     async fn look(
         &self,
@@ -147,6 +171,9 @@ impl Modules {
             Some(database) if database.spec.paused => {
                 let message = format!("spec.paused of Database {}: nothing is changed", names.database);
                 return Ok(waits("Paused", message));
+            }
+            Some(database) if is_hibernated(&database) => {
+                return Ok(waits("DatabaseSilent", format!("Database {} is hibernated", names.database)));
             }
             Some(database) => (self.stewards.charge(&database), Approvals::of(&database.spec)),
         };
@@ -166,10 +193,14 @@ impl Modules {
             }
             Err(error) => return Ok(silent(explain(&error))),
         };
-        let kept = match charge.converges() {
-            true => charge.run(self.keep(&mut sql, module, &approvals, said)).await,
-            false => self.follow(&mut sql, module).await,
+        let kept = match pulled_before(&sql, module).await.transpose() {
+            Some(found) => found,
+            None if charge.converges() => charge.run(self.keep(&mut sql, module, &approvals, said)).await,
+            None => self.follow(&mut sql, module).await,
         };
+        if kept.is_ok() {
+            self.artifacts.forget(module);
+        }
         match kept {
             Err(SqlProblem::Operator(error)) => Err(error),
             Err(SqlProblem::Refused { reason, message }) => {
@@ -185,7 +216,7 @@ impl Modules {
     }
 
     async fn wanted(&self, module: &PolicyModule) -> Result<(Wanted, Option<Vec<u8>>), SqlProblem> {
-        match wanted::read(&self.client, module).await {
+        match wanted::read(&self.client, module, &self.artifacts).await {
             Err(OperatorError::Missing { reason, message }) => Err(SqlProblem::Refused { reason, message }),
             other => Ok(other?),
         }

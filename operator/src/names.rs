@@ -14,12 +14,23 @@ pub const LABEL_COMPONENT: &str = "app.kubernetes.io/component";
 pub const LABEL_POD: &str = "statefulset.kubernetes.io/pod-name";
 /// The component of the Services that lead to one cell.
 pub const LEASEHOLDER: &str = "leaseholder";
+/// The component of the Service for load balancers that send a PROXY header.
+pub const PROXIED: &str = "proxied";
+/// On the StatefulSets of a Database that sleeps or wakes.
+pub const ANNOTATION_HIBERNATION: &str = "meridiandb.dev/hibernation";
+/// The volume with the keys that sign ServiceAccounts' tokens.
+pub const TOKEN_KEYS_VOLUME: &str = "token-keys";
 /// The operator's own pods, by the chart.
 pub const OPERATOR_NAME: &str = "meridian-operator";
 
 /// What a policy module is called in SQL, whose names have underscores where Kubernetes' have hyphens.
 pub fn module_name(module: &crds::PolicyModule) -> String {
     module.name_any().replace('-', "_")
+}
+
+/// The name in SQL of a DatabaseRole.
+pub fn role_name(role: &crds::DatabaseRole) -> String {
+    role.spec.name.clone().unwrap_or_else(|| role.name_any().replace('-', "_"))
 }
 
 /// Names of one database's objects.
@@ -66,6 +77,25 @@ impl Names {
     }
     pub fn ca_secret(&self) -> String {
         self.with("ca")
+    }
+
+    pub fn proxied(&self) -> String {
+        self.with(PROXIED)
+    }
+
+    /// The ConfigMap with this Kubernetes cluster's keys for ServiceAccounts' tokens.
+    pub fn token_keys(&self) -> String {
+        self.with(TOKEN_KEYS_VOLUME)
+    }
+
+    /// The CA of DatabaseRoles' certificates. The dot keeps it apart from the Secrets of databases.
+    pub fn client_ca_secret(&self) -> String {
+        self.with("clients.ca")
+    }
+
+    /// The Secret of a DatabaseRole.
+    pub fn role_secret(&self, resource: &str) -> String {
+        self.with(&format!("role.{resource}"))
     }
 
     /// The cluster's name in certificates.

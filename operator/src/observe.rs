@@ -1,11 +1,14 @@
 //! What Kubernetes has of a database now.
 
 use crate::error::OperatorError;
-use crate::names::{LABEL_POD, LEASEHOLDER, Names};
+use crate::names::{
+    ANNOTATION_HIBERNATION, LABEL_COMPONENT, LABEL_DATABASE, LABEL_POD, LEASEHOLDER, Names, PROXIED,
+    TOKEN_KEYS_VOLUME,
+};
 use crds::DatabaseSpec;
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
-    core::v1::{ContainerStatus, PersistentVolumeClaim, Pod, Service},
+    core::v1::{ContainerStatus, PersistentVolumeClaim, Pod, PodSpec, Service},
 };
 use kube::{Api, Client, ResourceExt, api::ListParams};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +35,7 @@ pub struct CellPod {
 pub struct RouterPods {
     /// Its own.
     pub name: String,
+    pub wanted: i32,
     pub ready: i32,
     /// All are ready and of the newest template.
     pub settled: bool,
@@ -56,6 +60,40 @@ pub struct Observed {
     pub consoles: BTreeSet<String>,
     /// The leaseholder Services by name, each with the cell's pod that it selects.
     pub leaseholders: BTreeMap<String, Option<String>>,
+    /// The pods of all routers, including those that are stopping within their grace period.
+    pub router_pods: Vec<String>,
+    /// The annotation of each StatefulSet that sleeps or wakes.
+    pub hibernation: BTreeMap<String, String>,
+    pub has_proxied_service: bool,
+    pub token_keys: TokenKeys,
+}
+
+/// How far the pods that serve SQL have the keys for ServiceAccounts' tokens.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum TokenKeys {
+    #[default]
+    Absent,
+    /// The routers' template mounts them.
+    Rolling,
+    /// Every pod that takes new clients does.
+    Mounted,
+}
+
+fn token_keys(routers: &[Deployment], pods: &[&Pod]) -> TokenKeys {
+    let mounts = |pod: &PodSpec| pod.volumes.iter().flatten().any(|volume| volume.name == TOKEN_KEYS_VOLUME);
+    let serves_sql = |pod: &&PodSpec| {
+        let mut ports = pod.containers.iter().flat_map(|container| container.ports.iter().flatten());
+        ports.any(|port| port.container_port == i32::from(crate::ports::SQL))
+    };
+    let mut templates = routers.iter().filter_map(|routers| routers.spec.as_ref()?.template.spec.as_ref());
+    let staying = pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none() && !has_ended(pod));
+
+    match (templates.any(mounts), staying.filter_map(|pod| pod.spec.as_ref()).filter(serves_sql).all(mounts))
+    {
+        (false, _) => TokenKeys::Absent,
+        (true, false) => TokenKeys::Rolling,
+        (true, true) => TokenKeys::Mounted,
+    }
 }
 
 fn selected_pod(service: &Service) -> Option<String> {
@@ -93,14 +131,14 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
     let of_routers = ListParams::default().labels(&names.selector_text("router"));
     let claims = Api::<PersistentVolumeClaim>::namespaced(client.clone(), &names.namespace);
     let services = Api::<Service>::namespaced(client.clone(), &names.namespace);
-    let of_leaseholders = ListParams::default().labels(&names.selector_text(LEASEHOLDER));
+    let of_database = ListParams::default().labels(&format!("{LABEL_DATABASE}={}", names.database));
     let (sets, pods, router_pods, routers, claims, services) = futures::try_join!(
         sets.list(&of_cells),
         pods.list(&of_cells),
         pods.list(&of_routers),
         routers.list(&of_routers),
         claims.list(&of_cells),
-        services.list(&of_leaseholders)
+        services.list(&of_database)
     )?;
     let revisions: BTreeMap<String, String> = sets
         .iter()
@@ -124,9 +162,26 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
     let of_deployments = routers.iter().filter_map(|routers| routers.spec.as_ref()?.template.spec.as_ref());
     let all_volumes =
         of_pods.chain(of_sets).chain(of_deployments).flat_map(|pod| pod.volumes.iter().flatten());
+    let services_of = |component: &'static str| {
+        services
+            .iter()
+            .filter(move |it| it.labels().get(LABEL_COMPONENT).is_some_and(|label| label == component))
+    };
+    let hibernation =
+        |set: &StatefulSet| Some((set.name_any(), set.annotations().get(ANNOTATION_HIBERNATION)?.clone()));
     Ok(Observed {
+        router_pods: router_pods
+            .iter()
+            .filter(|pod| !has_ended(pod) && !is_overdue(pod))
+            .map(Pod::name_any)
+            .collect(),
+        hibernation: sets.iter().filter_map(hibernation).collect(),
+        has_proxied_service: services_of(PROXIED).next().is_some(),
+        token_keys: token_keys(&routers.items, &pods.iter().chain(&router_pods).collect::<Vec<_>>()),
         consoles: routers.iter().filter_map(region_of_console).collect(),
-        leaseholders: services.iter().map(|service| (service.name_any(), selected_pod(service))).collect(),
+        leaseholders: services_of(LEASEHOLDER)
+            .map(|service| (service.name_any(), selected_pod(service)))
+            .collect(),
         mounted: all_volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect(),
         volumes,
         cell_images: sets.iter().filter_map(image).collect(),
@@ -143,6 +198,11 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
 /// Kubernetes keeps an evicted pod for a long time.
 fn has_ended(pod: &Pod) -> bool {
     matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Failed" | "Succeeded"))
+}
+
+/// The pod of a lost node stays in this state.
+fn is_overdue(pod: &Pod) -> bool {
+    pod.metadata.deletion_timestamp.as_ref().is_some_and(|end| end.0 < k8s_openapi::jiff::Timestamp::now())
 }
 
 fn cell(pod: &Pod, revisions: &BTreeMap<String, String>) -> Option<CellPod> {
@@ -201,6 +261,7 @@ fn router(deployment: &Deployment) -> RouterPods {
     let containers = spec.and_then(|s| s.template.spec.as_ref()).map(|s| &s.containers);
     RouterPods {
         name: deployment.name_any(),
+        wanted,
         ready,
         settled: status.observed_generation == deployment.metadata.generation
             && status.updated_replicas.unwrap_or(0) == wanted

@@ -1,6 +1,8 @@
 //! One look at a database, as named steps. Each reads the world anew, so it may be cut off anywhere.
 
-use crate::apply::{apply, params};
+use crate::access::{self, AccessPasses};
+use crate::announce::Announcer;
+use crate::apply::apply;
 use crate::backup_status;
 use crate::build::{Input, objects};
 use crate::cell_moves::{AWAIT_APPROVAL, Cells};
@@ -12,15 +14,15 @@ use crate::decide::{Step, decide, leaving_regions};
 use crate::error::{OperatorError, Problem};
 use crate::events::{event, publish};
 use crate::finalize;
+use crate::hibernation::{self, Hibernation, Stage, Waking};
 use crate::identity::OTHER_DATABASE;
 use crate::leaseholders::Leaseholders;
 use crate::metrics::Metrics;
 use crate::migrations::{self, Migrations};
 use crate::move_status;
 use crate::names::{Names, OPERATOR_NAME};
-use crate::observe::{Observed, observe};
+use crate::observe::{Observed, TokenKeys, observe};
 use crate::places;
-use crate::residency_holds;
 use crate::secrets::{self, Keys};
 use crate::several::{self, Several};
 use crate::sites;
@@ -38,7 +40,7 @@ use kube::{
     api::{DeleteParams, EvictParams, Patch, PatchParams},
     runtime::{
         controller::Action,
-        events::{Event, EventType, Recorder, Reporter},
+        events::{EventType, Recorder, Reporter},
     },
 };
 use parking_lot::Mutex;
@@ -63,6 +65,7 @@ pub struct Context {
     /// Failures in a row, by the database's uid.
     pub failures: Mutex<HashMap<Option<String>, u32>>,
     converging: Converging,
+    access: AccessPasses,
     pub stewards: Arc<Stewards>,
     /// The certificates that were in use when the others were last deleted, by the database's uid. Only spares work.
     in_use: Mutex<HashMap<Option<String>, Vec<String>>>,
@@ -80,6 +83,7 @@ impl Context {
             failures: Mutex::default(),
             in_use: Mutex::default(),
             converging: Converging::default(),
+            access: AccessPasses::default(),
             has_pod_monitors: tokio::sync::OnceCell::new(),
         }
     }
@@ -93,6 +97,16 @@ impl Context {
         Ok(())
     }
 
+    fn announcer(&self) -> Announcer<'_> {
+        Announcer { client: &self.client, recorder: &self.recorder, metrics: &self.metrics }
+    }
+
+    /// Forgets what SQL was brought to, so that it is read again.
+    fn forget_sql(&self, database: &Database) {
+        self.converging.forget(&database.uid());
+        self.access.forget(database);
+    }
+
     async fn has_pod_monitors(&self) -> bool {
         let ask = || async {
             let found = self.client.list_api_group_resources("monitoring.coreos.com/v1").await;
@@ -102,8 +116,8 @@ impl Context {
     }
 }
 
-/// Deletes the Services of consoles that are turned off, or whose region is gone.
-async fn delete_unwanted_consoles(
+/// Deletes the Services of consoles and proxies that are turned off, and of consoles whose region is gone.
+async fn delete_unwanted_services(
     database: &Database,
     client: &Client,
     names: &Names,
@@ -116,6 +130,9 @@ async fn delete_unwanted_consoles(
             gone_is_fine(services.delete(&name, &DeleteParams::default()).await.map(drop))?;
         }
     }
+    if observed.has_proxied_service && spec.routers.proxy_protocol.is_none() {
+        gone_is_fine(services.delete(&names.proxied(), &DeleteParams::default()).await.map(drop))?;
+    }
     Ok(())
 }
 
@@ -127,7 +144,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     let client = &context.client;
     if database.metadata.deletion_timestamp.is_some() {
         finalize::finalize(client, database).await?;
-        context.converging.forget(&database.uid());
+        context.forget_sql(database);
         context.stewards.note(database, Tenure::Over);
         context.in_use.lock().remove(&database.uid());
         return Ok(Action::await_change());
@@ -169,6 +186,12 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         keys.was_ready = true;
     }
 
+    let sleep = Hibernation { client, database, names: &names, observed: &observed, keys: &keys };
+    let stage = sleep.stage(Timestamp::now()).await;
+    if !stage.is_running() {
+        return hibernate(&sleep, &stage, context).await;
+    }
+
     let dialer = Dialer::new(Arc::new(TcpDial), Some(keys.admin.clone()));
     let addresses: Vec<String> = observed.cells.iter().map(|c| names.cell_address(&c.name)).collect();
     let known_id = keys.cluster_id.as_deref();
@@ -207,6 +230,14 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     {
         secrets::note_id(client, &names, &overview.cluster_id).await?;
     }
+    let waking = Waking::of(&observed, &cluster, Timestamp::now());
+    let is_patient = waking == Some(Waking::Patient);
+    // Cells that have hibernated hold data, even if the operator's Secret was lost meanwhile.
+    let is_known = keys.is_known || waking.is_some();
+    if waking == Some(Waking::Done) {
+        sleep.finish_waking().await?;
+    }
+
     // Asked only when it matters.
     let homes = match leaving_regions(&database.spec, &cluster).is_empty() {
         true => Some(BTreeMap::new()),
@@ -219,7 +250,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         observed: &observed,
         cluster: &cluster,
         homes: &homes,
-        is_known: keys.is_known,
+        is_known,
         listed: database.status.as_ref().map(|status| status.plans.as_slice()).unwrap_or_default(),
     };
     let held = changes.hold(&keys, &mut problems).await;
@@ -227,14 +258,18 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         None => {
             let (mut spec, mut observed) = (database.spec.clone(), observed.clone());
             held.hide(&mut spec, &mut observed);
-            decide(&spec, &names, &observed, &cluster, &homes, keys.is_known)
+            decide(&spec, &names, &observed, &cluster, &homes, is_known)
         }
         Some(several) => several.decide(&homes, &held, &mut problems).await?,
     };
     held.explain(&mut decision);
+    if is_patient {
+        problems.extend(Waking::hold(&observed, &mut decision));
+    }
     let several = several.as_ref();
 
     let cell_image = database.spec.image.as_deref().unwrap_or(&context.options.image);
+    let cell_image = waking.and_then(|waking| waking.image(&observed)).unwrap_or(cell_image);
     decision.rolled &= observed.cell_images.iter().all(|image| image == cell_image);
     let mut replicas = observed.sets.clone();
     for (set, count) in &observed.volumes {
@@ -247,6 +282,14 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     if let Some(status) = &database.status {
         sites::keep_to_members(&mut backup_sites, &status.super_regions);
     }
+    let roles = access::roles_of(client, &names).await?;
+    // The mount stays when the last such role has gone, which spares the pods a restart.
+    let has_token_keys = access::needs_token_keys(&roles) || observed.token_keys != TokenKeys::Absent;
+    let mut token_keys = observed.token_keys;
+    if has_token_keys && let Some(problem) = access::copy_token_keys(client, database).await? {
+        problems.push(problem);
+        token_keys = TokenKeys::Absent;
+    }
     let input = Input {
         database,
         cluster: own_cluster,
@@ -258,11 +301,13 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         operator_namespace: &context.options.namespace,
         has_pod_monitors: context.has_pod_monitors().await,
         backup_sites: &backup_sites,
+        has_token_keys,
     };
     // Before the Deployments change, since they tell which consoles there were.
-    delete_unwanted_consoles(&own, client, &names, &observed).await?;
+    delete_unwanted_services(&own, client, &names, &observed).await?;
     let mut wrote = false;
-    for object in objects(&input) {
+    for object in objects(&input).into_iter().filter(|object| !is_patient || object["kind"] != "StatefulSet")
+    {
         let object = match several {
             Some(several) => several.limit(object),
             None => Some(object),
@@ -312,6 +357,20 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     let migrations = migrations.reconcile(&mut problems).await?;
     let due = migrations::without_deferred(database);
 
+    // Before the scripts, which may name the roles.
+    let request = access::Request {
+        kubernetes: client,
+        recorder: &context.recorder,
+        database,
+        roles,
+        keys: can_ask.then_some(&keys),
+        charge: &charge,
+        token_keys,
+    };
+    let access = context.access.look(request).await;
+    problems.extend(access.problems);
+
+    let before_sql = problems.len();
     let cells = (&dialer, addresses.as_slice());
     let look = context.converging.look(
         client,
@@ -326,10 +385,18 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     if let Some(why) = migrations::awaited(&migrations).filter(|_| !keys.was_ready) {
         sql.serves = sql.serves.and(Err(why));
     }
+    if !access.is_in_force && !keys.was_ready {
+        sql.serves = sql.serves.and(Err("spec.access is not in force yet".to_owned()));
+    }
+    sql.is_changing |= access.is_changing;
+    // A failure of the previous spec must not make a GitOps tool give up on this one.
+    let current_problems = problems[..if sql.is_stale { before_sql } else { problems.len() }].to_vec();
 
     let backups = backup_status::look(client, database, &backup_sites, can_ask.then_some(&keys), &charge);
     let backups = span("backups").run(backups).await?;
-    explain_pods(&observed, &mut problems);
+    if !is_patient {
+        explain_pods(&observed, &mut problems);
+    }
     let seen = Seen {
         database: &own,
         observed: &observed,
@@ -339,7 +406,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         backups: &backups,
         problems: &problems,
         wrote,
-        is_known: keys.is_known,
+        is_known,
         image: cell_image,
     };
     let now = Time(Timestamp::now());
@@ -351,14 +418,45 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     let moves = context.converging.moves(&database.uid());
     let is_moving = moves.is_moving;
     move_status::add_to(&mut new, database, held.plans, moves, &now);
-    span("report").run(report(database, context, &new)).await?;
+    if let Stage::Waits(work) = &stage {
+        hibernation::note_wait(&mut new, database, work, &now);
+    }
+    span("report").run(context.announcer().report(database, &new, &current_problems)).await?;
     let is_busy = wrote
+        || stage != Stage::Awake
         || decision.step != Step::Nothing
         || decision.operation.as_ref().is_some_and(|operation| operation.kind != AWAIT_APPROVAL)
         || is_moving
+        || access.is_busy
         || seen.sql.is_busy()
         || several.is_some_and(|several| several.is_busy());
     Ok(Action::requeue(if is_busy { SOON } else { LATER }))
+}
+
+/// Takes the place of all further steps while the pods stop, sleep or are started.
+async fn hibernate(
+    sleep: &Hibernation<'_>,
+    stage: &Stage,
+    context: &Context,
+) -> Result<Action, OperatorError> {
+    let (database, problems, now) = (sleep.database, &sleep.keys.problems, Time(Timestamp::now()));
+    if let Stage::StopRouters { warnings } = stage {
+        let warnings = warnings.iter().map(|warning| event(EventType::Warning, "Hibernating", warning));
+        publish(&context.recorder, &database.object_ref(&()), warnings.collect::<Vec<_>>()).await;
+    }
+    let mut new = hibernation::status(database, sleep.observed, stage, problems, &now);
+    // This is the last chance to learn what can be restored.
+    if sleep.can_ask() {
+        let (sites, charge) =
+            (sites::read(sleep.client, sleep.names).await?, context.stewards.charge(database));
+        let backups = backup_status::look(sleep.client, database, &sites, Some(sleep.keys), &charge).await?;
+        new.backups = backups.restorable(database);
+    }
+
+    context.forget_sql(database);
+    sleep.act(stage, now.0).await?;
+    context.announcer().report(database, &new, problems).await?;
+    Ok(Action::requeue(if *stage == Stage::Asleep { LATER } else { SOON }))
 }
 
 /// By its status of before this look.
@@ -383,7 +481,7 @@ async fn pause(database: &Database, context: &Context) -> Result<Action, Operato
     new.observed_generation = database.metadata.generation;
     let text = "spec.paused: the operator changes nothing".to_owned();
     set_condition(&mut new, database, crds::CONDITION_PROGRESSING, "False", "Paused", text);
-    report(database, context, &new).await?;
+    context.announcer().report(database, &new, &[]).await?;
     Ok(Action::await_change())
 }
 
@@ -406,9 +504,16 @@ async fn wait_for_person(
     );
     // Routers may serve the other database.
     if problem.reason == OTHER_DATABASE || new.conditions.iter().all(|c| c.type_ != crds::CONDITION_READY) {
-        set_condition(&mut new, database, crds::CONDITION_READY, "False", problem.reason, problem.message);
+        set_condition(
+            &mut new,
+            database,
+            crds::CONDITION_READY,
+            "False",
+            problem.reason,
+            problem.message.clone(),
+        );
     }
-    report(database, context, &new).await?;
+    context.announcer().report(database, &new, &[problem]).await?;
     Ok(Action::requeue(LATER))
 }
 
@@ -575,71 +680,4 @@ fn explain_pods(observed: &Observed, problems: &mut Vec<Problem>) {
         };
         problems.push(Problem { reason: "CellNotRunning", message: format!("{name}: {trouble}{remedy}") });
     }
-}
-
-/// Writes the status if it says something new, and tells what has changed.
-async fn report(database: &Database, context: &Context, new: &DatabaseStatus) -> Result<(), OperatorError> {
-    let names = Names::of(database);
-    let new = &residency_holds::with_condition(&context.client, database, new.clone()).await;
-    for condition in &new.conditions {
-        let labels = [names.namespace.as_str(), &names.database, &condition.type_];
-        context.metrics.conditions.with_label_values(&labels).set(i64::from(condition.status == "True"));
-    }
-    for kind in
-        [crds::CONDITION_BACKUP_CURRENT, crds::CONDITION_RESTORE_PROVEN, crds::CONDITION_RESIDENCY_HOLDS]
-    {
-        if new.conditions.iter().all(|c| c.type_ != kind) {
-            let labels = [names.namespace.as_str(), &names.database, kind];
-            // Most databases never had it.
-            drop(context.metrics.conditions.remove_label_values(&labels));
-        }
-    }
-    if database.status.as_ref() == Some(new) {
-        return Ok(());
-    }
-    let api: Api<Database> = Api::namespaced(context.client.clone(), &names.namespace);
-    let patch = json!({
-        "apiVersion": "meridiandb.dev/v1alpha1",
-        "kind": "Database",
-        "metadata": { "name": names.database, "uid": database.metadata.uid },
-        "status": new,
-    });
-    match api.patch_status(&names.database, &params(), &Patch::Apply(&patch)).await {
-        Ok(_) => {}
-        // It was deleted meanwhile.
-        Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => return Ok(()),
-        Err(error) => return Err(error.into()),
-    }
-    let old = database.status.clone().unwrap_or_default();
-    publish(&context.recorder, &database.object_ref(&()), events(&old, new)).await;
-    Ok(())
-}
-
-/// An operation that began, and conditions that turned.
-fn events(old: &DatabaseStatus, new: &DatabaseStatus) -> Vec<Event> {
-    let mut out = Vec::new();
-    let kind = |s: &DatabaseStatus| s.operation.as_ref().map(|o| o.kind.clone());
-    if let Some(operation) = new.operation.as_ref().filter(|_| kind(old) != kind(new)) {
-        out.push(event(EventType::Normal, &operation.kind, &operation.message));
-    }
-    for condition in &new.conditions {
-        let before = old.conditions.iter().find(|c| c.type_ == condition.type_);
-        let turned = before.is_none_or(|b| (&b.status, &b.reason) != (&condition.status, &condition.reason));
-        let is_bad = match condition.type_.as_str() {
-            crds::CONDITION_DEGRADED => condition.status == "True",
-            crds::CONDITION_RESIDENCY_HOLDS => condition.status == "False",
-            crds::CONDITION_BACKUP_CURRENT
-            | crds::CONDITION_RESTORE_PROVEN
-            | crds::CONDITION_PEERS_REACHABLE => {
-                condition.status == "False" && before.is_some_and(|b| b.status == "True")
-            }
-            _ => false,
-        };
-        if turned && is_bad {
-            out.push(event(EventType::Warning, &condition.reason, &condition.message));
-        } else if turned && condition.type_ == crds::CONDITION_READY && before.is_some() {
-            out.push(event(EventType::Normal, &condition.reason, &condition.message));
-        }
-    }
-    out
 }

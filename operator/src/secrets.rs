@@ -73,13 +73,13 @@ impl Keys {
     }
 }
 
-fn text(secret: &Secret, key: &str) -> Option<String> {
+pub fn text(secret: &Secret, key: &str) -> Option<String> {
     String::from_utf8(secret.data.as_ref()?.get(key)?.0.clone()).ok()
 }
-fn pair(secret: &Secret, cert: &str, key: &str) -> Option<Pair> {
+pub fn pair(secret: &Secret, cert: &str, key: &str) -> Option<Pair> {
     Some(Pair { cert: text(secret, cert)?, key: text(secret, key)? })
 }
-fn api(client: &Client, names: &Names) -> Api<Secret> {
+pub fn api(client: &Client, names: &Names) -> Api<Secret> {
     Api::namespaced(client.clone(), &names.namespace)
 }
 
@@ -186,18 +186,23 @@ async fn signing_ca(client: &Client, names: &Names, spec: &DatabaseSpec) -> Resu
             let secret = api(client, names).get_opt(name).await?.ok_or_else(|| missing("does not exist"))?;
             pair(&secret, "tls.crt", "tls.key").ok_or_else(|| missing("lacks tls.crt or tls.key"))?
         }
-        None => {
-            let name = names.ca_secret();
-            let make = || {
-                let ca = certs::ca(Some(CA_VALID))?;
-                Ok(kept(names, &name, &[("tls.crt", &ca.cert), ("tls.key", &ca.key)]))
-            };
-            let secret = read_or_make(client, names, &name, make).await?;
-            pair(&secret, "tls.crt", "tls.key").ok_or_else(|| OperatorError::Missing {
-                reason: "SecretDamaged",
-                message: format!("Secret {name} lacks tls.crt or tls.key; delete it to get a new CA"),
-            })?
-        }
+        None => own_ca(client, names, &names.ca_secret()).await?,
+    })
+}
+
+/// Reads a CA of the operator's from the Secret `name`, or makes it.
+///
+/// # Errors
+/// `Missing`: the Secret is damaged.
+pub async fn own_ca(client: &Client, names: &Names, name: &str) -> Result<Pair, OperatorError> {
+    let make = || {
+        let ca = certs::ca(Some(CA_VALID))?;
+        Ok(kept(names, name, &[("tls.crt", &ca.cert), ("tls.key", &ca.key)]))
+    };
+    let secret = read_or_make(client, names, name, make).await?;
+    pair(&secret, "tls.crt", "tls.key").ok_or_else(|| OperatorError::Missing {
+        reason: "SecretDamaged",
+        message: format!("Secret {name} lacks tls.crt or tls.key; delete it to get a new CA"),
     })
 }
 
@@ -409,6 +414,28 @@ pub async fn logins(
     Ok(out)
 }
 
+/// Reads one key of a Secret that `field` of a spec names.
+///
+/// # Errors
+/// `Missing`: the Secret or the key does not exist.
+pub async fn given_text(
+    client: &Client,
+    namespace: &str,
+    field: &str,
+    name: &str,
+    key: &str,
+) -> Result<String, OperatorError> {
+    let missing = |what: String| OperatorError::Missing {
+        reason: "SecretMissing",
+        message: format!("{field}: Secret {name} {what}"),
+    };
+    let secret = Api::<Secret>::namespaced(client.clone(), namespace).get_opt(name).await?;
+    let secret = secret.ok_or_else(|| missing("does not exist".to_owned()))?;
+    text(&secret, key)
+        .filter(|text| !text.is_empty())
+        .ok_or_else(|| missing(format!("lacks the key `{key}`")))
+}
+
 async fn given_password(client: &Client, names: &Names, name: &str) -> Result<String, OperatorError> {
     let missing = |what: &str| OperatorError::Missing {
         reason: "SecretMissing",
@@ -419,7 +446,7 @@ async fn given_password(client: &Client, names: &Names, name: &str) -> Result<St
 }
 
 /// For the place of a password in a URI. Source: RFC 3986, section 2.3.
-fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"-._~".contains(&b);
     text.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
 }

@@ -137,6 +137,11 @@ pub fn passes(error: &tokio_postgres::Error) -> bool {
     error.code().is_none_or(is_fleeting)
 }
 
+/// Whether a statement has met a conflict or lost its connection, which says nothing about the statement.
+pub fn is_interruption(error: &tokio_postgres::Error) -> bool {
+    error.code().is_none_or(|code| ["08", "40", "57"].contains(&&code.code()[..2]))
+}
+
 /// Whether a log-in was refused although its password is right: NOLOGIN, no CONNECT privilege, or a limit of connections.
 fn is_shut_out(error: &tokio_postgres::Error) -> bool {
     let codes = [
@@ -192,6 +197,20 @@ impl<'a> Server<'a> {
     pub async fn connect_as_operator(&self, database: &str) -> Result<Client, tokio_postgres::Error> {
         self.connect(ROLE, self.password, database).await
     }
+
+    /// Tests a password by logging in. No access rule interferes, because the operator shows the admin certificate.
+    ///
+    /// # Errors
+    /// `NotServing`.
+    pub async fn has_password(&self, role: &str, password: &str) -> Result<bool, SqlProblem> {
+        match self.connect(role, password, MAINTENANCE).await {
+            Ok(_) => Ok(true),
+            Err(e) if is_shut_out(&e) => Ok(true),
+            Err(e) if e.code() == Some(&SqlState::INVALID_PASSWORD) => Ok(false),
+            Err(e) => Err(SqlProblem::NotServing(explain(&e))),
+        }
+    }
+
     async fn connect(
         &self,
         role: &str,
@@ -243,20 +262,16 @@ pub async fn make_databases(
     logins: &[Login],
 ) -> Result<(), SqlProblem> {
     let refused = |what: String| {
-        move |e: tokio_postgres::Error| SqlProblem::Refused {
-            reason: "SqlRefused",
-            message: format!("{what}: {}", explain(&e)),
+        move |e: tokio_postgres::Error| {
+            let message = format!("{what}: {}", explain(&e));
+            match is_interruption(&e) {
+                true => SqlProblem::Busy(message),
+                false => SqlProblem::Refused { reason: "SqlRefused", message },
+            }
         }
     };
     for login in logins {
-        // Who can log in needs nothing.
-        let wrong = match server.connect(&login.role, &login.password, MAINTENANCE).await {
-            Ok(_) => false,
-            Err(e) if is_shut_out(&e) => false,
-            Err(e) if e.code() == Some(&SqlState::INVALID_PASSWORD) => true,
-            Err(e) => return Err(SqlProblem::NotServing(explain(&e))),
-        };
-        if wrong {
+        if !server.has_password(&login.role, &login.password).await? {
             let what = || format!("role {}", login.role);
             let found = admin.query_opt("select 1 from pg_roles where rolname = $1", &[&login.role]).await;
             // An administrator who has said NOLOGIN means it.

@@ -9,8 +9,8 @@ use crate::names::Names;
 use crate::observe::Observed;
 use crate::zones::zones;
 use crds::{
-    CONDITION_DEGRADED, CONDITION_PROGRESSING, CONDITION_READY, CONDITION_STALLED, Database, DatabaseStatus,
-    Endpoint, RegionStatus,
+    CONDITION_DEGRADED, CONDITION_PROGRESSING, CONDITION_READY, Database, DatabaseStatus, Endpoint,
+    RegionStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
@@ -117,21 +117,6 @@ pub fn condition(
     }
 }
 
-/// Returns `ready`, followed by the condition Stalled if its reason is a failure. A missing Secret or Database is no failure, because
-/// GitOps tools apply resources in any order.
-pub fn with_stalled(old: &[Condition], ready: Condition, now: &Time) -> Vec<Condition> {
-    const FAILURES: [&str; 6] =
-        ["Failed", "Cancelled", "SqlRefused", "ModuleRefused", "OtherKind", "NotGenuine"];
-    if !FAILURES.contains(&ready.reason.as_str()) {
-        return vec![ready];
-    }
-
-    assert_eq!(ready.status, "False", "a resource that has failed is not ready");
-    let (message, generation) = (ready.message.clone(), ready.observed_generation);
-    let stalled = condition(old, CONDITION_STALLED, "True", &ready.reason, message, generation, now);
-    vec![ready, stalled]
-}
-
 fn upgrade<'a>(seen: &Seen<'a>) -> Option<&'a proto::wire::UpgradeStatus> {
     match seen.cluster {
         Cluster::Running(overview) => overview.upgrade.as_ref(),
@@ -188,7 +173,7 @@ fn progresses(seen: &Seen<'_>) -> Answer {
 
 /// The kinds of operations are a fixed set.
 fn reason(kind: &str) -> &'static str {
-    const KINDS: [&str; 8] = [
+    const KINDS: [&str; 9] = [
         "Initialize",
         "Start",
         "AddCells",
@@ -197,6 +182,7 @@ fn reason(kind: &str) -> &'static str {
         "RollCells",
         "FinishUpgrade",
         "SetReplicas",
+        "Wake",
     ];
     KINDS.into_iter().find(|k| *k == kind).unwrap_or("Changing")
 }

@@ -16,7 +16,7 @@ rules:
     resources: [databases]
     verbs: [get, list, watch, patch]
   - apiGroups: [meridiandb.dev]
-    resources: [policymodules, backupschedules, backups, restores]
+    resources: [policymodules, backupschedules, backups, restores, databaseroles]
     verbs: [list, watch]
   - apiGroups: [meridiandb.dev]
     resources: [backuplocations, residencyreports]
@@ -25,7 +25,7 @@ rules:
     resources: [databases/status, policymodules/status, backuplocations/status, backupschedules/status, backups/status, restores/status]
     verbs: [patch]
   - apiGroups: [meridiandb.dev]
-    resources: [residencyreports/status]
+    resources: [residencyreports/status, databaseroles/status]
     verbs: [patch]
   - apiGroups: [meridiandb.dev]
     resources: [databases/finalizers]
@@ -41,7 +41,7 @@ rules:
     verbs: [get, create, patch, deletecollection]
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
@@ -139,7 +139,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "me
 subjects:
   - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
 ---
-# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their PolicyModules, backups and reports.
+# For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their roles, PolicyModules, backups and reports.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -150,7 +150,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, databases/scale, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
+    resources: [databases, databases/scale, databaseroles, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
     verbs: [get, list, watch, create, update, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -162,5 +162,5 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
-    resources: [databases, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
+    resources: [databases, databaseroles, policymodules, backuplocations, backupschedules, backups, restores, residencyreports]
     verbs: [get, list, watch]

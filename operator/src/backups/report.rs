@@ -3,7 +3,8 @@
 use super::kind::Outcome;
 use crate::backup_sql::FoundJob;
 use crate::events;
-use crate::status::{condition, with_stalled};
+use crate::health::with_stalled;
+use crate::status::condition;
 use crds::{CONDITION_READY, JobStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::runtime::events::{Event, EventType};

@@ -1,9 +1,10 @@
 //! Who may do what: an account without rights, certificates, rules for traffic, and what monitoring reads.
 
-use super::{Input, other_clusters, owned, with_console};
+use super::{Input, other_clusters, owned, owned_by};
 use crate::names::{LABEL_DATABASE, Names, OPERATOR_NAME};
 use crate::ports;
 use base64::{Engine, engine::general_purpose::STANDARD};
+use crds::Database;
 use proto::certs::{CA_CERT, NODE_CERT, NODE_KEY, Pair};
 use serde_json::{Value, json};
 
@@ -22,14 +23,14 @@ pub fn service_account(input: &Input<'_>, names: &Names) -> Value {
 }
 
 /// What a process gets as --certs. It reads the files again when they change.
-pub fn tls_secret(input: &Input<'_>, names: &Names, name: &str, pair: &Pair) -> Value {
+pub fn tls_secret(database: &Database, name: &str, ca: &str, pair: &Pair) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "Secret",
-        "metadata": owned(input, names, name, "tls"),
+        "metadata": owned_by(database, &Names::of(database), name, "tls"),
         "type": "Opaque",
         "data": {
-            CA_CERT: STANDARD.encode(&input.certificates.ca),
+            CA_CERT: STANDARD.encode(ca),
             NODE_CERT: STANDARD.encode(&pair.cert),
             NODE_KEY: STANDARD.encode(&pair.key),
         },
@@ -73,8 +74,14 @@ pub fn cell_policy(input: &Input<'_>, names: &Names) -> Value {
 }
 
 pub fn router_policy(input: &Input<'_>, names: &Names) -> Value {
-    let usual = json!([{ "port": ports::SQL }, { "port": ports::HTTP }]);
-    let ingress = json!([{ "ports": with_console(usual, input, json!({ "port": ports::CONSOLE })) }]);
+    let routers = &input.database.spec.routers;
+    let (has_console, is_proxied) = (routers.console == Some(true), routers.proxy_protocol.is_some());
+    let mut open = vec![ports::SQL, ports::HTTP];
+    open.extend(has_console.then_some(ports::CONSOLE));
+    open.extend(is_proxied.then_some(ports::SQL_PROXIED));
+    open.extend((has_console && is_proxied).then_some(ports::CONSOLE_PROXIED));
+
+    let ingress = json!([{ "ports": open.iter().map(|port| json!({ "port": port })).collect::<Vec<_>>() }]);
     policy(input, names, &names.routers(), "router", ingress)
 }
 

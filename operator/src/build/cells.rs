@@ -2,8 +2,8 @@
 
 use super::routers::{FORGET_SECONDS, client_rules};
 use super::{
-    Input, container_security, nodes_of, other_clusters, owned, pod_security, probe, with_clock_source,
-    with_traces,
+    Input, add_token_keys, container_security, nodes_of, other_clusters, owned, pod_security, probe,
+    with_clock_source, with_traces,
 };
 use crate::names::{LABEL_REGION, LABEL_ZONE, Names};
 use crate::ports;
@@ -178,6 +178,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
     });
     if has_cell_routers(spec, region) && zone.columnar.is_none() {
         add_router(&mut object["spec"]["template"]["spec"]["containers"][0], &spec.routers);
+        add_token_keys(&mut object["spec"]["template"]["spec"], input, names);
     }
     object
 }

@@ -47,7 +47,8 @@ fn pod(database: &Database, target: &str, source: &MigrationSource, image: &str)
     let mut to = format!(
         "--to=host={host} port={port} dbname={target} user=$(TO_USER) sslmode=verify-full sslrootcert=/certs/{CA_CERT}"
     );
-    if spec.routers.require_superuser_certificate == Some(true) {
+    // With the admin certificate, no access rule refuses the Job.
+    if spec.routers.require_superuser_certificate == Some(true) || spec.access.is_some() {
         to += &format!(" sslcert=/certs/{NODE_CERT} sslkey=/certs/{NODE_KEY}");
         files.extend([NODE_CERT, NODE_KEY]);
     }

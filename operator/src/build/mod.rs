@@ -10,7 +10,7 @@ pub(crate) mod migration;
 pub use routers::leaseholder_service;
 
 use crate::clusters::part;
-use crate::names::Names;
+use crate::names::{Names, TOKEN_KEYS_VOLUME};
 use crate::zones::{routers, zones};
 use crds::{Database, KubernetesCluster, Region, Site};
 use proto::certs::Pair;
@@ -35,6 +35,8 @@ pub struct Input<'a> {
     pub has_pod_monitors: bool,
     /// Of all its BackupLocations.
     pub backup_sites: &'a [Site],
+    /// Pods that serve SQL mount the keys for ServiceAccounts' tokens.
+    pub has_token_keys: bool,
 }
 
 /// Certificates of the processes.
@@ -50,9 +52,7 @@ pub struct Certificates {
 pub fn objects(input: &Input<'_>) -> Vec<Value> {
     let names = Names::of(input.database);
     let mut out = vec![access::service_account(input, &names)];
-    out.extend(
-        input.certificates.pairs.iter().map(|(name, pair)| access::tls_secret(input, &names, name, pair)),
-    );
+    out.extend(tls_secrets(input.database, input.certificates));
     out.extend([
         cells::service(input, &names),
         cells::budget(input, &names),
@@ -61,6 +61,7 @@ pub fn objects(input: &Input<'_>) -> Vec<Value> {
         access::cell_policy(input, &names),
         access::router_policy(input, &names),
     ]);
+    out.extend(routers::proxied_service(input, &names));
 
     let own = part(&input.database.spec, input.cluster);
     out.extend(zones(&own).iter().map(|zone| cells::stateful_set(input, &names, zone)));
@@ -77,12 +78,35 @@ pub fn objects(input: &Input<'_>) -> Vec<Value> {
     out
 }
 
-/// Adds the console's port to a list of ports, if the routers serve it.
-fn with_console(mut ports: Value, input: &Input<'_>, console: Value) -> Value {
-    if let (Some(true), Some(ports)) = (input.database.spec.routers.console, ports.as_array_mut()) {
-        ports.push(console);
+/// The Secrets with the processes' certificates.
+pub(crate) fn tls_secrets(database: &Database, certificates: &Certificates) -> Vec<Value> {
+    let secret = |(name, pair): (&String, &Pair)| access::tls_secret(database, name, &certificates.ca, pair);
+    certificates.pairs.iter().map(secret).collect()
+}
+
+/// The ConfigMap with the keys for ServiceAccounts' tokens, as the file `file`.
+pub(crate) fn token_keys(database: &Database, file: &str, keys: &str) -> Value {
+    let names = Names::of(database);
+    let metadata = owned_by(database, &names, &names.token_keys(), TOKEN_KEYS_VOLUME);
+    json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": { file: keys } })
+}
+
+/// Mounts that ConfigMap in a pod that serves SQL. It is optional, so that passwords keep working without it.
+fn add_token_keys(pod: &mut Value, input: &Input<'_>, names: &Names) {
+    const FOLDER: &str = "/token-keys";
+    if !input.has_token_keys {
+        return;
     }
-    ports
+
+    let push = |list: &mut Value, item: Value| list.as_array_mut().expect("the pod has this list").push(item);
+    let source = json!({ "name": names.token_keys(), "optional": true });
+    push(&mut pod["volumes"], json!({ "name": TOKEN_KEYS_VOLUME, "configMap": source }));
+    let container = &mut pod["containers"][0];
+    push(
+        &mut container["volumeMounts"],
+        json!({ "name": TOKEN_KEYS_VOLUME, "mountPath": FOLDER, "readOnly": true }),
+    );
+    push(&mut container["env"], json!({ "name": "MERIDIAN_TOKEN_KEYS", "value": FOLDER }));
 }
 
 /// The other Kubernetes clusters, lost ones too.

@@ -2,9 +2,10 @@
 //! that SQL clients know, and those of a region behind one of its own.
 
 use super::{
-    Input, container_security, nodes_of, owned, owned_by, pod_security, probe, with_clock_source, with_traces,
+    Input, add_token_keys, container_security, nodes_of, owned, owned_by, pod_security, probe,
+    with_clock_source, with_traces,
 };
-use crate::names::{CONSOLE_VARIABLE, LABEL_POD, LABEL_REGION, LEASEHOLDER, Names};
+use crate::names::{CONSOLE_VARIABLE, LABEL_POD, LABEL_REGION, LEASEHOLDER, Names, PROXIED};
 use crate::{ports, sites};
 use crds::{Database, DatabaseSpec, Region, Routers, ServiceType};
 use serde_json::{Value, json};
@@ -36,11 +37,45 @@ fn sql_service(metadata: &Value, kind: ServiceType, selector: &Value) -> Value {
 pub fn service(input: &Input<'_>, names: &Names) -> Value {
     let spec = &input.database.spec;
     let selector = names.selector(COMPONENT);
-    let mut service = service_of(input, names, &names.database, spec.routers.service_type, &selector);
+    let mut service = service_of(input, names, &names.database, ServiceType::ClusterIP, &selector);
+    if spec.routers.proxy_protocol.is_none() {
+        expose(&mut service, &spec.routers);
+    }
+    prefer_close(&mut service, spec);
+    service
+}
+
+/// The Service for a load balancer that sends PROXY headers. The operator and other pods send none, so they need another Service.
+pub fn proxied_service(input: &Input<'_>, names: &Names) -> Option<Value> {
+    let spec = &input.database.spec;
+    spec.routers.proxy_protocol.as_ref()?;
+
+    let metadata = owned(input, names, &names.proxied(), PROXIED);
+    let mut service = sql_service(&metadata, ServiceType::ClusterIP, &names.selector(COMPONENT));
+    service["spec"]["ports"][0]["targetPort"] = ports::SQL_PROXIED.into();
+    expose(&mut service, &spec.routers);
+    prefer_close(&mut service, spec);
+    Some(service)
+}
+
+/// Makes a Service the one for clients outside the cluster.
+fn expose(service: &mut Value, routers: &Routers) {
+    service["spec"]["type"] = json!(routers.service_type);
+    if let Some(annotations) = &routers.service_annotations {
+        service["metadata"]["annotations"] = json!(annotations);
+    }
+    if let Some(policy) = routers.external_traffic_policy {
+        service["spec"]["externalTrafficPolicy"] = json!(policy);
+    }
+    if let Some(ranges) = &routers.load_balancer_source_ranges {
+        service["spec"]["loadBalancerSourceRanges"] = json!(ranges);
+    }
+}
+
+fn prefer_close(service: &mut Value, spec: &DatabaseSpec) {
     if spec.regions.len() > 1 {
         service["spec"]["trafficDistribution"] = "PreferClose".into();
     }
-    service
 }
 
 /// Those of one region, also for clients in other zones of it.
@@ -69,7 +104,11 @@ pub fn console_service(input: &Input<'_>, names: &Names, region: &Region) -> Val
     let selector = selector(names, region);
     let mut service =
         service_of(input, names, &names.console_of(&region.name), ServiceType::ClusterIP, &selector);
-    service["spec"]["ports"] = json!([{ "name": "https", "port": ports::CONSOLE, "appProtocol": "https" }]);
+    let mut open = vec![json!({ "name": "https", "port": ports::CONSOLE, "appProtocol": "https" })];
+    if input.database.spec.routers.proxy_protocol.is_some() {
+        open.push(json!({ "name": PROXIED, "port": ports::CONSOLE_PROXIED }));
+    }
+    service["spec"]["ports"] = open.into();
     service["spec"]["sessionAffinity"] = "ClientIP".into();
     service
 }
@@ -113,11 +152,22 @@ fn environment(routers: &Routers) -> Vec<Value> {
     ]);
     let console = (routers.console == Some(true)).then(|| format!("0.0.0.0:{}", ports::CONSOLE));
     let plain = own.into_iter().chain(client_rules(routers)).chain(variables([(CONSOLE_VARIABLE, console)]));
+    let plain = plain.chain(proxy_variables(routers));
 
     // A router finds its limit by itself, except in a sandbox that hides the control group. A request is no bound.
     let has_limit = routers.resources.limits.as_ref().is_some_and(|limits| limits.contains_key("memory"));
     let limit = json!({ "name": "MERIDIAN_ROUTER_MEMORY", "valueFrom": { "resourceFieldRef": { "resource": "limits.memory" } } });
     plain.chain(has_limit.then_some(limit)).collect()
+}
+
+fn proxy_variables(routers: &Routers) -> Vec<Value> {
+    let Some(protocol) = &routers.proxy_protocol else { return Vec::new() };
+    let console = (routers.console == Some(true)).then(|| format!("0.0.0.0:{}", ports::CONSOLE_PROXIED));
+    variables([
+        ("MERIDIAN_PROXIES", Some(protocol.proxies.join(","))),
+        ("MERIDIAN_LISTEN_SQL_PROXIED", Some(format!("0.0.0.0:{}", ports::SQL_PROXIED))),
+        ("MERIDIAN_LISTEN_CONSOLE_PROXIED", console),
+    ])
 }
 
 fn pod_metadata(spec: &DatabaseSpec, names: &Names, region: &Region) -> Value {
@@ -177,7 +227,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
         mounts.push(of_backups.mount);
     }
 
-    json!({
+    let mut deployment = json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
         "metadata": owned(input, names, &names.routers_of(&region.name), COMPONENT),
@@ -230,5 +280,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                 },
             },
         },
-    })
+    });
+    add_token_keys(&mut deployment["spec"]["template"]["spec"], input, names);
+    deployment
 }

@@ -230,7 +230,7 @@ fn an_upgrade_is_finished_when_all_pods_run_the_new_image_and_nobody_holds_it() 
         world.run();
         world.observed.cell_images.insert("new".to_owned());
         let (name, image) = (world.names.routers_of("eu"), Some("new".to_owned()));
-        world.observed.routers.push(RouterPods { name, ready: 1, settled: true, image });
+        world.observed.routers.push(RouterPods { name, wanted: 1, ready: 1, settled: true, image });
         upgrade(&mut world).pending_version = "0.2".to_owned();
         change(&mut world);
         step(&world)

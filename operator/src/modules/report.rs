@@ -3,8 +3,9 @@
 use super::load::Found;
 use crate::error::Problem;
 use crate::events;
+use crate::health::with_stalled;
 use crate::names::module_name;
-use crate::status::{condition, with_stalled};
+use crate::status::condition;
 use crds::{CONDITION_READY, CONDITION_SETTINGS_KNOWN, PolicyModule, PolicyModuleStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::runtime::events::{Event, EventType};

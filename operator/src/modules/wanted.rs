@@ -1,5 +1,6 @@
 //! A policy module as the spec says.
 
+use super::artifacts::Artifacts;
 use crate::error::OperatorError;
 use crate::sql::{literal, quoted};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -34,19 +35,21 @@ pub enum Code {
 pub async fn read(
     client: &Client,
     module: &PolicyModule,
+    artifacts: &Artifacts,
 ) -> Result<(Wanted, Option<Vec<u8>>), OperatorError> {
     let missing = |message: String| OperatorError::Missing { reason: "CodeMissing", message };
     let spec = &module.spec;
-    let bytes = match (&spec.builtin, &spec.config_map_ref) {
-        (Some(_), _) => None,
-        (None, Some(source)) => {
+    let bytes = match (&spec.builtin, &spec.oci, &spec.config_map_ref) {
+        (Some(_), ..) => None,
+        (None, Some(artifact), _) => Some(artifacts.code(client, module, artifact).await?),
+        (None, None, Some(source)) => {
             let namespace = module.namespace().unwrap_or_default();
             let map = Api::<ConfigMap>::namespaced(client.clone(), &namespace).get_opt(&source.name).await?;
             let map = map.ok_or_else(|| missing(format!("ConfigMap {} does not exist", source.name)))?;
             let lacks = || missing(format!("ConfigMap {} has no key {}", source.name, source.key));
             Some(value(map, &source.key).ok_or_else(lacks)?)
         }
-        (None, None) => {
+        (None, None, None) => {
             let text = spec.bytes.as_deref().unwrap_or_default();
             Some(STANDARD.decode(text).map_err(|e| missing(format!("spec.bytes is not base64: {e}")))?)
         }
@@ -60,6 +63,13 @@ pub async fn read(
     };
     let settings = spec.settings.clone().into_iter().collect();
     Ok((Wanted { code, settings, kind: spec.kind }, bytes))
+}
+
+/// The module of a spec with `oci` that has been loaded before, as far as its status tells.
+pub fn pulled(module: &PolicyModule) -> Option<Wanted> {
+    let sha256 = loaded(module).filter(|_| module.spec.oci.is_some())?.to_owned();
+    let settings = module.spec.settings.clone().into_iter().collect();
+    Some(Wanted { code: Code::Given { sha256 }, settings, kind: module.spec.kind })
 }
 
 fn value(mut map: ConfigMap, key: &str) -> Option<Vec<u8>> {

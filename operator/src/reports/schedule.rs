@@ -2,8 +2,10 @@
 
 use crate::durations::seconds;
 use crate::error::Problem;
+use crate::health::with_stalled;
+use crate::hibernation::is_hibernated;
 use crate::residency_holds::{last, satisfies};
-use crate::status::{condition, with_stalled};
+use crate::status::condition;
 use crds::{
     CONDITION_PROGRESSING, CONDITION_READY, Database, LastReport, ResidencyReport, ResidencyReportStatus,
     ResidencyVerdict,
@@ -49,6 +51,17 @@ pub fn next<'a>(resource: &ResidencyReport, database: Option<&'a Database>, now:
     }
     if database.spec.paused {
         return wait("DatabaseSilent", "spec.paused of the Database: no report is made".to_owned());
+    }
+
+    if is_hibernated(database) {
+        // A report that falls due during the sleep does not make the resource unhealthy.
+        let is_seen =
+            resource.status.as_ref().is_some_and(|it| it.observed_generation == resource.metadata.generation);
+        return if is_seen {
+            Next::Rest
+        } else {
+            wait("DatabaseSilent", "the Database is hibernated".to_owned())
+        };
     }
 
     let conditions = database.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();

@@ -5,7 +5,7 @@
 
 use crate::names::Names;
 use crate::observe::Observed;
-use crds::{Approval, BackupLocation, BackupSchedule, DatabaseSpec, PolicyModule};
+use crds::{Approval, BackupLocation, BackupSchedule, DatabaseRole, DatabaseSpec, PolicyModule};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::serde::de::DeserializeOwned;
 use kube::{Api, Client, Resource, ResourceExt, api::ListParams, core::NamespaceResourceScope};
@@ -40,13 +40,30 @@ pub async fn digest(client: &Client, names: &Names, spec: &DatabaseSpec) -> kube
         }
     }
 
+    let (mut passwords, mut authorities) = (password_secrets(spec), authority_secrets(spec));
+    for role in list::<DatabaseRole>(client, names).await? {
+        if role.spec.database_ref == names.database {
+            passwords.extend(role.spec.password.as_ref().and_then(|password| password.secret_name.clone()));
+            authorities.extend((role.spec.certificate == Some(true)).then(|| names.client_ca_secret()));
+            parts.insert(format!("role/{}", role.name_any()), json!(role.spec));
+        }
+    }
+    parts.extend(spec.access.as_ref().map(|access| ("access".to_owned(), json!(access))));
+
     let config_maps = Api::<ConfigMap>::namespaced(client.clone(), &names.namespace);
     for name in maps {
         let content = config_maps.get_opt(&name).await?.map(|map| (map.data, map.binary_data));
         parts.insert(format!("map/{name}"), json!(content));
     }
     let secrets = Api::<Secret>::namespaced(client.clone(), &names.namespace);
-    for name in password_secrets(spec) {
+    for name in authorities {
+        let data = secrets.get_opt(&name).await?.and_then(|secret| secret.data).unwrap_or_default();
+        parts.insert(
+            format!("authority/{name}"),
+            json!(["ca.crt", "ca.crl", "tls.crt"].map(|key| data.get(key))),
+        );
+    }
+    for name in passwords {
         let password = secrets.get_opt(&name).await?.and_then(|secret| secret.data?.remove("password"));
         parts.insert(format!("secret/{name}"), json!(password));
     }
@@ -84,6 +101,12 @@ fn password_secrets(spec: &DatabaseSpec) -> BTreeSet<String> {
     let of_owners = spec.databases.iter().map(|database| &database.secret_name);
     let of_users = spec.users.iter().flatten().map(|user| &user.secret_name);
     of_owners.chain(of_users).chain([&spec.operator_secret_name]).flatten().cloned().collect()
+}
+
+fn authority_secrets(spec: &DatabaseSpec) -> BTreeSet<String> {
+    let Some(access) = &spec.access else { return BTreeSet::new() };
+    let of_providers = access.token_providers.iter().map(|provider| &provider.ca_secret_name);
+    of_providers.chain([&access.client_ca_secret_name]).flatten().cloned().collect()
 }
 
 async fn list<K>(client: &Client, names: &Names) -> kube::Result<Vec<K>>

@@ -31,6 +31,7 @@ fn built(database: &crds::Database) -> Vec<Value> {
         operator_namespace: "meridian-system",
         has_pod_monitors: false,
         backup_sites: &[],
+        has_token_keys: false,
     })
 }
 

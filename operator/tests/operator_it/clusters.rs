@@ -26,6 +26,7 @@ fn built(database: &Database, cluster: &str, kind: &str) -> Vec<Value> {
         operator_namespace: "meridian-system",
         has_pod_monitors: false,
         backup_sites: &[],
+        has_token_keys: false,
     };
     objects(&input).into_iter().filter(|object| object["kind"] == kind).collect()
 }

@@ -2,6 +2,7 @@
 
 mod cell_routers;
 mod clusters;
+mod exposure;
 
 use operator::build::{Certificates, Input, objects};
 use proto::certs::Pair;
@@ -40,6 +41,7 @@ fn every_object_of_a_database_is_as_it_was() {
             operator_namespace: "meridian-system",
             has_pod_monitors: name.starts_with("regions"),
             backup_sites: &[],
+            has_token_keys: false,
         };
         let all: Vec<String> = objects(&input).iter().map(|o| serde_saphyr::to_string(o).unwrap()).collect();
         let text = all.join("---\n");
@@ -74,6 +76,7 @@ fn cells_and_routers_are_told_where_traces_go_and_who_knows_the_time() {
         operator_namespace: "meridian-system",
         has_pod_monitors: false,
         backup_sites: &[],
+        has_token_keys: false,
     };
 
     let objects = objects(&input);
@@ -104,6 +107,7 @@ fn one_field_opens_the_console_in_the_routers_a_service_with_affinity_and_their_
         operator_namespace: "meridian-system",
         has_pod_monitors: false,
         backup_sites: &[],
+        has_token_keys: false,
     };
 
     let objects = objects(&input);
@@ -133,6 +137,7 @@ fn columnar_cells_have_a_stateful_set_of_their_own_within_their_region() {
         operator_namespace: "meridian-system",
         has_pod_monitors: false,
         backup_sites: &[],
+        has_token_keys: false,
     };
 
     let objects = objects(&input);
@@ -167,6 +172,7 @@ fn routers_spill_to_a_volume_of_their_regions_class() {
         operator_namespace: "meridian-system",
         has_pod_monitors: false,
         backup_sites: &[],
+        has_token_keys: false,
     };
 
     let objects = objects(&input);

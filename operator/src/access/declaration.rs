@@ -1,0 +1,89 @@
+//! The record of what a DatabaseRole has declared, which the catalog keeps with the role as JSON.
+//!
+//! It is written in the transaction of the statements that it describes. The operator revokes only what it lists, and generates the
+//! role's rules from it, so a spec that was refused changes no log-in.
+
+use crate::sql::{literal, quoted};
+use crds::{DatabaseRole, Grant, ReclaimPolicy};
+use kube::ResourceExt;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Later releases must keep reading this form.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
+#[serde(rename_all = "camelCase")]
+pub struct Declaration {
+    /// The name of the DatabaseRole.
+    pub resource: String,
+    pub login: Option<Login>,
+    /// The operator has set NOLOGIN, and so may undo it. It never undoes an administrator's.
+    pub no_login_is_ours: bool,
+    pub in_roles: BTreeSet<String>,
+    /// By names in lower case.
+    pub settings: BTreeMap<String, Setting>,
+    pub grants: Vec<Grant>,
+    pub reclaim_policy: ReclaimPolicy,
+    /// The resource is gone, and the log-in has been removed.
+    pub is_retired: bool,
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub enum Login {
+    Password,
+    Certificate,
+    /// The subjects of their tokens.
+    ServiceAccounts(BTreeSet<String>),
+}
+
+impl Login {
+    pub fn of(role: &DatabaseRole) -> Option<Login> {
+        if let Some(accounts) = &role.spec.service_accounts {
+            let own = role.namespace().unwrap_or_default();
+            let subject = |account: &crds::ServiceAccountName| {
+                format!(
+                    "system:serviceaccount:{}:{}",
+                    account.namespace.as_ref().unwrap_or(&own),
+                    account.name
+                )
+            };
+            return Some(Login::ServiceAccounts(accounts.iter().map(subject).collect()));
+        }
+        let certificate = (role.spec.certificate == Some(true)).then_some(Login::Certificate);
+        certificate.or(role.spec.password.as_ref().map(|_| Login::Password))
+    }
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct Setting {
+    pub declared: String,
+    /// The value in the catalog, which may be spelled differently.
+    pub stored: Option<String>,
+}
+
+impl Declaration {
+    /// Returns `None` for a text that the operator has not written.
+    pub fn parse(text: &str) -> Option<Declaration> {
+        serde_json::from_str(text).ok()
+    }
+
+    pub fn statement(&self, role: &str) -> String {
+        let text = serde_json::to_string(self).expect("its maps have text keys");
+        format!("ALTER ROLE {} RECORD DECLARATION {}", quoted(role), literal(&text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_form_stays_readable() {
+        let stored = r#"{"resource":"web","login":{"serviceAccounts":["s"]},"noLoginIsOurs":false,"inRoles":["staff"],
+            "settings":{"timezone":{"declared":"utc","stored":"UTC"}},"reclaimPolicy":"Delete","isRetired":false,
+            "grants":[{"database":"app","schema":"public","allTables":true,"privileges":["SELECT"],"create":false}]}"#;
+        let read = Declaration::parse(stored).unwrap();
+        assert_eq!(serde_json::json!(read), serde_json::from_str::<serde_json::Value>(stored).unwrap());
+        assert_eq!(Declaration::parse("managed by Terraform"), None);
+    }
+}
