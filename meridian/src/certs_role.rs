@@ -65,6 +65,14 @@ enum What {
         #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=36_500))]
         valid_days: u64,
     },
+    /// Adds the certificate of a SQL client to its CA's revocation list, ca.crl, which is for meridian.client_crl
+    Revoke {
+        /// The directory of the clients' CA
+        #[arg(long)]
+        ca: PathBuf,
+        /// The file of the certificate, such as client.crt
+        certificate: PathBuf,
+    },
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -101,6 +109,10 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
             });
             let valid = valid_days.map(|days| Duration::from_secs(days * 86_400));
             certs::make_node(ca, dir, &Claims { role: Some(identity), scope }, names, valid)?;
+        }
+        What::Revoke { ca, certificate } => {
+            let list = proto::revocation::revoke(ca, certificate)?;
+            anstream::println!("{} lists it; store that file's text in meridian.client_crl", list.display());
         }
         What::Client { ca, dir, name, uri, valid_days } => {
             certs::make_client(

@@ -23,7 +23,7 @@ impl KeyFetcher for Https {
         ca: Option<&'a str>,
         bytes_max: usize,
     ) -> BoxFuture<'a, Result<Vec<u8>, String>> {
-        Box::pin(connectors::fetch_document(url, ca.map(proto::certs::unindented), bytes_max))
+        Box::pin(connectors::fetch_document(url, ca.map(proto::certs::normalized_pem), bytes_max))
     }
 }
 

@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::policy::TravelPolicies;
+use tables::{SqlError, SqlResult, SqlState};
 use txn::Db;
 
 /// The catalog as routers store it.
@@ -22,6 +23,16 @@ pub struct SqlCatalog {
     /// An upgrade asks every cell.
     pub dialer: Dialer,
     pub databases: Databases,
+}
+
+/// Ends a change of a role before the caller's own time limit does, so that the caller learns the likely cause.
+async fn unless_blocked<T>(change: impl Future<Output = SqlResult<T>>) -> ControlResult<T> {
+    const WAIT_MAX: Duration = Duration::from_secs(25);
+    const BLOCKED: &str = "the catalog is unavailable, or a transaction that has changed the role or the login rules is still open; \
+        restart that session's router, or log in with the admin certificate and check pg_stat_activity and pg_prepared_xacts";
+    let outcome = tokio::time::timeout(WAIT_MAX, change).await;
+    let outcome = outcome.unwrap_or_else(|_| Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, BLOCKED)));
+    outcome.map_err(|error| ControlError::Catalog(error.into()))
 }
 
 #[async_trait]
@@ -46,14 +57,11 @@ impl Catalog for SqlCatalog {
     }
 
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool> {
-        set_password(db, role, router::make_verifier(password))
-            .await
-            .map_err(|error| ControlError::Catalog(error.into()))
+        unless_blocked(set_password(db, role, router::make_verifier(password))).await
     }
 
     async fn remove_login_rules(&self, db: &Db) -> ControlResult<Option<String>> {
-        let removed =
-            schema::remove_login_rules(db).await.map_err(|error| ControlError::Catalog(error.into()))?;
+        let removed = unless_blocked(schema::remove_login_rules(db)).await?;
         if removed.is_some() {
             tracing::info!(target: "audit", outcome = "committed", command = "meridian cell access reset");
         }

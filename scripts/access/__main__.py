@@ -12,8 +12,8 @@ from . import balancer, certificates, rules, tokens, verdicts
 from .scene import scene
 
 SHORT = [
-    *(rules.changes, rules.lock_out, verdicts.verdicts, tokens.tokens, tokens.rotation),
-    *(certificates.certificates, certificates.administrators, certificates.psql, balancer.balancer),
+    *(rules.changes, rules.lock_out, verdicts.verdicts, tokens.tokens, tokens.late_proofs, tokens.rotation),
+    *(certificates.certificates, certificates.bundles, certificates.administrators, certificates.psql, balancer.balancer),
 ]
 CASES = {case.__name__: case for case in [*SHORT, tokens.key_files, tokens.session_max, certificates.jdbc, rules.restore]}
 

@@ -89,4 +89,5 @@ def balancer(scene: Scene) -> None:
     expect("an unlisted sender is not", first_byte(PROXIED_SQL_PORT, STREET, header + START_UP), b"")
     expect("the header is required", first_byte(PROXIED_SQL_PORT, BALANCER, START_UP), b"")
     expect("the ordinary port takes no header", first_byte(scene.port, BALANCER, header + START_UP) == b"R", False)
-    until("the refusal is logged", lambda: "the sender is not in --proxies" in scene.logs())
+    for words in ("the sender is not in --proxies", "an unexpected PROXY header"):
+        expect(f"the log says: {words}", words in scene.logs(), True)

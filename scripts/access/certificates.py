@@ -1,6 +1,7 @@
 """Logins with client certificates, from a company's CA and from `meridian certs client`."""
 
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -44,7 +45,7 @@ def certificates(scene: Scene) -> None:
         "is not valid yet": root.issue("etl", days=(2, 3)),
         "has been revoked": revoked,
         "been revoked": closed_branch.issue("etl"),
-        "no CA of meridian.client_ca": stranger.issue("etl"),
+        "no valid CA of meridian.client_ca": stranger.issue("etl"),
         "certificate is refused": root.issue("ana").issue("etl"),
         "extended key usage": root.issue("etl", [x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH])]),
         "certificate of a CA": root.issue("etl", [pki.IS_AUTHORITY]),
@@ -63,6 +64,37 @@ def certificates(scene: Scene) -> None:
     scene.refuses("another's certificate", "may not log in as", "bob", **files(root.issue("ana")))
     scene.set_rules("host all all all scram-sha-256")
     expect("a certificate that no rule asks for is ignored", scene.value_as("bob", **files(stranger.issue("x"))), "bob")
+
+
+def bundles(scene: Scene) -> None:
+    """No part of a bundle is overlooked, and a stored CA counts only while it is a valid one."""
+    root, other, expired = (
+        pki.authority("Root"),
+        pki.authority("Other"),
+        pki.make("Old", None, [pki.IS_AUTHORITY], (-9, -2), "Shop"),
+    )
+    closed, lapsed = root.issue("Closed", [pki.IS_AUTHORITY]), root.issue("Lapsed", [pki.IS_AUTHORITY], (-9, -2))
+    below, branch, revoked = (
+        closed.issue("Below", [pki.IS_AUTHORITY]),
+        root.issue("Branch", [pki.IS_AUTHORITY]),
+        other.issue("etl"),
+    )
+    lists = root.revocation_list(closed), other.revocation_list(revoked)
+
+    refused("a client's own certificate", lambda: scene.set("client_ca", root.issue("ana").pem + root.pem), "not that of a CA")
+    refused("a list among the CAs", lambda: scene.set("client_ca", root.pem + lists[0]), "has a section")
+    refused("a damaged second list", lambda: scene.set("client_crl", lists[0] + lists[1][3:]), "has a section")
+    scene.set("client_ca", "".join(own.pem for own in (below, closed, root, other, expired, lapsed, branch)))
+    scene.set("client_crl", lists[0].strip() + lists[1])
+    scene.set_rules("hostssl all all all cert")
+
+    def alone(holder: pki.Holder) -> dict[str, Any]:
+        return replace(holder, intermediates="").save(scene.home / "client")
+
+    expect("a stored intermediate completes the chain", scene.value_as("etl", **alone(branch.issue("etl"))), "etl")
+    scene.refuses("a certificate of the second list", "revoked", "etl", **alone(revoked))
+    for issuer, words in [(below, "revoked"), (expired, "no valid CA"), (lapsed, "expired")]:
+        scene.refuses(f"a certificate of {issuer.certificate.subject}", words, "etl", **alone(issuer.issue("etl")))
 
 
 def administrators(scene: Scene) -> None:
@@ -94,12 +126,19 @@ def issue(scene: Scene, folder: Path) -> None:
 
 
 def psql(scene: Scene) -> None:
-    """psql logs in with the files of `meridian certs client`."""
+    """psql logs in with the files of `meridian certs client`, until `meridian certs revoke` has listed them."""
     folder = scene.home / "psql"
     issue(scene, folder)
     url = f"host={LOOPBACK} port={scene.port} user=etl dbname=app sslmode=verify-full sslrootcert={scene.home}/certs/ca/ca.crt"
     url += f" sslcert={folder}/client.crt sslkey={folder}/client.key"
     expect("psql", subprocess.check_output(["psql", "-XAtw", url, "-c", "select current_user"], text=True), "etl\n")
+
+    subprocess.check_call([BINARY, "certs", "client", "--ca", folder / "ca", "--dir", folder / "other", "--name", "y"])
+    for holder in (folder, folder / "other", folder):
+        subprocess.check_output([BINARY, "certs", "revoke", "--ca", folder / "ca", holder / "client.crt"])
+    expect("the list has both", len(x509.load_pem_x509_crl((folder / "ca/ca.crl").read_bytes())), 2)
+    scene.set("client_crl", (folder / "ca/ca.crl").read_text())
+    scene.refuses("a revoked certificate", "revoked", "etl", sslcert=f"{folder}/client.crt", sslkey=f"{folder}/client.key")
 
 
 def jdbc(scene: Scene) -> None:

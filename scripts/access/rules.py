@@ -33,6 +33,12 @@ def changes(scene: Scene) -> None:
     expect(
         "a member gets in", scene.value_as("ana", "select rule_line from meridian_catalog.logins where pid = pg_backend_pid()"), 2
     )
+    warnings: list[str | None] = []
+    with connect(scene.cluster.url(2)) as other, other.transaction(force_rollback=True):
+        other.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+        other.execute(f"alter system set meridian.hba = '{ROOT_RULE} host app +staf all reject'")
+    expect("a misspelt name is reported", warnings, ['line 2 of meridian.hba names role "staf", which does not exist'])
+
     before = scene.run(STORED)
     refused("a bad line", lambda: scene.set_rules("\nhost all all all trust"), 'line 3 of meridian.hba: method "trust"')
     refused("a long text", lambda: scene.set_rules("#" * (1 << 20)), "exceeds")
@@ -84,6 +90,7 @@ def restore(scene: Scene) -> None:
         said = str(second.ask("restore cluster from location vault", "postgres"))
         if "login_rules" not in said or second.value(STORED):
             raise Failure(f"a restore without the option must leave the rules out, and say so\n{said}")
+        second.ask("alter system set meridian.ident = 'unused a b'")
         second.ask("restore cluster from location vault with skip_existing, login_rules", "postgres")
 
         second.kill_all()

@@ -6,6 +6,7 @@ import ipaddress
 import json
 import re
 import ssl
+import struct
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,11 +22,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from jwt.algorithms import ECAlgorithm, OKPAlgorithm, RSAAlgorithm
+from psycopg import sql
 
 from cluster import BASE_PORT, LOOPBACK, ROUTER, Failure, until
 
 from . import pki
-from .scene import Scene, expect, process, refused
+from .scene import ROOT_RULE, Scene, expect, process, refused
+from .verdicts import start_up, tls_client
 
 PROVIDER_PORT = BASE_PORT + 37
 ISSUER = f"https://{LOOPBACK}:{PROVIDER_PORT}"
@@ -151,6 +154,39 @@ def tokens(scene: Scene) -> None:
     until("the audit log names the person", lambda: re.search("identity.*Ana Lopez.*class.*READ", scene.logs()))
     scene.run("alter role etl valid until 'infinity'")
     check_logs(scene, [token for _, token in good] + [token for token, _ in bad.values()])
+
+
+def late_proofs(scene: Scene) -> None:
+    """A client that holds its token back cannot outlast a change, and the author of a change of a provider is protected."""
+    key = Key("rsa")
+    create = "create or replace token provider corp issuer {} audience {} with (keys = {})"
+    scene.run(create, ISSUER, "shop", key_set(key))
+    scene.set("ident", MAPS)
+    scene.set_rules(RULE)
+
+    for change, words in [
+        ("comment on role late is 'harmless'", "server_version"),
+        ("alter role late nologin", "not permitted to log in"),
+        ("drop role late", "does not exist"),
+        ("grant admins to late", "may not log in as"),
+        ("alter role late createrole", "may not log in as"),
+        (
+            f"alter system set meridian.hba = '{ROOT_RULE} hostssl all chief all jwt provider=corp map=people'",
+            "no pg_hba.conf entry",
+        ),
+    ]:
+        scene.run("drop role if exists late; create user late")
+        with start_up(scene.port, "late", "app", LOOPBACK, tls_client()) as stream:
+            expect("the router asks for the token", stream.recv(9), b"R" + struct.pack("!II", 8, 3))
+            scene.run(change)
+            token = key.token(sub="late").encode() + b"\0"
+            stream.sendall(b"p" + struct.pack("!I", 4 + len(token)) + token)
+            expect(f"the login after {change}", words.encode() in stream.recv(8192), True)
+
+    with scene.log_in("chief", key.token(sub="boss@shop")) as client:
+        client.execute("set role admins")
+        typo = sql.SQL(create).format(ISSUER, "shopp", key_set(key))
+        refused("a typo in one's own provider", lambda: client.execute(typo), "your own connection")
 
 
 def key_files(scene: Scene) -> None:

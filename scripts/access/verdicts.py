@@ -45,8 +45,9 @@ REFUSALS = {
 }
 
 
-def verdict(port: int, role: str, database: str, address: str, tls: ssl.SSLContext | None) -> str:
-    """The server's first answer to a start-up packet."""
+@contextmanager
+def start_up(port: int, role: str, database: str, address: str, tls: ssl.SSLContext | None) -> Iterator[socket.socket]:
+    """A connection that has sent its start-up packet."""
     with ExitStack() as stack:
         stream = stack.enter_context(socket.create_connection((LOOPBACK, port), 30, (address, 0)))
         if tls:
@@ -55,8 +56,12 @@ def verdict(port: int, role: str, database: str, address: str, tls: ssl.SSLConte
             stream = stack.enter_context(tls.wrap_socket(stream))
         parameters = f"user\0{role}\0database\0{database}\0\0".encode()
         stream.sendall(struct.pack("!II", 8 + len(parameters), PROTOCOL_3) + parameters)
+        yield stream
 
-        answer = stack.enter_context(stream.makefile("rb"))
+
+def verdict(port: int, role: str, database: str, address: str, tls: ssl.SSLContext | None) -> str:
+    """The server's first answer to a start-up packet."""
+    with start_up(port, role, database, address, tls) as stream, stream.makefile("rb") as answer:
         kind, length = struct.unpack("!cI", answer.read(5))
         body = answer.read(length - 4)
     if kind == b"R":

@@ -40,7 +40,7 @@ pub enum CertsError {
     Make(#[from] rcgen::Error),
 }
 
-fn write_new(path: PathBuf, text: &str, mode: u32) -> Result<(), CertsError> {
+pub(crate) fn write_new(path: PathBuf, text: &str, mode: u32) -> Result<(), CertsError> {
     use std::os::unix::fs::OpenOptionsExt;
     let opened = OpenOptions::new().write(true).create_new(true).mode(mode).open(&path);
     match opened.and_then(|mut f| f.write_all(text.as_bytes()).and_then(|()| f.sync_all())) {
@@ -50,7 +50,7 @@ fn write_new(path: PathBuf, text: &str, mode: u32) -> Result<(), CertsError> {
     }
 }
 
-fn read(path: PathBuf) -> Result<String, CertsError> {
+pub(crate) fn read(path: PathBuf) -> Result<String, CertsError> {
     fs::read_to_string(&path).map_err(|source| CertsError::Io { path, source })
 }
 
@@ -147,9 +147,10 @@ pub fn client(
     Ok(Pair { cert: cert.pem(), key: key.serialize_pem() })
 }
 
-/// Removes the indentation and the byte order mark that PEM has when it comes from a statement, a manifest or an editor.
-pub fn unindented(pem: &str) -> String {
-    pem.lines().flat_map(|line| [line.trim_start_matches('\u{feff}').trim(), "\n"]).collect()
+/// Removes the indentation and byte order marks that PEM has in a statement or a manifest, and separates files that were joined.
+pub fn normalized_pem(pem: &str) -> String {
+    let separated = pem.replace('\u{feff}', "").replace("----------", "-----\n-----");
+    separated.lines().flat_map(|line| [line.trim(), "\n"]).collect()
 }
 
 /// What is to be known of a certificate (PEM) to decide whether it still does.
@@ -264,7 +265,7 @@ pub fn make_client(
     write_pair(dir, [CLIENT_CERT, CLIENT_KEY], &client(&read_ca(ca_dir)?, common_name, uri, valid)?)
 }
 
-fn read_ca(dir: &Path) -> Result<Pair, CertsError> {
+pub(crate) fn read_ca(dir: &Path) -> Result<Pair, CertsError> {
     Ok(Pair { cert: read(dir.join(CA_CERT))?, key: read(dir.join(CA_KEY))? })
 }
 

@@ -7,14 +7,13 @@
 use crate::certs;
 use crate::identity::Identity;
 use crate::tls::{self, TlsFiles};
-use rustls::RootCertStore;
 use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
+use rustls_pki_types::{CertificateDer, CertificateRevocationListDer, TrustAnchor, UnixTime};
 use std::collections::HashSet;
-use webpki::{EndEntityCert, KeyUsage};
-use x509_parser::certificate::X509Certificate;
+use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
+use x509_parser::certificate::{Validity, X509Certificate};
 use x509_parser::extensions::GeneralName;
-use x509_parser::x509::{AttributeTypeAndValue, X509Name};
+use x509_parser::x509::{AttributeTypeAndValue, X509Name, X509Version};
 
 /// OpenSSL's short names, which PostgreSQL's maps use.
 const ATTRIBUTE_NAMES: [(&str, &str); 14] = [
@@ -43,13 +42,13 @@ pub struct ClientChain {
 /// Why a client's certificate is refused. No variant quotes the certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChainError {
-    #[error("no CA of meridian.client_ca has signed it")]
+    #[error("no valid CA of meridian.client_ca has signed it")]
     Untrusted,
-    #[error("it has expired")]
+    #[error("it or its CA has expired")]
     Expired,
     #[error("it is not valid yet")]
     NotYetValid,
-    #[error("it has been revoked")]
+    #[error("it or its CA has been revoked")]
     Revoked,
     #[error("its extended key usage does not include client authentication")]
     WrongUsage,
@@ -85,16 +84,27 @@ impl ClientChain {
 
     /// Returns its names if it is the certificate of an administrator of this process's cluster.
     pub fn verify_admin(&self, tls: &TlsFiles) -> Option<ClientNames> {
-        let names = self.verify_against(&tls.roots()).ok()?;
+        let names = self.verify_against(&tls.roots().roots, &self.intermediates, &|_| false).ok()?;
         let claims = tls.admit(Some(std::slice::from_ref(&self.own))).ok()?;
         (claims.role == Some(Identity::Admin)).then_some(names)
     }
 
-    fn verify_against(&self, roots: &RootCertStore) -> Result<ClientNames, ChainError> {
+    fn verify_against(
+        &self,
+        anchors: &[TrustAnchor<'_>],
+        intermediates: &[CertificateDer<'_>],
+        is_revoked: &dyn Fn(&CertificateDer<'_>) -> bool,
+    ) -> Result<ClientNames, ChainError> {
+        let check_path = |path: &VerifiedPath<'_>| {
+            let has_revoked =
+                is_revoked(&self.own) || path.intermediate_certificates().any(|own| is_revoked(&own.der()));
+            if has_revoked { Err(webpki::Error::CertRevoked) } else { Ok(()) }
+        };
+
         let algorithms = tls::install_provider().signature_verification_algorithms.all;
         let (now, usage) = (UnixTime::now(), KeyUsage::client_auth());
         let own = EndEntityCert::try_from(&self.own).map_err(chain_error)?;
-        own.verify_for_usage(algorithms, &roots.roots, &self.intermediates, now, usage, None, None)
+        own.verify_for_usage(algorithms, anchors, intermediates, now, usage, None, Some(&check_path))
             .map_err(chain_error)?;
         parse(&self.own).map(|own| names(&own)).ok_or(ChainError::Unusable)
     }
@@ -103,6 +113,7 @@ impl ClientChain {
 fn chain_error(error: webpki::Error) -> ChainError {
     match error {
         webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey => ChainError::Untrusted,
+        webpki::Error::CertRevoked => ChainError::Revoked,
         webpki::Error::CertExpired { .. } => ChainError::Expired,
         webpki::Error::CertNotValidYet { .. } => ChainError::NotYetValid,
         webpki::Error::RequiredEkuNotFoundContext(_) => ChainError::WrongUsage,
@@ -113,43 +124,68 @@ fn chain_error(error: webpki::Error) -> ChainError {
 }
 
 /// The CAs whose certificates login rules accept, and the certificates that they have revoked.
+#[derive(Default)]
 pub struct ClientAuthorities {
-    roots: RootCertStore,
+    /// Each with its period of validity, which webpki does not check for an anchor.
+    anchors: Vec<(TrustAnchor<'static>, Validity)>,
+    /// The CAs whose issuer is in the bundle too. They count only through it, so that its revocations reach everything below them.
+    intermediates: Vec<CertificateDer<'static>>,
     /// By issuer and serial number. An administrator has stored the lists, so their signatures and dates are not checked.
     revoked: HashSet<(String, String)>,
 }
 
 impl ClientAuthorities {
-    /// From bundles of PEM. Without CAs it trusts nobody.
+    /// Adds a bundle of revocation lists, as PEM. Call it before `trust`.
     ///
     /// # Errors
-    /// A bundle is damaged or empty, or holds a private key.
-    pub fn from_pem(authorities: Option<&str>, lists: Option<&str>) -> Result<ClientAuthorities, String> {
-        let mut trusted = ClientAuthorities { roots: RootCertStore::empty(), revoked: HashSet::new() };
-        for der in sections::<CertificateRevocationListDer<'static>>(lists, "X509 CRL")? {
+    /// The bundle is damaged or empty, or holds something else.
+    pub fn revoke(&mut self, bundle: &str) -> Result<(), String> {
+        for der in sections::<CertificateRevocationListDer<'static>>(bundle, "X509 CRL")? {
             let (_, list) = x509_parser::parse_x509_crl(&der).map_err(|_| "a revocation list is damaged")?;
             let issuer = distinguished_name(list.issuer());
             let serials = list.iter_revoked_certificates().map(|entry| entry.serial().to_string());
-            trusted.revoked.extend(serials.map(|serial| (issuer.clone(), serial)));
+            self.revoked.extend(serials.map(|serial| (issuer.clone(), serial)));
         }
+        Ok(())
+    }
 
-        // A bundle may hold an intermediate CA beside the root that has revoked it.
-        for der in sections::<CertificateDer<'static>>(authorities, "CERTIFICATE")? {
-            if !trusted.is_revoked(&der) {
-                trusted.roots.add(der).map_err(|error| format!("a certificate is damaged: {error}"))?;
+    /// Adds a bundle of CAs, as PEM.
+    ///
+    /// # Errors
+    /// As `revoke`.
+    pub fn trust(&mut self, bundle: &str) -> Result<(), String> {
+        const DAMAGED: &str = "a certificate is damaged";
+        let all = certificates(bundle)?;
+        let parsed: Vec<_> = all.iter().map(parse).collect::<Option<_>>().ok_or(DAMAGED)?;
+        let subjects: HashSet<&[u8]> = parsed.iter().map(|own| own.subject().as_raw()).collect();
+
+        for (der, own) in all.iter().zip(&parsed) {
+            let is_root = own.issuer().as_raw() == own.subject().as_raw();
+            // A root of version 1 has no place to say that it is a CA.
+            if !(own.is_ca() || (is_root && own.version() == X509Version::V1)) {
+                let name = distinguished_name(own.subject());
+                return Err(format!("the certificate of {name} is not that of a CA; remove it"));
+            }
+
+            if !is_root && subjects.contains(own.issuer().as_raw()) {
+                self.intermediates.push(der.clone());
+            } else if !self.is_revoked(der) {
+                let anchor = webpki::anchor_from_trusted_cert(der).map_err(|_| DAMAGED)?;
+                self.anchors.push((anchor.to_owned(), own.validity().clone()));
             }
         }
-        Ok(trusted)
+        Ok(())
     }
 
     /// # Errors
     /// The certificate must be refused.
     pub fn verify(&self, chain: &ClientChain) -> Result<ClientNames, ChainError> {
-        let names = chain.verify_against(&self.roots)?;
-        if std::iter::once(&chain.own).chain(&chain.intermediates).any(|der| self.is_revoked(der)) {
-            return Err(ChainError::Revoked);
-        }
-        Ok(names)
+        let valid = self.anchors.iter().filter(|(_, validity)| validity.is_valid());
+        let anchors: Vec<_> = valid.map(|(anchor, _)| anchor.clone()).collect();
+        let shown = chain.intermediates.iter().filter(|der| !self.intermediates.contains(der));
+        let intermediates: Vec<_> =
+            self.intermediates.iter().chain(shown).map(|der| der.as_ref().into()).collect();
+        chain.verify_against(&anchors, &intermediates, &|der| self.is_revoked(der))
     }
 
     fn is_revoked(&self, der: &CertificateDer<'_>) -> bool {
@@ -159,17 +195,29 @@ impl ClientAuthorities {
     }
 }
 
-/// Reads a bundle that may be indented, as it is in a statement or a manifest.
-fn sections<T: PemObject>(bundle: Option<&str>, label: &str) -> Result<Vec<T>, String> {
-    let Some(bundle) = bundle else { return Ok(Vec::new()) };
+/// Reads a bundle of PEM that an administrator has given.
+///
+/// # Errors
+/// It is damaged or empty, or holds something else.
+pub fn certificates(bundle: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+    sections(bundle, "CERTIFICATE")
+}
+
+/// It skips no section, since a revocation list that is overlooked would let its certificates in.
+fn sections<T: PemObject>(bundle: &str, label: &str) -> Result<Vec<T>, String> {
     if bundle.contains("PRIVATE KEY-----") {
         return Err("it holds a private key; give only the public part".to_owned());
     }
 
-    let found: Result<Vec<T>, _> = T::pem_slice_iter(certs::unindented(bundle).as_bytes()).collect();
+    let found: Result<Vec<T>, _> = T::pem_slice_iter(certs::normalized_pem(bundle).as_bytes()).collect();
     let found = found.map_err(|_| "its PEM is damaged".to_owned())?;
     if found.is_empty() {
         return Err(format!("it has no section that begins with -----BEGIN {label}-----"));
+    }
+    if ["-BEGIN ", "-END "].iter().any(|mark| bundle.matches(mark).count() != found.len()) {
+        return Err(format!(
+            "it has a section that is damaged, or does not begin with -----BEGIN {label}-----"
+        ));
     }
     Ok(found)
 }

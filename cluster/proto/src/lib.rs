@@ -35,6 +35,7 @@ pub mod stream;
 mod possession;
 pub mod tls;
 pub mod clients;
+pub mod revocation;
 pub mod traffic;
 
 pub use admin::AdminClient;

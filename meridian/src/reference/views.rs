@@ -106,7 +106,7 @@ fn readers(audience: &str) -> &'static str {
         }
         "owner" => "A row is visible to the role that owns it and to `pg_monitor`.",
         "monitor" => "The current database's owner, `pg_monitor` and `pg_read_all_data` can query this view.",
-        "superuser" => "Superusers and `pg_read_all_data` can query this view.",
+        "administrator" => "Only superusers can query this view.",
         _ => panic!("the audience {audience} has no description"),
     }
 }

@@ -124,7 +124,7 @@ impl Roles {
     /// Says why the login rules of the backup are left out, if they are. They name addresses, so they come only on request.
     pub fn remark_on_login_rules(&self, options: &RestoreOptions) -> Option<String> {
         self.other_login_rules()?;
-        let why = match login_rules(&self.present) {
+        let why = match login_rules(&self.present).and_then(|own| own.hba.as_ref()) {
             Some(_) => "this cluster has its own",
             None if options.restores_login_rules => return None,
             None => "every role logs in with its password; the option login_rules restores them",

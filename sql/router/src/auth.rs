@@ -1,6 +1,6 @@
 //! From a fresh connection to a session: TLS, start-up parameters, authentication, role and database.
 
-use crate::access::{self, Client, Login, Policies, Refusal, can_become_superuser};
+use crate::access::{self, Client, Login, Policies, Refusal, Request, can_become_superuser};
 use crate::admission::{Limit, Limits, Slot};
 use crate::server::{Endpoints, Proxied, Registration, Services};
 use crate::session::LogIn;
@@ -10,12 +10,15 @@ use crate::session::config::settings::{BackendType, Settings};
 use crate::session::config::stored_settings::StoredSettings;
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Socket, Wire, backend, scram};
+use catalog::RoleDescriptor;
+use catalog::access::hba::Method;
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
 use datum::datetime::civil::UNIX_EPOCH_MICROS;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use tables::error::{Severity, SqlError, SqlResult, SqlState};
+use tables::snapshot::CatalogSnapshot;
 
 pub use crate::wire::scram::make_verifier;
 
@@ -84,7 +87,14 @@ pub async fn open(
             Some((wire, registration, log_in, slot))
         }
         Err(Refusal::Sql(error)) => {
-            tracing::warn!(client, role, database, why = error.0.message, "a log-in was refused");
+            tracing::warn!(
+                client,
+                role,
+                database,
+                why = error.0.message,
+                hint = error.0.hint,
+                "a log-in was refused"
+            );
             if error.code() == SqlState::TOO_MANY_CONNECTIONS {
                 services.metrics.connections_refused.inc();
             }
@@ -139,35 +149,17 @@ async fn log_in(
     };
 
     let known = services.catalog.for_login(user).await?;
-    let role = known.role(user).map(|(id, role)| (id, role.clone()));
-    let secret = password_secret(services, user, role.as_ref().map(|(_, role)| role.as_ref()));
+    let secret = password_secret(services, user, known.role(user).map(|(_, role)| role.as_ref()));
     let login =
         Box::pin(access::authenticate(wire, &services.policies, &known, client, (offer, secret))).await?;
-    let (user_id, role) = role.ok_or_else(|| {
-        SqlError::new(
-            SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
-            format!("role \"{user}\" does not exist"),
-        )
-    })?;
-    if !role.login {
-        return Err(SqlError::new(
-            SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
-            format!("role \"{user}\" is not permitted to log in"),
-        )
-        .into());
-    }
 
-    let backend_type = backend_type(services, startup)?;
-    let mut snapshot = match services.catalog.current() {
-        Some(s) => s,
-        None => services.catalog.refresh_or_last().await?,
-    };
-    if snapshot.database(database).is_none_or(|(_, own)| own.restoring_job_id != 0)
-        || snapshot.role_by_id(user_id).is_none()
-    {
+    let mut snapshot = services.catalog.for_login(user).await?;
+    if snapshot.database(database).is_none_or(|(_, own)| own.restoring_job_id != 0) {
         // It may have been made or opened a moment ago, elsewhere.
         snapshot = services.catalog.refresh_or_last().await?;
     }
+    let (user_id, role) = confirm(services, &login, &known, &snapshot)?;
+    let backend_type = backend_type(services, startup)?;
     if options.superuser_certificate_required
         && login.client.admin_certificate.is_none()
         && can_become_superuser(&snapshot, user_id)
@@ -235,8 +227,39 @@ async fn log_in(
     Ok((LogIn { user_id, user, database_id, database, settings, snapshot }, login, slot))
 }
 
+/// Returns the role of a client that has given its proofs under the catalog `known`. A client can hold its proofs back for a minute, and
+/// has no session yet that an administrator could end, so the decision must still stand under `newest`.
+fn confirm(
+    services: &Services,
+    login: &Login,
+    known: &CatalogSnapshot,
+    newest: &CatalogSnapshot,
+) -> SqlResult<(u32, Arc<RoleDescriptor>)> {
+    let name = &login.client.role;
+    let refusal = |why: &str| {
+        SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, format!("role \"{name}\" {why}"))
+    };
+    let (id, role) = newest.role(name).ok_or_else(|| refusal("does not exist"))?;
+    if !role.login {
+        return Err(refusal("is not permitted to log in"));
+    }
+
+    let has_same_password = |(old_id, old): (u32, &Arc<RoleDescriptor>)| {
+        (old_id, &old.scram_verifier, old.valid_until_micros)
+            == (id, &role.scram_verifier, role.valid_until_micros)
+    };
+    if login.method == Method::Scram && !known.role(name).is_some_and(has_same_password) {
+        return Err(access::wrong_password(name));
+    }
+    if known.version != newest.version && login.client.admin_certificate.is_none() {
+        let policy = services.policies.of(newest)?;
+        Request { policy: &policy, snapshot: newest, client: &login.client }.check_repeatable(login)?;
+    }
+    Ok((id, role.clone()))
+}
+
 /// The secret against which a password is checked. An expired password counts as none, so the answer does not tell that it was right.
-fn password_secret(services: &Services, name: &str, role: Option<&catalog::RoleDescriptor>) -> scram::Secret {
+fn password_secret(services: &Services, name: &str, role: Option<&RoleDescriptor>) -> scram::Secret {
     let now_micros = (services.db.clock().now().wall_ns / 1_000) as i64 + UNIX_EPOCH_MICROS;
     let role = role.filter(|role| role.valid_until_micros.is_none_or(|until| now_micros <= until));
     let verifier = role.map(|role| role.scram_verifier.as_str()).filter(|verifier| !verifier.is_empty());

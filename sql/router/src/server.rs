@@ -587,7 +587,7 @@ async fn connection(
     let Some((wire, registration, log_in, _slot)) = opened else { return };
 
     let handle = registration.handle.clone();
-    let _expiry = registration.handle.login.as_ref().and_then(|login| login.session_max).map(|session_max| {
+    let _expiry = registration.handle.login.as_ref().and_then(Login::session_max).map(|session_max| {
         AbortOnDropHandle::new(tokio::spawn(async move {
             tokio::time::sleep(session_max).await;
             handle.has_expired.store(true, Ordering::SeqCst);

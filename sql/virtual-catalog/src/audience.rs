@@ -29,7 +29,8 @@ pub fn may_read(catalog: &SessionCatalog, role: u32, definition: &Definition) ->
             Err(denied().with_hint("The database's owner and members of pg_monitor may read it."))
         }
         Audience::Superuser if reads_all() => Ok(()),
-        Audience::Superuser => Err(denied()),
+        Audience::Administrator if meets(Need::Superuser) => Ok(()),
+        Audience::Superuser | Audience::Administrator => Err(denied()),
     }
 }
 
@@ -44,7 +45,7 @@ pub fn is_monitor(catalog: &SessionCatalog, role: u32) -> bool {
 pub fn visible(catalog: &SessionCatalog, definition: &Definition, made: Rows<'_>) -> Vec<Vec<Datum>> {
     let mut rows = made.rows;
     match definition.audience {
-        Audience::All | Audience::Monitor | Audience::Superuser => {}
+        Audience::All | Audience::Monitor | Audience::Superuser | Audience::Administrator => {}
         Audience::Database => {
             let seen = catalog.snapshot.databases().filter(|(id, _)| sees_into(catalog, *id));
             let seen: HashSet<&str> = seen.map(|(_, database)| database.name.as_str()).collect();

@@ -35,6 +35,8 @@ pub enum Audience {
     Monitor,
     /// Superusers and members of `pg_read_all_data`.
     Superuser,
+    /// Only superusers.
+    Administrator,
 }
 
 static DEFINITIONS: &str = include_str!("tables.txt");
@@ -54,6 +56,7 @@ fn parse(line: &'static str, version: PostgresVersion) -> Option<Definition> {
         "owner" => Audience::Owner,
         "monitor" => Audience::Monitor,
         "superuser" => Audience::Superuser,
+        "administrator" => Audience::Administrator,
         _ => return None,
     };
 

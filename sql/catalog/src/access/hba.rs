@@ -3,7 +3,7 @@
 //! Source: PostgreSQL 18, section 20.1. Host names and `samenet` are deliberately absent, because their meaning would differ among routers.
 
 use super::lexer::{self, Line, LineError, Word, single};
-use super::pattern::{Compiler, Role, RolePattern, any};
+use super::pattern::{Compiler, Role, RolePattern, any, checked_name};
 use datum::DatumError;
 use datum::pattern::engine::Engine;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -208,9 +208,28 @@ impl Rule {
         })
     }
 
+    /// The databases that it spells out.
+    pub fn database_names(&self) -> impl Iterator<Item = &str> {
+        self.databases.iter().filter_map(|pattern| match pattern {
+            DatabasePattern::Name(name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
+    /// The roles and groups that it spells out.
+    pub fn role_names(&self) -> impl Iterator<Item = &str> {
+        self.roles.iter().filter_map(|pattern| match pattern {
+            RolePattern::Name(name) | RolePattern::MemberOf(name) => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
     fn parse(line: Line, compiler: &mut Compiler) -> Result<Rule, String> {
         let mut fields = line.fields.iter();
         let kind = &single(fields.next(), "connection type")?.text;
+        if line.fields.len() == 1 && kind.contains('/') {
+            return Err("it is a path; give the contents of the file".to_owned());
+        }
         let mut transports = [Transport::Any, Transport::Tls, Transport::Plain].into_iter();
         let transport = transports.find(|transport| transport.keyword() == kind).ok_or_else(|| {
             format!("connection type \"{kind}\" is not supported; use host, hostssl or hostnossl")
@@ -246,7 +265,7 @@ fn database(word: &Word, compiler: &mut Compiler) -> Result<DatabasePattern, Str
         None if word.is_keyword("sameuser") => DatabasePattern::SameUser,
         None if word.is_keyword("samerole") || word.is_keyword("samegroup") => DatabasePattern::SameRole,
         None if word.is_keyword("replication") => DatabasePattern::Replication,
-        None => DatabasePattern::Name(word.text.clone()),
+        None => DatabasePattern::Name(checked_name(&word.text)?),
     })
 }
 
@@ -262,6 +281,9 @@ fn network(fields: &mut std::slice::Iter<'_, Vec<Word>>) -> Result<Option<Networ
         return Network::from_cidr(text).map(Some).ok_or_else(invalid);
     }
 
+    if ["scram-sha-256", "md5", "reject", "cert", "jwt"].contains(&text.as_str()) {
+        return Err("the address is missing before the method; write all for any address".to_owned());
+    }
     let address: IpAddr = text.parse().map_err(|_| {
         format!("\"{text}\" is not an IP address; host names, samehost and samenet are not supported")
     })?;

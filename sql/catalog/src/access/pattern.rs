@@ -4,10 +4,13 @@ use super::lexer::Word;
 use datum::DatumError;
 use datum::pattern::engine::Engine;
 use datum::pattern::regex;
+use datum::text_format::NAME_BYTES_MAX;
 
 /// In one text. Every router keeps them compiled.
 const EXPRESSIONS_MAX: usize = 500;
 const EXPRESSION_BYTES_MAX: usize = 1_000;
+/// Of all expressions of one text, as `Engine::size_bytes` estimates it. It also bounds the time that a login waits for their compilation.
+const COMPILED_BYTES_MAX: usize = 16 << 20;
 
 /// The role that a client asks for. It need not exist.
 #[derive(Clone, Copy)]
@@ -21,6 +24,7 @@ pub struct Role<'a> {
 #[derive(Default)]
 pub(super) struct Compiler {
     count: usize,
+    compiled_bytes: usize,
 }
 
 impl Compiler {
@@ -34,8 +38,27 @@ impl Compiler {
         if pattern.len() > EXPRESSION_BYTES_MAX {
             return Err(format!("a regular expression exceeds {EXPRESSION_BYTES_MAX} bytes; split it"));
         }
-        regex::compile(pattern, Default::default()).map(Some).map_err(|error| format!("{text}: {error}"))
+
+        let expression =
+            regex::compile(pattern, Default::default()).map_err(|error| format!("{text}: {error}"))?;
+        self.compiled_bytes += expression.size_bytes();
+        if self.compiled_bytes > COMPILED_BYTES_MAX {
+            return Err(
+                "the regular expressions are too large together; write [a-z0-9_] for \\w, and + for {1,63}"
+                    .to_owned(),
+            );
+        }
+        Ok(Some(expression))
     }
+}
+
+/// Refuses a name that no role or database can have, since a rule that rejects it would have no effect.
+pub(super) fn checked_name(name: &str) -> Result<String, String> {
+    if name.len() > NAME_BYTES_MAX {
+        let stored = &name[..name.floor_char_boundary(NAME_BYTES_MAX)];
+        return Err(format!("names are cut to {NAME_BYTES_MAX} bytes; write \"{stored}\""));
+    }
+    Ok(name.to_owned())
 }
 
 pub(super) enum RolePattern {
@@ -49,9 +72,9 @@ impl RolePattern {
     pub fn new(word: &Word, compiler: &mut Compiler) -> Result<RolePattern, String> {
         Ok(match (word.text.strip_prefix('+'), compiler.expression(&word.text)?) {
             (_, Some(expression)) => RolePattern::Expression(expression),
-            (Some(group), _) if !word.is_quoted => RolePattern::MemberOf(group.to_owned()),
+            (Some(group), _) if !word.is_quoted => RolePattern::MemberOf(checked_name(group)?),
             _ if word.is_keyword("all") => RolePattern::All,
-            _ => RolePattern::Name(word.text.clone()),
+            _ => RolePattern::Name(checked_name(&word.text)?),
         })
     }
 

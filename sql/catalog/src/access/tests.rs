@@ -64,6 +64,8 @@ fn a_bad_line_is_named_with_its_cause() {
         ("include more.conf", "included files"),
         ("host all \"ana all md5", "not closed"),
         ("host all\u{a0}all all md5", "no-break space"),
+        ("host all all md5", "address is missing"),
+        ("/etc/pg_hba.conf", "it is a path"),
         ("host all all all", "before the method"),
         ("host all /( all md5", "regular expression"),
         ("host all all all cert", "hostssl"),
@@ -76,6 +78,17 @@ fn a_bad_line_is_named_with_its_cause() {
         let error = Rules::parse(&format!("host all all all md5\n{line}")).err().expect(line);
         assert!(error.number == 2 && error.problem.contains(cause), "{line}: {error:?}");
     }
+}
+
+#[test]
+fn rules_that_could_never_match_or_would_stall_a_router_are_refused() {
+    let problem = |text: String| Rules::parse(&text).err().unwrap().problem;
+    assert!(problem(format!("host all +{} all reject", "z".repeat(64))).contains("cut to 63 bytes"));
+    assert!(problem(format!("host {} all all reject", "z".repeat(64))).contains("cut to 63 bytes"));
+    assert!(
+        problem("host all \"/^team_\\w{1,63}$\" all reject\n".repeat(100)).contains("too large together")
+    );
+    assert!(Rules::parse(&"host all /^team_[a-z0-9_]+$ all reject\n".repeat(500)).is_ok());
 }
 
 fn allows(map: Option<&str>, subject: &str, groups: &[&str], role: &str, naming: Naming) -> bool {

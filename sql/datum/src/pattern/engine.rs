@@ -120,7 +120,7 @@ impl Engine {
     }
 
     /// About what it holds once it has been used.
-    pub(super) fn size_bytes(&self) -> usize {
+    pub fn size_bytes(&self) -> usize {
         const LEAF_BYTES: usize = 512;
         const UNICODE_LEAF_BYTES: usize = 16 << 10;
         let names_letters =

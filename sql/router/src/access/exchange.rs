@@ -1,10 +1,10 @@
 //! Asks a client for the proofs that its rule demands.
 
 use super::policy::{Client, Login, Policies, Request};
+use super::tokens::TokenError;
 use crate::wire::{Frontend, Wire, WireError, scram, startup};
 use bytes::Bytes;
 use catalog::access::hba::Method;
-use std::time::Duration;
 use tables::error::{SqlError, SqlState};
 use tables::snapshot::CatalogSnapshot;
 
@@ -47,7 +47,7 @@ pub(crate) async fn authenticate(
         method: Method::Scram,
         rule_line: None,
         token: None,
-        session_max: None,
+        provider: None,
     };
     if login.client.admin_certificate.is_some() {
         check_password(wire, &login.client.role, password).await?;
@@ -63,11 +63,12 @@ pub(crate) async fn authenticate(
             Method::Jwt { provider } => {
                 let keys = request.provider(provider)?;
                 let verdict = keys.verify(&ask_for_token(wire).await?).await;
-                let refusal = |error| {
+                let refusal = |error: TokenError| {
                     SqlError::new(SqlState::INVALID_PASSWORD, format!("the token is refused: {error}"))
+                        .with_hint(error.hint(&keys.provider))
                 };
                 login.token = Some(verdict.map_err(refusal)?);
-                login.session_max = keys.provider.session_max_seconds.map(Duration::from_secs);
+                login.provider = Some(keys.clone());
             }
             Method::Reject => unreachable!("such a rule is returned as an error"),
         }
@@ -87,14 +88,13 @@ async fn check_password(
     let first = ask(wire, startup::AUTH_SASL, &offer.mechanisms()).await?;
     let (reply, exchange) = offer.begin(&first, secret).map_err(SqlError::protocol)?;
     let last = ask(wire, startup::AUTH_SASL_CONTINUE, &reply).await?;
-    let signature = exchange.finish(&last).map_err(|_| {
-        SqlError::new(
-            SqlState::INVALID_PASSWORD,
-            format!("password authentication failed for user \"{role}\""),
-        )
-    })?;
+    let signature = exchange.finish(&last).map_err(|_| wrong_password(role))?;
     startup::authentication(&mut wire.out, startup::AUTH_SASL_FINAL, &signature);
     Ok(())
+}
+
+pub(crate) fn wrong_password(role: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_PASSWORD, format!("password authentication failed for user \"{role}\""))
 }
 
 /// Every driver can send a token as a clear-text password. One that was read from a file may end in a line break.

@@ -50,7 +50,7 @@ pub struct KeyStatus {
     pub age: Option<Duration>,
 }
 
-pub(super) struct ProviderKeys {
+pub(crate) struct ProviderKeys {
     pub provider: TokenProvider,
     access: KeyAccess,
     state: Mutex<State>,

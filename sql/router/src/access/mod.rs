@@ -15,7 +15,7 @@ mod policy;
 mod exchange;
 pub mod proxy;
 
-pub(crate) use exchange::{Refusal, authenticate};
+pub(crate) use exchange::{Refusal, authenticate, wrong_password};
 pub use keys::{KeyAccess, KeyFetcher, KeyStatus};
 pub use policy::Policies;
-pub(crate) use policy::{Client, Login, Request, can_become_superuser};
+pub(crate) use policy::{CONTENTS_HINT, Client, Login, Request, can_become_superuser};

@@ -19,6 +19,8 @@ use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 
+pub(crate) const CONTENTS_HINT: &str = "Give the contents of the file, not its path.";
+
 /// The facts about a connection that rules look at.
 pub(crate) struct Client {
     pub role: String,
@@ -40,10 +42,15 @@ pub(crate) struct Login {
     pub certificate: Option<ClientNames>,
     /// Of a verified token.
     pub token: Option<Principal>,
-    pub session_max: Option<Duration>,
+    /// The provider that has verified it.
+    pub provider: Option<Arc<ProviderKeys>>,
 }
 
 impl Login {
+    pub fn session_max(&self) -> Option<Duration> {
+        self.provider.as_ref()?.provider.session_max_seconds.map(Duration::from_secs)
+    }
+
     /// The person or program behind the role, as a token or a certificate names it.
     pub fn identity(&self) -> Option<&str> {
         let of_certificate = self.certificate.as_ref().filter(|_| self.method == Method::Certificate);
@@ -118,12 +125,21 @@ impl Policies {
         let config = config.unwrap_or(&empty);
         let damaged = |what: &str, problem: String| {
             SqlError::new(SqlState::CONFIG_FILE_ERROR, format!("{what} cannot be used: {problem}"))
+                .with_hint(CONTENTS_HINT)
         };
         let keys_of = |provider: &TokenProvider| {
             let unchanged = known.iter().find(|keys| keys.provider == *provider).cloned();
             unchanged
                 .unwrap_or_else(|| Arc::new(ProviderKeys::new(provider.clone(), self.key_access.clone())))
         };
+
+        let mut authorities = ClientAuthorities::default();
+        if let Some(bundle) = &config.client_crl {
+            authorities.revoke(bundle).map_err(|problem| damaged("meridian.client_crl", problem))?;
+        }
+        if let Some(bundle) = &config.client_ca {
+            authorities.trust(bundle).map_err(|problem| damaged("meridian.client_ca", problem))?;
+        }
 
         Ok(Policy {
             rules: config
@@ -134,11 +150,7 @@ impl Policies {
                 .map_err(|e| damaged("meridian.hba", e.problem))?,
             maps: Maps::parse(config.ident.as_deref().unwrap_or_default())
                 .map_err(|e| damaged("meridian.ident", e.problem))?,
-            authorities: ClientAuthorities::from_pem(
-                config.client_ca.as_deref(),
-                config.client_crl.as_deref(),
-            )
-            .map_err(|problem| damaged("the text for meridian.client_ca or meridian.client_crl", problem))?,
+            authorities,
             providers: config.providers.iter().map(keys_of).collect(),
         })
     }
@@ -195,9 +207,9 @@ impl<'a> Request<'a> {
         verified.map(Some).map_err(|error| refused(format!("the client certificate is refused: {error}")))
     }
 
-    pub(super) fn provider(self, name: &str) -> SqlResult<&'a ProviderKeys> {
+    pub(super) fn provider(self, name: &str) -> SqlResult<&'a Arc<ProviderKeys>> {
         let found = self.policy.providers.iter().find(|keys| keys.provider.name == name);
-        found.map(Arc::as_ref).ok_or_else(|| refused(format!("token provider \"{name}\" does not exist")))
+        found.ok_or_else(|| refused(format!("token provider \"{name}\" does not exist")))
     }
 
     /// Checks that the verified certificate and token belong to the role.
@@ -228,22 +240,25 @@ impl<'a> Request<'a> {
         let id = self.snapshot.role(role).map(|(id, _)| id);
         // Beside a password, a certificate is only a second proof, and its issuer cannot choose the role.
         let is_guarded =
-            rule.method != Method::Scram && id.is_some_and(|id| can_become_superuser(self.snapshot, id));
-        let naming = if is_guarded { Naming::Literal } else { Naming::AnyPattern };
-        if self
-            .snapshot
-            .with_login_role(role, |role| self.policy.maps.allows(map, principal, role, naming))?
-        {
-            return Ok(());
-        }
+            rule.method != Method::Scram && id.is_some_and(|id| is_administrator(self.snapshot, id));
+        let allows = |naming| {
+            self.snapshot.with_login_role(role, |role| self.policy.maps.allows(map, principal, role, naming))
+        };
 
-        let hint = match map {
-            Some(_) => {
-                "The rule's map in meridian.ident must allow it, and must spell out a role that can become a superuser."
+        let hint = match (allows(Naming::AnyPattern)?, map) {
+            (true, _) if !is_guarded || allows(Naming::Literal)? => return Ok(()),
+            (true, _) => {
+                "A role that can become a superuser or create roles must be spelled out in the rule's map."
+                    .to_owned()
             }
-            None => {
-                "Without a map, the identity must be the name of the role, and the role must not be able to become a superuser."
+            (false, None) => "The rule has no map, so the identity must be the name of the role.".to_owned(),
+            (false, Some(map)) if matches!(rule.method, Method::Jwt { .. }) => {
+                let groups = principal.groups.len();
+                format!(
+                    "No line of map \"{map}\" allows it. The provider's groups_claim has found {groups} groups in the token."
+                )
             }
+            (false, Some(map)) => format!("No line of map \"{map}\" allows it."),
         };
         Err(refused(format!("identity \"{}\" may not log in as role \"{role}\"", principal.subject))
             .with_hint(hint))
@@ -265,6 +280,16 @@ impl<'a> Request<'a> {
             };
             return Err(refused(format!("it would need the method {}{of_provider}", rule.method.name())));
         }
+        if let Some(ProviderKeys { provider: old, .. }) = login.provider.as_deref() {
+            // The token is not kept, so it cannot be tried against the new options.
+            let new = &self.provider(&old.name)?.provider;
+            if *new != (TokenProvider { session_max_seconds: new.session_max_seconds, ..old.clone() }) {
+                return Err(refused(format!(
+                    "token provider \"{}\" has changed, and may refuse the token",
+                    old.name
+                )));
+            }
+        }
         self.check_names(&rule, self.certificate(&rule)?.as_ref(), login.token.as_ref())
     }
 }
@@ -274,4 +299,10 @@ pub(crate) fn can_become_superuser(snapshot: &CatalogSnapshot, user_id: u32) -> 
     catalog::rights::memberships(snapshot, user_id)
         .into_iter()
         .any(|id| snapshot.may(id, Need::Superuser).is_ok())
+}
+
+/// Whether the role can become a superuser, or has CREATEROLE, with which it can join a role that can.
+fn is_administrator(snapshot: &CatalogSnapshot, user_id: u32) -> bool {
+    let mut groups = catalog::rights::memberships(snapshot, user_id).into_iter();
+    groups.any(|id| snapshot.may(id, Need::CreateRole).is_ok())
 }

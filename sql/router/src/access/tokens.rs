@@ -51,6 +51,37 @@ pub enum TokenError {
     UnverifiedEmail,
 }
 
+impl TokenError {
+    /// The hints that name the provider's options go only with errors that follow a valid signature.
+    pub fn hint(self, provider: &TokenProvider) -> String {
+        let TokenProvider { name, audience, identity_claim, .. } = provider;
+        match self {
+            TokenError::Malformed => {
+                "This login needs a token as its password, without a prefix such as Bearer.".to_owned()
+            }
+            TokenError::UnknownKey => {
+                "Check where the token is from. A new key may take a minute to be loaded.".to_owned()
+            }
+            TokenError::NoKeys => "The router's log says why it cannot load them.".to_owned(),
+            TokenError::Expired => {
+                "Fetch a new token. A pool must read it again for each connection.".to_owned()
+            }
+            TokenError::NotYetValid => "Check the clocks of the provider and the router.".to_owned(),
+            TokenError::WrongIssuer => {
+                let issuer = provider.issuer.as_deref().unwrap_or("the issuer in its keys_file");
+                format!("Provider \"{name}\" needs the claim iss to be exactly {issuer}")
+            }
+            TokenError::WrongAudience | TokenError::BadClaim => {
+                format!(
+                    "Provider \"{name}\" needs tokens that expire, name their issuer, and have the audience \"{audience}\"."
+                )
+            }
+            TokenError::NoIdentity => format!("Provider \"{name}\" needs the claim \"{identity_claim}\"."),
+            TokenError::UnverifiedEmail => "Verify the address at the provider.".to_owned(),
+        }
+    }
+}
+
 impl KeySet {
     /// Skips keys of other kinds and uses, as RFC 7517 asks.
     ///

@@ -11,6 +11,8 @@ const CODE_GSS: u32 = 80_877_104;
 const CODE_CANCEL: u32 = 80_877_102;
 /// First byte of a TLS record: the client begins TLS without asking (PostgreSQL 17's `sslnegotiation=direct`).
 const TLS_HANDSHAKE: u8 = 0x16;
+/// Of versions 1 and 2 of the PROXY protocol.
+const PROXY_HEADER_STARTS: [&[u8; 6]; 2] = [b"PROXY ", b"\r\n\r\n\0\r"];
 /// PostgreSQL's 8 KiB, and a record's header. libpq may read only that much of a longer record, and its asynchronous clients then wait
 /// at the socket for bytes that OpenSSL already holds.
 const TLS_RECORD_BYTES_MAX: usize = (8 << 10) + 5;
@@ -45,10 +47,19 @@ pub type TlsSource<'a> = &'a (dyn Fn() -> Arc<rustls::ServerConfig> + Sync);
 pub async fn open(socket: Socket, tls: Option<TlsSource<'_>>) -> Result<(Wire, Opening), WireError> {
     let mut is_tls = false;
     let tls = tls.filter(|_| matches!(socket, Socket::Plain(_)));
-    let mut first = [0u8; 1];
+    let mut first = [0u8; 6];
     if let Some(stream) = socket.tcp()
         && stream.peek(&mut first).await? == 0
     {
+        return Err(WireError::Closed);
+    }
+    if PROXY_HEADER_STARTS.contains(&&first) {
+        let sender =
+            socket.tcp().and_then(|stream| stream.peer_addr().ok()).map(|address| address.to_string());
+        tracing::warn!(
+            sender,
+            "an unexpected PROXY header has arrived; point the load balancer at --listen-sql-proxied"
+        );
         return Err(WireError::Closed);
     }
     let mut wire = match (socket, first[0], &tls) {

@@ -2,9 +2,12 @@
 
 use crate::editor::Editor;
 use catalog::DescriptorKind;
-use catalog::access::{AccessChange, AccessError};
+use catalog::access::hba::Rules;
+use catalog::access::{AccessChange, AccessError, AccessSetting};
 use catalog::reserved::ROOT_ROLE_ID;
 use tables::error::{SqlError, SqlResult, SqlState};
+
+const WARNINGS_MAX: usize = 10;
 
 pub fn tag(change: &AccessChange) -> &'static str {
     match change {
@@ -28,8 +31,27 @@ pub async fn change(edit: &mut Editor<'_>, change: &AccessChange) -> SqlResult<(
     for (warning, hint) in config.change(change).map_err(refusal)? {
         edit.warn(warning, hint);
     }
+    if let AccessChange::Set { setting: AccessSetting::Hba, value: Some(text) } = change {
+        warn_of_unknown_names(edit, &Rules::parse(text).unwrap_or_default());
+    }
     root.access = config.into_stored();
     edit.put(ROOT_ROLE_ID, DescriptorKind::Role(root)).await
+}
+
+/// A misspelt name in a rule that rejects would otherwise pass unnoticed.
+fn warn_of_unknown_names(edit: &mut Editor<'_>, rules: &Rules) {
+    let snapshot = edit.snapshot();
+    let unknown = rules.rules.iter().flat_map(|rule| {
+        let databases = rule.database_names().filter(|name| snapshot.database(name).is_none());
+        let roles = rule.role_names().filter(|name| snapshot.role(name).is_none());
+        let named = databases.map(|name| ("database", name)).chain(roles.map(|name| ("role", name)));
+        named.map(|(kind, name)| {
+            format!("line {} of meridian.hba names {kind} \"{name}\", which does not exist", rule.line_number)
+        })
+    });
+    for text in Vec::from_iter(unknown.take(WARNINGS_MAX)) {
+        edit.warn(text, "Correct the name, unless you will create it later.");
+    }
 }
 
 fn refusal(error: AccessError) -> SqlError {

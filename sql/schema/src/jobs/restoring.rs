@@ -320,14 +320,16 @@ impl Restoring {
         }))
     }
 
-    /// Stores the login rules of a backup, unless the cluster has some.
+    /// Stores the login rules of a backup with everything that they refer to, unless the cluster has a `meridian.hba` of its own.
     ///
     /// # Errors
     /// The system domicile cannot be written, or the job has been taken over.
     pub fn provide_login_rules<'a>(&'a self, config: &'a AccessConfig) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(step::run(&self.cx, &self.job, &[reserved::ROOT_ROLE_ID], move |mut step| async move {
-            if let Some(DescriptorKind::Role(root)) = step.descriptors.0.get_mut(&reserved::ROOT_ROLE_ID) {
-                root.access.get_or_insert_with(|| Box::new(config.clone()));
+            if let Some(DescriptorKind::Role(root)) = step.descriptors.0.get_mut(&reserved::ROOT_ROLE_ID)
+                && root.access.as_ref().is_none_or(|own| own.hba.is_none())
+            {
+                root.access = Some(Box::new(config.clone()));
             }
             self.commit(&step, &step.changes()).await
         }))

@@ -17,6 +17,11 @@ pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
         return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Use ALTER DATABASE ... SET."));
     }
 
+    if catalog::access::AccessSetting::named(name).is_some() {
+        let text = format!("\"{name}\" has no effect on a session, role, database or function");
+        return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Use ALTER SYSTEM SET."));
+    }
+
     let prefix = name.split_once('.').map_or("", |(prefix, _)| prefix);
     let is_own = prefix.eq_ignore_ascii_case("meridian") || prefix.eq_ignore_ascii_case("pgaudit");
     if is_own && parameter::find(name).is_none() {

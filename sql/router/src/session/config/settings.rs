@@ -562,7 +562,12 @@ impl Settings {
 }
 
 pub(crate) fn unknown(name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""))
+    let error =
+        SqlError::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""));
+    match catalog::access::AccessSetting::named(name) {
+        Some(_) => error.with_hint("A superuser can read it from meridian_catalog.access_settings."),
+        None => error,
+    }
 }
 
 #[cfg(test)]

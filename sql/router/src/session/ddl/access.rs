@@ -1,10 +1,9 @@
 //! Changes of the login rules. The schema layer checks the texts, and the session checks that its own client is not locked out.
 
-use crate::access::Request;
+use crate::access::{CONTENTS_HINT, Request};
 use crate::session::Session;
 use catalog::access::{AccessChange, KeySource, TokenProvider};
 use planner::parse::ddl::Ddl;
-use proto::clients::ClientAuthorities;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -49,9 +48,11 @@ impl Session {
                 SqlState::INVALID_PARAMETER_VALUE,
                 format!("option {option} cannot be used: {problem}"),
             )
+            .with_hint(CONTENTS_HINT)
         };
-        ClientAuthorities::from_pem(provider.ca.as_deref(), None)
-            .map_err(|problem| invalid("ca", problem))?;
+        if let Some(bundle) = &provider.ca {
+            proto::clients::certificates(bundle).map_err(|problem| invalid("ca", problem))?;
+        }
 
         let Err(problem) = self.services.policies.key_access.check(provider).await else { return Ok(None) };
         if matches!(provider.key_source(), KeySource::Inline(_)) {
