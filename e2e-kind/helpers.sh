@@ -66,3 +66,30 @@ ledger_ends() {
 }
 gap_of() { kubectl logs "$1" | sed -n 's/^longest gap \(.*\) s$/\1/p'; }
 own_cluster() { [ -d "${E2E_CLUSTER:-}" ]; }
+
+# document KIND NAME SPEC: prints a manifest. resource KIND NAME SPEC: applies it.
+document() { printf -- '---\napiVersion: meridiandb.dev/v1alpha1\nkind: %s\nmetadata: {name: %s}\nspec: %s\n' "$@"; }
+resource() { document "$@" | kubectl apply -f - >/dev/null; }
+# said RESOURCE CONDITION: its reason and message. says RESOURCE CONDITION TEXT: they contain the text.
+said() { kubectl get "$1" -o "jsonpath={range .status.conditions[?(@.type==\"$2\")]}{.reason}: {.message}{end}"; }
+says() {
+  local text
+  text=$(said "$1" "$2")
+  echo "$text"
+  [[ $text == *"$3"* ]]
+}
+becomes() { kubectl wait --for="condition=$2" "$1" --timeout=240s >/dev/null || fail "$1 becomes $2: $(said "$1" "$2")"; }
+# admin SQL [DATABASE]: as the operator's role in the Database shop, from the client pod.
+admin() { in_pod "postgresql://meridian:$(secret shop-operator password)@shop/${2:-postgres}?sslmode=require" "$1"; }
+answers() { [ "$(admin "$1")" = "$2" ]; }
+restart_operator() { kubectl -n "$system" delete pod -l app.kubernetes.io/name=meridian-operator --wait=false >/dev/null; }
+# argo RESOURCE: its health by the manual's rule for Argo CD.
+argo() {
+  scripts/packages.sh lua5.1=lua5.1 >&2
+  kubectl get "$1" -o json | python3 e2e-kind/argo_health.py docs/operations/kubernetes.md | lua5.1 -
+}
+# claim NAME: a volume for backups. It serves one node, so the Database needs a single router.
+claim() {
+  printf 'apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: %s}\nspec: %s\n' "$1" \
+    '{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}' | kubectl apply -f - >/dev/null
+}

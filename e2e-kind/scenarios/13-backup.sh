@@ -3,22 +3,9 @@
 # shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-resource() { printf 'apiVersion: meridiandb.dev/v1alpha1\nkind: %s\nmetadata: {name: %s}\nspec: %s\n' "$@" | kubectl apply -f - >/dev/null; }
-# said RESOURCE CONDITION: its reason and message. says RESOURCE CONDITION TEXT: they contain the text.
-said() { kubectl get "$1" -o "jsonpath={range .status.conditions[?(@.type==\"$2\")]}{.reason}: {.message}{end}"; }
-says() {
-  local text
-  text=$(said "$1" "$2")
-  echo "$text"
-  [[ $text == *"$3"* ]]
-}
-becomes() { kubectl wait --for="condition=$2" "$1" --timeout=240s >/dev/null || fail "$1 becomes $2: $(said "$1" "$2")"; }
-admin() { in_pod "postgresql://meridian:$(secret shop-operator password)@shop.$ns.svc/${2:-postgres}?sslmode=require" "$1"; }
-answers() { [ "$(admin "$1")" = "$2" ]; }
 # covers MOMENT: the status has a restorable moment at or after it.
 covers() { answers "select '$(status shop '.backups[0].lastRestorable')'::timestamptz >= '$1'" t; }
 next_second() { admin "select to_char(date_trunc('second', now() + interval '1 s') at time zone 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')"; }
-restart_operator() { kubectl -n "$system" delete pod -l app.kubernetes.io/name=meridian-operator --wait=false >/dev/null; }
 
 # The script would fail if it ran again in the restored database.
 kubectl create configmap schema --from-literal=1.sql='create table books (id serial primary key, title text);

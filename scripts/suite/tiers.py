@@ -139,7 +139,7 @@ ON_REQUEST = {
     "drivers": 'scripts/test-drivers.sh "$@"',
     "regress": 'scripts/test-regress.sh "$@"',
     "e2e": 'e2e-kind/run "$@"',
-    "e2e-clusters": "e2e-kind/run ${*:-20 21 22 23 24 25 26}",
+    "e2e-clusters": "e2e-kind/run ${*:-20 21 22 23 31 24 25 26}",
     "release": 'scripts/release.sh; MERIDIAN="${CARGO_TARGET_DIR:-target}/release/meridian" scripts/test.sh',
 }
 
