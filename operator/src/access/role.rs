@@ -29,6 +29,12 @@ pub fn refusal(
 ) -> Option<Problem> {
     let name = role_name(resource);
     let refuse = |reason, message| Some(Problem { reason, message });
+    if name.starts_with("pg_") {
+        return refuse(
+            "RoleRefused",
+            format!("the name {name} is reserved for predefined roles: choose another, and use inRoles"),
+        );
+    }
     if is_inline(spec, &name) {
         return refuse(
             "RoleTaken",

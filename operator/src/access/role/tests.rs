@@ -38,6 +38,7 @@ fn a_resource_takes_no_role_of_others_and_none_that_leads_to_a_superuser() {
         ("app", json!({ "adopt": true }), Some("RoleTaken")),
         ("etl", json!({}), Some("RoleTaken")),
         ("second", json!({ "name": "web", "adopt": true }), Some("RoleTaken")),
+        ("pg-monitor", json!({ "adopt": true }), Some("RoleRefused")),
         ("root", json!({ "adopt": true }), Some("RoleRefused")),
         ("oncall", json!({ "adopt": true }), Some("RoleRefused")),
         ("new", json!({ "inRoles": ["oncall"] }), Some("RoleRefused")),
