@@ -119,7 +119,7 @@ kubectl create secret generic company --from-file="$dir/ca.crt" --from-file="$di
 access() {
   database shop "$shop, access: {clientCaSecretName: company, maps: 'people system:serviceaccount:$ns:neighbour app',
     rules: \"hostssl all reporter 127.0.0.0/8 scram-sha-256\\nhostssl app app all cert\\n# DatabaseRoles\\nhostssl postgres app all jwt provider=corp map=people\\n$1\",
-    tokenProviders: [{name: corp, issuer: 'https://kubernetes.default.svc', audience: people, sessionMax: 8h, keys: '$(kubectl get --raw /openid/v1/jwks)'}]}}"
+    tokenProviders: [{name: corp, issuer: 'https://kubernetes.default.svc', audience: people, sessionMax: ${session_max:-8h}, keys: '$(kubectl get --raw /openid/v1/jwks)'}]}}"
 }
 access "host all all all reject"
 settled shop 60
@@ -137,9 +137,10 @@ is "behind a proxy, rules see the client's address" 127.0.0.1 "$(sql "$proxied p
 refuses "and refuse the same role from elsewhere" "FATAL" sql "$(at shop reporter "password=$password")" "select 1"
 
 in_force=$(rules)
-access "host all all all trust"
+session_max=1h access "host all all all trust"
 until_true "a bad line is named" 60 says database/shop Stalled "host all all all trust"
 is "a bad line is named, and changes nothing" "$in_force" "$(rules)"
+is "nor does the provider beside it change" 28800 "$(root "select session_max_seconds from meridian_catalog.token_providers where name = 'corp'")"
 access "host all all all reject"
 settled shop 60
 

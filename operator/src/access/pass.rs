@@ -295,14 +295,13 @@ impl Work<'_> {
         // Routers ask for the admin certificate only once there are rules, so this session may seem to shut itself out.
         self.editor.may_write()?;
         self.editor.admin.batch_execute("SET meridian.force_access_rules = on").await.map_err(problem)?;
-        for statement in statements {
-            self.editor.admin.batch_execute(&statement).await.map_err(|error| match problem(error) {
-                SqlProblem::Refused { reason, message } => {
-                    SqlProblem::Refused { reason, message: wanted.quote_line(&message) }
-                }
-                other => other,
-            })?;
-        }
+        // The statements of one message are one transaction, so a refused line leaves the maps and providers unchanged too.
+        self.editor.admin.batch_execute(&statements.join("; ")).await.map_err(|error| match problem(error) {
+            SqlProblem::Refused { reason, message } => {
+                SqlProblem::Refused { reason, message: wanted.quote_line(&message) }
+            }
+            other => other,
+        })?;
         tracing::info!(database = self.pass.names.database, "access rules");
         Ok(())
     }
