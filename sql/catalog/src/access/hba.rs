@@ -4,9 +4,9 @@
 
 use super::lexer::{self, Line, LineError, Word, single};
 use super::pattern::{Compiler, Role, RolePattern, any, checked_name};
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use datum::DatumError;
 use datum::pattern::engine::Engine;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 #[derive(Default)]
 pub struct Rules {

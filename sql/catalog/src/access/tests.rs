@@ -1,3 +1,5 @@
+//! Tests of the syntax of rules and maps, and of their verdicts.
+
 use super::hba::{Attempt, Method, Rules};
 use super::ident::{Maps, Naming, Principal};
 use super::*;
