@@ -38,5 +38,5 @@ facts sql/virtual-catalog/src/conversions.txt "pg_conversion, from and to UTF8: 
   "select oid, conname, conforencoding, contoencoding from pg_conversion
      where pg_char_to_encoding('UTF8') in (conforencoding, contoencoding) order by 1"
 
-facts sql/datum/src/functions/of_operators.txt "The function behind each operator: the operator's OID, the function's OID and name." \
+facts model/datum/src/functions/of_operators.txt "The function behind each operator: the operator's OID, the function's OID and name." \
   "select o.oid, p.oid, proname from pg_operator o join pg_proc p on p.oid = oprcode order by 1"

@@ -15,7 +15,7 @@ fi
 # programs NAME FIRST_LINE: the files with such a name, or without a dot in their name and with such a first line.
 # The folders of the applications are kept as they were run against PostgreSQL.
 programs() {
-  find .ci e2e-kind meridian scripts sql wasm-policies -name node_modules -prune -o -name target -prune -o -path 'scripts/apps/*/*' -prune -o -type f \
+  find .ci e2e-kind meridian model scripts sql wasm-policies -name node_modules -prune -o -name target -prune -o -path 'scripts/apps/*/*' -prune -o -type f \
     \( -name "$1" -o ! -name '*.*' -exec grep -qE -m 1 "^#!.*$2" {} \; \) -print | grep -vxFf scripts/lint/exempt.txt
 }
 mapfile -t shell < <(programs '*.sh' 'sh$')

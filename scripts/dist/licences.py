@@ -16,7 +16,7 @@ APACHE = CHECKOUT / "LICENSE"
 EMBEDDED = {
     "The Rust standard library (MIT OR Apache-2.0)": APACHE,
     "The console's JavaScript libraries": CHECKOUT / "services/console/assets/vendor/LICENSES.txt",
-    "The data of full-text search": CHECKOUT / "sql/text-search/data/README.md",
+    "The data of full-text search": CHECKOUT / "model/text-search/data/README.md",
 }
 
 NOTICE_NAME = re.compile(r"\.?(unlicense|licen[cs]e|copying|copyright|notice)", re.IGNORECASE)

@@ -40,7 +40,7 @@ fn copy_text(text: &str) -> String {
 
 #[test]
 fn expressions_give_what_postgres_gives() {
-    let oracle = std::fs::read_to_string("../sql/datum/tests/oracle/expr.txt").unwrap();
+    let oracle = std::fs::read_to_string("../model/datum/tests/oracle/expr.txt").unwrap();
     let known_path = "tests/planner_it/golden/differences.txt";
     let known: BTreeSet<String> =
         std::fs::read_to_string(known_path).unwrap_or_default().lines().map(str::to_string).collect();

@@ -373,7 +373,7 @@ fn functions_over_the_catalog_are_answered() {
         "pg_trigger_depth",
         "pg_notification_queue_usage",
     ];
-    let source = include_str!("../../datum/src/functions/session.rs");
+    let source = include_str!("../../../model/datum/src/functions/session.rs");
     let c = catalog();
     for piece in source.split("catalog!(\"").skip(1) {
         let name = piece.split('"').next().unwrap();

@@ -1,5 +1,21 @@
 //! The rules: the map of crates, and the one owner of each outside library.
 
+/// The top-level folders with crates, the lowest first. A crate may depend only on crates of its own folder or of an earlier one.
+pub const LAYERS: &[&str] = &[
+    "cluster",
+    "model",
+    "cell",
+    "control",
+    "wasm-policies",
+    "planner",
+    "sql",
+    "services",
+    "crds",
+    "operator",
+    "testing",
+    "meridian",
+];
+
 /// A crate may name only those on its right. Crates go by the names of their packages.
 pub const EDGES: &[(&str, &[&str])] = &[
     ("kv", &[]),
@@ -125,7 +141,7 @@ pub const IMPURE: &[&str] = &["tokio", "rand", "getrandom", "fjall", "tonic", "f
 
 /// Where the attributes of roles may be named: the one authority, and the code that parses, stores or prints them.
 const ROLE_KEEPERS: &[&str] = &[
-    "sql/catalog/src/rights",
+    "model/catalog/src/rights",
     "planner/src/parse",
     "planner/src/needs.rs",
     "sql/schema/src/ddl/role.rs",
@@ -135,7 +151,7 @@ const ROLE_KEEPERS: &[&str] = &[
 
 /// Memberships are also references between descriptors, which `schema::rows` locks and verifies.
 const MEMBERSHIP_KEEPERS: &[&str] = &[
-    "sql/catalog/src/rights",
+    "model/catalog/src/rights",
     "sql/schema/src/rows/references.rs",
     "sql/schema/src/rows/verify.rs",
     "sql/schema/src/ddl/role.rs",
@@ -145,8 +161,8 @@ const MEMBERSHIP_KEEPERS: &[&str] = &[
 
 /// A field that says who may do what, and the only places that name it. All others ask `catalog::rights::may`.
 pub const RIGHTS: &[(&str, &[&str])] = &[
-    (".grants", &["sql/catalog/src/rights"]),
-    (".withheld", &["sql/catalog/src/rights"]),
+    (".grants", &["model/catalog/src/rights"]),
+    (".withheld", &["model/catalog/src/rights"]),
     (".superuser", ROLE_KEEPERS),
     (".create_role", ROLE_KEEPERS),
     (".bypass_rls", ROLE_KEEPERS),
@@ -154,9 +170,9 @@ pub const RIGHTS: &[(&str, &[&str])] = &[
     (".no_inherit", ROLE_KEEPERS),
     (".member_of", MEMBERSHIP_KEEPERS),
     (".admin_of", ROLE_KEEPERS),
-    (".with_inherit", &["sql/catalog/src/rights"]),
-    (".without_inherit", &["sql/catalog/src/rights"]),
-    (".without_set", &["sql/catalog/src/rights"]),
+    (".with_inherit", &["model/catalog/src/rights"]),
+    (".without_inherit", &["model/catalog/src/rights"]),
+    (".without_set", &["model/catalog/src/rights"]),
 ];
 
 /// An outside library (as a path in source) and the only places that name it.
@@ -166,8 +182,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("rustix::", &["cell/src/store"]),
     ("openraft::", &["cell/src/raft"]),
     ("datafusion", &["sql/exec/src"]),
-    ("frostem::", &["sql/text-search/src/language.rs"]),
-    ("rust_stemmers::", &["sql/text-search/src/language.rs"]),
+    ("frostem::", &["model/text-search/src/language.rs"]),
+    ("rust_stemmers::", &["model/text-search/src/language.rs"]),
     ("pgwire::", &["sql/router/src/wire"]),
     ("jsonwebtoken::", &["sql/router/src/access"]),
     ("ppp::", &["sql/router/src/access/proxy.rs"]),

@@ -28,6 +28,24 @@ fn a_crate_names_only_those_that_the_map_allows() {
 }
 
 #[test]
+fn the_top_level_folders_are_layers() {
+    let members = workspace::members(&workspace::root());
+    let layer = |name: &str| {
+        let folder = members[name].folder.split('/').next().unwrap();
+        let position = rules::LAYERS.iter().position(|layer| *layer == folder);
+        position.unwrap_or_else(|| panic!("{folder}/ is not among tidy::rules::LAYERS"))
+    };
+    for (name, targets) in rules::EDGES {
+        for target in *targets {
+            assert!(
+                layer(target) <= layer(name),
+                "{name} may depend on {target}, which is in a higher folder"
+            );
+        }
+    }
+}
+
+#[test]
 fn light_crates_build_without_what_is_heavy() {
     let root = workspace::root();
     let (members, locked) = (workspace::members(&root), workspace::locked(&root));
@@ -134,7 +152,7 @@ fn every_file_says_first_what_it_is() {
 
 #[test]
 fn modules_of_schema_exec_and_control_form_no_circle() {
-    for source in ["sql/schema/src", "sql/exec/src", "cluster/control/src"] {
+    for source in ["sql/schema/src", "sql/exec/src", "control/src"] {
         let mut found = tidy::modules::forward_references(&workspace::root().join(source));
         // Statements call each other as their objects depend on each other.
         found.retain(|place| !(place.starts_with("ddl::") && place.contains(" names ddl::")));
