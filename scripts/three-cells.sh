@@ -7,6 +7,7 @@
 # CELL_REGIONS: up to nine cells in place of the three in `local`: the region of each, separated by spaces.
 # CELL_ZONES: the zone of each, likewise; without it each has its own. CELL_CLASSES: the class of each, likewise, with `-` for none.
 # CELL_WITNESSES: the numbers of the cells that are witnesses.
+# CELL_GROUP_BASE: cell N runs with this group id plus N, so that a packet filter can tell its sockets. It needs root.
 set -euo pipefail
 
 usage() { echo "usage: $0 start|stop DIR" >&2; exit 2; }
@@ -31,10 +32,11 @@ running() {
 
 # launch NAME ARGS...: starts a process unless it runs.
 launch() {
-  local name=$1
+  local name=$1 in_group=()
   shift
   running "$name" >/dev/null && return
-  nohup "$bin" "$@" >>"$dir/$name.log" 2>&1 </dev/null &
+  [[ -z ${CELL_GROUP_BASE:-} || $name != cell* ]] || in_group=(setpriv --regid $((CELL_GROUP_BASE + ${name#cell})) --keep-groups)
+  nohup "${in_group[@]}" "$bin" "$@" >>"$dir/$name.log" 2>&1 </dev/null &
   echo $! >"$dir/$name.pid"
 }
 

@@ -6,7 +6,7 @@ import signal
 import subprocess
 from collections import Counter
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from cluster import Cluster, Failure, until
@@ -58,16 +58,12 @@ LAYOUTS = {
 }
 
 
-class Cells(Cluster):
-    def __init__(self, home: Path, layout: Layout) -> None:
-        zones = layout.zones.split()
-        witnesses = [cell for cell, zone in enumerate(zones, 1) if zone[0] == "w"]
-        arguments = "--merge-after 1 --scrub-every 2 --changes-max 16 --allow-faults --auto-analyze off"
-        super().__init__(home, [zone[0] for zone in zones], arguments, zones, witnesses=witnesses)
-        self.layout = layout
-        self.ended_counters = Counter[str]()
-        self.command_lines: dict[int, list[str]] = {}
-        self.decommissioned: list[int] = []
+@dataclass
+class CountedCluster(Cluster):
+    """A cluster that remembers the counters and the command line of each cell that it stops."""
+
+    ended_counters: Counter[str] = field(default_factory=Counter)
+    command_lines: dict[int, list[str]] = field(default_factory=dict)
 
     def counters_of(self, cell: int) -> Counter[str]:
         metrics = self.http_get(cell, "/metrics")
@@ -86,6 +82,16 @@ class Cells(Cluster):
             self.command_lines[cell] = Path(f"/proc/{pid}/cmdline").read_text().split("\0")[:-1]
             self.ended_counters += self.counters_of(cell)
         self.kill(*cells, how=how)
+
+
+class Cells(CountedCluster):
+    def __init__(self, home: Path, layout: Layout) -> None:
+        zones = layout.zones.split()
+        witnesses = [cell for cell, zone in enumerate(zones, 1) if zone[0] == "w"]
+        arguments = "--merge-after 1 --scrub-every 2 --changes-max 16 --allow-faults --auto-analyze off"
+        super().__init__(home, [zone[0] for zone in zones], arguments, zones, witnesses=witnesses)
+        self.layout = layout
+        self.decommissioned: list[int] = []
 
     def restart(self, *cells: int) -> None:
         """Starts only these stopped cells, and does not wait for them: without a majority they never become ready."""

@@ -36,6 +36,7 @@ def search(cluster: Cluster, markers: dict[str, str], cells: Iterable[int] = ())
     `meridian cell search` undoes compression. The raw bytes are also read here, so that the proof does not rest on the binary alone.
     """
     names = {text[at : at + PIECE_CHARS]: name for name, text in markers.items() for at in range(0, len(text), PIECE_CHARS)}
+    names |= {text[-PIECE_CHARS:]: name for name, text in markers.items()}
     found: dict[str, set[Path]] = {}
     for store in (cluster.home / cluster.name(cell) for cell in cells or cluster.cells):
         command: list[str | Path] = [
