@@ -149,7 +149,10 @@ impl Migrations<'_> {
     }
 
     async fn read_stage(&self, client: &Client, target: &LogicalDatabase) -> Result<MigrationStage, Error> {
-        let sql = "select to_regclass('meridian_migrate.state') is not null,
+        // A view or a row policy of the database's owner would run the owner's code as a superuser.
+        let sql = "select exists (select from pg_class c join pg_namespace n on n.oid = c.relnamespace
+                where n.nspname = 'meridian_migrate' and c.relname = 'state'
+                    and (select bool_and(rolsuper) from pg_roles where oid in (c.relowner, n.nspowner))),
             exists (select from meridian_catalog.scripts where database = $1 and name = $2)";
         let row = client.query_one(sql, &[&target.name, &RECORD]).await?;
         let (has_state, is_recorded): (bool, bool) = (row.get(0), row.get(1));

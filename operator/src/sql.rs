@@ -15,6 +15,9 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 /// The database that every cluster has.
 pub const MAINTENANCE: &str = "postgres";
 pub const SCRIPTS_DONE: &str = "select database, name, sha256 from meridian_catalog.scripts";
+/// These outrank a database's defaults, which its owner can set. The owner's search path would let the operator, a superuser, call the
+/// owner's functions and operators. A database is read-only by default while it is migrated in, and the operator still has to manage it.
+const OPERATOR_SETTINGS: &str = "-c search_path=pg_catalog -c role=none -c default_transaction_read_only=off";
 const CONNECT: Duration = Duration::from_secs(5);
 /// The Service knows a router for some seconds after its node was lost: another try finds another one.
 const CONNECT_TRIES: usize = 3;
@@ -232,8 +235,7 @@ impl<'a> Server<'a> {
             .keepalives_interval(SILENCE / 4)
             .keepalives_retries(2);
         if role == ROLE {
-            // A database is read-only by default while it is migrated in, and the operator still has to manage it.
-            config.options("-c default_transaction_read_only=off");
+            config.options(OPERATOR_SETTINGS);
         }
 
         let mut tries = 1;

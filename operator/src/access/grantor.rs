@@ -86,10 +86,7 @@ impl<'a> Grantor<'a> {
             }
             other => other.map_err(problem)?,
         };
-        // The database's owner can set a default search path, and must not get a function called by a superuser.
-        sql.batch_execute(&format!("{STATEMENT_TIMEOUT}; SET search_path = pg_catalog"))
-            .await
-            .map_err(problem)?;
+        sql.batch_execute(STATEMENT_TIMEOUT).await.map_err(problem)?;
 
         let declared = roles.declared().flat_map(|(_, declaration)| &declaration.grants);
         let all = declared.chain(self.resources.iter().flat_map(|resource| &resource.spec.grants));
