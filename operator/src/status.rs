@@ -199,11 +199,7 @@ fn lacks(seen: &Seen<'_>, ready: i32, wanted: i32) -> Answer {
         }
         // Cells of a cluster that has data.
         _ if seen.is_known => {
-            return (
-                true,
-                "CellsMissing",
-                format!("{ready} of {wanted} cells are ready; {}", missing(seen.observed)),
-            );
+            return (true, "CellsMissing", missing(seen.observed, ready, wanted));
         }
         _ => return (false, "Healthy", "nothing is missing".to_owned()),
     };
@@ -214,11 +210,7 @@ fn lacks(seen: &Seen<'_>, ready: i32, wanted: i32) -> Answer {
     // While something is under way a cell is missed now and then, but not for long.
     let is_calm = seen.decision.operation.is_none();
     if ready < wanted && (is_calm || o.cells.iter().any(|c| c.state == "silent")) {
-        return (
-            true,
-            "CellsMissing",
-            format!("{ready} of {wanted} cells are ready; {}", missing(seen.observed)),
-        );
+        return (true, "CellsMissing", missing(seen.observed, ready, wanted));
     }
     if is_calm && o.under_replicated > 0 {
         let text = format!("{} of {} ranges lack live replicas", o.under_replicated, o.ranges);
@@ -227,10 +219,13 @@ fn lacks(seen: &Seen<'_>, ready: i32, wanted: i32) -> Answer {
     (false, "Healthy", "nothing is missing".to_owned())
 }
 
-/// Which cells do not answer, and what a person can do for each.
-fn missing(observed: &Observed) -> String {
+/// Names the cells that do not answer. It advises abandoning them only while most cells are ready, since the others must have the data.
+fn missing(observed: &Observed, ready: i32, wanted: i32) -> String {
     let one = |pod: &crate::observe::CellPod| {
         let Some(node) = &pod.node else { return format!("{} has no node", pod.name) };
+        if ready * 2 <= wanted {
+            return format!("{} on {node} is not ready", pod.name);
+        }
         format!(
             "{} on {node} is not ready: if that node is gone for good, `kubectl delete node {node}` and `kubectl delete pvc {} --wait=false` give it up, and it comes back as a new cell",
             pod.name,
@@ -238,5 +233,5 @@ fn missing(observed: &Observed) -> String {
         )
     };
     let all: Vec<String> = observed.cells.iter().filter(|p| !p.ready || p.terminating).map(one).collect();
-    all.join("; ")
+    format!("{ready} of {wanted} cells are ready; {}", all.join("; "))
 }
