@@ -65,6 +65,10 @@ impl Parser<'_> {
             if self.eat_all(&["with", "is_template"]) || self.eat("is_template") {
                 return Ok(Ddl::MarkTemplate { database: name, is_template: self.is_template_value()? });
             }
+            if self.are(&["with", "allow_connections"]) || self.is("allow_connections") {
+                let refusal = crate::error::PlanError::not_supported("ALLOW_CONNECTIONS").at(self.at());
+                return Err(refusal.with_hint("Use CONNECTION LIMIT 0, or REVOKE CONNECT."));
+            }
             if *self.peek_at(1) == super::lexer::Tok::Punct('(') && self.eat("set") {
                 return Ok(Ddl::RetainDatabase { database: name, retention: self.retention()? });
             }

@@ -29,6 +29,11 @@ impl Parser<'_> {
             }
             "alter" => match self.access_setting()? {
                 Some(change) => change,
+                None if self.is("system") => {
+                    let hint = "It sets only the login rules, pgaudit.* and autovacuum. Use ALTER DATABASE ... SET or ALTER ROLE ... SET.";
+                    let refusal = crate::error::PlanError::not_supported("ALTER SYSTEM of this parameter");
+                    return Err(refusal.at(at).with_hint(hint));
+                }
                 None => self.alter(at)?,
             },
             "truncate" => {
