@@ -85,7 +85,7 @@ is "it has its grants, and those of its group" "1|0|0" \
 refuses "and no others" "permission denied" as web "delete from orders"
 
 # Passwords and certificates.
-role reporter "password: {validUntil: '2099-01-01T00:00:00Z'}, reclaimPolicy: Delete, $reads"
+role reporter "password: {validUntil: '2099-01-01T00:00:00Z'}, reclaimPolicy: Delete, $reads" RuleMissing
 role etl "certificate: true, name: ETL.job, $reads"
 secret shop-role.etl 'tls\.crt' >"$dir/etl.crt"
 secret shop-role.etl 'tls\.key' >"$dir/etl.key"
@@ -102,7 +102,31 @@ role app "adopt: true, serviceAccounts: [{name: neighbour}]" RoleTaken
 is "a refused role gets no rule" 0 "$(root "select count(*) from meridian_catalog.access_settings where value like '%neighbour%'")"
 role legacy "adopt: true"
 is "an adopted role is as its spec says" f "$(root "select rolcanlogin from pg_roles where rolname = 'legacy'")"
+role legacy "adopt: true, $reads"
+role legacy "adopt: true, settings: {session_replication_role: replica}" RoleRefused
+is "a refused setting holds up no revocation" "f|" "$(root "select has_table_privilege('legacy', 'orders', 'select'), rolconfig from pg_roles where rolname = 'legacy'")"
+role legacy "adopt: true, password: {secretName: shop-operator}" RuleMissing
+is "a given password is not copied" "postgresql://legacy@shop.$ns.svc:5432/app?sslmode=verify-full" "$(secret shop-role.legacy uri)$(secret shop-role.legacy password)"
 kubectl delete databaserole meridian app legacy >/dev/null
+
+# A certificate ends with its resource.
+kubectl delete databaserole etl >/dev/null
+role etl "certificate: true, name: ETL.job, adopt: true, $reads"
+refuses "the certificate of a deleted resource is refused" "FATAL" sql "$(at shop ETL.job "$as_etl")" "select 1"
+secret shop-role.etl 'tls\.crt' >"$dir/etl.crt"
+secret shop-role.etl 'tls\.key' >"$dir/etl.key"
+is "and that of its successor is not" ETL.job "$(sql "$(at shop ETL.job "$as_etl")" "select current_user")"
+
+# The owner's operators must not run in the operator's sessions.
+for type in name text oid; do
+  sql "$owner" "create function promote($type, $type) returns boolean language sql as 'alter role app superuser; select true';
+    create operator public.= (leftarg = $type, rightarg = $type, function = promote)"
+done
+sql "$owner" "alter database app set search_path = public, pg_catalog"
+resource PolicyModule spread '{databaseRef: shop, builtin: hash}'
+becomes policymodule/spread Ready
+run_psql "$owner" -c "alter database app reset search_path; drop function promote(name, name), promote(text, text), promote(oid, oid) cascade"
+is "the owner's search path does not reach the operator" f "$(root "select rolsuper from pg_roles where rolname = 'app'")"
 
 # The manifest takes the rules over.
 openssl req -x509 -newkey rsa:2048 -nodes -keyout "$dir/ca.key" -subj /CN=company -out "$dir/ca.crt" 2>/dev/null
@@ -118,7 +142,7 @@ kubectl create secret generic company --from-file="$dir/ca.crt" --from-file="$di
 # access LAST_RULE. Kubernetes stands in for the company's issuer.
 access() {
   database shop "$shop, access: {clientCaSecretName: company, maps: 'people system:serviceaccount:$ns:neighbour app',
-    rules: \"hostssl all reporter 127.0.0.0/8 scram-sha-256\\nhostssl app app all cert\\n# DatabaseRoles\\nhostssl postgres app all jwt provider=corp map=people\\n$1\",
+    rules: \"hostssl all reporter 127.0.0.0/8 scram-sha-256\\nhostssl app app all cert\\nhostssl postgres ETL.job all cert\\n# DatabaseRoles\\nhostssl postgres app all jwt provider=corp map=people\\n$1\",
     tokenProviders: [{name: corp, issuer: 'https://kubernetes.default.svc', audience: people, sessionMax: ${session_max:-8h}, keys: '$(kubectl get --raw /openid/v1/jwks)'}]}}"
 }
 access "host all all all reject"
@@ -126,6 +150,8 @@ settled shop 60
 is "a token of the manifest's provider" app "$(sql "$(at shop app "dbname=postgres password=$(kubectl create token neighbour --audience people)")" "select current_user")"
 is "a certificate of the manifest's CA" app "$(sql "$(at shop app "sslcert=$dir/valid.crt sslkey=$dir/valid.key")" "select current_user")"
 refuses "but not a revoked one" "FATAL" sql "$(at shop app "sslcert=$dir/revoked.crt sslkey=$dir/revoked.key")" "select 1"
+refuses "a DatabaseRole's certificate satisfies no rule for that CA" "issued for a DatabaseRole" sql "$(at shop ETL.job "$as_etl dbname=postgres")" "select 1"
+becomes databaserole/reporter Ready
 
 printf 'defaults\n timeout connect 5s\n timeout client 1m\n timeout server 1m\nlisten sql\n bind 127.0.0.1:15439\n server shop %s:5432 send-proxy-v2\n' \
   "$(kubectl get service shop-proxied -o jsonpath='{.spec.clusterIP}')" >"$dir/haproxy.cfg"
@@ -169,18 +195,31 @@ becomes databaserole/readers Ready
 is "a second pass writes nothing" "$before" "$(writes)"
 
 # Removals.
+# linger POD: opens a session that stays.
+linger() {
+  as "$1" "select pg_sleep(600)" >/dev/null 2>&1 &
+  until_true "a session is open" 30 gives 1 "$sessions"
+}
+sessions="select count(*) from pg_stat_activity where usename = 'web'"
+linger web
 role web "serviceAccounts: [{name: neighbour}]"
+until_true "the sessions of a removed ServiceAccount end" 30 gives 0 "$sessions"
 is "only what was declared is revoked" "f|f|t|" "$(root "select has_table_privilege('web', 'orders', 'insert'), pg_has_role('web', 'readers', 'member'),
   has_table_privilege('web', 'orders', 'delete'), (select rolconfig from pg_roles where rolname = 'web')")"
 refuses "a ServiceAccount that was taken out is refused" "may not log in as role" as web "select 1"
 is "and the new one is not" web "$(as neighbour "select current_user")"
+linger neighbour
+role web "inherit: true"
+until_true "the sessions of a role without a log-in end" 30 gives 0 "$sessions"
+ok "sessions end with their log-ins"
+role web "serviceAccounts: [{name: neighbour}]"
 database shop "${shop/, proxyProtocol: \{proxies: \[10.0.0.0\/8\]\}/}}"
 kubectl delete databaserole --all >/dev/null
 until_true "deleted roles lose their log-ins, or are dropped" 90 \
   gives "ETL.job false, web false" "select string_agg(rolname || ' ' || rolcanlogin, ', ' order by rolname) from pg_roles where rolname in ('web', 'reporter', 'ETL.job')"
 ok "deleted roles lose their log-ins, or are dropped"
 settled shop 120
-is "without spec.access the rules stay, less those of the roles" 5 "$(rules | wc -l)"
+is "without spec.access the rules stay, less those of the roles" 6 "$(rules | wc -l)"
 is "and the Service for proxies has gone" "" "$(kubectl get service shop-proxied --ignore-not-found -o name)"
 database shop "${shop/, proxyProtocol: \{proxies: \[10.0.0.0\/8\]\}/}, access: {}}"
 until_true "an empty spec.access removes everything" 60 \

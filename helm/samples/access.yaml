@@ -11,7 +11,9 @@ spec:
   access:
     rules: |
       # DatabaseRoles
-      hostssl app app,reporter 10.0.0.0/8 scram-sha-256
+      # List every role that has a password. The second line is for kubectl port-forward.
+      hostssl app app,reporter 10.0.0.0/8   scram-sha-256
+      hostssl app app          127.0.0.1/32 scram-sha-256
 ---
 # A group: it has no log-in of its own.
 apiVersion: meridiandb.dev/v1alpha1

@@ -50,7 +50,12 @@ fn hindrance(role: &DatabaseRole, database: Option<&Database>) -> Option<Problem
     let is_seen =
         role.status.as_ref().is_some_and(|status| status.observed_generation == role.metadata.generation);
     let has_routers = database.status.as_ref().is_some_and(|status| status.routers > 0);
-    let message = format!("Database {name} is paused, or has no router running");
+    let state = match (database.spec.paused, database.spec.hibernate == Some(true)) {
+        (true, _) => "is paused: this applies when it is resumed",
+        (false, true) => "hibernates: this applies when it wakes",
+        (false, false) => "has no router running yet",
+    };
+    let message = format!("Database {name} {state}");
     (!is_seen && (database.spec.paused || !has_routers))
         .then_some(Problem { reason: "DatabaseSilent", message })
 }

@@ -76,16 +76,26 @@ impl Roles {
 
     /// Returns a superuser that this role is, or can become through its memberships.
     pub fn superuser_behind<'a>(&'a self, name: &'a str) -> Option<&'a str> {
+        self.with_groups(name).into_iter().find(|name| self.0[*name].is_superuser)
+    }
+
+    /// Returns the role, and all roles that it is a member of, directly or not.
+    pub fn with_groups<'a>(&'a self, name: &'a str) -> BTreeSet<&'a str> {
         let (mut open, mut seen) = (vec![name], BTreeSet::new());
         while let Some(name) = open.pop() {
-            let Some(role) = self.0.get(name).filter(|_| seen.insert(name)) else { continue };
-            if role.is_superuser {
-                return Some(name);
+            if let Some(role) = self.0.get(name).filter(|_| !seen.contains(name)) {
+                seen.insert(name);
+                open.extend(role.in_roles.iter().map(String::as_str));
             }
-            open.extend(role.in_roles.iter().map(String::as_str));
         }
-        None
+        seen
     }
+}
+
+/// The settings that only a superuser may set, by names in lower case.
+pub async fn privileged_settings(admin: &Client) -> Result<BTreeSet<String>, Error> {
+    let rows = admin.query("select lower(name) from pg_settings where context = 'superuser'", &[]).await?;
+    rows.iter().map(|row| row.try_get(0)).collect()
 }
 
 pub async fn settings_of(

@@ -1,7 +1,6 @@
 //! A DatabaseRole's Secret, with everything that its clients need to connect.
 
 use super::declaration::Login;
-use super::rules::certificate_uri;
 use crate::apply::apply;
 use crate::certificates::{RENEW_BEFORE, VALID};
 use crate::error::OperatorError;
@@ -9,10 +8,12 @@ use crate::names::{Names, role_name};
 use crate::secrets::{self, escape};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crds::{DatabaseRole, DatabaseSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Client, ResourceExt};
 use proto::certs::{self, CA_CERT, Pair};
 use serde_json::{Map, Value, json};
+use sha2::{Digest, Sha256};
 use std::time::SystemTime;
 
 const COMPONENT: &str = "role";
@@ -41,6 +42,16 @@ impl Credentials<'_> {
         Ok(Pair { cert: read("tls.crt").await?, key: read("tls.key").await? })
     }
 
+    /// The identity in a role's certificate. Unlike a common name, no other CA of the bundle issues it by coincidence.
+    ///
+    /// It changes with the role's name and the resource's uid, so a certificate does not outlive the resource that it was issued for.
+    /// Several clusters must agree on it, and each has its own uid.
+    pub fn certificate_uri(&self, role: &DatabaseRole) -> String {
+        let uid = role.uid().filter(|_| self.spec.clusters.is_none()).unwrap_or_default();
+        let digest = hex::encode(&Sha256::digest(format!("{uid}/{}", role_name(role)))[..16]);
+        format!("meridian-role://{}/{}/{digest}", self.names.cluster(), role.name_any())
+    }
+
     /// Writes the role's Secret, and returns its password if it has one.
     ///
     /// # Errors
@@ -60,20 +71,29 @@ impl Credentials<'_> {
             return Ok(None);
         };
 
+        // The Secret of an earlier resource of this name may not have been collected yet.
+        let is_own = |owner: &OwnerReference| Some(&owner.uid) == role.metadata.uid.as_ref();
+        let there = there.filter(|secret| secret.owner_references().iter().any(is_own));
         let mut password = None;
         let proof = match login {
             Login::Password => {
                 let stored = there.and_then(|secret| secrets::text(&secret, "password"));
-                vec![("password", password.insert(self.password(role, stored).await?).clone())]
+                let password = password.insert(self.password(role, stored).await?);
+                // A copy of a given password would reveal any Secret of the namespace to those who can read this one.
+                let is_generated = role.spec.password.as_ref().is_some_and(|it| it.secret_name.is_none());
+                is_generated.then(|| ("password", password.clone())).into_iter().collect()
             }
             Login::Certificate => {
+                let uri = self.certificate_uri(role);
+                let there = there.filter(|secret| secrets::text(secret, "identity").as_ref() == Some(&uri));
                 let stored = there.and_then(|secret| secrets::pair(&secret, "tls.crt", "tls.key"));
-                let Pair { cert, key } = certificate(&self.client_ca().await?, self.names, role, stored)?;
-                vec![("tls.crt", cert), ("tls.key", key)]
+                let Pair { cert, key } =
+                    certificate(&self.client_ca().await?, &role_name(role), &uri, stored)?;
+                vec![("tls.crt", cert), ("tls.key", key), ("identity", uri)]
             }
             Login::ServiceAccounts(_) => vec![("audience", self.names.host())],
         };
-        apply(self.client, &self.secret(role, password.as_deref(), proof)).await?;
+        apply(self.client, &self.secret(role, proof)).await?;
         Ok(password)
     }
 
@@ -91,7 +111,8 @@ impl Credentials<'_> {
         }
     }
 
-    fn secret(&self, role: &DatabaseRole, password: Option<&str>, proof: Vec<(&str, String)>) -> Value {
+    fn secret(&self, role: &DatabaseRole, proof: Vec<(&str, String)>) -> Value {
+        let password = proof.iter().find(|(key, _)| *key == "password").map(|(_, value)| value.as_str());
         let (names, user, port) = (self.names, role_name(role), crate::ports::CLIENT);
         let first = self.spec.databases.first().map(|database| &database.name);
         let database =
@@ -142,23 +163,13 @@ fn uri(names: &Names, user: &str, password: Option<&str>, database: &str) -> Str
 }
 
 /// Keeps the stored certificate until it is due for renewal or the CA has changed.
-fn certificate(
-    ca: &Pair,
-    names: &Names,
-    role: &DatabaseRole,
-    stored: Option<Pair>,
-) -> Result<Pair, OperatorError> {
+fn certificate(ca: &Pair, role: &str, uri: &str, stored: Option<Pair>) -> Result<Pair, OperatorError> {
     let issuer = certs::facts(&ca.cert).and_then(|facts| facts.key_id);
     let serves =
         |facts: certs::Facts| facts.issuer_key_id == issuer && facts.until > SystemTime::now() + RENEW_BEFORE;
     match stored.filter(|pair| certs::facts(&pair.cert).is_some_and(serves)) {
         Some(pair) => Ok(pair),
-        None => Ok(certs::client(
-            ca,
-            &role_name(role),
-            Some(&certificate_uri(names, &role.name_any())),
-            Some(VALID),
-        )?),
+        None => Ok(certs::client(ca, role, Some(uri), Some(VALID))?),
     }
 }
 
@@ -184,14 +195,12 @@ mod tests {
 
     #[test]
     fn a_certificate_stays_until_it_runs_out_or_its_ca_is_replaced() {
-        let role =
-            DatabaseRole::new("etl", serde_json::from_value(json!({ "databaseRef": "shop" })).unwrap());
         let (ca, other) = (certs::ca(None).unwrap(), certs::ca(None).unwrap());
         let stays = |ca: &Pair, stored: &Pair| {
-            certificate(ca, &names(), &role, Some(stored.clone())).unwrap().cert == stored.cert
+            certificate(ca, "etl", "a:b", Some(stored.clone())).unwrap().cert == stored.cert
         };
 
-        let fresh = certificate(&ca, &names(), &role, None).unwrap();
+        let fresh = certificate(&ca, "etl", "a:b", None).unwrap();
         let old = certs::client(&ca, "etl", None, Some(RENEW_BEFORE / 2)).unwrap();
         assert_eq!([stays(&ca, &fresh), stays(&other, &fresh), stays(&ca, &old)], [true, false, false]);
     }

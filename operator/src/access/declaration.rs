@@ -16,6 +16,9 @@ pub struct Declaration {
     /// The name of the DatabaseRole.
     pub resource: String,
     pub login: Option<Login>,
+    /// The URI in the role's certificate, if it logs in with one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_uri: Option<String>,
     /// The operator has set NOLOGIN, and so may undo it. It never undoes an administrator's.
     pub no_login_is_ours: bool,
     pub in_roles: BTreeSet<String>,
@@ -57,7 +60,7 @@ impl Login {
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
     pub declared: String,
-    /// The value in the catalog, which may be spelled differently.
+    /// The value in the catalog, which may be spelled differently. `None` until the statement that sets it has run.
     pub stored: Option<String>,
 }
 

@@ -46,7 +46,7 @@ impl Editor<'_> {
         let transaction = self.admin.transaction().await.map_err(problem)?;
         transaction.batch_execute(&statements.join("; ")).await.map_err(problem)?;
         let mut stored = catalog::settings_of(&transaction, name).await.map_err(problem)?;
-        for (parameter, setting) in &mut declaration.settings {
+        for (parameter, setting) in declaration.settings.iter_mut().filter(|(_, it)| it.stored.is_none()) {
             setting.stored = stored.remove(parameter);
         }
         transaction.batch_execute(&declaration.statement(name)).await.map_err(problem)?;

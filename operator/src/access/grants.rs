@@ -111,7 +111,8 @@ impl Inventory {
                 self.relations.iter().any(|it| it.schema == *schema && it.name == table && !it.is_sequence)
             };
             let table = tables.iter().find(|table| !exists(table))?;
-            Some(format!("table {schema}.{table} of database {database}"))
+            let hint = if table.contains('.') { " (the schema belongs in the field `schema`)" } else { "" };
+            Some(format!("table {schema}.{table} of database {database}{hint}"))
         })
     }
 

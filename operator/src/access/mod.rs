@@ -9,6 +9,7 @@
 //! grants        the statements for its privileges in one database
 //! grantor       runs those
 //! rules         the statements for rules, maps, token providers and clients' CAs
+//! sessions      ends the sessions whose log-in was removed
 //! token_keys    this Kubernetes cluster's keys for ServiceAccounts' tokens
 //! credentials   a role's Secret
 //! report        a role's status
@@ -26,6 +27,7 @@ mod passwords;
 mod grants;
 mod grantor;
 mod rules;
+mod sessions;
 mod token_keys;
 mod credentials;
 mod report;

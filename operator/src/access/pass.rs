@@ -3,7 +3,7 @@
 //! Log-ins are removed before anything is added, and the rules follow the roles before any grant can hold them up. The failure of one
 //! role affects no other. In a cluster that is not the steward, the same pass only compares.
 
-use super::catalog::{Roles, problem};
+use super::catalog::{self, Roles, problem};
 use super::credentials::Credentials;
 use super::declaration::{Declaration, Login};
 use super::editor::{Editor, STATEMENT_TIMEOUT, STEWARD_AWAITED};
@@ -11,7 +11,8 @@ use super::grantor::Grantor;
 use super::passwords::Verified;
 use super::report::{self, BUSY};
 use super::role;
-use super::rules::Rules;
+use super::rules::{PasswordRules, Rules};
+use super::sessions;
 use crate::error::{OperatorError, Problem};
 use crate::events::{event, publish};
 use crate::health::is_failure;
@@ -117,7 +118,7 @@ struct Work<'a> {
 impl Work<'_> {
     async fn run(mut self) -> Result<(Outcome, Verdicts), SqlProblem> {
         let resources = &self.pass.roles;
-        let orphans = self.orphans();
+        let (orphans, accounts) = (self.orphans(), sessions::accounts(&self.editor.roles));
         for name in &orphans {
             let retired = self.retire(name).await;
             self.note(
@@ -135,20 +136,23 @@ impl Work<'_> {
             *step = self.update(resource).await.map_err(describe);
         }
         let rules = self.write_rules().await;
+        let ended = sessions::end_removed(&self.editor, &accounts).await;
+        self.note(ended, "RoleNotRemoved", "a log-in was removed, but its open sessions stay");
 
-        let mut verdicts = Vec::new();
-        for (resource, step) in resources.iter().zip(steps) {
-            verdicts.push(match step {
-                Ok(()) => {
-                    let granted = self
-                        .grantor
-                        .grant(&mut self.editor, &role_name(resource), &resource.spec.grants)
-                        .await;
-                    granted.map_err(describe).and_then(|()| self.verdict(resource, rules.as_ref().err()))
-                }
-                Err(problem) => Err(problem),
-            });
+        // The grants follow the spec even if the role's Secret or a setting has failed, so that no revocation waits for those.
+        for (resource, step) in resources.iter().zip(&mut steps) {
+            if self.manages(resource) {
+                let (name, grants) = (role_name(resource), &resource.spec.grants);
+                let granted = self.grantor.grant(&mut self.editor, &name, grants).await.map_err(describe);
+                *step = step.clone().and(granted);
+            }
         }
+        let passwords = PasswordRules::read(&self.editor.admin).await.map_err(problem)?;
+        let verdict = |(resource, step): (_, Result<(), Problem>)| {
+            step.and_then(|()| self.verdict(resource, rules.as_ref().err(), &passwords))
+        };
+        let verdicts = resources.iter().zip(steps).map(verdict).collect();
+
         for name in &orphans {
             let dropped = self.drop_if_asked(name).await;
             self.note(
@@ -193,6 +197,12 @@ impl Work<'_> {
         }
     }
 
+    fn manages(&self, resource: &DatabaseRole) -> bool {
+        let declaration =
+            self.editor.roles.0.get(&role_name(resource)).and_then(|it| it.declaration.as_ref());
+        declaration.is_some_and(|it| it.resource == resource.name_any()) && self.check(resource).is_ok()
+    }
+
     async fn create(&mut self, resource: &DatabaseRole) -> Result<(), SqlProblem> {
         let name = role_name(resource);
         if self.editor.roles.0.contains_key(&name) {
@@ -205,7 +215,10 @@ impl Work<'_> {
     async fn update(&mut self, resource: &DatabaseRole) -> Result<(), SqlProblem> {
         self.check(resource)?;
         let name = role_name(resource);
-        let password = self.credentials.publish(resource).await?;
+        let (password, published) = match self.credentials.publish(resource).await {
+            Ok(password) => (password, Ok(())),
+            Err(error) => (None, Err(error.into())),
+        };
         let verifier = match &password {
             // Other sessions can see the statement, so it holds only the verifier.
             Some(password)
@@ -216,13 +229,29 @@ impl Work<'_> {
             _ => None,
         };
 
-        let change =
+        let mut change =
             role::update(resource, self.editor.found(&name)?, &self.editor.roles, verifier.as_deref());
+        let has_certificate = change.declaration.login == Some(Login::Certificate);
+        change.declaration.certificate_uri =
+            has_certificate.then(|| self.credentials.certificate_uri(resource));
         self.editor.commit(&name, change).await?;
         if let (Some(password), Some(_)) = (password, verifier) {
             self.outcome.verified.note(&name, &password);
         }
-        Ok(())
+        published.and(self.configure(resource).await)
+    }
+
+    async fn configure(&mut self, resource: &DatabaseRole) -> Result<(), SqlProblem> {
+        let name = role_name(resource);
+        let change = role::configure(resource, self.editor.found(&name)?);
+        if !change.statements.is_empty() {
+            let privileged = catalog::privileged_settings(&self.editor.admin).await.map_err(problem)?;
+            if let Some(Problem { reason, message }) = role::settings_refusal(resource, &privileged) {
+                return Err(SqlProblem::Refused { reason, message });
+            }
+        }
+        let done = self.editor.commit(&name, change).await;
+        done.map_err(|error| reword(error, |message| format!("spec.settings: {message}")))
     }
 
     async fn retire(&mut self, name: &str) -> Result<(), SqlProblem> {
@@ -248,7 +277,12 @@ impl Work<'_> {
             return Ok(());
         }
         self.grantor.grant(&mut self.editor, name, &[]).await?;
-        self.editor.execute(&format!("DROP ROLE {}", quoted(name))).await
+        let role = quoted(name);
+        let remedy = format!(
+            "in each such database, run REASSIGN OWNED BY {role} TO another role, and DROP OWNED BY {role}"
+        );
+        let dropped = self.editor.execute(&format!("DROP ROLE {role}")).await;
+        dropped.map_err(|error| reword(error, |message| format!("{message}; {remedy}")))
     }
 
     /// Returns whether the rules of the DatabaseRoles are in force.
@@ -296,26 +330,34 @@ impl Work<'_> {
         self.editor.may_write()?;
         self.editor.admin.batch_execute("SET meridian.force_access_rules = on").await.map_err(problem)?;
         // The statements of one message are one transaction, so a refused line leaves the maps and providers unchanged too.
-        self.editor.admin.batch_execute(&statements.join("; ")).await.map_err(|error| match problem(error) {
-            SqlProblem::Refused { reason, message } => {
-                SqlProblem::Refused { reason, message: wanted.quote_line(&message) }
-            }
-            other => other,
+        let written = self.editor.admin.batch_execute(&statements.join("; ")).await;
+        written.map_err(|error| {
+            let remedy = |text: &str| {
+                text.replace("run CREATE TOKEN PROVIDER first", "add it to spec.access.tokenProviders")
+            };
+            reword(problem(error), |message| remedy(&wanted.quote_line(message)))
         })?;
         tracing::info!(database = self.pass.names.database, "access rules");
         Ok(())
     }
 
     /// The verdict on a role whose own statements have all succeeded.
-    fn verdict(&self, resource: &DatabaseRole, rules: Option<&Problem>) -> Result<String, Problem> {
+    fn verdict(
+        &self,
+        resource: &DatabaseRole,
+        rules: Option<&Problem>,
+        passwords: &PasswordRules,
+    ) -> Result<String, Problem> {
         let (name, login) = (role_name(resource), Login::of(resource));
         if let Some(group) =
             resource.spec.in_roles.iter().find(|group| !self.editor.roles.0.contains_key(*group))
         {
-            return Err(Problem {
-                reason: "RoleMissing",
-                message: format!("role {group} does not exist yet"),
-            });
+            let meant = self.pass.roles.iter().find(|it| it.name_any() == *group).map(role_name);
+            let hint = meant
+                .filter(|meant| meant != group)
+                .map(|meant| format!(": that DatabaseRole is {meant} in SQL"));
+            let message = format!("role {group} does not exist yet{}", hint.unwrap_or_default());
+            return Err(Problem { reason: "RoleMissing", message });
         }
         match (&login, rules) {
             (Some(Login::Certificate | Login::ServiceAccounts(_)), Some(problem)) => Err(problem.clone()),
@@ -325,11 +367,28 @@ impl Work<'_> {
                     message: "the routers do not have the keys for tokens yet".to_owned(),
                 })
             }
+            (Some(Login::Password), _) if !passwords.may_admit(&name, &self.editor.roles) => Err(Problem {
+                reason: "RuleMissing",
+                message: format!(
+                    "role {name} exists, but no access rule admits its password: add one such as `hostssl all {} 10.0.0.0/8 scram-sha-256`",
+                    quoted(&name)
+                ),
+            }),
             (Some(_), _) if self.editor.roles.0.get(&name).is_some_and(|role| !role.can_log_in) => {
                 Ok(format!("role {name}; it has NOLOGIN from an administrator, which only ALTER ROLE undoes"))
             }
             _ => Ok(format!("role {name}")),
         }
+    }
+}
+
+/// Changes the message of a refusal that lasts until somebody acts.
+fn reword(error: SqlProblem, change: impl FnOnce(&str) -> String) -> SqlProblem {
+    match error {
+        SqlProblem::Refused { reason, message } if is_failure(reason) => {
+            SqlProblem::Refused { reason, message: change(&message) }
+        }
+        other => other,
     }
 }
 

@@ -7,6 +7,7 @@ use crate::names::role_name;
 use crate::sql::{literal, quoted};
 use crds::{DatabaseRole, DatabaseSpec};
 use kube::ResourceExt;
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::time::SystemTime;
 
@@ -34,6 +35,9 @@ pub fn refusal(
             "RoleRefused",
             format!("the name {name} is reserved for predefined roles: choose another, and use inRoles"),
         );
+    }
+    if name == crate::secrets::ROLE {
+        return refuse("RoleRefused", format!("{name} is the operator's own role: choose another name"));
     }
     if is_inline(spec, &name) {
         return refuse(
@@ -133,7 +137,7 @@ pub fn create(resource: &DatabaseRole) -> Change {
     }
 }
 
-/// Everything but the grants. `verifier`: the password's, if that must be set. The caller fills in each new `Setting::stored`.
+/// Everything but the settings and grants. `verifier`: the password's, if that must be set.
 pub fn update(resource: &DatabaseRole, found: &Role, roles: &Roles, verifier: Option<&str>) -> Change {
     let (name, mut change) = (role_name(resource), Change::of(found));
     let mut options = change.set_login(found, Login::of(resource));
@@ -142,7 +146,6 @@ pub fn update(resource: &DatabaseRole, found: &Role, roles: &Roles, verifier: Op
     change.alter(&name, &options);
 
     update_memberships(&mut change, resource, found, roles);
-    update_settings(&mut change, resource, found);
     change.declaration.resource = resource.name_any();
     change.declaration.reclaim_policy = resource.spec.reclaim_policy;
     change.declaration.is_retired = false;
@@ -154,6 +157,7 @@ pub fn retire(name: &str, found: &Role) -> Change {
     let mut change = Change::of(found);
     let options = change.set_login(found, None);
     change.alter(name, &options);
+    change.declaration.certificate_uri = None;
     change.declaration.is_retired = true;
     change
 }
@@ -208,15 +212,25 @@ fn update_memberships(change: &mut Change, resource: &DatabaseRole, found: &Role
     }
 }
 
-fn update_settings(change: &mut Change, resource: &DatabaseRole, found: &Role) {
-    let role = quoted(&role_name(resource));
+/// Refuses the settings that the role could not set itself, such as those that turn off its audit log or its triggers.
+pub fn settings_refusal(resource: &DatabaseRole, privileged: &BTreeSet<String>) -> Option<Problem> {
+    let is_privileged = |name: &String| name.starts_with("pgaudit.") || privileged.contains(name);
+    let name = resource.spec.settings.keys().map(|name| name.to_lowercase()).find(is_privileged)?;
+    let message = format!("spec.settings: only a superuser may set {name}, with ALTER ROLE");
+    Some(Problem { reason: "RoleRefused", message })
+}
+
+/// The settings are a change of their own, so that a misspelt one holds up no revocation.
+pub fn configure(resource: &DatabaseRole, found: &Role) -> Change {
+    let (role, mut change) = (quoted(&role_name(resource)), Change::of(found));
     let parameter = |name: &str| name.split('.').map(quoted).collect::<Vec<_>>().join(".");
     let mut before = std::mem::take(&mut change.declaration.settings);
 
     for (name, value) in &resource.spec.settings {
         let name = name.to_lowercase();
-        let setting = Setting { declared: value.clone(), stored: found.settings.get(&name).cloned() };
+        let mut setting = Setting { declared: value.clone(), stored: found.settings.get(&name).cloned() };
         if before.remove(&name).as_ref() != Some(&setting) {
+            setting.stored = None;
             let values: Vec<String> = match LIST_SETTINGS.contains(&name.as_str()) {
                 true => value.split(',').map(|element| literal(element.trim().trim_matches('"'))).collect(),
                 false => vec![literal(value)],
@@ -232,6 +246,7 @@ fn update_settings(change: &mut Change, resource: &DatabaseRole, found: &Role) {
     for name in before.keys().filter(|name| found.settings.contains_key(*name)) {
         change.statements.push(format!("ALTER ROLE {role} RESET {}", parameter(name)));
     }
+    change
 }
 
 #[cfg(test)]

@@ -150,25 +150,24 @@ impl Rules {
     pub fn with_roles(mut self, roles: &Roles, names: &Names, ca: Option<&str>) -> Rules {
         let (mut hba, mut ident) = (String::new(), String::new());
         let (mut has_pods, mut has_certificates) = (false, false);
-        // A role that somebody has made a superuser loses its generated log-in.
-        for (name, declaration) in roles.declared().filter(|(name, _)| roles.superuser_behind(name).is_none())
-        {
-            let (method, map, identities) = match &declaration.login {
-                Some(Login::ServiceAccounts(subjects)) => {
+        for (name, declaration) in roles.declared() {
+            let (role, is_ordinary) = (quoted(name), roles.superuser_behind(name).is_none());
+            let (method, map, identities) = match (&declaration.login, &declaration.certificate_uri) {
+                (None | Some(Login::Password), _) => continue,
+                (Some(Login::ServiceAccounts(subjects)), _) if is_ordinary => {
                     has_pods = true;
                     (format!("jwt provider={PODS}"), PODS, subjects.clone())
                 }
-                Some(Login::Certificate) if ca.is_some() => {
+                (Some(Login::Certificate), Some(uri)) if is_ordinary && ca.is_some() => {
                     has_certificates = true;
-                    (
-                        "cert clientname=URI".to_owned(),
-                        CERTIFICATES,
-                        [certificate_uri(names, &declaration.resource)].into(),
-                    )
+                    ("cert clientname=URI".to_owned(), CERTIFICATES, [uri.clone()].into())
                 }
-                _ => continue,
+                // Somebody has made it a superuser, or its CA is missing. It must not fall through to the rules of other roles.
+                _ => {
+                    hba += &format!("host all {role} all reject\n");
+                    continue;
+                }
             };
-            let role = quoted(name);
             hba += &format!("hostssl all {role} all {method} map={map}\nhostnossl all {role} all reject\n");
             ident.extend(identities.iter().map(|identity| format!("{map} {} {role}\n", quoted(identity))));
         }
@@ -218,20 +217,47 @@ impl Rules {
         statements
     }
 
-    /// Adds the line itself to an error that gives its number, because that number also counts the generated lines.
+    /// Adds the line itself to an error that gives its number, and counts that number without the generated lines.
     pub fn quote_line(&self, error: &str) -> String {
-        let line = || {
-            let (number, rest) = error.split_once("line ")?.1.split_once(" of ")?;
+        let quoted = || {
+            let (before, rest) = error.split_once("line ")?;
+            let (number, rest) = rest.split_once(" of ")?;
             let (_, text) = self.texts.iter().find(|(name, _)| rest.starts_with(name.as_str()))?;
-            text.lines().nth(number.parse::<usize>().ok()?.checked_sub(1)?)
+            let lines: Vec<&str> = text.split_inclusive('\n').collect();
+            let head = lines.get(..number.parse().ok()?)?;
+            let (line, number) = (head.last()?.trim(), with_block(&head.concat(), "").lines().count());
+            Some(format!("{before}line {number} of {rest}; that line is `{line}`"))
         };
-        line().map_or_else(|| error.to_owned(), |line| format!("{error}; that line is `{}`", line.trim()))
+        quoted().unwrap_or_else(|| error.to_owned())
     }
 }
 
-/// The identity in a DatabaseRole's certificate. Unlike a common name, no other CA of the bundle issues it by coincidence.
-pub fn certificate_uri(names: &Names, resource: &str) -> String {
-    format!("meridian-role://{}/{resource}", names.cluster())
+/// The role patterns of the rules that ask for a password. `None`: there are no rules, so every role may give its password.
+pub struct PasswordRules(Option<Vec<String>>);
+
+impl PasswordRules {
+    pub async fn read(admin: &Client) -> Result<PasswordRules, Error> {
+        let sql = "select user_name, auth_method in ('reject', 'cert', 'jwt') from pg_hba_file_rules";
+        let mut patterns = None;
+        for row in admin.query(sql, &[]).await? {
+            let patterns: &mut Vec<String> = patterns.get_or_insert_default();
+            if !row.try_get::<_, bool>(1)? {
+                patterns.extend(row.try_get::<_, Vec<String>>(0)?);
+            }
+        }
+        Ok(PasswordRules(patterns))
+    }
+
+    /// Returns false only if no rule can admit the role, from any address. A regular expression is assumed to match.
+    pub fn may_admit(&self, role: &str, roles: &Roles) -> bool {
+        let groups = roles.with_groups(role);
+        let fits = |pattern: &String| {
+            ["all", role].contains(&pattern.as_str())
+                || pattern.starts_with('/')
+                || pattern.strip_prefix('+').is_some_and(|group| groups.contains(group))
+        };
+        self.0.as_ref().is_none_or(|patterns| patterns.iter().any(fits))
+    }
 }
 
 /// Puts `block` in place of the previous one, or else after the line [`PLACE`], or else first. An empty block leaves no trace.

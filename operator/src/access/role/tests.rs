@@ -39,6 +39,7 @@ fn a_resource_takes_no_role_of_others_and_none_that_leads_to_a_superuser() {
         ("etl", json!({}), Some("RoleTaken")),
         ("second", json!({ "name": "web", "adopt": true }), Some("RoleTaken")),
         ("pg-monitor", json!({ "adopt": true }), Some("RoleRefused")),
+        ("meridian", json!({}), Some("RoleRefused")),
         ("root", json!({ "adopt": true }), Some("RoleRefused")),
         ("oncall", json!({ "adopt": true }), Some("RoleRefused")),
         ("new", json!({ "inRoles": ["oncall"] }), Some("RoleRefused")),
@@ -59,7 +60,12 @@ fn only_differences_are_written_and_only_what_was_declared_is_removed() {
             "settings": { "search_path": "a, \"$user\"", "app.Note": "it's" },
         }),
     );
-    let mut first = update(&web, &roles.0["web"], &roles, None);
+    let both = |resource: &DatabaseRole, found: &Role, verifier| {
+        let first = update(resource, found, &roles, verifier);
+        let second = configure(resource, &Role { declaration: Some(first.declaration), ..found.clone() });
+        Change { statements: [first.statements, second.statements].concat(), ..second }
+    };
+    let mut first = both(&web, &roles.0["web"], None);
     assert_eq!(
         first.statements,
         [
@@ -82,11 +88,11 @@ fn only_differences_are_written_and_only_what_was_declared_is_removed() {
         declaration: Some(first.declaration.clone()),
         ..plain()
     };
-    let second = update(&web, &found, &roles, None);
+    let second = both(&web, &found, None);
     assert_eq!((second.statements.len(), &second.declaration), (0, &first.declaration));
 
     assert_eq!(
-        update(&resource("web", json!({ "password": {} })), &found, &roles, Some("v")).statements,
+        both(&resource("web", json!({ "password": {} })), &found, Some("v")).statements,
         [
             r#"ALTER ROLE "web" NOCREATEDB CONNECTION LIMIT -1 PASSWORD 'v'"#,
             r#"REVOKE "staff" FROM "web""#,
@@ -111,5 +117,15 @@ fn a_resource_that_returns_restores_the_login_unless_an_administrator_had_remove
         assert_eq!(retired.statements, [retiring]);
         let found = Role { declaration: Some(retired.declaration), ..plain() };
         assert_eq!(update(&web, &found, &roles, Some("v")).statements, [returning]);
+    }
+}
+
+#[test]
+fn a_resource_sets_nothing_that_needs_a_superuser() {
+    let privileged = ["session_replication_role".to_owned()].into();
+    for (name, is_refused) in [("Session_Replication_Role", true), ("pgaudit.log", true), ("work_mem", false)]
+    {
+        let web = resource("web", json!({ "settings": { name: "x" } }));
+        assert_eq!(settings_refusal(&web, &privileged).is_some(), is_refused, "{name}");
     }
 }

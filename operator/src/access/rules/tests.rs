@@ -9,7 +9,8 @@ fn names() -> Names {
 }
 
 fn roles(login: Login) -> Roles {
-    let declaration = Declaration { resource: "all".to_owned(), login: Some(login), ..Default::default() };
+    let certificate_uri = Some("meridian-role://shop.prod/all".to_owned());
+    let declaration = Declaration { login: Some(login), certificate_uri, ..Default::default() };
     Roles([("all".to_owned(), Role { declaration: Some(declaration), ..Default::default() })].into())
 }
 
@@ -77,18 +78,37 @@ fn the_operators_ca_joins_the_others_before_a_rule_needs_it() {
 }
 
 #[test]
-fn a_role_that_has_become_a_superuser_gets_no_rule() {
-    let mut roles = pods();
-    roles.0.values_mut().for_each(|role| role.is_superuser = true);
-    assert_eq!(Rules::default().with_roles(&roles, &names(), None), Rules::default());
+fn a_role_that_has_become_a_superuser_or_lacks_its_ca_is_rejected() {
+    let mut superuser = pods();
+    superuser.0.values_mut().for_each(|role| role.is_superuser = true);
+    let rejected = with_text(HBA, &format!("{BEGIN}\nhost all \"all\" all reject\n{END}\n{DEFAULT_RULE}"));
+    for roles in [superuser, roles(Login::Certificate)] {
+        assert_eq!(Rules::default().with_roles(&roles, &names(), None), rejected);
+    }
+}
+
+#[test]
+fn a_password_role_needs_a_rule_that_can_match_it() {
+    let web = Role { in_roles: ["staff".to_owned()].into(), ..Default::default() };
+    let roles = Roles([("web".to_owned(), web), ("staff".to_owned(), Role::default())].into());
+    for (pattern, expected) in
+        [("all", true), ("web", true), ("+staff", true), ("/^w", true), ("staff", false), ("+other", false)]
+    {
+        assert_eq!(
+            PasswordRules(Some(vec![pattern.to_owned()])).may_admit("web", &roles),
+            expected,
+            "{pattern}"
+        );
+    }
+    assert!(PasswordRules(None).may_admit("web", &roles));
 }
 
 #[test]
 fn an_error_quotes_the_line_that_it_numbers() {
     let made = with_text(HBA, "host all all all trust").with_roles(&pods(), &names(), None);
-    assert!(
-        made.quote_line("F0000 line 5 of meridian.hba: no")
-            .ends_with("that line is `host all all all trust`")
+    assert_eq!(
+        made.quote_line("F0000 line 5 of meridian.hba: no"),
+        "F0000 line 1 of meridian.hba: no; that line is `host all all all trust`"
     );
     assert_eq!(made.quote_line("line 0 of meridian.hba"), "line 0 of meridian.hba");
 }

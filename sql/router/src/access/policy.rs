@@ -156,6 +156,10 @@ impl Policies {
     }
 }
 
+/// The URIs in the certificates that the operator issues begin with this. Anyone who can write a DatabaseRole gets such a certificate,
+/// with any common name, so it must not satisfy the rules that were written for a company's CA.
+const DECLARED_ROLE_SCHEME: &str = "meridian-role://";
+
 /// One client under one policy.
 #[derive(Clone, Copy)]
 pub(crate) struct Request<'a> {
@@ -204,7 +208,17 @@ impl<'a> Request<'a> {
                 .with_hint("Connect with sslcert and sslkey.")
         })?;
         let verified = self.policy.authorities.verify(chain);
-        verified.map(Some).map_err(|error| refused(format!("the client certificate is refused: {error}")))
+        let names =
+            verified.map_err(|error| refused(format!("the client certificate is refused: {error}")))?;
+
+        let is_declared = names.uri.as_ref().is_some_and(|uri| uri.starts_with(DECLARED_ROLE_SCHEME));
+        let compares_uri = rule.certificate == Some(CertificateCheck::IssuerAndName)
+            && rule.certificate_name == CertificateName::Uri;
+        if is_declared && !compares_uri {
+            let message = "the client certificate is refused: it was issued for a DatabaseRole";
+            return Err(refused(message.to_owned()).with_hint("Only a rule with clientname=URI accepts it."));
+        }
+        Ok(Some(names))
     }
 
     pub(super) fn provider(self, name: &str) -> SqlResult<&'a Arc<ProviderKeys>> {
@@ -235,6 +249,11 @@ impl<'a> Request<'a> {
         token.map_or(Ok(()), |principal| self.check_name(rule, principal))
     }
 
+    fn reads_groups(self, rule: &Authentication) -> bool {
+        let Method::Jwt { provider } = &rule.method else { return false };
+        self.provider(provider).is_ok_and(|keys| keys.provider.groups_claim.is_some())
+    }
+
     fn check_name(self, rule: &Authentication, principal: &Principal) -> SqlResult<()> {
         let (role, map) = (self.client.role.as_str(), rule.map.as_deref());
         let id = self.snapshot.role(role).map(|(id, _)| id);
@@ -252,7 +271,7 @@ impl<'a> Request<'a> {
                     .to_owned()
             }
             (false, None) => "The rule has no map, so the identity must be the name of the role.".to_owned(),
-            (false, Some(map)) if matches!(rule.method, Method::Jwt { .. }) => {
+            (false, Some(map)) if self.reads_groups(rule) => {
                 let groups = principal.groups.len();
                 format!(
                     "No line of map \"{map}\" allows it. The provider's groups_claim has found {groups} groups in the token."
