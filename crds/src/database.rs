@@ -108,7 +108,7 @@ pub struct DatabaseSpec {
     #[schemars(range(min = 1))]
     pub revision: Option<i64>,
 
-    /// Copies of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two; 6 also keep every commit when three are lost.
+    /// Replicas of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two; 6 also keep every commit when three are lost.
     #[serde(default = "three")]
     #[x_kube(validation = Rule::new("self == 3 || self == 5 || self == 6").message("replicas must be 3, 5 or 6: four survive no more than three"))]
     pub replicas: i32,
@@ -264,17 +264,17 @@ pub struct Region {
     #[serde(default = "cell_amounts")]
     pub resources: Amounts,
 
-    /// Further cells, which keep the columnar copies of the region's tables, so that analytics take nothing from transactions.
-    /// Without them those copies lie beside the rows.
+    /// Further cells, which keep the columnar replicas of the region's tables, so that analytics take nothing from transactions.
+    /// Without them, those replicas are stored beside the rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub columnar: Option<ColumnarCells>,
 }
 
-/// Cells that keep columnar copies. They never vote, so no write waits for them.
+/// Cells that keep columnar replicas. They never vote, so no write waits for them.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ColumnarCells {
-    /// How many. Each copy of a range needs a cell of its own.
+    /// How many. Each replica of a range needs a cell of its own.
     #[schemars(range(min = 1, max = 100))]
     pub cells: i32,
 

@@ -50,7 +50,7 @@ pub struct LogicalDatabase {
     /// What may be lost without losing rows, or the use of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub survive: Option<Survive>,
-    /// Whether other regions have copies of a region's rows.
+    /// Whether other regions have replicas of a region's rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
     /// Sets of regions whose rows have no replica outside the set, under either placement. Without the field, SQL manages them.
@@ -103,7 +103,7 @@ pub enum Survive {
     ZoneAndNode,
 }
 
-/// Whether other regions have copies.
+/// Whether other regions have replicas.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Placement {
     /// They have one each, to read from.
@@ -112,7 +112,7 @@ pub enum Placement {
     Restricted,
 }
 
-/// Where the rows of a table live, its shard key, and how many columnar copies it has.
+/// Where the rows of a table live, its shard key, and how many columnar replicas it has.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[x_kube(validation = Rule::new("!has(self.region) || (has(self.locality) && self.locality == 'RegionalByTable')").message("tables[].region is for locality: RegionalByTable"))]
 #[x_kube(validation = Rule::new("!has(self.__as__) || (has(self.locality) && self.locality == 'RegionalByRow')").message("tables[].as is for locality: RegionalByRow"))]
@@ -141,7 +141,7 @@ pub struct Table {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub residency: Option<Residency>,
 
-    /// Its columnar copies, for analytics; 0 removes them. Without it, that is SQL's affair.
+    /// Its columnar replicas, for analytics; 0 removes them. Without it, that is SQL's affair.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 8))]
     pub columnar_replicas: Option<i32>,

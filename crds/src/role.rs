@@ -111,7 +111,7 @@ pub struct DatabaseRoleSpec {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct RolePassword {
-    /// A Secret of yours whose key `password` is the password. A Database with `clusters` needs it.
+    /// A Secret of yours whose key `password` is the password, which is not copied to the role's Secret. A Database with `clusters` needs it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,

@@ -68,10 +68,10 @@ pub struct DatabaseStatus {
     /// Selects the routers' pods, for autoscalers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub router_selector: Option<String>,
-    /// Ranges with fewer live copies than asked for.
+    /// Ranges with fewer live replicas than asked for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under_replicated_ranges: Option<i64>,
-    /// Ranges without a live majority of their copies: their rows cannot be read or written now.
+    /// Ranges without a live majority of their replicas: their rows cannot be read or written now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unavailable_ranges: Option<i64>,
     /// The one change that goes on now.

@@ -339,7 +339,7 @@ spec:
                           and is not meridian, which is the operator's
                         rule: self.matches('^[a-z]([a-z0-9_]*[a-z0-9])?$') && self != 'meridian'
                     placement:
-                      description: Whether other regions have copies.
+                      description: Whether other regions have replicas.
                       enum:
                       - Default
                       - Restricted
@@ -521,8 +521,8 @@ spec:
                         that does not exist yet is waited for.
                       items:
                         description: >-
-                          Where the rows of a table live, its shard key, and how many columnar copies it
-                          has.
+                          Where the rows of a table live, its shard key, and how many columnar replicas
+                          it has.
                         properties:
                           as:
                             description: "For RegionalByRow: the column that says a row's region. Without it, the hidden column `meridian_region`, which by default holds the region where the row was inserted."
@@ -535,7 +535,7 @@ spec:
                               rule: "!self.contains('\"')"
                           columnarReplicas:
                             description: >-
-                              Its columnar copies, for analytics; 0 removes them. Without it, that is SQL's
+                              Its columnar replicas, for analytics; 0 removes them. Without it, that is SQL's
                               affair.
                             format: int32
                             maximum: 8.0
@@ -743,13 +743,13 @@ spec:
                       type: string
                     columnar:
                       description: >-
-                        Further cells, which keep the columnar copies of the region's tables, so that
-                        analytics take nothing from transactions. Without them those copies lie beside the
-                        rows.
+                        Further cells, which keep the columnar replicas of the region's tables, so that
+                        analytics take nothing from transactions. Without them, those replicas are
+                        stored beside the rows.
                       nullable: true
                       properties:
                         cells:
-                          description: How many. Each copy of a range needs a cell of its own.
+                          description: How many. Each replica of a range needs a cell of its own.
                           format: int32
                           maximum: 100.0
                           minimum: 1.0
@@ -923,7 +923,7 @@ spec:
                 x-kubernetes-list-type: map
               replicas:
                 default: 3
-                description: "Copies of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two; 6 also keep every commit when three are lost."
+                description: "Replicas of each range of rows, each on another cell, spread over regions and zones: 3 survive the loss of one, 5 of two; 6 also keep every commit when three are lost."
                 format: int32
                 type: integer
                 x-kubernetes-validations:
@@ -1712,12 +1712,12 @@ spec:
                   type: object
                 type: array
               unavailableRanges:
-                description: "Ranges without a live majority of their copies: their rows cannot be read or written now."
+                description: "Ranges without a live majority of their replicas: their rows cannot be read or written now."
                 format: int64
                 nullable: true
                 type: integer
               underReplicatedRanges:
-                description: Ranges with fewer live copies than asked for.
+                description: Ranges with fewer live replicas than asked for.
                 format: int64
                 nullable: true
                 type: integer
@@ -3343,8 +3343,8 @@ spec:
                 properties:
                   secretName:
                     description: >-
-                      A Secret of yours whose key `password` is the password. A Database with
-                      `clusters` needs it.
+                      A Secret of yours whose key `password` is the password, which is not copied to
+                      the role's Secret. A Database with `clusters` needs it.
                     maxLength: 253
                     minLength: 1
                     nullable: true

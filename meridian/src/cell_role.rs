@@ -121,7 +121,7 @@ pub struct Options {
     #[arg(long, value_name = "MIB")]
     disk_reserve: Option<u64>,
     /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows, a quarter for queries, an eighth
-    /// for index builds, an eighth for columnar copies (a third in a columnar cell); 0: the limit of its container, if it has one
+    /// for index builds, an eighth for columnar replicas (a third in a columnar cell); 0: the limit of its container, if it has one
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
     /// CPU that is reserved for this cell on a shared machine, in thousandths of a core; its load is measured against this
@@ -141,16 +141,16 @@ pub struct Options {
     /// Votes for databases that survive a region and keeps their log, but not their rows; for a small third region
     #[arg(long)]
     witness: bool,
-    /// Keeps the cell for the tables that ask for this class; a cell of the class `columnar` keeps columnar copies, and never votes
+    /// Keeps the cell for the tables that ask for this class; a cell of the class `columnar` keeps columnar replicas, and never votes
     #[arg(long, value_name = "NAME", value_parser = class_name, conflicts_with = "witness")]
     class: Option<String>,
-    /// What the files of columnar copies may take [default: a quarter of the disk, or half in a columnar cell]
+    /// What the files of columnar replicas may take [default: a quarter of the disk, or half in a columnar cell]
     #[arg(long, value_name = "MIB")]
     columnar_disk: Option<u64>,
-    /// Replicas that may move at once in the cluster, or for each 16 cells of a large one, and eight times as many for ranges that lack a copy; the same for all cells
+    /// Replicas that may move at once in the cluster, or for each 16 cells of a large one, and eight times as many for ranges that lack a replica; the same for all cells
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     changes_max: u16,
-    /// What the cell sends each second at most to make copies of ranges on others
+    /// What the cell sends each second at most to create replicas on other cells
     #[arg(long, value_name = "MIB", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
     snapshot_rate: u32,
     /// Pause between two passes that check all files of rows against their checksums, in seconds

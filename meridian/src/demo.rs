@@ -36,7 +36,7 @@ const PASSWORD_CHARS: usize = 24;
 
 #[derive(Args)]
 pub struct Options {
-    /// Where the data lies: one folder for each region and cell
+    /// Where the data is stored: one folder for each region and cell
     #[arg(long, default_value = "meridian-data")]
     data_dir: PathBuf,
     /// SQL address of the first region's router; the others follow on the next ports

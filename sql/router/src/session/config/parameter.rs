@@ -230,7 +230,7 @@ parameters! {
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";
     "meridian.query_cores" = "0", Kind::Int { min: 0, max: 64, unit: Unit::None }, false, "Sets on how many cores a hash join or an aggregate runs. With 0 a large one runs on all.";
     "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";
-    "meridian.read_from" = "cost", Kind::Enum(&["cost", "rows", "columns"]), false, "Says whether scans read the rows of a table or its columnar copy.";
+    "meridian.read_from" = "cost", Kind::Enum(&["cost", "rows", "columns"]), false, "Says whether scans read the rows of a table or its columnar replica.";
     "meridian.region_round_trip" = "0", Kind::Int { min: 0, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region; 0 takes the measured ones.";
     "meridian.slot_retention" = "1d", Kind::Int { min: 1, max: 30 * 86_400, unit: Unit::Seconds }, false, "Sets how far a new replication slot may fall behind before it is lost.";
     "meridian.snapshot_region" = "", Kind::Text, false, "Limits READ ONLY transactions to the rows of one region, for the initial copy of a change stream.";
