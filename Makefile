@@ -78,12 +78,10 @@ clean: ## removes the build output
 	@rm -rf bin
 
 # Unlisted aliases.
-.PHONY: sim sim-schema accept e2e e2e-clusters test-console bench-placement
+.PHONY: sim sim-schema accept e2e e2e-clusters bench-placement
 
 sim sim-schema accept e2e e2e-clusters:
 	@$(MAKE) test-all ONLY=$@
-test-console:
-	@$(MAKE) test ONLY=browser
 bench-placement:
 	@$(MAKE) test-all ONLY=placement
 test-%:
