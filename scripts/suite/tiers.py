@@ -129,6 +129,7 @@ LONG = {
     "cold-reads": 'scripts/test-cold-reads.sh "$@"',
     "root": "scripts/test-root.sh",
     "starvation": 'scripts/test-starvation.sh "$@"',
+    "soak": 'scripts/test-soak.sh "$@"',
     "kubernetes": "env -u KUBECONFIG E2E_NODES=3 E2E_SMALL=1 E2E_PREBUILT=1 e2e-kind/run ${*:-1 6 7}",
 }
 
