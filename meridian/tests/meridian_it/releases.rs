@@ -61,22 +61,61 @@ async fn data_of_format_9_is_read_whole_and_upgraded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_10_is_read_whole_and_upgraded() {
+    is_read_whole_and_upgraded(Path::new("tests/releases/format-10")).await;
+}
+
+/// The folder and the scope of each region's backup site.
+const REGION_SITES: [(&str, &str); 3] =
+    [("eu-west", "region 'eu-west'"), ("us-east", "region 'us-east'"), ("ap-south", "region 'ap-south'")];
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backups_of_format_1_are_restored_into_an_empty_cluster() {
-    let release = Path::new("tests/releases/backup-1").canonicalize().expect("the folder of the backups");
+    is_restored_whole(&Demo::start(), Path::new("tests/releases/backup-1"), &REGION_SITES, "").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_of_format_2_are_restored_without_their_erased_rows() {
+    let atlantic = ("atlantic", r#"super region atlantic values "eu-west", "us-east""#);
+    let sites = [&REGION_SITES[..], &[atlantic]].concat();
+    let demo = Demo::start();
+    let _backups =
+        is_restored_whole(&demo, Path::new("tests/releases/backup-2"), &sites, "with login_rules").await;
+
+    // Unlike the original, the restored database neither expires rows nor runs cron jobs.
+    let client = connect(&demo.url.replace("/app", "/modern")).await.expect("a connection");
+    assert_eq!(rows(&client, "select distinct state from meridian_catalog.row_expiry").await, "paused");
+    assert_eq!(rows(&client, "show cron.launch_active_jobs").await, "off");
+
+    let events = rows(&client, "show backup events for cluster in location kept").await;
+    assert!(events.contains("|store|drop table|public.gone|"), "{events}");
+    assert!(events.contains("|modern|truncate|public.queue|"), "{events}");
+}
+
+/// Restores the release's backups to their moment, and checks the answers. Returns the unpacked backups.
+async fn is_restored_whole(
+    demo: &Demo,
+    release: &Path,
+    sites: &[(&str, &str)],
+    options: &str,
+) -> tempfile::TempDir {
+    let release = release.canonicalize().expect("the folder of the backups");
     let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");
     let dir = unpack(&release.join("backups.tar.zst"));
     let (backups, key) = (dir.path().join("backups"), release.join("test.key"));
     let moment = std::fs::read_to_string(backups.join("moment")).expect("the moment to restore");
 
-    let demo = Demo::start();
     let client = connect(&demo.url).await.expect("a connection");
-    for region in ["eu-west", "us-east", "ap-south"] {
-        let site = format!("'file://{}' with key_file = '{}'", backups.join(region).display(), key.display());
-        run(&client, &format!("create backup location kept for region '{region}' at {site}")).await;
+    for (folder, scope) in sites {
+        let site = format!("'file://{}' with key_file = '{}'", backups.join(folder).display(), key.display());
+        run(&client, &format!("create backup location kept for {scope} at {site}")).await;
     }
-    run(&client, &format!("restore cluster from location kept as of system time '{}'", moment.trim())).await;
+    let restore =
+        format!("restore cluster from location kept as of system time '{}' {options}", moment.trim());
+    run(&client, &restore).await;
 
     assert_eq!(answers(&release, &demo.url), expected);
+    dir
 }
 
 fn unpack(archive: &Path) -> tempfile::TempDir {
