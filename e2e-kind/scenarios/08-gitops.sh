@@ -3,6 +3,7 @@
 . "$(dirname "$0")/../lib.sh"
 
 own_cluster || { echo "     skipped: the engine is built for a cluster of our own"; exit 0; }
+command -v gitops >/dev/null || fail "there is no GitOps engine: run this scenario without E2E_PREBUILT"
 repo=$(mktemp -d)
 write() { printf 'apiVersion: meridiandb.dev/v1alpha1\nkind: Database\nmetadata: {name: shop, annotations: {argocd.argoproj.io/sync-options: Prune=true}}\nspec: %s\n' "$1" >"$repo/apps/shop.yaml"; }
 commit() { git -C "$repo" add -A && git -C "$repo" -c user.name=e2e -c user.email=e2e@example.com commit -qm "$1"; }

@@ -20,6 +20,9 @@ url=$(secret shop-app uri)
 sql() { in_pod "$url" "$1"; }
 copies() { [ "$(sql "select coalesce(sum(replicas) filter (where progress = 1), 0) from meridian_catalog.columnar_replicas")" = "$1" ]; }
 until_true "the table has its copy" 180 copies 1
+# The view of the cells is as old as their last heartbeats.
+is_reported() { [ "$(sql "select replicas > 0 from meridian_catalog.cells where class = 'columnar'")" = t ]; }
+until_true "the columnar cell reports its replica" 30 is_reported
 is "the columnar cell has a replica and no lease" "t|0" \
   "$(sql "select replicas > 0, leases from meridian_catalog.cells where class = 'columnar'")"
 sql "explain select sum(amount) from sales" | grep -q "Columnar Scan" || fail "a sum reads the copy"
