@@ -64,10 +64,19 @@ async fn within<T: Message>(
                 | tonic::Code::PermissionDenied
                 | tonic::Code::InvalidArgument => AdminError::Refused(status.message().to_owned()),
                 tonic::Code::Internal => AdminError::Failed(status.message().to_owned()),
-                _ => AdminError::Failed(chain(&status)),
+                _ => AdminError::Failed(cause(&status)),
             })
         }
         Err(_) => Err(AdminError::Failed(format!("no answer within {timeout:?}"))),
+    }
+}
+
+/// Describes a failed call for a person. The status's own text has the debug form of its causes.
+fn cause(status: &Status) -> String {
+    match (std::error::Error::source(status), status.message()) {
+        (Some(source), _) => chain(source),
+        (None, "") => status.code().to_string(),
+        (None, message) => message.to_owned(),
     }
 }
 
@@ -177,5 +186,18 @@ impl AdminClient {
         within(self.way.with(&wire::DrainRequest {}), self.client.drain(wire::DrainRequest {}))
             .await
             .map(|_| ())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_call_is_described_without_debug_output() {
+        let broken = Status::from_error(Box::new(std::io::Error::other("keep-alive timed out")));
+        assert_eq!(cause(&broken), "keep-alive timed out");
+        assert_eq!(cause(&Status::unavailable("the cell stops")), "the cell stops");
+        assert_eq!(cause(&Status::unimplemented("")), "Operation is not implemented or not supported");
     }
 }
