@@ -53,6 +53,9 @@ cordoned=$late
 patch "\"hibernate\": false, \"image\": \"$newer\""
 ready shop
 in_pod "$url" "insert into kept values (1001)"
+# A cell serves a moment before its pod's probe says so.
+has_two_cells() { [ "$(status shop .cells)" = 2/3 ]; }
+until_true "two cells are ready" 30 has_two_cells
 is "with one cell late it serves all rows" "2/3 1001|501501" "$(status shop .cells) $(rows)"
 is "the new image waits" "$E2E_IMAGE" "$(images)"
 [[ $(said database/shop Degraded) =~ ^CellsMissing:\ waiting\ for\ shop-local-[0-2]$ ]] || fail "the late cell is only waited for: $(said database/shop Degraded)"

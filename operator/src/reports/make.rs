@@ -6,8 +6,8 @@ use crate::error::{OperatorError, Problem};
 use crate::names::Names;
 use crate::residency_holds::subject;
 use crate::secrets;
-use crate::sql::{Server, explain};
-use crds::{Database, LastReport, ResidencyReport, ResidencyVerdict};
+use crate::sql::{Server, explain, is_interruption};
+use crds::{Database, DatabaseSpec, LastReport, ResidencyReport, ResidencyVerdict};
 use evidence::{Report, Verdict, Verified};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -15,6 +15,7 @@ use kube::{Client, ResourceExt};
 use proto::{TlsFiles, signature::Authorities};
 use std::time::Duration;
 use tokio::time::timeout;
+use tokio_postgres::error::SqlState;
 
 const LOGIN_WAIT: Duration = Duration::from_secs(30);
 /// Longer than a router waits for a cell.
@@ -49,9 +50,9 @@ pub async fn report(
     };
 
     let (name, asked_at) = (subject(resource, database), Timestamp::now());
-    let json = match ask(&admin, name).await {
+    let json = match ask(&admin, name, &database.spec).await {
         Ok(json) => json,
-        Err(message) => return Ok(Outcome::Failed(Problem { reason: "SqlRefused", message })),
+        Err(outcome) => return Ok(outcome),
     };
     let regions: Vec<String> = database.spec.regions.iter().map(|region| region.name.clone()).collect();
     let (report, verified) = match check(&json, &tls, name, &regions, asked_at) {
@@ -77,11 +78,21 @@ pub async fn report(
     Ok(Outcome::Made(Box::new(made), trouble))
 }
 
-async fn ask(admin: &tokio_postgres::Client, database: &str) -> Result<String, String> {
+async fn ask(admin: &tokio_postgres::Client, database: &str, spec: &DatabaseSpec) -> Result<String, Outcome> {
     let sql = "select pg_catalog.meridian_residency_report($1::text)::text";
-    let late = |_| format!("no report within {} s", REPORT_WAIT.as_secs());
+    let failed = |reason, message| Outcome::Failed(Problem { reason, message });
+    let late = |_| failed("SqlRefused", format!("no report within {} s", REPORT_WAIT.as_secs()));
     let row = timeout(REPORT_WAIT, admin.query_one(sql, &[&database])).await.map_err(late)?;
-    row.and_then(|row| row.try_get::<_, String>(0)).map_err(|error| explain(&error))
+
+    let is_declared = spec.databases.iter().any(|declared| declared.name == database);
+    row.and_then(|row| row.try_get::<_, String>(0)).map_err(|error| match explain(&error) {
+        // Routers answer before the operator has created the databases of the spec.
+        message if is_declared && error.code() == Some(&SqlState::INVALID_CATALOG_NAME) => {
+            Outcome::Waits(Problem { reason: "DatabaseMissing", message })
+        }
+        message if is_interruption(&error) => failed("DatabaseSilent", message),
+        message => failed("SqlRefused", message),
+    })
 }
 
 fn moment(report: &Report) -> Timestamp {
