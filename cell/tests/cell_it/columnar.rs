@@ -71,8 +71,8 @@ async fn compare(toy: &Toy, random: &SeededEntropy, seed: u64) -> Result<(), Txn
 #[tokio::test(start_paused = true)]
 async fn columns_and_rows_agree_under_writes_splits_and_kills() {
     const ROUNDS: u64 = 40;
-    let seeds = std::env::var("COLUMNAR_SEEDS").map_or(3, |count| count.parse::<u64>().unwrap());
-    for seed in 0..seeds {
+    const SEEDS: u64 = 3;
+    for seed in 0..SEEDS {
         let (toy, random) = (Toy::new(1 + seed % 3).await, SeededEntropy::new(seed));
         let writer = tokio::spawn(write_for_ever(toy.db.clone(), SeededEntropy::new(seed + 1_000)));
 

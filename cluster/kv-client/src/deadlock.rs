@@ -10,8 +10,6 @@ use kv::{
 };
 use std::collections::BTreeMap;
 
-/// How often a waiter looks again while it waits.
-pub const LOOK_INTERVAL_MS: u64 = 250;
 /// How much longer a waiter in a crowd pauses between two looks, at most.
 pub const LOOK_DELAY_MAX_MS: u64 = 4_000;
 /// How long a registration lives: beyond the longest pause, and several usual ones, so that one lost message does not hide a circle.
@@ -37,8 +35,8 @@ impl Circle {
     }
 }
 
-/// Registers that `waiter` waits for `holders`, and looks whether that closes a circle. To be repeated every
-/// `LOOK_INTERVAL_MS` while the wait lasts; only the victim acts.
+/// Registers that `waiter` waits for `holders`, and looks whether that closes a circle. To be repeated
+/// while the wait lasts; only the victim acts.
 ///
 /// # Errors
 /// A registration could not be reached: no circle is known; look again.
@@ -96,13 +94,6 @@ async fn register(
         query_only,
     });
     send(sender, request).await
-}
-/// Sends a registration or a question, for those who follow the circle by themselves.
-///
-/// # Errors
-/// The system domicile could not be reached.
-pub async fn register_wait(sender: &dyn Sender, wait: RegisterWait) -> Result<RegisterWaitReply, KvError> {
-    send(sender, Request::RegisterWait(wait)).await
 }
 async fn send(sender: &dyn Sender, request: Request) -> Result<RegisterWaitReply, KvError> {
     let reply = sender.send(BatchRequest::new(system_header(WAIT_TIMEOUT_MS), [request])).await?;

@@ -20,13 +20,12 @@ pub struct SpanSet {
     spans: BTreeMap<Key, Key>,
     bytes: usize,
     bytes_max: usize,
-    condensed: bool,
 }
 
 impl SpanSet {
     /// Holds about `bytes_max` bytes at most, as long as the spans lie in few domiciles.
     pub fn new(bytes_max: usize) -> SpanSet {
-        SpanSet { spans: BTreeMap::new(), bytes: 0, bytes_max, condensed: false }
+        SpanSet { spans: BTreeMap::new(), bytes: 0, bytes_max }
     }
     pub fn is_empty(&self) -> bool {
         self.spans.is_empty()
@@ -38,10 +37,6 @@ impl SpanSet {
     pub fn bytes(&self) -> usize {
         self.bytes
     }
-    /// Whether spans were made wider than what was inserted.
-    pub fn is_condensed(&self) -> bool {
-        self.condensed
-    }
     pub fn iter(&self) -> impl Iterator<Item = Span> + '_ {
         self.spans.iter().map(|(s, e)| Span { start: s.clone(), end: e.clone() })
     }
@@ -51,7 +46,6 @@ impl SpanSet {
     pub fn clear(&mut self) {
         self.spans.clear();
         self.bytes = 0;
-        self.condensed = false;
     }
 
     /// Moves all spans of `other`, which has the same bound, into this set.
@@ -165,7 +159,6 @@ impl SpanSet {
                 Some((first, last, n)) if *n < lot && prefix(first) == prefix(&start) => {
                     *last = whole.end_key();
                     *n += 1;
-                    self.condensed = true;
                 }
                 _ => {
                     if let Some((s, e, _)) = open.take() {
@@ -226,7 +219,6 @@ mod tests {
             set.insert(Span::point(k(16 + n % 2, 100 + n % 3, n)));
             assert!(set.bytes() <= 66 << 10);
         }
-        assert!(set.is_condensed());
         for n in 0..200_000 {
             assert!(set.covers(&Span::point(k(16 + n % 2, 100 + n % 3, n))));
         }

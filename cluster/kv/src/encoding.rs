@@ -2,8 +2,6 @@
 //!
 //! ```text
 //! u32, u64   big-endian
-//! i64        big-endian with the sign bit flipped
-//! f64        bits, all flipped if negative, else the sign bit flipped; NaN last, -0.0 as 0.0
 //! bytes      0x00 -> 0x00 0xFF, terminated by 0x00 0x01
 //! ```
 //! Descending columns complement every byte of the ascending form (done by `catalog`).
@@ -15,13 +13,6 @@ pub fn put_u32(out: &mut Vec<u8>, v: u32) {
 }
 pub fn put_u64(out: &mut Vec<u8>, v: u64) {
     out.extend_from_slice(&v.to_be_bytes());
-}
-pub fn put_i64(out: &mut Vec<u8>, v: i64) {
-    put_u64(out, (v as u64) ^ (1 << 63));
-}
-pub fn put_f64(out: &mut Vec<u8>, v: f64) {
-    let bits = if v.is_nan() { f64::NAN.to_bits() } else { (v + 0.0).to_bits() };
-    put_u64(out, if bits >> 63 == 1 { !bits } else { bits ^ (1 << 63) });
 }
 pub fn put_bytes(out: &mut Vec<u8>, v: &[u8]) {
     for &b in v {
@@ -51,13 +42,6 @@ pub fn take_u32(input: &mut &[u8]) -> Result<u32, DecodeError> {
 }
 pub fn take_u64(input: &mut &[u8]) -> Result<u64, DecodeError> {
     Ok(u64::from_be_bytes(take(input, 8, "u64")?.try_into().expect("8 bytes taken")))
-}
-pub fn take_i64(input: &mut &[u8]) -> Result<i64, DecodeError> {
-    Ok((take_u64(input)? ^ (1 << 63)) as i64)
-}
-pub fn take_f64(input: &mut &[u8]) -> Result<f64, DecodeError> {
-    let bits = take_u64(input)?;
-    Ok(f64::from_bits(if bits >> 63 == 1 { bits ^ (1 << 63) } else { !bits }))
 }
 pub fn take_bytes(input: &mut &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut out = Vec::new();
@@ -94,28 +78,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn i64_keeps_order(a: i64, b: i64) {
-            prop_assert_eq!(a.cmp(&b), enc(a, put_i64).cmp(&enc(b, put_i64)));
-            prop_assert_eq!(take_i64(&mut &enc(a, put_i64)[..]).unwrap(), a);
-        }
-        #[test]
-        fn f64_keeps_order(a: f64, b: f64) {
-            if let Some(order) = a.partial_cmp(&b) {
-                prop_assert_eq!(order, enc(a, put_f64).cmp(&enc(b, put_f64)));
-            }
-        }
-        #[test]
         fn bytes_keep_order_also_as_prefixes(a: Vec<u8>, b: Vec<u8>) {
             let (x, y) = (enc(&a[..], put_bytes), enc(&b[..], put_bytes));
             prop_assert_eq!(a.cmp(&b), x.cmp(&y));
             prop_assert_eq!(take_bytes(&mut &x[..]).unwrap(), a);
         }
-    }
-
-    #[test]
-    fn nan_sorts_last_and_zeros_are_one() {
-        assert!(enc(f64::NAN, put_f64) > enc(f64::INFINITY, put_f64));
-        assert_eq!(enc(-0.0, put_f64), enc(0.0, put_f64));
     }
 
     #[test]

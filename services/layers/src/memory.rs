@@ -157,7 +157,6 @@ impl Bucket for MemoryBucket {
 pub struct MemoryBuckets {
     seed: u64,
     buckets: Mutex<BTreeMap<String, Arc<MemoryBucket>>>,
-    key_files: Mutex<BTreeMap<String, String>>,
 }
 
 impl MemoryBuckets {
@@ -171,26 +170,16 @@ impl MemoryBuckets {
         let seed = self.seed.wrapping_add(buckets.len() as u64);
         buckets.entry(url.to_string()).or_insert_with(|| Arc::new(MemoryBucket::new(url, seed))).clone()
     }
-
-    pub fn set_key_file(&self, path: &str, text: &str) {
-        self.key_files.lock().insert(path.to_string(), text.to_string());
-    }
-
-    fn keys(&self, path: &str) -> Result<Keys> {
-        match self.key_files.lock().get(path) {
-            Some(text) => Keys::parse(path, text),
-            None => {
-                Err(Error::BadSecret { path: path.to_string(), problem: "there is no such file".to_string() })
-            }
-        }
-    }
 }
 
 impl Connector for MemoryBuckets {
     fn open<'a>(&'a self, location: &'a Location) -> BoxFuture<'a, Result<Repository>> {
         Box::pin(async move {
-            let keys = location.key_file.as_deref().map(|path| self.keys(path)).transpose()?;
-            Ok(Repository { bucket: self.bucket(&location.url), keys: keys.unwrap_or_default() })
+            if let Some(path) = location.key_file.as_deref() {
+                let problem = "there is no such file".to_string();
+                return Err(Error::BadSecret { path: path.to_string(), problem });
+            }
+            Ok(Repository { bucket: self.bucket(&location.url), keys: Keys::default() })
         })
     }
 }

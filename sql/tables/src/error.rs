@@ -392,11 +392,6 @@ impl SqlError {
         self.0.context = Some(context.into());
         self
     }
-    pub fn with_table(mut self, schema: impl Into<String>, table: impl Into<String>) -> SqlError {
-        self.0.schema = Some(schema.into());
-        self.0.table = Some(table.into());
-        self
-    }
     pub fn with_column(mut self, column: impl Into<String>) -> SqlError {
         self.0.column = Some(column.into());
         self

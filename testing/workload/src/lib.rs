@@ -1,5 +1,4 @@
-//! Load generators and checkers over a small client trait: the same workloads run on the simulator and against any
-//! PostgreSQL URL. Nothing of the database is known here.
+//! Load generators and checkers over a small client trait, which the simulator implements. Nothing of the database is known here.
 //!
 //! ```text
 //! bank       transfers keep the sum                      register   one cell: linearizable

@@ -49,12 +49,6 @@ pub struct DifferentColumns {
     pub table: String,
 }
 
-impl PublishedTable {
-    pub fn has_key(&self) -> bool {
-        self.columns.iter().any(|column| column.is_key)
-    }
-}
-
 impl Rule {
     fn new(publication: &Publication, operations: u32, filter: Option<IndexExpression>) -> Rule {
         Rule { operations, filter, region: publication.region.clone(), may_export: publication.may_export }

@@ -310,28 +310,6 @@ pub fn parameters_of_call(name: &str, count: usize, is_named: impl Fn(&str) -> b
     names.split(' ').map(|name| (name, None)).collect()
 }
 
-/// Functions that need I/O or wait, so that evaluation in place is not enough: the router runs them itself, or hands
-/// them to the session through `SessionInfo::catalog_function`, which is what their `eval` does.
-pub fn is_special(function: &Function) -> bool {
-    matches!(
-        function.name,
-        "pg_sleep"
-            | "pg_sleep_for"
-            | "pg_sleep_until"
-            | "setval"
-            | "pg_cancel_backend"
-            | "pg_terminate_backend"
-            | "pg_stat_statements_reset"
-            | "pg_relation_size"
-            | "pg_table_size"
-            | "pg_indexes_size"
-            | "pg_total_relation_size"
-            | "pg_database_size"
-            | "pg_tablespace_size"
-            | "pg_stat_get_numscans"
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -146,9 +146,7 @@ fn run(text: &str, answers: usize, answer: impl Fn(&EvalContext, &[&str]) -> Vec
             wrong.push(format!("{}\n  PostgreSQL {want}\n  we         {got}", fields[..asked].join(" | ")));
         }
     }
-    let shown: Vec<&String> =
-        wrong.iter().take(std::env::var("SHOW").map_or(40, |v| v.parse().unwrap())).collect();
-    for w in shown {
+    for w in wrong.iter().take(40) {
         println!("{w}");
     }
     assert!(agreed > 0 && wrong.is_empty(), "{agreed} lines agree, {} do not", wrong.len());

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tables::snapshot::CatalogSnapshot;
 use tables::{SqlError, SqlResult, SqlState};
-use txn::{ChangesOptions, ChangesReader, Db, Hindered, ReaderOptions, StreamOptions, TxnError};
+use txn::{ChangesOptions, ChangesReader, Db, ReaderOptions, StreamOptions, TxnError};
 
 const READERS_MAX: usize = 16;
 const PAGE_BYTES: u64 = 256 << 10;
@@ -37,7 +37,6 @@ pub fn is_history_lost(error: &SqlError) -> bool {
 pub struct Fetcher {
     pub db: Db,
     pub database_id: u32,
-    pub hindered: Hindered,
 }
 
 impl Fetcher {
@@ -144,7 +143,6 @@ impl Fetcher {
                 push_after: PUSH_AFTER,
                 ..Default::default()
             },
-            hindered: self.hindered.clone(),
             stream: Some(stream),
             ..Default::default()
         };

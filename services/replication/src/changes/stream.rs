@@ -24,7 +24,7 @@ use tables::{SqlError, SqlResult, SqlState};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
-use txn::{Db, Hindered, Hindrance};
+use txn::Db;
 
 /// How far a stream stays behind the present. Its reads push the writes of transactions that are older than this.
 const DELAY_NS: u64 = 1_000_000_000;
@@ -64,14 +64,12 @@ pub struct ChangeStream {
     batches: mpsc::Receiver<Vec<Event>>,
     /// Absent once its result has been returned.
     task: Option<JoinHandle<SqlResult<()>>>,
-    hindered: Hindered,
 }
 
 impl ChangeStream {
     pub fn open(source: Source, request: Request) -> ChangeStream {
-        let ((sender, batches), hindered) = (mpsc::channel(1), Hindered::default());
-        let fetcher =
-            Fetcher { db: source.db.clone(), database_id: request.database_id, hindered: hindered.clone() };
+        let (sender, batches) = mpsc::channel(1);
+        let fetcher = Fetcher { db: source.db.clone(), database_id: request.database_id };
         let producer = Producer {
             source,
             request,
@@ -82,7 +80,7 @@ impl ChangeStream {
             window_max: WINDOW_MAX,
         };
         let task = Some(tokio::spawn(producer.run(sender)));
-        ChangeStream { batch: Vec::new().into_iter(), batches, task, hindered }
+        ChangeStream { batch: Vec::new().into_iter(), batches, task }
     }
 
     /// Returns the next event, or `None` after `Request::until` or an error. Dropping the future loses nothing.
@@ -104,11 +102,6 @@ impl ChangeStream {
         let outcome = task.await;
         self.task = None;
         outcome.map_err(SqlError::internal)?.map(|()| None)
-    }
-
-    /// Returns the range or transaction that holds the stream back.
-    pub fn hindrance(&self) -> Option<Hindrance> {
-        self.hindered.get()
     }
 }
 

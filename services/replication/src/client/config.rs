@@ -185,11 +185,6 @@ impl Config {
         self.get("dbname").unwrap_or(self.user())
     }
 
-    /// Lists hosts and ports, for messages.
-    pub fn address(&self) -> String {
-        self.hosts().unwrap_or_default().iter().map(Host::to_string).collect::<Vec<_>>().join(",")
-    }
-
     /// Returns the option `password`, or else the first host's entry in the password file.
     pub async fn find_password(&self) -> Result<Option<String>> {
         self.password_for(&self.hosts()?[0]).await

@@ -6,7 +6,7 @@
 use super::hangup::Hangup;
 use super::keepalive::Keepalive;
 use super::stream::{Socket, Stream};
-use super::{Frontend, MESSAGE_BYTES_MAX, OUTPUT_BYTES_FLUSH};
+use super::{Frontend, MESSAGE_BYTES_MAX};
 use bytes::{Buf, Bytes, BytesMut};
 use tables::activity::Encryption;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -281,16 +281,6 @@ impl Wire {
             }
         }
         self.stream.flush().await?;
-        Ok(())
-    }
-    /// Sends the output if it has reached `OUTPUT_BYTES_FLUSH`.
-    ///
-    /// # Errors
-    /// The client has gone.
-    pub async fn flush_if_full(&mut self) -> Result<(), WireError> {
-        if self.out.len() >= OUTPUT_BYTES_FLUSH {
-            return self.flush().await;
-        }
         Ok(())
     }
     /// Begins a statement: output from here on can be taken back until some of it is sent.

@@ -21,10 +21,6 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     nv(BY_COLUMN, "tsvector_update_trigger_column", &[], T::TRIGGER, refuse).since(Release::V0_9),
 ];
 
-pub fn is_update_trigger(function_oid: u32) -> bool {
-    matches!(function_oid, BY_NAME | BY_COLUMN)
-}
-
 /// Sets the vector of a row that is about to be written. `arguments` name its column, the configuration, and the columns of text.
 ///
 /// # Errors

@@ -20,7 +20,9 @@ fn both_syntaxes_give_libpqs_options() {
     ] {
         assert_eq!(Config::parse(text).unwrap().to_string_with_password(), expected);
     }
-    assert_eq!(Config::parse("host=::1,b port=1,").unwrap().address(), "[::1]:1,b:5432");
+    let config = Config::parse("host=::1,b port=1,").unwrap();
+    let hosts: Vec<String> = config.hosts().unwrap().iter().map(ToString::to_string).collect();
+    assert_eq!(hosts, ["[::1]:1", "b:5432"]);
 }
 
 #[test]
