@@ -21,6 +21,9 @@ done <e2e-kind/invalid.txt
 ok "$count invalid manifests are refused with their remedies"
 kubectl apply --dry-run=server -f helm/samples >/dev/null || fail "the samples are valid"
 ok "the samples are valid"
+printf 'apiVersion: meridiandb.dev/v1alpha1\nkind: Database\nmetadata: {name: empty}\nspec: %s\n' "${small%\}}, clockSource: null}" |
+  kubectl apply --server-side --dry-run=server -f - >/dev/null || fail "an optional choice may be null"
+ok "an optional choice may be null"
 
 # Changes that running data cannot follow.
 database shop "{regions: [{name: local, cells: 3, nodeSelector: {kubernetes.io/os: linux}, storage: {size: 2Gi}}], paused: true}"

@@ -191,13 +191,13 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               clockSource:
+                allOf:
+                - enum:
+                  - Kernel
+                  - NodeChrony
                 description: >-
                   Who tells cells and routers the error of their clocks, for external
                   consistency. Without it, the node's kernel. A change restarts them, one after the other.
-                enum:
-                - Kernel
-                - NodeChrony
-                - null
                 nullable: true
                 type: string
               clusters:
@@ -434,13 +434,13 @@ spec:
                           pattern: ^[0-9a-f]{16}$
                           type: string
                         survive:
+                          allOf:
+                          - enum:
+                            - Zone
+                            - None
                           description: >-
                             Lowers the survival goal, so that fewer cells suffice. With None, ranges start
                             with one replica.
-                          enum:
-                          - Zone
-                          - None
-                          - null
                           nullable: true
                           type: string
                         withoutRegions:
@@ -950,13 +950,13 @@ spec:
                     nullable: true
                     type: boolean
                   externalTrafficPolicy:
+                    allOf:
+                    - enum:
+                      - Cluster
+                      - Local
                     description: >-
                       With Local, that Service keeps the addresses of clients, so that access rules
                       see them.
-                    enum:
-                    - Cluster
-                    - Local
-                    - null
                     nullable: true
                     type: string
                   inCells:
@@ -2752,13 +2752,13 @@ spec:
                     pattern: ^[0-9a-f]{16}$
                     type: string
                   survive:
+                    allOf:
+                    - enum:
+                      - Zone
+                      - None
                     description: >-
                       Lowers the survival goal, so that fewer cells suffice. With None, ranges start
                       with one replica.
-                    enum:
-                    - Zone
-                    - None
-                    - null
                     nullable: true
                     type: string
                   withoutRegions:

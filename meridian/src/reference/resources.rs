@@ -64,8 +64,8 @@ fn add_fields(object: &Value, prefix: &str, rows: &mut Vec<[String; 4]>) {
 }
 
 fn type_of(field: &Value) -> String {
-    if field.get("enum").is_some() {
-        return codes(list(&field["enum"]).filter_map(Value::as_str));
+    if let Some(choices) = field.get("enum").or(field["allOf"][0].get("enum")) {
+        return codes(list(choices).filter_map(Value::as_str));
     }
     let bound = |name: &str| field[name].as_f64();
     match (text(&field["type"]), bound("minimum"), bound("maximum")) {
