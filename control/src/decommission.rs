@@ -131,11 +131,7 @@ async fn is_claimed(db: &Db, id: DomicileId) -> ControlResult<bool> {
 fn must_have_places(view: &mut View, store: StoreId) -> ControlResult<()> {
     view.suppose_leaving(store);
     match concerning(view, store).into_iter().find(|(_, advice)| advice.stuck.contains(&store)) {
-        Some((range, advice)) => Err(ControlError::NoPlace(format!(
-            "{} could not leave: {}; start another cell first",
-            name(view, range),
-            advice.why
-        ))),
+        Some((range, advice)) => Err(ControlError::NoPlace(view.why_no_place(range, &advice))),
         None => Ok(()),
     }
 }

@@ -497,6 +497,29 @@ impl View {
         self.ranges.iter().filter(|r| self.health(r) == health).count()
     }
 
+    /// Explains why a range cannot leave a cell, and names the cells of that region that could take it once they have recovered.
+    pub(crate) fn why_no_place(&self, range: &RangeDescriptor, advice: &Advice) -> String {
+        let leaving = || advice.stuck.iter().filter_map(|store| self.cell(*store));
+        let is_candidate = |cell: &&CellState| {
+            range.replica_on(cell.store).is_none() && leaving().any(|other| other.region == cell.region)
+        };
+        let obstacle = |cell: &CellState| match cell.standing {
+            Standing::Full => Some(format!("{} has a full disk", cell.store)),
+            Standing::Damaged => Some(format!("{} has damaged rows", cell.store)),
+            Standing::Waiting => Some(format!("{} does not answer", cell.store)),
+            Standing::Live | Standing::Lost | Standing::Leaving => None,
+        };
+        let obstacles: Vec<String> = self.cells.iter().filter(is_candidate).filter_map(obstacle).collect();
+        let remedy = match obstacles.is_empty() {
+            true => "start another cell first".to_owned(),
+            false => {
+                format!("start another cell first, or wait for one to recover: {}", obstacles.join(", "))
+            }
+        };
+        let domicile = &self.domicile_row(range).name;
+        format!("range {} of {domicile} could not leave: {}; {remedy}", range.id(), advice.why)
+    }
+
     /// Why a store may not stop now; `None`: every range keeps a majority without it.
     pub fn why_not_stop(&self, store: StoreId) -> Option<String> {
         if let Some(name) = self.silent_on(store).next().map(|d| &d.name) {

@@ -152,7 +152,18 @@ class Faults:
         replaceable = self.cells.layout.replaceable
         cell = self.pick([cell for _, _, cells in self.ranges() for cell in cells if cell in replaceable] or list(replaceable))
         store_id = self.cells.store_ids()[cell]
-        self.cells.administer("decommission", str(store_id))
+
+        def is_decommissioned() -> bool:
+            try:
+                self.cells.administer("decommission", str(store_id))
+            except Failure as refusal:
+                # The registry learns only with a later heartbeat that a cell has recovered from the previous fault.
+                if "wait for one to recover" in str(refusal):
+                    return False
+                raise
+            return True
+
+        until("a cell can take the replicas", is_decommissioned, HEAL_TIMEOUT_S, poll_s=1)
         self.cells.decommissioned.append(store_id)
         self.cells.stop(cell)
         self.cells.replace(cell)

@@ -91,8 +91,7 @@ fn stuck(view: &View, end: &Forecast, proposal: &Proposal) -> Option<String> {
     let (range, advice) = all.find(|(_, advice)| {
         advice.has_majority && advice.stuck.iter().any(|store| proposal.leaving.contains(store))
     })?;
-    let name = &view.domicile_row(range).name;
-    Some(format!("range {} of {name} could not leave: {}; start another cell first", range.id(), advice.why))
+    Some(view.why_no_place(range, advice))
 }
 
 /// The replicas that are being copied, and then those that will be.

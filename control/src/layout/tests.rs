@@ -171,6 +171,15 @@ fn a_decommission_needs_another_cell_and_may_cost_a_zone() {
 }
 
 #[test]
+fn a_refused_decommission_names_the_cell_that_takes_no_replica_for_now() {
+    let mut at_home = cells()[..4].to_vec();
+    at_home[3].disk_full = true;
+    let plan =
+        layout(at_home, range(&[1, 2, 3])).plan(&Proposal { leaving: stores(&[1]), ..Default::default() });
+    assert!(plan.refusals[0].ends_with("or wait for one to recover: s4 has a full disk"), "{plan:?}");
+}
+
+#[test]
 fn a_wish_moves_only_the_piece_that_it_is_for() {
     let wish = VoterWish { cell_class: "gold".to_owned(), copies: 0 };
     let proposal =
