@@ -4,6 +4,7 @@
 //! the left replica applies the merge      stop -> tombstone, in the write of the merge -> sync -> its log goes
 //! it gets a snapshot from after it        stop -> tombstone, in the write of the install marker -> sync -> its log goes
 //! it has left the store, or is past both  the frozen replica asks who has its keys, and is retired with its rows
+//! a later range sends a snapshot          the frozen replica is retired likewise, without asking
 //! ```
 //! Invariant: a frozen replica keeps its rows while the left replica on its store may still apply the merge.
 //!
@@ -132,7 +133,19 @@ impl Inner {
         Ok(())
     }
 
-    /// Retires this store's replica of `range` if that was merged away. `holder` has just answered for its first key.
+    /// Retires the frozen replicas that a snapshot with this head proves to be merged away, unless the snapshot itself absorbs them.
+    /// They cannot wait until they have asked, because the snapshot's range may need this store for its majority.
+    pub(super) async fn retire_merged_within(&self, head: &RangeDescriptor) -> Result<(), StoreError> {
+        for other in self.ranges_within(&head.span) {
+            let is_frozen = self.slot(other).is_some_and(|slot| slot.replica.is_frozen());
+            if is_frozen && !self.shared.quarantine.holds(other) && self.absorbed_by(head, other).is_none() {
+                self.retire_if_merged(other, head).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Retires this store's replica of `range` if that was merged away. `holder` has its first key, by an answer or a snapshot.
     pub(super) async fn retire_if_merged(
         &self,
         range: RangeId,

@@ -130,6 +130,7 @@ impl Inner {
             self.quarantine_if_contradicted(range, &History::of(&head)).await.map_err(refused)?;
             self.retire(range, ReplicaId(old.replica.replica_id().0 + 1)).await.map_err(refused)?;
         }
+        self.retire_merged_within(&head.descriptor).await.map_err(refused)?;
         self.check_place(&head.descriptor, replica)?;
         {
             let mut arrivals = self.arrivals.lock();

@@ -339,6 +339,25 @@ async fn a_store_that_has_missed_the_merge_gets_it_with_a_snapshot() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_store_that_has_missed_a_merge_and_a_split_completes_the_majority_of_the_new_range() {
+    let pair = Pair::new().await;
+    pair.merge_without_third().await;
+    pair.client.send(Request::cut(key(BORDER), None)).await.unwrap();
+    let missed = pair.cells.statuses(pair.left.id())[&1].applied_index;
+    for _ in 0..12 {
+        pair.write_rows("new").await;
+        sleep(Duration::from_secs(10)).await;
+    }
+    assert!(pair.cells.statuses(pair.left.id())[&1].purged_index > missed);
+
+    // The frozen replica is in the way of the new range, which cannot answer for its keys without store 3.
+    pair.cells.crash(2).await;
+    pair.cells.peers.set_hook(None);
+    until("the frozen replica is gone", 60, || !pair.has_right(3)).await;
+    pair.assert_rows("new").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_store_that_has_missed_the_merge_and_left_the_range_removes_both_replicas() {
     let pair = Pair::new().await;
     pair.cells.start(4).await;
