@@ -34,7 +34,8 @@ const SWEEP_EVERY: Duration = Duration::from_secs(30);
 pub type TlsSource = Arc<dyn Fn() -> Arc<rustls::ServerConfig> + Send + Sync>;
 
 /// Takes a load balancer's header from a new connection, and gives the browser's address. `None` closes the connection.
-pub type ProxyHeader = Arc<dyn for<'a> Fn(&'a mut TcpStream) -> BoxFuture<'a, Option<SocketAddr>> + Send + Sync>;
+pub type ProxyHeader =
+    Arc<dyn for<'a> Fn(&'a mut TcpStream) -> BoxFuture<'a, Option<SocketAddr>> + Send + Sync>;
 
 /// Serves until `stop`. Without `tls` it speaks only with clients on loopback.
 pub fn serve(
@@ -65,7 +66,13 @@ pub fn serve(
     })
 }
 
-async fn connection(console: Arc<Console>, mut stream: TcpStream, mut client: SocketAddr, tls: Option<TlsSource>, proxy: Option<ProxyHeader>) {
+async fn connection(
+    console: Arc<Console>,
+    mut stream: TcpStream,
+    mut client: SocketAddr,
+    tls: Option<TlsSource>,
+    proxy: Option<ProxyHeader>,
+) {
     if let Err(error) = set_options(&stream) {
         tracing::debug!(%client, %error, "a connection to the console has ended at once");
         return;
