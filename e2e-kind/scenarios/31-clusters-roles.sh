@@ -20,6 +20,7 @@ are_judged() {
 }
 token() { kubectl create token web --audience "shop.$ns.svc"; }
 as_web() { in_pod "host=shop dbname=geo user=web sslmode=require password=$1" "select current_user from (select count(*) from people) p"; }
+as_reporter() { in_pod "host=shop dbname=geo user=reporter sslmode=require password=$(secret shop-app-password password)" "select current_user"; }
 
 use_shared
 everywhere declare_roles $(($(revision) + 1))
@@ -27,7 +28,7 @@ everywhere are_judged
 for index in 1 2; do
   is "cluster $index accepts its own token" web "$(on $index as_web "$(on $index token)")"
   refuses "and not that of the other cluster, whose issuer has the same name" "FATAL.*token" on $index as_web "$(on $((3 - index)) token)"
-  is "it has a Secret for the password" reporter "$(on $index query role.reporter "select current_user")"
+  is "it accepts the given password" reporter "$(on $index as_reporter)"
 done
 
 before=$(token)
