@@ -8,7 +8,7 @@ use std::time::Duration;
 use workload::postgres::connect;
 
 /// Where metrics are declared. A demo does not show all: it has no operator, and a metric with labels appears with its first value.
-const DECLARED_IN: [&str; 9] = [
+const DECLARED_IN: [&str; 10] = [
     "src/metrics.rs",
     "src/clock/metrics.rs",
     "src/backup_metrics.rs",
@@ -16,6 +16,7 @@ const DECLARED_IN: [&str; 9] = [
     "src/slot_metrics.rs",
     "src/purge_schedules.rs",
     "src/scheduler/metrics.rs",
+    "src/token_keys.rs",
     "../sql/router/src/metrics.rs",
     "../operator/src/metrics.rs",
 ];
