@@ -144,13 +144,13 @@ pub struct Options {
     /// Keeps the cell for the tables that ask for this class; a cell of the class `columnar` keeps columnar replicas, and never votes
     #[arg(long, value_name = "NAME", value_parser = class_name, conflicts_with = "witness")]
     class: Option<String>,
-    /// What the files of columnar replicas may take [default: a quarter of the disk, or half in a columnar cell]
+    /// The disk space that columnar replicas may use [default: a quarter of the disk, or half in a columnar cell]
     #[arg(long, value_name = "MIB")]
     columnar_disk: Option<u64>,
     /// Replicas that may move at once in the cluster, or for each 16 cells of a large one, and eight times as many for ranges that lack a replica; the same for all cells
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=1_024))]
     changes_max: u16,
-    /// What the cell sends each second at most to create replicas on other cells
+    /// The most data that the cell sends each second to create replicas on other cells
     #[arg(long, value_name = "MIB", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..))]
     snapshot_rate: u32,
     /// Pause between two passes that check all files of rows against their checksums, in seconds
