@@ -11,7 +11,7 @@ use kv::{
     CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, Span, StoreId, Timestamp, key,
     load::CellLoad,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -109,11 +109,22 @@ impl View {
     /// # Errors
     /// The system domicile does not answer.
     pub async fn read_ranges(&mut self, db: &Db) -> ControlResult<()> {
+        self.read_ranges_waking(db, &BTreeSet::new()).await
+    }
+
+    /// As [`View::read_ranges`], but asks the leaseholders for the addressing rows of the `current` domiciles. That wakes their first
+    /// ranges, and shows every change that has been published. The root and the nearest replica may not have it yet.
+    ///
+    /// # Errors
+    /// The system domicile does not answer.
+    pub async fn read_ranges_waking(&mut self, db: &Db, current: &BTreeSet<DomicileId>) -> ControlResult<()> {
         let mut firsts = registry::first_ranges(db).await?;
         let mut split = Vec::new();
         for (&id, domicile) in self.domiciles.iter() {
             match firsts.remove(&id) {
-                Some(only) if only.span == key::domicile_span(id) => self.ranges.push(only),
+                Some(only) if only.span == key::domicile_span(id) && !current.contains(&id) => {
+                    self.ranges.push(only);
+                }
                 first => {
                     db.sender().follow_restriction(domicile);
                     split.push((id, first));
@@ -122,7 +133,11 @@ impl View {
         }
 
         let read = |(id, first): (DomicileId, Option<RangeDescriptor>)| async move {
-            (id, ranges_of(db, id, first.as_ref()).await, first)
+            let ranges = match current.contains(&id) {
+                true => current_ranges_of(db, id).await,
+                false => ranges_of(db, id, first.as_ref()).await,
+            };
+            (id, ranges, first)
         };
         let reads = futures::stream::iter(split.into_iter().map(read)).buffered(READ_AT_ONCE);
         for (id, ranges, first) in reads.collect::<Vec<_>>().await {
@@ -566,12 +581,28 @@ pub async fn ranges_of_domicile(db: &Db, id: DomicileId) -> ControlResult<Option
 
 /// The ranges of a domicile. Its first range is woken only if the nearest replica is silent, or knows less than the root.
 async fn ranges_of(db: &Db, id: DomicileId, first: Option<&RangeDescriptor>) -> Option<Vec<RangeDescriptor>> {
-    let near = timeout(LOOKUP_WAIT, registry::look_up_ranges(db, id)).await.ok().and_then(Result::ok);
+    let near = ranges_at_nearest_replica(db, id).await;
     let generation = near.as_ref().and_then(|ranges| ranges.first()).map(|range| range.generation);
     if near.is_some() && generation >= first.map(|range| range.generation) {
         return near;
     }
-    timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok().and_then(Result::ok).or(near)
+    ranges_at_leaseholder(db, id).await.or(near)
+}
+
+/// As [`ranges_of`], but the nearest replica is asked only if the leaseholder is silent.
+async fn current_ranges_of(db: &Db, id: DomicileId) -> Option<Vec<RangeDescriptor>> {
+    match ranges_at_leaseholder(db, id).await {
+        None => ranges_at_nearest_replica(db, id).await,
+        ranges => ranges,
+    }
+}
+
+async fn ranges_at_nearest_replica(db: &Db, id: DomicileId) -> Option<Vec<RangeDescriptor>> {
+    timeout(LOOKUP_WAIT, registry::look_up_ranges(db, id)).await.ok()?.ok()
+}
+
+async fn ranges_at_leaseholder(db: &Db, id: DomicileId) -> Option<Vec<RangeDescriptor>> {
+    timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok()?.ok()
 }
 
 /// Leaves out the addressing rows that a merge has outdated. The row of the merged range comes after them.

@@ -7,6 +7,7 @@ use backup::records;
 use catalog::backup::Work;
 use catalog::copies::CopySurvey;
 use catalog::job::{Job, JobState, ServiceKind};
+use catalog::layout::Fulfilment;
 use catalog::subscription::{Subscription, SubscriptionStatus};
 use catalog::{WatchedWrites, reserved};
 use control::layout::{ClusterLayout, Detail, Layout};
@@ -14,10 +15,10 @@ use control::registry::KnownDomiciles;
 use control::view::{Health, LocalCells, NEVER, UNKNOWN_RANGES, View};
 use control::{ControlError, registry};
 use futures::StreamExt as _;
-use kv::{CellDescriptor, DomicileDescriptor, RangeDescriptor, ReplicaDescriptor, Span, StoreId};
+use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, ReplicaDescriptor, Span, StoreId};
 use kv_client::time::{self, Wanted};
 use prost::Message;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::query::QueryError;
 use txn::{Db, ScanOptions};
@@ -94,6 +95,11 @@ impl ClusterTables {
         let mut view = self.view_without_ranges().await?;
         view.read_ranges(&self.db).await.map_err(query_error)?;
         Ok(view)
+    }
+
+    async fn layout_of(&self, mut view: View, detail: Detail) -> Result<ClusterLayout, QueryError> {
+        self.groups.lock().await.match_ranges(&self.db, &mut view).await;
+        ClusterLayout::read(&self.db, view, detail).await.map_err(query_error)
     }
 
     /// Leaseholder and bytes of a range, which only it knows. An idle range shows its last leaseholder while that cell is up.
@@ -305,9 +311,12 @@ impl ClusterInfo for ClusterTables {
         registry::domiciles(&self.db).await.map_err(query_error)
     }
     async fn layout(&self, detail: Detail) -> Result<Option<Arc<dyn Layout>>, QueryError> {
-        let mut view = self.view().await?;
-        self.groups.lock().await.match_ranges(&self.db, &mut view).await;
-        Ok(Some(Arc::new(ClusterLayout::read(&self.db, view, detail).await.map_err(query_error)?)))
+        Ok(Some(Arc::new(self.layout_of(self.view().await?, detail).await?)))
+    }
+    async fn fulfilments(&self, current: &BTreeSet<DomicileId>) -> Result<Vec<Fulfilment>, QueryError> {
+        let mut view = self.view_without_ranges().await?;
+        view.read_ranges_waking(&self.db, current).await.map_err(query_error)?;
+        Ok(self.layout_of(view, Detail::Replicas).await?.fulfilments())
     }
     async fn clocks(&self) -> Vec<CellAnswer> {
         time::survey(&**self.db.sender(), Wanted::Clock).await

@@ -101,9 +101,17 @@ async fn the_clause_of_a_policy_is_shown(client: &Client) {
 async fn a_tenant_is_named_only_to_members(eu: &Client) {
     run(eu, "create table files (tenant int) locality regional by row").await;
     run(eu, "select create_distributed_table('files', 'tenant', shard_count => 2)").await;
-    run(eu, "select meridian_place_tenant('files', 7, copies => 3)").await;
     let regions = "select string_agg(region, ' ' order by region) from meridian_catalog.placement where kind = 'tenant'";
-    assert_eq!(rows(eu, regions).await, "ap-south eu-west");
+    let place = "select meridian_place_tenant('files', 7, copies => 3)";
+
+    // The view shows each change at once, although the nearest replica of the other member's addressing rows lags.
+    for _ in 0..5 {
+        run(eu, place).await;
+        assert_eq!(rows(eu, regions).await, "ap-south eu-west");
+        run(eu, "select meridian_release_tenant('files', 7)").await;
+        assert_eq!(rows(eu, regions).await, "NULL");
+    }
+    run(eu, place).await;
 }
 
 async fn a_cascade_passes_from_one_member_to_another(us: &Client) {

@@ -6,7 +6,7 @@ use catalog::WatchedWrites;
 use catalog::backup::{Schedule, Site, Status, Work};
 use catalog::copies::CopySurvey;
 use catalog::job::Job;
-use catalog::layout::{Detail, Layout};
+use catalog::layout::{Detail, Fulfilment, Layout};
 use catalog::purge::Purge;
 use catalog::slot::Slot;
 use catalog::subscription::{Subscription, SubscriptionStatus};
@@ -88,6 +88,13 @@ pub trait ClusterInfo: Send + Sync {
     /// The system domicile cannot be read.
     async fn layout(&self, _: Detail) -> Result<Option<Arc<dyn Layout>>, QueryError> {
         Ok(None)
+    }
+    /// Returns how far each range meets its placement constraints. The ranges of the `current` domiciles show every published change.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn fulfilments(&self, _current: &BTreeSet<kv::DomicileId>) -> Result<Vec<Fulfilment>, QueryError> {
+        Ok(Vec::new())
     }
     /// # Errors
     /// The system domicile cannot be read.

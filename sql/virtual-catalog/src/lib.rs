@@ -245,9 +245,8 @@ impl VirtualCatalog for Virtuals {
                 "hot_ranges" => hot_ranges::hot_ranges(&mut rows, catalog, self.cluster.hot_ranges().await?),
                 "hot_tenants" => tenants::hot_tenants(&mut rows, catalog),
                 "placement" => {
-                    if let Some(layout) = self.cluster.layout(Detail::Replicas).await? {
-                        placement::placement(&mut rows, catalog, layout.fulfilments());
-                    }
+                    let fulfilments = self.cluster.fulfilments(&placement::tenant_domiciles(catalog)).await?;
+                    placement::placement(&mut rows, catalog, fulfilments);
                 }
                 "whatif" => {
                     if let Some(layout) = self.cluster.layout(Detail::Replicas).await? {

@@ -11,7 +11,7 @@ use catalog::row::IndexCodec;
 use catalog::{DatabaseDescriptor, IndexDescriptor, TableDescriptor};
 use datum::{EvalContext, text_format};
 use kv::{DomicileId, RangeId, Span, key};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tables::SessionCatalog;
 
 /// Whose wish a row is about.
@@ -32,6 +32,14 @@ struct Tally<'a> {
 
 /// Ascending, each with its keys as far as they are known.
 type Ranges = [(Span, Fulfilment)];
+
+/// Returns the domiciles that may have isolated tenants. An outdated descriptor there would hide a tenant that has just been placed,
+/// whereas a table's constraint would only show as `moving`.
+pub(super) fn tenant_domiciles(catalog: &SessionCatalog) -> BTreeSet<DomicileId> {
+    let tables = catalog.snapshot.databases().flat_map(|(id, _)| catalog.snapshot.tables(id));
+    let distributed = tables.filter(|(_, table)| table.group().is_some());
+    distributed.flat_map(|(_, table)| table.primary.domiciles()).collect()
+}
 
 pub(super) fn placement(rows: &mut Rows<'_>, catalog: &SessionCatalog, fulfilments: Vec<Fulfilment>) {
     let mut ranges: Vec<(Span, Fulfilment)> =
