@@ -11,6 +11,10 @@ use std::fmt;
 const SCHEME: &str = "meridian://";
 const TRANSITIONAL: &str = "?transitional";
 
+/// The URIs in the certificates of DatabaseRoles begin with this. Anyone who can write a DatabaseRole gets such a certificate,
+/// with any common name, so it must not satisfy the rules that were written for a company's CA.
+pub const DECLARED_ROLE_SCHEME: &str = "meridian-role://";
+
 /// The role of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Identity {

@@ -12,6 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Client, ResourceExt};
 use proto::certs::{self, CA_CERT, Pair};
+use proto::identity::DECLARED_ROLE_SCHEME;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use std::time::SystemTime;
@@ -49,7 +50,7 @@ impl Credentials<'_> {
     pub fn certificate_uri(&self, role: &DatabaseRole) -> String {
         let uid = role.uid().filter(|_| self.spec.clusters.is_none()).unwrap_or_default();
         let digest = hex::encode(&Sha256::digest(format!("{uid}/{}", role_name(role)))[..16]);
-        format!("meridian-role://{}/{}/{digest}", self.names.cluster(), role.name_any())
+        format!("{DECLARED_ROLE_SCHEME}{}/{}/{digest}", self.names.cluster(), role.name_any())
     }
 
     /// Writes the role's Secret, and returns its password if it has one.

@@ -13,6 +13,7 @@ use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::Need;
 use parking_lot::Mutex;
 use proto::clients::{ClientAuthorities, ClientChain, ClientNames};
+use proto::identity::DECLARED_ROLE_SCHEME;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -155,10 +156,6 @@ impl Policies {
         })
     }
 }
-
-/// The URIs in the certificates that the operator issues begin with this. Anyone who can write a DatabaseRole gets such a certificate,
-/// with any common name, so it must not satisfy the rules that were written for a company's CA.
-const DECLARED_ROLE_SCHEME: &str = "meridian-role://";
 
 /// One client under one policy.
 #[derive(Clone, Copy)]
