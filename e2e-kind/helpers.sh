@@ -83,6 +83,8 @@ becomes() { kubectl wait --for="condition=$2" "$1" --timeout=240s >/dev/null || 
 admin() { in_pod "postgresql://meridian:$(secret shop-operator password)@shop/${2:-postgres}?sslmode=require" "$1"; }
 answers() { [ "$(admin "$1")" = "$2" ]; }
 restart_operator() { kubectl -n "$system" delete pod -l app.kubernetes.io/name=meridian-operator --wait=false >/dev/null; }
+operators() { kubectl -n "$system" scale deployment meridian-operator --replicas="$1" >/dev/null; }
+has_no_operator() { [ -z "$(kubectl -n "$system" get pods -l app.kubernetes.io/name=meridian-operator -o name)" ]; }
 # argo RESOURCE: its health by the manual's rule for Argo CD.
 argo() {
   scripts/packages.sh lua5.1=lua5.1 >&2

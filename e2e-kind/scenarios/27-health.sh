@@ -28,8 +28,6 @@ each() {
   "$@" Backup once '{databaseRef: shop, database: app, location: main}'
   "$@" ResidencyReport daily '{databaseRef: shop}'
 }
-operators() { kubectl -n "$system" scale deployment meridian-operator --replicas="$1" >/dev/null; }
-has_no_operator() { [ -z "$(kubectl -n "$system" get pods -l app.kubernetes.io/name=meridian-operator -o name)" ]; }
 
 claim backups
 kubectl create secret generic backup --from-literal=key="$(head -c 32 /dev/urandom | base64)" >/dev/null

@@ -209,6 +209,17 @@ is "only what was declared is revoked" "f|f|t|" "$(root "select has_table_privil
 refuses "a ServiceAccount that was taken out is refused" "may not log in as role" as web "select 1"
 is "and the new one is not" web "$(as neighbour "select current_user")"
 linger neighbour
+# An operator has recorded a removal, and has stopped before it could end the sessions.
+declaration="select declaration::jsonb from meridian_catalog.declared_roles where role_name = 'web'"
+interrupted=$(root "$declaration" | sed 's/"login": {"serviceAccounts": \(\[[^]]*\]\)}/"login": null, "removedAccounts": \1/')
+operators 0
+until_true "the operator stops" 60 has_no_operator
+resource DatabaseRole web "{databaseRef: shop, serviceAccounts: [{name: web}]}"
+root "alter role web record declaration '$interrupted'"
+operators 1
+until_true "the next operator ends the sessions" 90 gives 0 "$sessions"
+until_true "and then forgets the account" 30 gives f "select ($declaration) ? 'removedAccounts'"
+linger web
 role web "inherit: true"
 until_true "the sessions of a role without a log-in end" 30 gives 0 "$sessions"
 ok "sessions end with their log-ins"

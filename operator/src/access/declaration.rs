@@ -19,6 +19,9 @@ pub struct Declaration {
     /// The URI in the role's certificate, if it logs in with one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_uri: Option<String>,
+    /// The subjects of the ServiceAccounts that have lost their log-in, and whose sessions may still be open.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub removed_accounts: BTreeSet<String>,
     /// The operator has set NOLOGIN, and so may undo it. It never undoes an administrator's.
     pub no_login_is_ours: bool,
     pub in_roles: BTreeSet<String>,
@@ -70,6 +73,16 @@ impl Declaration {
         serde_json::from_str(text).ok()
     }
 
+    /// Replaces the log-in, and remembers the ServiceAccounts that lose it.
+    pub fn set_login(&mut self, login: Option<Login>) {
+        if let Some(Login::ServiceAccounts(before)) = std::mem::replace(&mut self.login, login) {
+            self.removed_accounts.extend(before);
+        }
+        if let Some(Login::ServiceAccounts(subjects)) = &self.login {
+            self.removed_accounts.retain(|subject| !subjects.contains(subject));
+        }
+    }
+
     pub fn statement(&self, role: &str) -> String {
         let text = serde_json::to_string(self).expect("its maps have text keys");
         format!("ALTER ROLE {} RECORD DECLARATION {}", quoted(role), literal(&text))
@@ -88,5 +101,20 @@ mod tests {
         let read = Declaration::parse(stored).unwrap();
         assert_eq!(serde_json::json!(read), serde_json::from_str::<serde_json::Value>(stored).unwrap());
         assert_eq!(Declaration::parse("managed by Terraform"), None);
+    }
+
+    #[test]
+    fn a_removed_account_is_remembered_until_it_is_declared_again() {
+        let mut declaration = Declaration::default();
+        let mut removed_after = |subjects: &[&str]| {
+            let subjects: BTreeSet<_> = subjects.iter().map(|&subject| subject.to_owned()).collect();
+            declaration.set_login((!subjects.is_empty()).then_some(Login::ServiceAccounts(subjects)));
+            Vec::from_iter(declaration.removed_accounts.clone()).join(" ")
+        };
+        assert_eq!(removed_after(&["a", "b"]), "");
+        assert_eq!(removed_after(&["b"]), "a");
+        assert_eq!(removed_after(&["b"]), "a");
+        assert_eq!(removed_after(&[]), "a b");
+        assert_eq!(removed_after(&["a"]), "b");
     }
 }

@@ -118,7 +118,7 @@ struct Work<'a> {
 impl Work<'_> {
     async fn run(mut self) -> Result<(Outcome, Verdicts), SqlProblem> {
         let resources = &self.pass.roles;
-        let (orphans, accounts) = (self.orphans(), sessions::accounts(&self.editor.roles));
+        let orphans = self.orphans();
         for name in &orphans {
             let retired = self.retire(name).await;
             self.note(
@@ -136,7 +136,11 @@ impl Work<'_> {
             *step = self.update(resource).await.map_err(describe);
         }
         let rules = self.write_rules().await;
-        let ended = sessions::end_removed(&self.editor, &accounts).await;
+        let mut ended = sessions::end_removed(&self.editor).await;
+        if ended.is_ok() && rules.is_ok() {
+            ended = sessions::forget_removed(&mut self.editor).await;
+        }
+        let have_sessions_ended = ended.is_ok();
         self.note(ended, "RoleNotRemoved", "a log-in was removed, but its open sessions stay");
 
         // The grants follow the spec even if the role's Secret or a setting has failed, so that no revocation waits for those.
@@ -153,7 +157,8 @@ impl Work<'_> {
         };
         let verdicts = resources.iter().zip(steps).map(verdict).collect();
 
-        for name in &orphans {
+        // No later pass would end the sessions of a role that has been dropped.
+        for name in orphans.iter().filter(|_| have_sessions_ended) {
             let dropped = self.drop_if_asked(name).await;
             self.note(
                 dropped,

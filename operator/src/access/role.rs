@@ -114,7 +114,7 @@ impl Change {
         if !is_same_method && login != Some(Login::Password) {
             options.push("PASSWORD NULL".to_owned());
         }
-        declaration.login = login;
+        declaration.set_login(login);
         options
     }
 
