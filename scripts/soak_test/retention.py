@@ -97,9 +97,9 @@ class Purges:
         earlier = self.trial.newest(DATABASE)
         self.pending, self.earlier_job_id, self.is_started = text, earlier.job_id if earlier else None, False
 
-    def start_after_expiry(self) -> None:
+    def start_after_expiry(self) -> bool:
         if self.cluster.value("select count(*) from sessions where id < 0", DATABASE):
-            return
+            return False
         try:
             self.trial.start(DATABASE)
         except psycopg.errors.ObjectInUse:
@@ -107,6 +107,7 @@ class Purges:
             if not purge or purge.job_id == self.earlier_job_id:
                 raise
         self.is_started = True
+        return True
 
     def complete(self) -> None:
         """Steps the clocks past `--collect-after` if the purge still waits for that."""
@@ -116,11 +117,11 @@ class Purges:
         self.purged.append(text)
 
     def finish(self) -> None:
-        """Completes the purge that the end of the load has overtaken."""
-        if self.pending:
-            if not self.is_started:
-                self.start_after_expiry()
-            self.complete()
+        """Completes the purge that the end of the load has overtaken, or else a new one."""
+        if not self.pending:
+            self.write_marker()
+        until("the marker's row expires, and its purge starts", lambda: self.is_started or self.start_after_expiry())
+        self.complete()
 
     def found(self, markers: Sequence[str], cells: Sequence[int] = ()) -> object:
         return search(self.cluster, {text: text for text in markers}, cells)
