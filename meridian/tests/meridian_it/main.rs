@@ -53,6 +53,7 @@ mod large_statements;
 mod large_values;
 mod leak_search;
 mod leaks;
+mod locking_joins;
 mod long_read;
 mod memory;
 mod migrations;

@@ -519,7 +519,8 @@ impl Binder<'_> {
                 source: Some((table.id, c.id)),
             })
             .collect();
-        let (mut rel, _) = self.scan(table, alias, Some(RowLock { strength, wait: WaitPolicy::Block }));
+        let lock = RowLock { strength, wait: WaitPolicy::Block, is_of_write: true };
+        let (mut rel, _) = self.scan(table, alias, Some(lock));
         if let RelKind::Scan(s) = &mut rel.kind {
             s.fetch = columns.iter().map(|c| c.id).collect();
             s.fetch_ids = ids.clone();

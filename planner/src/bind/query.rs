@@ -365,7 +365,7 @@ impl Binder<'_> {
                 LockLevel::Share => LockStrength::Share,
                 LockLevel::KeyShare => LockStrength::KeyShare,
             };
-            let lock = RowLock { strength, wait };
+            let lock = RowLock { strength, wait, is_of_write: false };
             let names: Vec<&str> = c.of.iter().map(|n| n.name.as_str()).collect();
             let mut found = Vec::new();
             self.lock_scans(rel, lock, &names, &mut found)?;

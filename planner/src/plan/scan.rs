@@ -137,6 +137,8 @@ impl Scan {
 pub struct RowLock {
     pub strength: LockStrength,
     pub wait: WaitPolicy,
+    /// The scan is the target of an UPDATE, DELETE or MERGE, so no LIMIT or cursor stops it early.
+    pub is_of_write: bool,
 }
 
 impl RowLock {
@@ -146,7 +148,7 @@ impl RowLock {
             (WaitPolicy::Error, _) | (_, WaitPolicy::Block) => self.wait,
             _ => other.wait,
         };
-        RowLock { strength: self.strength.strongest(other.strength), wait }
+        RowLock { strength: self.strength.strongest(other.strength), wait, ..self }
     }
 }
 
@@ -167,6 +169,12 @@ impl IndexSpan {
     /// How many of the index's first columns have single values in each of its runs of keys.
     pub fn fixed_columns(&self) -> usize {
         self.columns.iter().take_while(|constraint| !constraint.is_range()).count()
+    }
+    /// Whether each of its keys names at most one row.
+    pub fn is_point(&self, table: &catalog::TableDescriptor, index: &catalog::IndexDescriptor) -> bool {
+        (index.unique || index.id == table.primary.id)
+            && self.columns.len() == index.key_columns().count()
+            && self.columns.iter().all(|constraint| !constraint.is_range() && !constraint.admits_null())
     }
     pub fn constraints(&self) -> impl Iterator<Item = &ColumnConstraint> {
         self.region.iter().chain(&self.columns)

@@ -286,10 +286,8 @@ fn tree_calls_volatile(rel: &mut Rel) -> bool {
 /// Takes the conjuncts out of the filter of a lookup join's scan that differ from one left row to the next, as conditions over
 /// left row ++ right row. The columns that they need are appended to the scan's output.
 pub fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar> {
-    let names_left = |s: &Scalar| s.any(&mut |s| matches!(s, Scalar::Outer { level: 1, .. }));
     let conjuncts = scan.filter.take().map_or(Vec::new(), Scalar::conjuncts);
-    let (mut on_pairs, own): (Vec<_>, Vec<_>) =
-        conjuncts.into_iter().partition(|c| names_left(c) || is_volatile(c));
+    let (mut on_pairs, own): (Vec<_>, Vec<_>) = conjuncts.into_iter().partition(is_on_pairs);
     scan.filter = Scalar::conjunction(own);
 
     for condition in &mut on_pairs {
@@ -304,6 +302,24 @@ pub fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar>
         });
     }
     on_pairs
+}
+
+/// Whether the right side of a lookup join must lock the rows of each left row by a scan of their own.
+///
+/// A batch would lock rows that a LIMIT never fetches. It also locks before the conditions on pairs are tested, which is acceptable
+/// only if each key names at most one row.
+pub fn locks_singly(scan: &Scan) -> bool {
+    let has_points = |index: &catalog::IndexDescriptor| {
+        scan.spans.iter().all(|span| span.is_point(&scan.table.descriptor, index))
+    };
+    scan.lock.is_some_and(|lock| {
+        !lock.is_of_write
+            || scan.filter.as_ref().is_some_and(is_on_pairs) && !scan.index().is_some_and(has_points)
+    })
+}
+
+fn is_on_pairs(condition: &Scalar) -> bool {
+    condition.any(&mut |s| matches!(s, Scalar::Outer { level: 1, .. })) || is_volatile(condition)
 }
 
 /// Whether a tree depends on an outer row, or on the round of a recursion around it.

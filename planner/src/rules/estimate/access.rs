@@ -33,6 +33,8 @@ pub struct Access {
     /// As in `TableFacts`.
     pub far_ns: Option<f64>,
     pub is_locking: bool,
+    /// As `rules::locks_singly`.
+    pub locks_singly: bool,
     /// It reads several indexes or an inverted one, which a join does for one row at a time.
     pub is_unbatched: bool,
     /// No further condition rejects an entry of its spans.
@@ -54,6 +56,7 @@ impl Access {
         Access {
             index_join: scan.index_join,
             is_locking: scan.lock.is_some(),
+            locks_singly: crate::rules::locks_singly(scan),
             column_row_ns: scan
                 .prices
                 .filter(|_| scan.store == Store::Columns)
@@ -142,10 +145,7 @@ impl Access {
             access.seeks *= f64::from(buckets.count);
         }
 
-        let is_exact = |c: &ColumnConstraint| !c.is_range() && !c.admits_null();
-        let is_point = (index.unique || index.id == table.primary.id)
-            && span.columns.len() == index.key_columns().count()
-            && span.columns.iter().all(is_exact);
+        let is_point = span.is_point(table, index);
         let rows = facts.rows * share;
         Access { rows: if is_point { rows.min(access.seeks) } else { rows }.max(1.0), ..access }
     }

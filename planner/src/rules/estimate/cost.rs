@@ -22,8 +22,8 @@ const LOCKED_ROW_NS: f64 = 20_000.0;
 /// A scan that locks a whole table keeps all other writers out. Look-ups may take so many round trips to avoid that.
 const LOCKED_TABLE_ROUND_TRIPS: f64 = 64.0;
 const BATCH_KEYS: f64 = 1000.0;
-/// Locking look-ups are sent one by one, so many at a time.
-const LOCKING_KEYS: f64 = 16.0;
+/// Look-ups that cannot be batched are sent one by one, so many at a time.
+const UNBATCHED_KEYS: f64 = 16.0;
 const PAGE_ROWS: f64 = 10_000.0;
 const NEAR_ROUND_TRIP_NS: f64 = 200_000.0;
 const FAR_BYTE_NS: f64 = 10.0;
@@ -112,8 +112,9 @@ pub fn scan(access: &Access, rows: f64, width_bytes: f64) -> Cost {
 pub fn lookup(left: &Input, access: &Access, rows: f64, width_bytes: f64) -> Cost {
     let (keys, round_trip) = (left.rows * access.seeks, round_trip_ns(access));
     let entries = (left.rows * access.rows).max(rows);
-    let batches =
-        (keys / if access.is_locking || access.is_unbatched { LOCKING_KEYS } else { BATCH_KEYS }).max(1.0);
+    let batches = (keys
+        / if access.locks_singly || access.is_unbatched { UNBATCHED_KEYS } else { BATCH_KEYS })
+    .max(1.0);
     let own = batches * round_trip
         + f64::from(access.is_unbatched) * left.rows * SUBPLAN_NS
         + keys * SEEK_NS

@@ -1,7 +1,7 @@
 //! The lookup join: asks an index for the right rows of a block of left rows at once, and keeps the left order.
 //!
 //! Blocks begin small, for a LIMIT above, and grow. A large one is asked for in lots, each by a task, so that several cores and cells work.
-//! A left row gets a scan of its own if the scan locks rows, or if its key has too many rows to hold.
+//! A left row gets a scan of its own if a locking clause locks its rows, or if its key has too many rows to hold.
 
 use crate::meter::Meter;
 use crate::rows::{BATCH_ROWS, Node, Row, RowStream, only, rows_then};
@@ -11,7 +11,7 @@ use crate::{ExecError, ScanEnv};
 use datum::{Datum, TypeId};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream, stream::FuturesUnordered};
 use planner::plan::{Join, JoinKind, Rel, RelKind};
-use planner::rules::{node_scalars_mut, take_conditions_on_pairs};
+use planner::rules::{locks_singly, node_scalars_mut, take_conditions_on_pairs};
 use planner::{Env, Scalar, eval_in};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -66,12 +66,16 @@ struct Batched {
     columns: Vec<usize>,
     /// The rest of the scan's filter and the join's residual, over the left row ++ the row that was found.
     residual: Option<Scalar>,
+    /// The fewest left rows of a batch. Single locking scans take fewer round trips as long as all of them begin at once.
+    rows_min: usize,
 }
 
 impl Batched {
     fn of(join: &Join, scope: &Scope) -> Result<Option<Batched>, ExecError> {
         let RelKind::Scan(scan) = &join.right.kind else { return Ok(None) };
-        if scan.lock.is_some() || scan.limit.is_some() || scan.ordered {
+        let is_locking = scan.lock.is_some();
+        let is_limited = scan.limit.is_some() || is_locking && is_decided_by_one(join.kind);
+        if locks_singly(scan) || is_limited || scan.ordered {
             return Ok(None);
         }
 
@@ -104,7 +108,13 @@ impl Batched {
         let env =
             ScanEnv { params: ctx.params.clone(), slots: scope.run.slots.clone(), eval: ctx.eval.clone() };
         let lookup = ctx.source.lookup(scan, env).map_err(|e| ExecError::Source(e.into()))?;
-        Ok(lookup.map(|lookup| Batched { lookup, columns, residual: Scalar::conjunction(conditions) }))
+        let rows_min = if is_locking { SCANS_MAX + 1 } else { 1 };
+        Ok(lookup.map(|lookup| Batched {
+            lookup,
+            columns,
+            residual: Scalar::conjunction(conditions),
+            rows_min,
+        }))
     }
 
     /// The right rows of the first left rows: those of all lots up to the first that has not found room for all of its own.
@@ -205,7 +215,9 @@ struct Pending {
 impl Joiner {
     /// The right rows of the first left rows, of one at least.
     async fn find(&self, left: &[Row]) -> Result<Vec<Matches>, ExecError> {
-        let Some(batched) = &self.batched else { return Ok(vec![None; left.len()]) };
+        let Some(batched) = self.batched.as_ref().filter(|batched| left.len() >= batched.rows_min) else {
+            return Ok(vec![None; left.len()]);
+        };
         let bounds = LookupBounds {
             key_rows_max: if is_decided_by_one(self.join.kind) {
                 DECIDING_KEY_ROWS_MAX

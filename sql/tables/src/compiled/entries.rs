@@ -239,11 +239,7 @@ impl Entries {
     }
     /// What to ask for of rows that live where these entries lie. Columns are left out only where something crosses a border.
     pub fn values_of(&self, columns: &Arc<ColumnIds>) -> Values {
-        match self.carried {
-            Some(unused) => Values::Carrying { columns: columns.clone(), unused, is_trimmed: self.are_far },
-            None if self.are_far => Values::Columns(ColumnIds::clone(columns)),
-            None => Values::Using(columns.clone()),
-        }
+        values_of(columns, self.carried, self.are_far)
     }
 
     /// Asks for the rows together with their entries, unless a search, a sieve or a merge may discard many of the entries.
@@ -463,6 +459,15 @@ impl Entries {
                 None => return out,
             }
         }
+    }
+}
+
+/// See [`Entries::values_of`].
+pub fn values_of(columns: &Arc<ColumnIds>, carried: Option<UnusedColumns>, are_far: bool) -> Values {
+    match carried {
+        Some(unused) => Values::Carrying { columns: columns.clone(), unused, is_trimmed: are_far },
+        None if are_far => Values::Columns(ColumnIds::clone(columns)),
+        None => Values::Using(columns.clone()),
     }
 }
 

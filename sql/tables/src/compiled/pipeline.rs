@@ -286,6 +286,42 @@ impl ScanOp {
         Ok(out)
     }
 
+    /// Locks up to `rows_max` rows of the primary index that pass the filter, and returns the newest versions of those that still do.
+    /// Later rows take the place of those that are skipped or have changed.
+    async fn lock_admitted(
+        &self,
+        txn: &Transaction,
+        rows: Vec<Entry>,
+        rows_max: u64,
+        lock: RowLock,
+        values: &Values,
+        env: Env<'_>,
+    ) -> SqlResult<Vec<Entry>> {
+        let mut full = vec![Datum::Null; self.codec.columns_len()];
+        let (mut rest, mut granted) = (rows.into_iter(), Vec::new());
+        loop {
+            let mut chosen = Vec::new();
+            while ((granted.len() + chosen.len()) as u64) < rows_max
+                && let Some(row) = rest.next()
+            {
+                if self.admits(&row, &mut full, env).await? {
+                    chosen.push(row);
+                }
+            }
+            if chosen.is_empty() {
+                return Ok(granted);
+            }
+
+            let keys = || chosen.iter().map(|row| row.0.clone()).collect();
+            if txn.lock_unchanged(keys(), lock.strength).await? {
+                granted.append(&mut chosen);
+            } else {
+                let newest = get(txn, keys(), values, Some(lock)).await?;
+                granted.extend(self.admitted(newest, &chosen.into_iter().collect(), &mut full, env).await?);
+            }
+        }
+    }
+
     /// Whether a row of the primary index passes the filter. `full`: room for it.
     async fn admits(&self, (key, value): &Entry, full: &mut [Datum], env: Env<'_>) -> SqlResult<bool> {
         self.codec.primary().decode(key, value, &self.filtered, full)?;
@@ -717,7 +753,8 @@ impl Cursor {
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
         match op.lock.filter(|_| !locked) {
             Some(lock) => {
-                let granted = self.lock_admitted(op, primary_rows, lock, &of_rows, env).await?;
+                let granted =
+                    op.lock_admitted(&self.txn, primary_rows, self.scan_left, lock, &of_rows, env).await?;
                 self.give(pipeline, op, &granted, None, env, out)
             }
             None if op.has_calls => {
@@ -725,41 +762,6 @@ impl Cursor {
                 self.give(pipeline, op, &passed, None, env, out)
             }
             None => self.give(pipeline, op, &primary_rows, op.filter.as_ref(), env, out),
-        }
-    }
-
-    /// Locks the rows of the primary index that pass the filter, and returns the newest versions of those that still do. Later rows take
-    /// the place of those that are skipped or have changed.
-    async fn lock_admitted(
-        &self,
-        op: &ScanOp,
-        rows: Vec<Entry>,
-        lock: RowLock,
-        values: &Values,
-        env: Env<'_>,
-    ) -> SqlResult<Vec<Entry>> {
-        let mut full = vec![Datum::Null; op.codec.columns_len()];
-        let (mut rest, mut granted) = (rows.into_iter(), Vec::new());
-        loop {
-            let mut chosen = Vec::new();
-            while ((granted.len() + chosen.len()) as u64) < self.scan_left
-                && let Some(row) = rest.next()
-            {
-                if op.admits(&row, &mut full, env).await? {
-                    chosen.push(row);
-                }
-            }
-            if chosen.is_empty() {
-                return Ok(granted);
-            }
-
-            let keys = || chosen.iter().map(|row| row.0.clone()).collect();
-            if self.txn.lock_unchanged(keys(), lock.strength).await? {
-                granted.append(&mut chosen);
-            } else {
-                let newest = get(&self.txn, keys(), values, Some(lock)).await?;
-                granted.extend(op.admitted(newest, &chosen.into_iter().collect(), &mut full, env).await?);
-            }
         }
     }
 

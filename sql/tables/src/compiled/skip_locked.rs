@@ -14,7 +14,8 @@ use planner::plan::RowLock;
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
 /// How candidates are read.
-pub const SEARCH: RowLock = RowLock { strength: LockStrength::None, wait: WaitPolicy::Skip };
+pub const SEARCH: RowLock =
+    RowLock { strength: LockStrength::None, wait: WaitPolicy::Skip, is_of_write: false };
 /// Candidates of the first request beyond those that are wanted. Each further request names four times as many.
 const SPARE_FIRST: usize = 16;
 const SPARE_MAX: usize = 1_024;

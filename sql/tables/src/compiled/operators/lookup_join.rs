@@ -29,7 +29,7 @@ pub(super) struct LookupJoin {
 impl LookupJoin {
     /// `right` is the join's right side. Returns `None` if each left row needs a scan of its own.
     pub fn compile(join: &Join, right: &Scan, tables: &mut Tables) -> Option<LookupJoin> {
-        let mut scan = right.limit.is_none().then(|| right.clone())?;
+        let mut scan = (right.limit.is_none() && right.lock.is_none()).then(|| right.clone())?;
         let pairing = Pairing::new(join, take_conditions_on_pairs(&mut scan, join.left.columns.len()));
         if pairing.needs_one_match() && !pairing.has_residual() {
             scan.limit = Some(Scalar::constant(Datum::Int8(1), TypeId::INT8));

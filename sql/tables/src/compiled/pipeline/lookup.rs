@@ -4,9 +4,12 @@
 //! probes --spans--> distinct targets --keys, nearest region first--> entries --index join--> rows of each probe
 //!                                    --spans, all regions at once-->
 //! ```
-//! Regions are asked, and their policies before them, as `Entries` does it for a single scan. Nothing is locked.
+//! Regions are asked, and their policies before them, as `Entries` does it for a single scan.
+//!
+//! A locking lookup also follows the single scan. If it is sure to want a row, it locks the row as it reads it. Otherwise it reads first,
+//! and then locks the rows that pass its filter.
 
-use super::super::entries::{Entry, Guard, get};
+use super::super::entries::{Entry, Guard, get, values_of};
 use super::super::eval::{Env, is_compilable, passes};
 use super::super::span::{self, Target};
 use super::super::table::Tables;
@@ -19,7 +22,8 @@ use futures::future::try_join_all;
 use kv::key::INDEX_PREFIX_LEN;
 use kv::request::ColumnIds;
 use kv::{Key, Span};
-use planner::plan::Scan;
+use planner::Scalar;
+use planner::plan::{RowLock, Scan};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use txn::{ScanOptions, Transaction, Values};
@@ -71,6 +75,8 @@ struct Block<'a> {
     targets: Vec<Vec<Target>>,
     /// Some lie in another region than whoever asks.
     are_far: bool,
+    /// Present if the entries are read under their locks: they are rows, with complete keys in one part.
+    entry_lock: Option<RowLock>,
     key_rows_max: usize,
     bytes_max: usize,
 }
@@ -83,7 +89,7 @@ impl CompiledLookup {
     pub fn new(scan: &Scan, tables: &mut Tables) -> SqlResult<Option<CompiledLookup>> {
         let has_calls = scan.filter.iter().any(planner::calls::suspends);
         let is_plain = scan.others.is_empty() && !scan.is_inverted() && !has_calls;
-        if scan.lock.is_some() || scan.ordered || !is_plain || !scan.filter.iter().all(is_compilable) {
+        if scan.ordered || !is_plain || !scan.filter.iter().all(is_compilable) {
             return Ok(None);
         }
         Ok(ScanOp::compile(scan, tables)?.map(|op| CompiledLookup(Arc::new(op))))
@@ -107,7 +113,7 @@ impl CompiledLookup {
 }
 
 impl Lookup {
-    /// `None`: the scan locks rows, keeps an order, or reads several indexes or an inverted one, so that each probe needs a scan of its own.
+    /// `None`: the scan keeps an order, or reads several indexes or an inverted one, so that each probe needs a scan of its own.
     ///
     /// # Errors
     /// A descriptor is malformed.
@@ -140,7 +146,12 @@ impl Lookup {
             };
             let are_far = (0..self.index().parts().len()).any(|part| self.is_far(part) && is_asked(part))
                 || self.guard.is_some() && self.txn.reads_for_other_region();
-            let block = Block { lookup: self, targets, are_far, key_rows_max, bytes_max };
+            let entry_lock = self.op.lock.filter(|_| {
+                let parts = (0..self.index().parts().len()).filter(|part| is_asked(*part));
+                let are_keys = targets.iter().flatten().all(|target| target.spans.is_empty());
+                !self.op.index_join && are_keys && parts.count() == 1
+            });
+            let block = Block { lookup: self, targets, are_far, entry_lock, key_rows_max, bytes_max };
 
             let mut found: Vec<Found> = block.targets.iter().map(|_| Found::default()).collect();
             block.read_keys(&mut found).await?;
@@ -198,10 +209,10 @@ impl Lookup {
     }
 
     /// The entries at `keys`, sorted.
-    async fn get(&self, mut keys: Vec<Key>, values: &Values) -> SqlResult<Vec<Entry>> {
+    async fn get(&self, mut keys: Vec<Key>, values: &Values, lock: Option<RowLock>) -> SqlResult<Vec<Entry>> {
         keys.sort_unstable();
         keys.dedup();
-        let reads = keys.chunks(GET_KEYS_MAX).map(|keys| get(&self.txn, keys.to_vec(), values, None));
+        let reads = keys.chunks(GET_KEYS_MAX).map(|keys| get(&self.txn, keys.to_vec(), values, lock));
         Ok(try_join_all(reads.collect::<Vec<_>>()).await?.into_iter().flatten().collect())
     }
 }
@@ -212,7 +223,7 @@ fn entry_at<'e>(sorted: &'e [Entry], key: &Key) -> Option<&'e Entry> {
 
 impl Block<'_> {
     fn values(&self, columns: &Arc<ColumnIds>) -> Values {
-        if self.are_far { Values::Columns(ColumnIds::clone(columns)) } else { Values::Using(columns.clone()) }
+        values_of(columns, self.lookup.op.carried, self.are_far)
     }
 
     fn has_sieve(&self) -> bool {
@@ -266,8 +277,8 @@ impl Block<'_> {
             }
         }
 
-        let values = self.entry_values();
-        let entries = self.lookup.get(keys.iter().map(|key| key.2.clone()).collect(), &values).await?;
+        let (asked, values) = (keys.iter().map(|key| key.2.clone()).collect(), self.entry_values());
+        let entries = self.lookup.get(asked, &values, self.entry_lock).await?;
         for (number, _, key) in keys {
             found[*number].entries.extend(entry_at(&entries, key).cloned());
         }
@@ -374,26 +385,58 @@ impl Block<'_> {
                 lot.push(next);
             }
 
+            let row_lock = op.lock.filter(|_| op.index_join && op.filter.is_none());
             if op.index_join {
                 let keys = lot.iter().map(|found| op.row_keys(&found.entries, &mut full));
                 let keys: Vec<Vec<Key>> = keys.collect::<SqlResult<_>>()?;
-                let rows = self.lookup.get(keys.concat(), &self.values(&op.row_columns)).await?;
+                let rows = self.lookup.get(keys.concat(), &self.values(&op.row_columns), row_lock).await?;
                 for (found, keys) in lot.iter_mut().zip(keys) {
                     found.entries = keys.iter().filter_map(|key| entry_at(&rows, key).cloned()).collect();
                 }
                 bytes += rows.iter().map(|row| self.lookup.bytes_of(row)).sum::<usize>();
             }
 
+            let mut filter = op.filter.as_ref();
+            if let Some(lock) = op.lock.filter(|_| self.entry_lock.or(row_lock).is_none()) {
+                Box::pin(self.lock_admitted(&mut lot, lock)).await?;
+                filter = None;
+            }
+
             for found in lot {
                 let is_complete = found.state == State::Complete;
-                out.push(is_complete.then(|| self.decode(&found.entries, &mut full)).transpose()?);
+                out.push(is_complete.then(|| self.decode(&found.entries, filter, &mut full)).transpose()?);
             }
         }
         Ok(out)
     }
 
+    /// Locks the rows that pass the filter. Each probe keeps the newest versions of those that still pass it.
+    async fn lock_admitted(&self, lot: &mut [Found], lock: RowLock) -> SqlResult<()> {
+        let Lookup { op, params, slots, ctx, txn, .. } = self.lookup;
+        let complete = lot.iter().filter(|found| found.state == State::Complete);
+        let mut rows: Vec<Entry> = complete.flat_map(|found| found.entries.iter().cloned()).collect();
+        rows.sort_unstable_by(|a, b| a.0.cmp(&b.0));
+        rows.dedup_by(|a, b| a.0 == b.0);
+
+        let (values, env) = (self.values(&op.row_columns), Env { ctx, params, slots });
+        let mut granted = Vec::with_capacity(rows.len());
+        for rows in rows.chunks(JOIN_KEYS_MAX) {
+            granted.extend(op.lock_admitted(txn, rows.to_vec(), u64::MAX, lock, &values, env).await?);
+        }
+        for found in lot {
+            found.entries =
+                found.entries.iter().filter_map(|(key, _)| entry_at(&granted, key).cloned()).collect();
+        }
+        Ok(())
+    }
+
     /// The output of the entries that pass the filter. `full`: room for a row.
-    fn decode(&self, entries: &[Entry], full: &mut [Datum]) -> SqlResult<Arc<[Vec<Datum>]>> {
+    fn decode(
+        &self,
+        entries: &[Entry],
+        filter: Option<&Scalar>,
+        full: &mut [Datum],
+    ) -> SqlResult<Arc<[Vec<Datum>]>> {
         let Lookup { op, params, slots, ctx, limit, .. } = self.lookup;
         let codec = if op.index_join { op.codec.primary() } else { self.lookup.index() };
         let mut rows = Vec::with_capacity(entries.len().min(*limit));
@@ -403,7 +446,7 @@ impl Block<'_> {
             }
             codec.decode(key, value, &op.wanted, full)?;
             let fetched: Vec<Datum> = op.fetch.iter().map(|at| full[*at].clone()).collect();
-            if passes(op.filter.as_ref(), &fetched, Env { ctx, params, slots })? {
+            if passes(filter, &fetched, Env { ctx, params, slots })? {
                 rows.push(match is_identity(&op.output, fetched.len()) {
                     true => fetched,
                     false => op.output.iter().map(|at| fetched[*at].clone()).collect(),
