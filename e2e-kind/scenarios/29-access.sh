@@ -236,3 +236,11 @@ database shop "${shop/, proxyProtocol: \{proxies: \[10.0.0.0\/8\]\}/}, access: {
 until_true "an empty spec.access removes everything" 60 \
   gives 0 "select (select count(*) from meridian_catalog.access_settings) + (select count(*) from meridian_catalog.token_providers)"
 is "an empty spec.access removes everything" 1 "$(sql "$owner" "select 1")"
+
+# The Database's own spec takes a role over.
+role web "adopt: true, serviceAccounts: [{name: neighbour}]"
+linger neighbour
+database shop "${shop/, proxyProtocol: \{proxies: \[10.0.0.0\/8\]\}/}, access: {}, users: [{name: web}]}"
+until_true "a role that the Database takes over is released" 90 gives 0 "select count(*) from meridian_catalog.declared_roles where role_name = 'web'"
+until_true "its ServiceAccount's sessions end" 30 gives 0 "$sessions"
+ok "a role that the Database takes over loses its ServiceAccount's sessions"

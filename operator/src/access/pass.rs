@@ -157,8 +157,13 @@ impl Work<'_> {
         };
         let verdicts = resources.iter().zip(steps).map(verdict).collect();
 
-        // No later pass would end the sessions of a role that has been dropped.
+        // No later pass would end the sessions of a role that has been dropped or released.
         for name in orphans.iter().filter(|_| have_sessions_ended) {
+            if role::is_inline(&self.pass.spec, name) {
+                let released = self.release(name).await;
+                self.note(released, "RoleNotRemoved", &format!("the Database cannot take over role {name}"));
+                continue;
+            }
             let dropped = self.drop_if_asked(name).await;
             self.note(
                 dropped,
@@ -263,8 +268,9 @@ impl Work<'_> {
         let found = self.editor.found(name)?;
         match &found.declaration {
             Some(declaration) if role::is_inline(&self.pass.spec, name) => {
-                let statements = role::release(name, declaration);
-                self.editor.execute(&statements.join("; ")).await
+                let mut declaration = declaration.clone();
+                declaration.set_login(None);
+                self.editor.commit(name, role::Change { statements: Vec::new(), declaration }).await
             }
             Some(declaration) if !declaration.is_retired => {
                 let change = role::retire(name, found);
@@ -272,6 +278,15 @@ impl Work<'_> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Hands a retired role over to the Database's own spec, once its declaration lists no account whose sessions must still end.
+    async fn release(&mut self, name: &str) -> Result<(), SqlProblem> {
+        let declaration = self.editor.found(name)?.declaration.as_ref();
+        let is_done = |it: &&Declaration| it.login.is_none() && it.removed_accounts.is_empty();
+        let Some(declaration) = declaration.filter(is_done) else { return Ok(()) };
+        let statements = role::release(name, declaration);
+        self.editor.execute(&statements.join("; ")).await
     }
 
     async fn drop_if_asked(&mut self, name: &str) -> Result<(), SqlProblem> {
