@@ -1,6 +1,7 @@
 //! UPDATE, DELETE and MERGE lock the rows that a lookup join finds in batches, with the results of one scan for each row.
 
 use crate::demo::Demo;
+use crate::monitoring::get;
 use crate::scene::Scene;
 use crate::sql::{refused, rows, run};
 use tokio_postgres::Client;
@@ -63,8 +64,19 @@ async fn check_all_accesses(options: &str, locality: &str) {
         results_are_those_of_a_hash_join(&scene.one, column).await;
         run(&scene.two, BY_LOOKUPS).await;
         only_matching_rows_are_locked(&scene, column).await;
-        a_waiting_write_sees_the_newest_rows(&scene, column).await;
+        a_waiting_write_sees_the_newest_rows(&demo, &scene, column).await;
+        conditions_may_call_routines(&scene.two, column).await;
     }
+}
+
+async fn conditions_may_call_routines(client: &Client, column: &str) {
+    run(client, "create function is_low(n int) returns bool stable language plpgsql as 'begin return exists (select where n < 200); end'").await;
+    let condition = format!("t.{column} = n and is_low(t.id)");
+    let update = format!(
+        "with new as (update t set v = 0 from {SOURCE} where {condition} returning 1) select count(*) from new"
+    );
+    assert_eq!(rows(client, &update).await, "100");
+    assert_eq!(rows(client, &format!("select count(*) from {SOURCE}, t where {condition}")).await, "100");
 }
 
 async fn results_are_those_of_a_hash_join(client: &Client, column: &str) {
@@ -109,7 +121,7 @@ async fn only_matching_rows_are_locked(scene: &Scene, column: &str) {
     run(&scene.two, "rollback").await;
 }
 
-async fn a_waiting_write_sees_the_newest_rows(scene: &Scene, column: &str) {
+async fn a_waiting_write_sees_the_newest_rows(demo: &Demo, scene: &Scene, column: &str) {
     for filter in ["", "and t.v < 1000"] {
         run(&scene.one, "update t set v = 0").await;
         let (changed, moved, deleted) = if filter.is_empty() { (301, 303, 305) } else { (311, 313, 315) };
@@ -121,7 +133,10 @@ async fn a_waiting_write_sees_the_newest_rows(scene: &Scene, column: &str) {
         let write = format!(
             "begin isolation level read committed; update t set v = v + 1 from {SOURCE} where t.{column} = n {filter}; commit"
         );
+        let retries_before = retries(demo);
         tokio::join!(run(&scene.two, &write), scene.commit_when_waited_for());
+        // Only a secondary index makes the statement start over.
+        assert!(column != "id" || retries(demo) == retries_before, "{write}");
 
         let values = format!(
             "select v from t where abs(id) in ({changed}, {moved}, {deleted}, 501, 599) order by abs(id)"
@@ -129,4 +144,12 @@ async fn a_waiting_write_sees_the_newest_rows(scene: &Scene, column: &str) {
         let expected = if filter.is_empty() { "101\n0\n1001\n1" } else { "101\n0\n1000\n1" };
         assert_eq!(rows(&scene.watcher, &values).await, expected, "{column} {filter}");
     }
+}
+
+fn retries(demo: &Demo) -> u64 {
+    let metrics = get(demo, "/metrics");
+    let counts: Vec<_> =
+        metrics.lines().filter(|line| line.starts_with("meridian_sql_retries_total")).collect();
+    assert!(!counts.is_empty());
+    counts.iter().map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
 }

@@ -287,7 +287,8 @@ fn tree_calls_volatile(rel: &mut Rel) -> bool {
 /// left row ++ right row. The columns that they need are appended to the scan's output.
 pub fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar> {
     let conjuncts = scan.filter.take().map_or(Vec::new(), Scalar::conjuncts);
-    let (mut on_pairs, own): (Vec<_>, Vec<_>) = conjuncts.into_iter().partition(is_on_pairs);
+    let (mut on_pairs, own): (Vec<_>, Vec<_>) =
+        conjuncts.into_iter().partition(|c| names_left(c) || is_volatile(c));
     scan.filter = Scalar::conjunction(own);
 
     for condition in &mut on_pairs {
@@ -306,20 +307,19 @@ pub fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar>
 
 /// Whether the right side of a lookup join must lock the rows of each left row by a scan of their own.
 ///
-/// A batch would lock rows that a LIMIT never fetches. It also locks before the conditions on pairs are tested, which is acceptable
-/// only if each key names at most one row.
+/// A batch would lock rows that a LIMIT never fetches. It also locks before the conditions on pairs are tested. That is acceptable
+/// only if each key names at most one row, and no such condition is volatile, since a row security policy may be among those.
 pub fn locks_singly(scan: &Scan) -> bool {
-    let has_points = |index: &catalog::IndexDescriptor| {
-        scan.spans.iter().all(|span| span.is_point(&scan.table.descriptor, index))
-    };
-    scan.lock.is_some_and(|lock| {
-        !lock.is_of_write
-            || scan.filter.as_ref().is_some_and(is_on_pairs) && !scan.index().is_some_and(has_points)
-    })
+    let Some(lock) = scan.lock else { return false };
+    let has_points = scan
+        .index()
+        .is_some_and(|index| scan.spans.iter().all(|span| span.is_point(&scan.table.descriptor, index)));
+    !lock.is_of_write
+        || scan.filter.iter().any(|filter| is_volatile(filter) || names_left(filter) && !has_points)
 }
 
-fn is_on_pairs(condition: &Scalar) -> bool {
-    condition.any(&mut |s| matches!(s, Scalar::Outer { level: 1, .. })) || is_volatile(condition)
+fn names_left(condition: &Scalar) -> bool {
+    condition.any(&mut |s| matches!(s, Scalar::Outer { level: 1, .. }))
 }
 
 /// Whether a tree depends on an outer row, or on the round of a recursion around it.

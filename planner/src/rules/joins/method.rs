@@ -162,6 +162,7 @@ impl Rules<'_, '_> {
             let mut access = Access::of(&found.scan, &self.facts(&found.scan.table));
             if crate::partitions::spans_children(&scan.table.descriptor) {
                 access.seeks *= (1 + scan.table.descriptor.inherited_by.len()) as f64;
+                access.locks_singly = access.is_locking;
             }
             Some(Access { is_exact: access.is_exact && found.taken.len() == residual.len(), ..access })
         })

@@ -8,6 +8,7 @@ use crate::rows::{BATCH_ROWS, Node, Row, RowStream, only, rows_then};
 use crate::scope::Scope;
 use crate::source::{Lookup, LookupBounds, Matches};
 use crate::{ExecError, ScanEnv};
+use datum::value::row_bytes;
 use datum::{Datum, TypeId};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream, stream::FuturesUnordered};
 use planner::plan::{Join, JoinKind, Rel, RelKind};
@@ -75,7 +76,9 @@ impl Batched {
         let RelKind::Scan(scan) = &join.right.kind else { return Ok(None) };
         let is_locking = scan.lock.is_some();
         let is_limited = scan.limit.is_some() || is_locking && is_decided_by_one(join.kind);
-        if locks_singly(scan) || is_limited || scan.ordered {
+        // Only a scan can wait for a routine.
+        let has_calls = scan.filter.iter().any(planner::calls::suspends);
+        if locks_singly(scan) || is_limited || has_calls || scan.ordered {
             return Ok(None);
         }
 
@@ -191,7 +194,12 @@ impl Blocks {
         } else {
             self.block_rows * BLOCK_GROWTH
         };
-        self.block_rows = block_rows.clamp(1, BLOCK_ROWS_MAX);
+
+        // Complete keys are read whatever the size of their rows, so the rows of this block must predict that of the next.
+        let bytes: usize =
+            found.iter().flatten().flat_map(|rows| rows.iter()).map(|row| row_bytes(row)).sum();
+        let fitting_rows = (BLOCK_BYTES_MAX * found.len()).checked_div(bytes).unwrap_or(usize::MAX);
+        self.block_rows = block_rows.min(fitting_rows).clamp(1, BLOCK_ROWS_MAX);
 
         let block = self.waiting.drain(..found.len()).zip(found).collect();
         Ok(Some(self.joiner.clone().rows_of(block)))

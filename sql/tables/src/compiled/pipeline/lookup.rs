@@ -100,9 +100,14 @@ impl CompiledLookup {
         params: Arc<[Datum]>,
         slots: Arc<[Datum]>,
         ctx: EvalContext,
-        txn: Transaction,
+        mut txn: Transaction,
     ) -> SqlResult<Lookup> {
         let op = self.0.clone();
+        if op.lock.is_some() && op.index == 0 && !op.index_join {
+            // The spans speak only of the key, and all conditions are tested on the version that is locked.
+            txn.follow_rows();
+        }
+
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
         let limit =
             row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
