@@ -64,7 +64,10 @@ async fn check_all_accesses(options: &str, locality: &str) {
         results_are_those_of_a_hash_join(&scene.one, column).await;
         run(&scene.two, BY_LOOKUPS).await;
         only_matching_rows_are_locked(&scene, column).await;
-        a_waiting_write_sees_the_newest_rows(&demo, &scene, column).await;
+        a_waiting_write_sees_the_newest_rows(&scene, column).await;
+        if column == "id" {
+            a_newer_version_does_not_restart_the_statement(&demo, &scene).await;
+        }
         conditions_may_call_routines(&scene.two, column).await;
     }
 }
@@ -121,7 +124,7 @@ async fn only_matching_rows_are_locked(scene: &Scene, column: &str) {
     run(&scene.two, "rollback").await;
 }
 
-async fn a_waiting_write_sees_the_newest_rows(demo: &Demo, scene: &Scene, column: &str) {
+async fn a_waiting_write_sees_the_newest_rows(scene: &Scene, column: &str) {
     for filter in ["", "and t.v < 1000"] {
         run(&scene.one, "update t set v = 0").await;
         let (changed, moved, deleted) = if filter.is_empty() { (301, 303, 305) } else { (311, 313, 315) };
@@ -133,10 +136,7 @@ async fn a_waiting_write_sees_the_newest_rows(demo: &Demo, scene: &Scene, column
         let write = format!(
             "begin isolation level read committed; update t set v = v + 1 from {SOURCE} where t.{column} = n {filter}; commit"
         );
-        let retries_before = retries(demo);
         tokio::join!(run(&scene.two, &write), scene.commit_when_waited_for());
-        // Only a secondary index makes the statement start over.
-        assert!(column != "id" || retries(demo) == retries_before, "{write}");
 
         let values = format!(
             "select v from t where abs(id) in ({changed}, {moved}, {deleted}, 501, 599) order by abs(id)"
@@ -144,6 +144,17 @@ async fn a_waiting_write_sees_the_newest_rows(demo: &Demo, scene: &Scene, column
         let expected = if filter.is_empty() { "101\n0\n1001\n1" } else { "101\n0\n1000\n1" };
         assert_eq!(rows(&scene.watcher, &values).await, expected, "{column} {filter}");
     }
+}
+
+async fn a_newer_version_does_not_restart_the_statement(demo: &Demo, scene: &Scene) {
+    run(&scene.one, "begin; update t set v = 100 where id = 501").await;
+    let retries_before = retries(demo);
+    let write = format!(
+        "begin isolation level read committed; update t set v = v + 1 from {SOURCE} where t.id = n; commit"
+    );
+    tokio::join!(run(&scene.two, &write), scene.commit_when_waited_for());
+    assert_eq!(retries(demo), retries_before);
+    assert_eq!(rows(&scene.watcher, "select v from t where id = 501").await, "101");
 }
 
 fn retries(demo: &Demo) -> u64 {
