@@ -46,6 +46,9 @@ round_trip() { # DATABASE: leaves $work/dump.sql, and the database $copy in both
   new_database "$copy"
   run_psql "$(meridian "$copy")" -f "$work/dump.sql" >/dev/null
   same "the copy in Meridian" "$(meridian "$copy")"
-  pg_dump "$(meridian "$copy")" | statements | sort | diff -u <(statements <"$work/dump.sql" | sort) - ||
-    fail "the dump of the copy differs from the dump of the original"
+  pg_dump "$(meridian "$copy")" | statements | sort >"$work/second"
+  # PostgreSQL itself prints some expressions differently after a restore, such as IN on a varchar column.
+  diff -u <(statements <"$work/dump.sql" | sort) "$work/second" >"$work/difference" ||
+    pg_dump "$(postgres "$copy")" | statements | sort | diff -u - "$work/second" >>"$work/difference" ||
+    { cat "$work/difference"; fail "the dump of the copy differs from the dumps of the original and of PostgreSQL's copy"; }
 }
