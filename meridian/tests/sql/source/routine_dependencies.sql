@@ -88,3 +88,15 @@ SELECT regexp_replace(pg_get_viewdef(name), '\s+', ' ', 'g') FROM unnest('{alias
 ALTER TABLE people DROP COLUMN label
 ALTER TABLE people ALTER COLUMN label TYPE varchar
 ALTER TABLE people DROP COLUMN added
+-- CASCADE takes columns, defaults and checks from every partition and child
+CREATE FUNCTION in_parts(n int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT n + 1'; CREATE EXTENSION fuzzystrmatch
+CREATE TABLE parted (id int PRIMARY KEY, a int DEFAULT in_parts(1), b int GENERATED ALWAYS AS (in_parts(id)) STORED, c text DEFAULT soundex('a'), d text GENERATED ALWAYS AS (soundex(id::text)) STORED, CONSTRAINT own CHECK (in_parts(id) < 50), CONSTRAINT lent CHECK (soundex(id::text) <> 'x')) PARTITION BY RANGE (id)
+CREATE TABLE parted_low PARTITION OF parted FOR VALUES FROM (0) TO (100) PARTITION BY RANGE (id); CREATE TABLE parted_leaf PARTITION OF parted_low DEFAULT; CREATE INDEX ON parted (b); INSERT INTO parted (id) VALUES (1)
+CREATE TABLE ancestor (id int, a int DEFAULT in_parts(1), b int GENERATED ALWAYS AS (in_parts(id)) STORED, CHECK (in_parts(id) < 50)); CREATE TABLE heir () INHERITS (ancestor); INSERT INTO heir (id) VALUES (1)
+DROP FUNCTION in_parts CASCADE
+DROP EXTENSION fuzzystrmatch CASCADE
+SELECT table_name, column_name, column_default FROM information_schema.columns WHERE table_name ~ '^(parted|ancestor|heir)' ORDER BY 1, 2
+SELECT conrelid::regclass::text, conname FROM pg_constraint WHERE conrelid::regclass::text ~ '^(parted|ancestor|heir)' ORDER BY 1, 2
+INSERT INTO parted_leaf (id) VALUES (60); INSERT INTO heir (id) VALUES (60)
+SELECT * FROM parted_leaf
+SELECT * FROM heir

@@ -148,6 +148,8 @@ pub fn follows_parent(catalog: &CatalogSnapshot, going: &[(u32, Part)], id: u32,
         let goes_along = match (own, part) {
             (Part::Whole, _) => true,
             (Part::Index(_), Part::Index(index_id)) => is_inherited(catalog, id, *index_id),
+            // `drop_part` takes these from one table alone.
+            (Part::Column(_) | Part::Default(_) | Part::Check(_), _) => false,
             _ => own == part,
         };
         *other != id && goes_along && catalog.subtree(*other).iter().any(|below| below.id == id)
