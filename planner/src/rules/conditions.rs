@@ -14,6 +14,9 @@ use datum::TypeId;
 const STRING_FUNCTIONS: [&str; 7] = ["lower", "upper", "length", "char_length", "btrim", "ltrim", "rtrim"];
 /// Operators that take any jsonb.
 const JSONB_OPERATORS: [&str; 9] = ["->", "->>", "#>", "#>>", "?", "?|", "?&", "@>", "<@"];
+/// Operators that an index can serve.
+const ARRAY_SEARCHES: [&str; 3] = ["@>", "<@", "&&"];
+const PATTERN_SEARCHES: [&str; 5] = ["~~", "~~*", "~", "~*", "^@"];
 
 /// Whether one node, without its operands, has a value for all operands of a usual size.
 fn is_total(node: &Scalar) -> bool {
@@ -60,6 +63,27 @@ fn is_total(node: &Scalar) -> bool {
 /// Whether an expression may raise an error, or have an effect, for some rows and not for others.
 pub fn fails_by_row(scalar: &Scalar) -> bool {
     scalar.any(&mut |part| !is_total(part) && (is_volatile(part) || !used_by(part).is_empty()))
+}
+
+/// As `fails_by_row`, but a search for a fixed pattern or array does not count, because only that operand can make it fail.
+pub(super) fn fails_by_value(scalar: &Scalar) -> bool {
+    scalar.any(&mut |part| {
+        !is_total(part) && (is_volatile(part) || !used_by(part).is_empty() && !is_fixed_search(part))
+    })
+}
+
+fn is_fixed_search(node: &Scalar) -> bool {
+    let is_search = match node {
+        Scalar::Operator { operator, .. } if operator.left == Some(TypeId::ANYARRAY) => {
+            ARRAY_SEARCHES.contains(&operator.name)
+        }
+        Scalar::Operator { operator, .. } => {
+            operator.right == TypeId::TEXT && PATTERN_SEARCHES.contains(&operator.name)
+        }
+        Scalar::Call { function, .. } => function.name == "starts_with",
+        _ => false,
+    };
+    is_search && node.children().last().is_some_and(|operand| used_by(operand).is_empty())
 }
 
 /// The calls that PostgreSQL counts for an expression.

@@ -1,6 +1,6 @@
 //! Moves conditions towards the scans; outer joins whose padded rows a condition rejects become inner ones.
 
-use super::conditions::{cheap_first, fails_by_row};
+use super::conditions::{cheap_first, fails_by_row, fails_by_value};
 use super::copies::{nodes, substitute};
 use super::equal_keys::is_decided_by;
 use super::postpone_locks::take_late;
@@ -285,7 +285,10 @@ fn push_into_branches(mut rel: Rel, (op, all): (SetOpKind, bool), mut predicates
         let may_move = match op {
             SetOpKind::Union => all || is_decided_by(p, &keys, &own),
             // Each side has rows that do not come out.
-            SetOpKind::Intersect | SetOpKind::Except => is_decided_by(p, &keys, &own) && is_harmless(p, &rel),
+            SetOpKind::Intersect | SetOpKind::Except => {
+                let is_safe = !fails_by_value(p) && used_by(p).into_iter().all(|id| is_made_safely(&rel, id));
+                is_safe && is_decided_by(p, &keys, &own)
+            }
         };
         let with = copied + nodes(p);
         let fits =
