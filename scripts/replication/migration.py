@@ -167,9 +167,9 @@ def assess_names_first_causes(scene: Scene) -> None:
     original = dump(scene, move.source)
     report = move.fails("assess", says="blockers: 4")
     causes = ("extension seg (dependent objects: 3)", "rule public.fine quiet", "public.keyless", "public.cache")
-    for text in (*causes, "MD5", "large objects", "max_slot_wal_keep_size", "USING HASH", "select xmin from fine"):
+    for text in (*causes, "MD5", "large objects", "max_slot_wal_keep_size", "USING HASH", "select lo_create($1)"):
         equal(f"{report}\nnames {text}", text in report, True)
-    equal(f"{report}\nnames later causes", re.findall("tagged|all_tags|interval", report), [])
+    equal(f"{report}\nnames later causes", re.findall("tagged|all_tags|interval|xmin", report), [])
 
     move.fails("start", says="blockers: 2")
     flags = ("--replica-identity-full", "--skip-table", "public.cache")
