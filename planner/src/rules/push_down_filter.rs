@@ -47,7 +47,9 @@ pub(super) fn is_made_safely(rel: &Rel, id: usize) -> bool {
     let at = rel.columns.iter().position(|column| column.id == id);
     match (&rel.kind, at) {
         (RelKind::Project { input, exprs }, Some(at)) => {
-            cannot_fail(&exprs[at]) && used_by(&exprs[at]).into_iter().all(|id| is_made_safely(input, id))
+            let is_column = matches!(exprs[at], Scalar::Column { .. });
+            (is_column || cannot_fail(&exprs[at]))
+                && used_by(&exprs[at]).into_iter().all(|id| is_made_safely(input, id))
         }
         (RelKind::Project { .. }, None) => true,
         (RelKind::SetOp { left, right, .. }, Some(at)) => {
