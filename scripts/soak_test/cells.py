@@ -9,7 +9,7 @@ from super_regions.layouts import DEFAULT, MEMBERS
 
 from cluster import Client
 
-# The least that a cell accepts. Caches then fill early, so that later growth is not theirs.
+# The least that a cell accepts. Its caches can then be filled at the start, so that later growth is not theirs.
 MEMORY_BYTES = 256 << 20
 # These cells are never killed, so their memory shows a whole run. They are in the home region and its neighbour.
 SPARED = (1, 3)

@@ -1,13 +1,17 @@
 """Checks that memory is level in the cells that are never killed, because a restart would hide a leak.
 
-The first quarter of a run fills the caches. The check compares the second quarter with the last by their medians, which ignore the
-peaks of single jobs.
+The workloads would take most of an hour to fill the caches, which looks like a leak, so a larger table fills them beforehand. The check
+compares the second quarter of a run with the last by their medians, which ignore the peaks of single jobs.
 """
 
+import time
 from collections.abc import Sequence
 from statistics import median
 
-from cluster import Failure, resident_bytes
+from super_regions.layouts import HOME, NEIGHBOUR, THIRD
+from super_regions.trial import expect
+
+from cluster import Failure, connect, resident_bytes, until
 
 from .activities import must_fail
 from .cells import SPARED, Cells
@@ -15,6 +19,29 @@ from .cells import SPARED, Cells
 GROWTH_MAX = 1.15
 # The check must notice a steady leak of this share of a cell's memory over the whole run.
 PLANTED_LEAK = 0.5
+# At 1 kB a row, the table exceeds the row cache and the block cache together.
+BALLAST, BALLAST_ROWS, BALLAST_BATCH_ROWS = "ballast", 80_000, 10_000
+FOLLOWER_LAG_S = 10
+
+
+def fill_caches(cells: Cells) -> None:
+    """Writes a table of which each member cell has a replica, and lets each spared cell read its own."""
+    cells.ask(f"create database {BALLAST} primary region {HOME} regions {NEIGHBOUR}, {THIRD} survive region failure")
+    cells.ask("create table filler (id int primary key, body text)", BALLAST)
+    for first in range(0, BALLAST_ROWS, BALLAST_BATCH_ROWS):
+        rows = f"select i, repeat(md5(i::text), 30) from generate_series({first}, {first + BALLAST_BATCH_ROWS - 1}) i"
+        cells.ask(f"insert into filler {rows} on conflict do nothing", BALLAST, HOME)
+
+    written = time.monotonic()
+    until("follower reads see the rows", lambda: time.monotonic() > written + FOLLOWER_LAG_S)
+    for cell in SPARED:
+        with connect(cells.url(cell, BALLAST)) as client:
+            client.execute("set enable_hashjoin = off; set enable_mergejoin = off")
+            client.execute("begin as of system time follower_read_timestamp()")
+            # A key may have to be read twice before a cache keeps its row.
+            for _ in range(2):
+                found = client.execute(f"select count(body) from generate_series(0, {BALLAST_ROWS}) n join filler on id = n")
+                expect(found.fetchone(), (BALLAST_ROWS,))
 
 
 def quarters(samples: Sequence[float]) -> list[float]:

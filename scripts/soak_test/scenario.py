@@ -23,7 +23,7 @@ from . import border, copies
 from .activities import Activities, must_fail, say
 from .cells import SPARED, Cells
 from .faults import Fault, Faults
-from .memory import Memory
+from .memory import Memory, fill_caches
 from .orders import Orders, compare_stores
 from .retention import Purges, Sessions
 
@@ -33,7 +33,7 @@ FAULT_DURATIONS_S = (2, 5, 12, 25)
 PROGRESS_TIMEOUT_S = 300
 # With these pauses, an unoptimised build needs about one core.
 TRANSFER_PAUSE_S, SESSION_PAUSE_S, CHANGE_PAUSE_S, REPORT_PAUSE_S = 2, 1, 20, 15
-# A shorter run ends before the caches are full, and before a purge has waited for `--collect-after`.
+# A shorter run ends before memory has settled, and before a purge has waited for `--collect-after`.
 STEADY_MINUTES_MIN = 45
 # Besides the transient errors: another schema change or purge is running.
 EXPECTED_SQLSTATES = (*TRANSIENT, "55006")
@@ -59,6 +59,7 @@ class Scenario:
         owners, notes = zip(*(self.bank.markers[region] for region in MEMBERS), strict=True)
         self.confined = [*owners, *notes, self.sessions.marker]
         self.tap = border.Tap(work / "tap", [*notes, self.sessions.marker])
+        fill_caches(cells)
         self.memory = Memory(cells)
 
     def run(self, minutes: float) -> None:
