@@ -87,7 +87,6 @@ operators() { kubectl -n "$system" scale deployment meridian-operator --replicas
 has_no_operator() { [ -z "$(kubectl -n "$system" get pods -l app.kubernetes.io/name=meridian-operator -o name)" ]; }
 # argo RESOURCE: its health by the manual's rule for Argo CD.
 argo() {
-  scripts/packages.sh lua5.1=lua5.1 >&2
   kubectl get "$1" -o json | python3 e2e-kind/argo_health.py docs/operations/kubernetes.md | lua5.1 -
 }
 # claim NAME: a volume for backups. It serves one node, so the Database needs a single router.

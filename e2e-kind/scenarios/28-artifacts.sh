@@ -3,7 +3,6 @@
 . "$(dirname "$0")/../lib.sh"
 
 own_cluster || { echo "     skipped: the registry runs beside a cluster of our own"; exit 0; }
-scripts/packages.sh docker-registry=docker-registry htpasswd=apache2-utils curl=curl
 database shop "${small%\}}, routers: {replicas: 1}}"
 
 # The address of this network namespace, which only the cluster can reach.

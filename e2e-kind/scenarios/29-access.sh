@@ -3,7 +3,6 @@
 . "$(dirname "$0")/../lib.sh"
 
 own_cluster || { echo "     skipped: it connects to Services from outside a pod"; exit 0; }
-scripts/packages.sh haproxy=haproxy
 dir=$E2E_LOGS
 umask 077
 # at SERVICE ROLE [OPTIONS]: a connection string for this script, which runs outside the pods.
