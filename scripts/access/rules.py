@@ -87,7 +87,7 @@ def restore(scene: Scene) -> None:
 
     with Cluster(scene.home / "second", base_port=SECOND_BASE_PORT) as second:
         second.ask(location)
-        said = str(second.ask("restore cluster from location vault", "postgres"))
+        said = str(second.ask("restore cluster from location vault with skip_existing", "postgres"))
         if "login_rules" not in said or second.value(STORED):
             raise Failure(f"a restore without the option must leave the rules out, and say so\n{said}")
         second.ask("alter system set meridian.ident = 'unused a b'")
