@@ -4,14 +4,13 @@ The workloads would take most of an hour to fill the caches, which looks like a 
 compares the second quarter of a run with the last by their medians, which ignore the peaks of single jobs.
 """
 
-import time
 from collections.abc import Sequence
 from statistics import median
 
 from super_regions.layouts import HOME, NEIGHBOUR, THIRD
 from super_regions.trial import expect
 
-from cluster import Failure, connect, resident_bytes, until
+from cluster import Failure, resident_bytes, until
 
 from .activities import must_fail
 from .cells import SPARED, Cells
@@ -21,27 +20,48 @@ GROWTH_MAX = 1.15
 PLANTED_LEAK = 0.5
 # At 1 kB a row, the table exceeds the row cache and the block cache together.
 BALLAST, BALLAST_ROWS, BALLAST_BATCH_ROWS = "ballast", 80_000, 10_000
-FOLLOWER_LAG_S = 10
 
 
 def fill_caches(cells: Cells) -> None:
-    """Writes a table of which each member cell has a replica, and lets each spared cell read its own."""
+    """Lets each spared cell serve a large table."""
     cells.ask(f"create database {BALLAST} primary region {HOME} regions {NEIGHBOUR}, {THIRD} survive region failure")
-    cells.ask("create table filler (id int primary key, body text)", BALLAST)
-    for first in range(0, BALLAST_ROWS, BALLAST_BATCH_ROWS):
-        rows = f"select i, repeat(md5(i::text), 30) from generate_series({first}, {first + BALLAST_BATCH_ROWS - 1}) i"
-        cells.ask(f"insert into filler {rows} on conflict do nothing", BALLAST, HOME)
-
-    written = time.monotonic()
-    until("follower reads see the rows", lambda: time.monotonic() > written + FOLLOWER_LAG_S)
+    stores = {
+        cells.cell_at(address): store for store, address in cells.ask("select store_id, address from meridian_catalog.cells")
+    }
     for cell in SPARED:
-        with connect(cells.url(cell, BALLAST)) as client:
+        table, region = f"filler{cell}", cells.cells[cell]
+        cells.ask(f"create table {table} (id int primary key, body text) locality regional by table in {region}", BALLAST)
+        range_id = pin_lease(cells, table, stores[cell])
+
+        for first in range(0, BALLAST_ROWS, BALLAST_BATCH_ROWS):
+            rows = f"select i, repeat(md5(i::text), 30) from generate_series({first}, {first + BALLAST_BATCH_ROWS - 1}) i"
+            cells.ask(f"insert into {table} {rows} on conflict do nothing", BALLAST, region)
+        with cells.connect(BALLAST, region) as client:
             client.execute("set enable_hashjoin = off; set enable_mergejoin = off")
-            client.execute("begin as of system time follower_read_timestamp()")
             # A key may have to be read twice before a cache keeps its row.
             for _ in range(2):
-                found = client.execute(f"select count(body) from generate_series(0, {BALLAST_ROWS}) n join filler on id = n")
+                found = client.execute(f"select count(body) from generate_series(0, {BALLAST_ROWS}) n join {table} on id = n")
                 expect(found.fetchone(), (BALLAST_ROWS,))
+        cells.administer("unpin", "--range", range_id)
+
+
+def pin_lease(cells: Cells, table: str, store: int) -> str:
+    """Moves the lease of the table's only range to the store, and returns the range's number."""
+
+    def of_range(expression: str) -> str:
+        return str(cells.value(f"select {expression} from meridian_catalog.table_ranges where table_name = '{table}'", BALLAST))
+
+    until("the cell has a replica", lambda: of_range(f"'s{store}' = any(replicas) and state = 'ok'") == "True")
+    range_id = of_range("range_id")
+    cells.administer("pin", str(store), "--range", range_id)
+
+    def has_moved() -> bool:
+        # The lease of a quiesced range does not move.
+        cells.ask(f"select from {table}", BALLAST)
+        return of_range("leaseholder") == f"s{store}"
+
+    until(f"the lease of range {range_id} moves to s{store}", has_moved)
+    return range_id
 
 
 def quarters(samples: Sequence[float]) -> list[float]:
