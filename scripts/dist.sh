@@ -70,7 +70,7 @@ find_binary() {
     "$checkout/scripts/release/pgo.sh"
     binary=$target/pgo/release/meridian
   else
-    progress "building the release; its last step, the link-time optimisation, is long and prints nothing"
+    progress "building the release"
     "$checkout/scripts/release.sh"
     binary=$target/release/meridian
   fi
