@@ -275,7 +275,11 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
 
 /// Whether a condition over a tree raises no error, even for rows that it would not have seen where it stands.
 pub(super) fn is_harmless(p: &Scalar, rel: &Rel) -> bool {
-    !fails_by_row(p) && used_by(p).into_iter().all(|id| is_made_safely(rel, id))
+    !fails_by_row(p) && uses_safe_columns(p, rel)
+}
+
+fn uses_safe_columns(condition: &Scalar, rel: &Rel) -> bool {
+    used_by(condition).into_iter().all(|id| is_made_safely(rel, id))
 }
 
 /// Gives a copy of each condition to both sides of a set operation.
@@ -288,8 +292,7 @@ fn push_into_branches(mut rel: Rel, (op, all): (SetOpKind, bool), mut predicates
             SetOpKind::Union => all || is_decided_by(p, &keys, &own),
             // Each side has rows that do not come out.
             SetOpKind::Intersect | SetOpKind::Except => {
-                let is_safe = !fails_by_value(p) && used_by(p).into_iter().all(|id| is_made_safely(&rel, id));
-                is_safe && is_decided_by(p, &keys, &own)
+                !fails_by_value(p) && uses_safe_columns(p, &rel) && is_decided_by(p, &keys, &own)
             }
         };
         let with = copied + nodes(p);

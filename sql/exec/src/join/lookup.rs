@@ -1,7 +1,7 @@
 //! The lookup join: asks an index for the right rows of a block of left rows at once, and keeps the left order.
 //!
 //! Blocks begin small, for a LIMIT above, and grow. A large one is asked for in lots, each by a task, so that several cores and cells work.
-//! A left row gets a scan of its own if a locking clause locks its rows, or if its key has too many rows to hold.
+//! A left row gets a scan of its own if `Batched::of` rejects the join, or if its key has too many rows to hold.
 
 use crate::meter::Meter;
 use crate::rows::{BATCH_ROWS, Node, Row, RowStream, only, rows_then};
@@ -72,6 +72,7 @@ struct Batched {
 }
 
 impl Batched {
+    /// Returns `None` unless the right side is an unordered scan that reads all its matches, calls no routine and may lock in batches.
     fn of(join: &Join, scope: &Scope) -> Result<Option<Batched>, ExecError> {
         let RelKind::Scan(scan) = &join.right.kind else { return Ok(None) };
         let is_locking = scan.lock.is_some();
