@@ -1,7 +1,7 @@
 //! Joins over stored rows: look-ups in batches, the memory of a query, and what EXPLAIN ANALYZE says of each operator.
 
 use super::demo::Demo;
-use super::sql::{refused, rows, run};
+use super::sql::{refused, requests, rows, run};
 use std::process::Stdio;
 use tokio_postgres::Client;
 use workload::postgres::connect;
@@ -108,8 +108,7 @@ async fn a_block_is_one_request(client: &Client) {
     let plan = rows(client, &format!("explain (analyze, timing off) {join}")).await;
     assert!(line(&plan, "Lookup").ends_with("(actual rows=1300 loops=1)"), "{plan}");
     assert!(line(&plan, " on items").ends_with("loops=1300)"), "{plan}");
-    let counts = line(&plan, "regions: ").split('(').skip(1).filter_map(|part| part.split(' ').next());
-    assert!(counts.map(|count| count.parse::<u32>().expect("a count")).sum::<u32>() < 20, "{plan}");
+    assert!(requests(&plan) < 20, "{plan}");
 
     let plan = rows(client, &format!("explain analyze {join} limit 3")).await;
     assert!(line(&plan, " on items").ends_with("loops=16)") && plan.contains("(actual time="), "{plan}");

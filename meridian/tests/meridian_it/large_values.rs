@@ -4,7 +4,7 @@ use crate::backends::session;
 use crate::backups::{add_site, job};
 use crate::cut_off::until;
 use crate::demo::Demo;
-use crate::monitoring::get;
+use crate::monitoring::total;
 use crate::sql::{refused, rows, run};
 use tokio_postgres::Client;
 
@@ -14,9 +14,7 @@ const INSERT: &str =
 const IS_INTACT: &str = "body = repeat(md5(id::text), 300)";
 
 fn large_values(demo: &Demo, verb: &str) -> u64 {
-    let (metrics, name) = (get(demo, "/metrics"), format!("meridian_cell_large_values_{verb}_total"));
-    let counts = metrics.lines().filter(|line| line.starts_with(&name));
-    counts.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+    total(demo, &format!("meridian_cell_large_values_{verb}_total"))
 }
 
 async fn assert_intact(client: &Client, table: &str) {

@@ -1,9 +1,9 @@
 //! UPDATE, DELETE and MERGE lock the rows that a lookup join finds in batches, with the results of one scan for each row.
 
 use crate::demo::Demo;
-use crate::monitoring::get;
+use crate::monitoring::total;
 use crate::scene::Scene;
-use crate::sql::{refused, rows, run};
+use crate::sql::{refused, requests, rows, run};
 use tokio_postgres::Client;
 
 const BY_LOOKUPS: &str = "set enable_hashjoin = off; set enable_mergejoin = off; set enable_seqscan = off";
@@ -101,11 +101,6 @@ async fn results_are_those_of_a_hash_join(client: &Client, column: &str) {
     }
 }
 
-fn requests(plan: &str) -> u32 {
-    let regions = plan.lines().find(|line| line.contains("regions: ")).unwrap_or_else(|| panic!("{plan}"));
-    regions.split('(').skip(1).map(|part| part.split(' ').next().unwrap().parse::<u32>().unwrap()).sum()
-}
-
 async fn only_matching_rows_are_locked(scene: &Scene, column: &str) {
     let lock = |id: u32| format!("select from t where id = {id} for share nowait");
     run(
@@ -158,9 +153,5 @@ async fn a_newer_version_does_not_restart_the_statement(demo: &Demo, scene: &Sce
 }
 
 fn retries(demo: &Demo) -> u64 {
-    let metrics = get(demo, "/metrics");
-    let counts: Vec<_> =
-        metrics.lines().filter(|line| line.starts_with("meridian_sql_retries_total")).collect();
-    assert!(!counts.is_empty());
-    counts.iter().map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+    total(demo, "meridian_sql_retries_total")
 }

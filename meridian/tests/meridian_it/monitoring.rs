@@ -29,6 +29,20 @@ pub fn get(demo: &Demo, path: &str) -> String {
     answer
 }
 
+/// Returns the values of a counter's series that contain `text`.
+fn counts(demo: &Demo, name: &str, text: &str) -> Vec<u64> {
+    let scraped = get(demo, "/metrics");
+    let series = scraped.lines().filter(|line| line.starts_with(name) && line.contains(text));
+    series.map(|line| line.rsplit(' ').next().unwrap().parse().unwrap()).collect()
+}
+
+/// Sums all series of a counter, which must exist.
+pub fn total(demo: &Demo, name: &str) -> u64 {
+    let counts = counts(demo, name, "");
+    assert!(!counts.is_empty(), "the metrics lack {name}");
+    counts.iter().sum()
+}
+
 fn is_name(word: &&str) -> bool {
     word.starts_with("meridian_") && word.chars().all(|c| c.is_ascii_lowercase() || c == '_')
 }
@@ -55,10 +69,8 @@ async fn race_until_a_latch_is_awaited(demo: &Demo) {
 }
 
 /// Sums a counter's series with this label value over all routers.
-fn total(demo: &Demo, name: &str, label: &str) -> u64 {
-    let (scraped, label) = (get(demo, "/metrics"), format!("\"{label}\""));
-    let series = scraped.lines().filter(|line| line.starts_with(name) && line.contains(&label));
-    series.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
+fn total_with(demo: &Demo, name: &str, label: &str) -> u64 {
+    counts(demo, name, &format!("\"{label}\"")).iter().sum()
 }
 
 async fn assert_commits_and_flushes_are_counted(demo: &Demo) {
@@ -76,9 +88,9 @@ async fn assert_commits_and_flushes_are_counted(demo: &Demo) {
         (flushed, flushes, "statement"),
     ] {
         // A commit falls back to a slower protocol while a lease moves, so the statement may have to run again.
-        let before = total(demo, name, label);
+        let before = total_with(demo, name, label);
         let repeat = async {
-            while total(demo, name, label) == before {
+            while total_with(demo, name, label) == before {
                 run(&client, sql).await;
             }
         };

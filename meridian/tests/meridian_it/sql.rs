@@ -21,6 +21,11 @@ pub async fn table(client: &Client, sql: &str) -> Vec<Vec<String>> {
 pub async fn rows(client: &Client, sql: &str) -> String {
     table(client, sql).await.iter().map(|r| r.join("|")).collect::<Vec<_>>().join("\n")
 }
+/// Returns the requests to all regions that the output of EXPLAIN ANALYZE reports.
+pub fn requests(plan: &str) -> u32 {
+    let regions = plan.lines().find(|line| line.contains("regions: ")).unwrap_or_else(|| panic!("{plan}"));
+    regions.split('(').skip(1).map(|part| part.split(' ').next().unwrap().parse::<u32>().unwrap()).sum()
+}
 /// A statement that fails with this SQLSTATE and a message with this text.
 pub async fn refused(client: &Client, sql: &str, code: &str, text: &str) {
     let error = client.batch_execute(sql).await.expect_err(sql);
