@@ -99,7 +99,7 @@ passwords() {
 give_ca() { kubectl create secret generic shop-ca --from-file=tls.crt="$pki/ca.crt" --from-file=tls.key="$pki/ca.key" >/dev/null; }
 give_certificate() { # HOLDER OPTION...
   local files=$pki/$current-$1
-  bin/meridian certs node --ca "$pki" --dir "$files" --cluster "shop.$ns" "${@:2}"
+  "$MERIDIAN" certs node --ca "$pki" --dir "$files" --cluster "shop.$ns" "${@:2}"
   kubectl create secret generic "shop-cert.$1" --from-file=tls.crt="$files/node.crt" --from-file=tls.key="$files/node.key" \
     --from-file=ca.crt="$files/ca.crt" >/dev/null
 }
@@ -127,7 +127,7 @@ prepare_shared() {
   local region=${region_names[current]}
   prepare
   passwords
-  [ -d "$pki" ] || bin/meridian certs ca --dir "$pki"
+  [ -d "$pki" ] || "$MERIDIAN" certs ca --dir "$pki"
   give_certificate operator --role admin
   give_certificate "cell.$region" --role cell --region "$region"
   give_certificate "router.$region" --role router --region "$region" --names "shop.$ns.svc"

@@ -42,7 +42,7 @@ json=$(stored json)
 if own_cluster; then
   echo "$json" >"$E2E_LOGS/report.json"
   secret shop-app 'ca\.crt' >"$E2E_LOGS/ca.crt"
-  verify() { bin/meridian residency verify "$E2E_LOGS/$1" --ca "$E2E_LOGS/ca.crt" --region "${2:-eu-west,us-east}" 2>&1; }
+  verify() { "$MERIDIAN" residency verify "$E2E_LOGS/$1" --ca "$E2E_LOGS/ca.crt" --region "${2:-eu-west,us-east}" 2>&1; }
   said=$(verify report.json) || fail "the report holds offline: $said"
   [[ $said == *"6 of 6 cells"* && $said != *caution* ]] || fail "each cell signs for its own region: $said"
   [[ $(verify report.json eu-west,ap-south) == *"certificate of region ap-south"* ]] || fail "a report without a required region is refused"

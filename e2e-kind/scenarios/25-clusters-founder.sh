@@ -3,7 +3,7 @@
 # shellcheck shell=bash source=e2e-kind/lib-clusters.sh
 OWN_DATABASE=1 . "$(dirname "$0")/../lib-clusters.sh"
 
-bin/meridian certs ca --dir "$pki"
+"$MERIDIAN" certs ca --dir "$pki"
 set_up() {
   prepare
   passwords

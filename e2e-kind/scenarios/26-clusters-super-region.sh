@@ -8,7 +8,7 @@ if [ "$count" -lt 3 ]; then
   exit 0
 fi
 
-bin/meridian certs ca --dir "$pki"
+"$MERIDIAN" certs ca --dir "$pki"
 everywhere prepare
 everywhere passwords
 everywhere give_ca
