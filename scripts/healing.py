@@ -17,6 +17,8 @@ VALUE = "md5(id::text) || md5((-id)::text) || md5((id * 7)::text)"
 SCRUB = "--scrub-every 3"
 HEALING_S = 240
 FILE_BYTES_MIN = 100_000
+# More than the elections that a busy machine causes while twenty rows are inserted.
+RESTARTS = 3
 QUARANTINED = "meridian_cell_quarantined_replicas"
 
 
@@ -104,12 +106,18 @@ def quarantine(cluster: Cluster, action: str, *options: str) -> subprocess.Compl
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=120)
 
 
+def await_leaders(cluster: Cluster) -> None:
+    """Commits a write in the range of the catalog and in that of the table, so both have held their elections."""
+    cluster.ask("comment on table t is 'written'")
+    cluster.ask("insert into t values (100, 'kept') on conflict (k) do update set v = 'kept'")
+
+
 def lose_commits(cluster: Cluster) -> None:
     """Cells 2 and 3 acknowledge rows. Cell 2 then comes back from an older copy of its store, and goes on with cell 1."""
     store, copy = cluster.home / "cell2", cluster.home / "copy"
     cluster.kill(1)
-    # The copy must include the election. Otherwise the next leader may reuse its term, and only a comparison finds the loss.
-    cluster.ask("delete from t")
+    # The copy must include the elections. Otherwise the next leader may reuse a term, and only a comparison finds the loss.
+    await_leaders(cluster)
     os.kill(cluster.running()[2], signal.SIGSTOP)
     shutil.copytree(store, copy)
     os.kill(cluster.running()[2], signal.SIGCONT)
@@ -117,15 +125,20 @@ def lose_commits(cluster: Cluster) -> None:
     for key in range(20):
         cluster.ask(f"insert into t values ({key}, 'lost', array[{key}]) on conflict do nothing")
     cluster.ask("delete from t where k = 0")
-    # Cell 3 learns of the last commit with the next one, and makes its state durable when it stops.
-    cluster.ask("insert into t values (-1) on conflict do nothing")
-    cluster.kill(3, how=signal.SIGTERM)
+    # A replica exports only the commits that it has applied. Cell 3 makes them durable when it stops.
+    caught_up = "select count(*) from meridian_catalog.replica_lag where domicile <> 'system' and entries_behind = 0"
+    until("cell 3 applies the commits", lambda: cluster.value(caught_up) == 2)
+    # In the other order, cell 3 would hand over its leases, which starts new terms.
     cluster.kill(2)
+    cluster.kill(3, how=signal.SIGTERM)
 
     shutil.rmtree(store)
     copy.rename(store)
-    replace(cluster, regions=("local",) * 2).start()
-    cluster.ask("insert into t values (100, 'later') on conflict do nothing")
+    # Each restart starts a term. If cell 3's log ended in a later one, it could be elected and have the other two quarantined.
+    for _ in range(RESTARTS):
+        cluster.kill(1, 2)
+        replace(cluster, regions=("local",) * 2).start()
+        await_leaders(cluster)
     expect("the majority has lost the rows", 1, cluster.value("select count(*) from t"))
 
 
