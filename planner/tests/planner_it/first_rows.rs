@@ -123,6 +123,10 @@ fn a_first_page_has_about_the_entries_that_are_needed() {
     let sql = "select * from orders where o_orderstatus = 'F' order by o_orderkey";
     assert_eq!(of(&view, sql), None);
     assert_eq!(of(&view, &format!("{sql} limit 10")), Some(40));
+    assert_eq!(of(&view, &format!("{sql} limit 10 offset 5")), Some(60));
+    assert_eq!(of(&view, &format!("{sql} limit 10 offset $1")), Some(40));
+    assert_eq!(of(&view, &format!("{sql} limit 40")), Some(96));
+    assert_eq!(of(&view, &format!("{sql} limit 100")), Some(128));
     view.remote = "orders";
     assert_eq!(of(&view, &format!("{sql} limit 10")), Some(40));
 }

@@ -9,6 +9,8 @@ use kv::request::WaitPolicy;
 /// The bounds of a first page.
 const ROWS_MIN: f64 = 8.0;
 const ROWS_MAX: f64 = 128.0;
+/// The estimate of a filter alone makes no page larger than this, because the first entry may already pass.
+const ESTIMATED_ROWS_MAX: f64 = 96.0;
 /// For each other region. A second request there costs more than entries that go unused.
 const FAR_ROWS_MIN: f64 = 32.0;
 /// The share of the rows that pass a filter is only an estimate.
@@ -39,7 +41,8 @@ impl Rules<'_, '_> {
                 Some(_) => FILTERED_ROWS_MIN,
                 None => ROWS_MIN,
             };
-            scan.first_rows = Some((entries * MARGIN).clamp(least, ROWS_MAX) as u64);
+            let most = (wanted * MARGIN).clamp(ESTIMATED_ROWS_MAX, ROWS_MAX);
+            scan.first_rows = Some((entries * MARGIN).clamp(least, most) as u64);
             return;
         }
 
@@ -63,7 +66,9 @@ fn of_input(rel: &Rel, at: usize, input: &Rel, wanted: Option<f64>) -> Option<f6
     match &rel.kind {
         RelKind::Limit { limit, offset, .. } => {
             let taken = count(limit.as_ref()).into_iter().chain(wanted).reduce(f64::min)?;
-            Some(taken + count(offset.as_ref()).unwrap_or(0.0))
+            // An offset that is not known yet is most often zero.
+            let offset = offset.as_ref().filter(|offset| offset.as_const().is_some());
+            Some(taken + count(offset).unwrap_or(0.0))
         }
         RelKind::Apply(apply) if at == 1 => matches!(apply.kind, ApplyKind::Exists).then_some(1.0),
         // The first match decides. The look-up's estimate says nothing about its filter, so it starts with the smallest page.
