@@ -25,7 +25,7 @@ use tables::compiled::eval::Env;
 use tables::compiled::pipeline::lookup::Lookup;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
 use tokio::runtime::Runtime;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Transaction;
@@ -144,30 +144,46 @@ impl QueryRunner for Queries {
         };
         let cancel = context.cancel.clone();
         let (sender, mut sent) = mpsc::channel(BATCHES_AHEAD);
+        let (more_wanted, awaited) = plan.is_cursor.then(oneshot::channel).unzip();
         let budget = StatementBudget::until_cancelled(context.memory_limit_bytes, cancel.clone());
         let work = runtime::trace::carry(async move {
-            // A failed send: the session wants no more.
-            let mut rows = match Engine::run(&plan, &rel, context).await {
-                Ok(rows) => rows,
-                Err(error) => return drop(sender.send(Err(error)).await),
-            };
-            let mut next = Ok(Sent::Started);
-            while sender.send(next).await.is_ok() {
-                next = match rows.next().await {
-                    Some(batch) => batch.map(Sent::Rows),
-                    None => return drop(sender.send(Ok(Sent::End)).await),
-                };
+            match Engine::run(&plan, &rel, context).await {
+                Ok(rows) => send_rows(rows, sender, awaited).await,
+                Err(error) => sender.send(Err(error)).await.ok(),
             }
         });
         let work = threads()?.spawn(datum::budget::during(budget, Box::pin(work)));
         let work = (AbortOnDropHandle::new(work), cancel.clone().drop_guard());
         receive(&mut sent, &cancel).await?;
-        let rows = stream::try_unfold((sent, cancel, work), |(mut sent, cancel, work)| async move {
-            let rows = receive(&mut sent, &cancel).await?;
-            Ok(rows.map(|rows| (rows, (sent, cancel, work))))
-        });
+        let state = (sent, cancel, work, more_wanted, false);
+        let rows =
+            stream::try_unfold(state, |(mut sent, cancel, work, mut more_wanted, has_begun)| async move {
+                if let Some(signal) = more_wanted.take_if(|_| has_begun) {
+                    // If the task has ended, its last message says why.
+                    let _ = signal.send(());
+                }
+                let rows = receive(&mut sent, &cancel).await?;
+                Ok(rows.map(|rows| (rows, (sent, cancel, work, more_wanted, true))))
+            });
         Ok(rows.boxed())
     }
+}
+
+/// Sends a query's rows until the session wants no more. With `more_wanted`, the second batch waits for that signal: pages grow
+/// quickly, so reading ahead would cost a cursor thousands of rows for a FETCH of ten.
+async fn send_rows(
+    mut rows: BoxStream<'static, Result<Vec<Vec<Datum>>, ExecError>>,
+    sender: mpsc::Sender<Result<Sent, ExecError>>,
+    mut more_wanted: Option<oneshot::Receiver<()>>,
+) -> Option<()> {
+    sender.send(Ok(Sent::Started)).await.ok()?;
+    while let Some(batch) = rows.next().await {
+        sender.send(batch.map(Sent::Rows)).await.ok()?;
+        if let Some(more_wanted) = more_wanted.take() {
+            more_wanted.await.ok()?;
+        }
+    }
+    sender.send(Ok(Sent::End)).await.ok()
 }
 
 /// The next rows; none at the start, `None` at the end. The session hears of a cancellation also while an operator computes.
@@ -309,5 +325,25 @@ impl exec::Lookup for TableLookup {
             self.0.find(probes, bounds.key_rows_max, bounds.bytes_max).await.map_err(BoxError::from)
         }));
         Box::pin(runtime::driven(found))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[test]
+    fn a_cursor_reads_ahead_only_after_its_second_batch_is_wanted() {
+        let (sender, sent) = mpsc::channel(8);
+        let (more_wanted, awaited) = oneshot::channel();
+        let batches = stream::iter([Vec::new(), Vec::new(), Vec::new()].map(Ok));
+        let mut sending = Box::pin(send_rows(batches.boxed(), sender, Some(awaited)));
+
+        assert!(sending.as_mut().now_or_never().is_none());
+        assert_eq!(sent.len(), 2, "the start and one batch");
+        more_wanted.send(()).unwrap();
+        assert!(sending.now_or_never().is_some());
+        assert_eq!(sent.len(), 5, "the start, all batches and the end");
     }
 }

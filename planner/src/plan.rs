@@ -587,6 +587,8 @@ pub struct Plan {
     /// The error of a constant expression (`1 / 0`). Executing the statement raises it, even if there are no rows.
     pub failure: Option<datum::DatumError>,
     pub open_literals: Vec<OpenLiteral>,
+    /// It is the query of a cursor, whose client may fetch only a few rows.
+    pub is_cursor: bool,
     /// Of the query of a cursor: the last of `columns`.
     pub cursor_keys: crate::cursor::CursorKeys,
 }

@@ -136,6 +136,7 @@ impl Fragment {
             failure: None,
             open_literals: Vec::new(),
             calls: Default::default(),
+            is_cursor: false,
             cursor_keys: Default::default(),
         }
     }

@@ -675,6 +675,7 @@ pub(crate) fn finish(
         road: Road::Router,
         failure,
         open_literals: std::mem::take(&mut b.open_literals),
+        is_cursor: b.is_cursor,
         cursor_keys: std::mem::take(&mut b.cursor_keys),
     };
     if let PlanKind::Explain(e) = &plan.kind {

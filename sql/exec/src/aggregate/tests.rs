@@ -53,6 +53,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         failure: None,
         open_literals: Vec::new(),
         calls: Default::default(),
+        is_cursor: false,
         cursor_keys: Default::default(),
     };
     let ctx = ExecContext {
