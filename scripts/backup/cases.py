@@ -277,11 +277,13 @@ def hold_ends(trial: Trial) -> None:
 
 def retention(trial: Trial) -> None:
     """Old files go, and the oldest moment that stays is whole."""
-    with trial.schedule("full = '@every 15 s'", f"retention = '{RETENTION_S} s'") as first, trial.bank.open():
-        store = trial.sites[-1].store
-        old = {name for name in store.names() if name.endswith(".data")}
-        until("old moments expire", lambda: status(trial.cluster, DATABASE).seconds().start > first, JOB_TIMEOUT_S)
-        until("their files go", lambda: old - set(store.names()), JOB_TIMEOUT_S)
+    with trial.schedule("full = '@every 15 s'", f"retention = '{RETENTION_S} s'") as first:
+        with trial.bank.open():
+            store = trial.sites[-1].store
+            old = {name for name in store.names() if name.endswith(".data")}
+            until("old moments expire", lambda: status(trial.cluster, DATABASE).seconds().start > first, JOB_TIMEOUT_S)
+            until("their files go", lambda: old - set(store.names()), JOB_TIMEOUT_S)
+        # Closing the bank waits for a schema change, which can take longer than moments are retained.
         last = trial.catch_up()
 
     oldest = status(trial.cluster, DATABASE).seconds().start
