@@ -14,7 +14,7 @@ from cluster import LOOPBACK
 
 from .activities import must_fail
 from .cells import SPARED, Cells
-from .orders import load_and_check
+from .orders import run_and_check
 
 RESTORED = "restored"
 CATCH_UP_TIMEOUT_S = 300
@@ -45,7 +45,7 @@ def check_equal(source: Database, copy: Database, tables: Sequence[str], seconds
 class Subscriber:
     def __init__(self, cells: Cells, postgres: Postgres) -> None:
         self.source, self.copy = database_of(cells, DATABASE), Database(postgres, "postgres", postgres.port)
-        load_and_check([f"--url={self.copy.url}"])
+        run_and_check([f"--url={self.copy.url}"], 0)
         self.copy.run(f"truncate {', '.join(table for (table,) in self.copy.run(TABLES))}; {SUBSCRIBER_SCHEMA}")
 
         # Their keys include the hidden region, which is not published.

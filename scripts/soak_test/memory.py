@@ -1,7 +1,8 @@
 """Checks that memory is level in the cells that are never killed, because a restart would hide a leak.
 
-The workloads would take most of an hour to fill the caches, which looks like a leak, so a larger table fills them beforehand. The check
-compares the second quarter of a run with the last by their medians, which ignore the peaks of single jobs.
+The workloads would take most of an hour to fill the caches, which looks like a leak, so a larger table fills them beforehand.
+`Orders.warm_up` does the same for the buffers of ranges and sessions. The check compares the second quarter of a run with the last
+by their medians, which ignore the peaks of single jobs.
 """
 
 from collections.abc import Sequence

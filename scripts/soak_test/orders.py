@@ -20,6 +20,7 @@ from .cells import SPARED, Cells
 TERMINALS = 20
 TPCC = [BINARY, "workload", "tpcc", f"--warehouses={len(SPARED)}", "--shrink=100"]
 TPCC_TIMEOUT_S = 900
+WARM_UP_S = 60
 # The workload ends at any error but a conflict. It gives no SQLSTATE, so the routers' metrics are checked for those.
 REQUEST_FAILED = "a request to the database has failed"
 # Schema changes keep rewriting `transfers`, which rebuilds its columnar replica.
@@ -29,9 +30,10 @@ REPORTS = {
 }
 
 
-def load_and_check(options: Sequence[str]) -> None:
-    """Loads the tables unless they exist, and checks TPC-C's conditions of consistency."""
-    done = subprocess.run([*TPCC, *options, "--seconds=0"], capture_output=True, text=True, check=False, timeout=TPCC_TIMEOUT_S)
+def run_and_check(options: Sequence[str], seconds: int) -> None:
+    """Loads the tables unless they exist, enters orders without pauses, and checks TPC-C's conditions of consistency."""
+    command = [*TPCC, *options, f"--seconds={seconds}"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TPCC_TIMEOUT_S)
     if done.returncode:
         raise Failure(f"order entry has failed\n{done.stdout}{done.stderr}")
 
@@ -52,7 +54,11 @@ class Orders:
         return [f"--url={self.cells.url(cell, database)}" for cell in SPARED]
 
     def check(self, database: str) -> None:
-        load_and_check(self.options(database))
+        run_and_check(self.options(database), 0)
+
+    def warm_up(self) -> None:
+        """Fills the bounded buffers of the ranges, which the pausing terminals would take most of an hour to fill."""
+        run_and_check([*self.options(DATABASE), f"--clients={TERMINALS}"], WARM_UP_S)
 
     def enter(self, stop: threading.Event) -> None:
         """Runs the terminals until they are stopped, or a fault fails one of their requests."""

@@ -60,6 +60,7 @@ class Scenario:
         self.confined = [*owners, *notes, self.sessions.marker]
         self.tap = border.Tap(work / "tap", [*notes, self.sessions.marker])
         fill_caches(cells)
+        self.orders.warm_up()
         self.memory = Memory(cells)
 
     def run(self, minutes: float) -> None:
