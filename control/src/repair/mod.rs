@@ -21,6 +21,7 @@
 mod choice;
 mod stopped;
 mod epoch;
+mod lost;
 
 pub use choice::{Choice, RangeRepair, Verdict};
 
@@ -213,11 +214,10 @@ impl<'a> Repair<'a> {
             if surveys.is_empty() {
                 return Err(refusal(format!("no cell of --join {} answers", join.join(","))));
             }
-            let unknown =
-                list(lost.iter().filter(|store| !known.contains(*store) && !given_up.contains(*store)));
+            let unknown = list(lost::mistyped(&lost, &(&known | &given_up), &surveys).iter());
             if !unknown.is_empty() {
                 return Err(refusal(format!(
-                    "there is no cell {unknown}; the cells are {}",
+                    "no survivor knows cell {unknown}; correct it or leave it out of --lost; the cells are {}",
                     list(known.iter())
                 )));
             }

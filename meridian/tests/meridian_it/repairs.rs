@@ -412,6 +412,40 @@ async fn a_database_without_any_replica_is_recreated_empty() {
     await_health(&lab, &lab.connect(layout.both[0]).await).await;
 }
 
+#[tokio::test]
+async fn a_cell_that_joined_unseen_by_the_survivor_is_given_up_too() {
+    let mut lab = Lab::create().await;
+    let app = lab.connect(ROUTER).await;
+    let store_of = async |cell: usize| {
+        let query = format!("select store_id from meridian_catalog.cells where zone = '{cell}'");
+        until("the cell is listed", async || Some(ask(&app, &query).await).filter(|id| !id.is_empty())).await
+    };
+    let first = [store_of(1).await, store_of(2).await].join(",");
+    let replicated =
+        "select bool_and(cardinality(replicas) = 3 and state = 'ok') from meridian_catalog.ranges";
+    until("all ranges have three replicas", async || (ask(&app, replicated).await == "t").then_some(()))
+        .await;
+    until("every replica has that", async || lab.administer("compare").ok()).await;
+    assert!(lab.administer("repair --lost 4").unwrap_err().contains("no survivor knows cell 4"));
+
+    lab.kill(&[3]);
+    lab.start(4);
+    let unseen = store_of(4).await;
+    lab.kill(&[1, 2, 4]);
+    lab.start(3);
+
+    let repair = format!("repair --lost {first},{unseen} --yes --accept-loss");
+    until("the repair succeeds", async || lab.administer(&repair).ok()).await;
+    ask(&lab.connect(3).await, "create table after_the_repair (id int)").await;
+
+    lab.start(4);
+    until("the lost cell refuses to start", async || {
+        lab.processes.get_mut(&4).unwrap().0.try_wait().unwrap()
+    })
+    .await;
+    assert!(lab.log(4).contains("was given up"), "{}", lab.log(4));
+}
+
 async fn await_health(lab: &Lab, client: &Client) {
     let unhealthy = "select count(*) from meridian_catalog.ranges where state <> 'ok'";
     until("all ranges are healthy", async || (ask(client, unhealthy).await == "0").then_some(())).await;
