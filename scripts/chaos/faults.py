@@ -16,6 +16,8 @@ from .clients import SPLIT_POINTS, Clients
 
 # Only cold ranges merge, and the rate at which a range is cold depends on the machine. So the clients' rate halves this often.
 COOLING_S = 3
+# The placement driver follows a pin only in its next round.
+PINNED_S = 2
 # The durations of faults lie on both sides of a lease's three seconds.
 DURATIONS_S = (0.3, 1.2, 2.5, 4.0, 7.0)
 # The clients' rows stay in the memtable for long. A load of this many rows of ballast is written as an SST at once.
@@ -138,15 +140,23 @@ class Faults:
             pass
 
     def move_leases(self) -> None:
-        store_id, ranges = self.cells.store_ids()[self.pick(list(self.cells.cells))], self.ranges()[::2]
-        # A range may have been merged away, or have no voter in that cell.
-        for range_id, _, _ in ranges:
-            with suppress(Failure):
-                self.cells.administer("pin", str(store_id), "--range", str(range_id))
-        self.clients.await_commits(50)
-        for range_id, _, _ in ranges:
-            with suppress(Failure):
-                self.cells.administer("unpin", "--range", str(range_id))
+        """Pins leases to one cell after another, until the placement driver has moved one."""
+        before, random = self.cells.counters()["leases_transferred"], Random(self.random.random())
+
+        def has_moved() -> bool:
+            store_id, ranges = self.cells.store_ids()[random.choice(list(self.cells.cells))], self.ranges()[::2]
+            # A range may have been merged away, or have no voter in that cell.
+            for range_id, _, _ in ranges:
+                with suppress(Failure):
+                    self.cells.administer("pin", str(store_id), "--range", str(range_id))
+            time.sleep(PINNED_S)
+            self.clients.await_commits(50)
+            for range_id, _, _ in ranges:
+                with suppress(Failure):
+                    self.cells.administer("unpin", "--range", str(range_id))
+            return self.cells.counters()["leases_transferred"] > before
+
+        until("a lease moves", has_moved, HEAL_TIMEOUT_S)
 
     def move_replicas(self) -> None:
         replaceable = self.cells.layout.replaceable
