@@ -38,6 +38,11 @@ PARCEL_RANGES = 16
 MERGED_RANGES_MAX = 6
 
 
+def schedule_statement(*options: str) -> str:
+    clause = ", ".join(["log_every = '1 s'", *options])
+    return f"create or replace backup schedule often for database {DATABASE} into location {LOCATION} with {clause}"
+
+
 @dataclass
 class Trial:
     options: argparse.Namespace
@@ -52,10 +57,7 @@ class Trial:
     @contextmanager
     def schedule(self, *options: str) -> Iterator[int]:
         """Gives a second from which on all must be restorable."""
-        clause = ", ".join(["log_every = '1 s'", *options])
-        self.cluster.ask(
-            f"create or replace backup schedule often for database {DATABASE} into location {LOCATION} with {clause}"
-        )
+        self.cluster.ask(schedule_statement(*options))
         yield self.covered_second()
 
         self.cluster.ask("drop backup schedule if exists often")
@@ -285,6 +287,10 @@ def retention(trial: Trial) -> None:
             until("their files go", lambda: old - set(store.names()), JOB_TIMEOUT_S)
         # Closing the bank waits for a schema change, which can take longer than moments are retained.
         last = trial.catch_up()
+
+        # The status follows each deletion with a delay. As the manual advises, a longer retention ends the deletions first.
+        trial.cluster.ask(schedule_statement("retention = '1 h'"))
+        trial.covered_second()
 
     oldest = status(trial.cluster, DATABASE).seconds().start
     if oldest > time.time() - RETENTION_S + 1:
