@@ -108,7 +108,7 @@ def expiry(trial: Trial, options: argparse.Namespace) -> None:
 
 
 def audit(trial: Trial, options: argparse.Namespace) -> None:
-    """The settings take turns, so that a slow moment of the machine affects both."""
+    """The settings take turns, and are compared round by round, so that a slow moment or a lease move distorts one round only."""
     rates: dict[str, list[float]] = {"none": [], "read": []}
     command = pgbench(trial.cluster, READ, options, f"--time={max(options.seconds // AUDIT_ROUNDS, 2)}")
     for _ in range(AUDIT_ROUNDS):
@@ -118,9 +118,10 @@ def audit(trial: Trial, options: argparse.Namespace) -> None:
 
     with (trial.cluster.home / "cell1.log").open() as log:
         lines = sum("pgaudit" in line for line in log)
-    off, on = median(rates["none"]), median(rates["read"])
-    print(f"point reads a second: {off:.0f} without the audit log, {on:.0f} with it ({lines} lines)")
-    print(f"it costs {100 * (1 - on / off):.1f} % (aim: 10)")
+    for classes, its_rates in rates.items():
+        print(f"point reads a second with pgaudit.log = {classes}:", *(f"{rate:.0f}" for rate in its_rates))
+    kept = median(on / off for off, on in zip(rates["none"], rates["read"], strict=True))
+    print(f"the audit log has {lines} lines, and costs {100 * (1 - kept):.1f} % in the median round (aim: 10)")
 
 
 def main() -> None:
