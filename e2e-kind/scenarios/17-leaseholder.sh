@@ -16,7 +16,9 @@ selected() { kubectl get service $service -o jsonpath='{.spec.selector.statefuls
 serves() { [ -n "$(selected)" ] && in_pod "$direct?sslmode=require&connect_timeout=5" "select 1"; }
 until_true "the Service leads to a cell" 60 serves
 
-secret shop-router-tls.local 'ca\.crt' | kubectl exec -i client -- sh -c 'cat >/dev/shm/ca.crt'
+# The certificate is an argument, because containerd may drop the input of a command that has redirected its output.
+# shellcheck disable=SC2016 # The pod's shell expands it.
+kubectl exec client -- sh -c 'echo "$1" >/dev/shm/ca.crt' sh "$(secret shop-router-tls.local 'ca\.crt')"
 is "the cell's certificate has the Service's name" 1 "$(in_pod "$direct?sslmode=verify-full&sslrootcert=/dev/shm/ca.crt" "select 1")"
 in_pod "$direct?sslmode=disable" "select 1" >/dev/null 2>&1 && fail "requireTls holds in the cells"
 ok "requireTls holds in the cells"
