@@ -11,6 +11,8 @@ from .unpack import unpack
 Markers = Mapping[str, Sequence[str]]
 # For each marker that was found, the name of an object that holds it.
 Found = dict[str, str]
+# The content of the file with which a process checks its rights. A kill or a failed deletion leaves that file behind.
+PROBE = b"Meridian checks its rights with this file. It may be deleted.\n"
 
 
 def has(content: bytes, marker: str) -> bool:
@@ -24,8 +26,8 @@ def search(site: Site, keys: list[str], markers: Markers) -> tuple[Found, set[st
     found: Found = {}
     used: set[str | None] = set()
     for name in site.store.names():
-        # A write into a folder that a kill has cut off is never read, and ends within a frame. A kill can also leave a probe.
-        if (content := site.store.get(name)) is None or "#" in name or name.startswith("probe-"):
+        # A write into a folder that a kill has cut off is never read, and ends within a frame.
+        if (content := site.store.get(name)) is None or "#" in name or content == PROBE:
             continue
         unpacked = unpack(f"{site.region}: {name}", content, keys)
         used.add(unpacked.key)
