@@ -15,7 +15,7 @@ import psycopg
 from cluster import SCRIPTS, Cluster, connect, work_folder
 from faults import Faults
 from servers import Peers
-from small_queries import BOUND, ROUTING_CELL, Executors
+from small_queries import BOUND, CELL_ARGUMENTS, ROUTING_CELL, Executors
 from statements import Statements
 from tables import REGIONS, tables
 
@@ -334,7 +334,11 @@ def compare_bounds(client: psycopg.Connection, case: Case, counts: Counter) -> s
 def compare_executors(options: argparse.Namespace) -> None:
     local_tables = [replace(table, locality="", columnar_copies=0) for table in tables(options.rows)]
     random, counts = Random(options.seed), Counter(differences=0)
-    with work_folder(options.keep) as work, Cluster(work / "cells") as cluster, connect(cluster.url(ROUTING_CELL)) as client:
+    with (
+        work_folder(options.keep) as work,
+        Cluster(work / "cells", cell_arguments=CELL_ARGUMENTS) as cluster,
+        connect(cluster.url(ROUTING_CELL)) as client,
+    ):
         for table in local_tables:
             rows = [table.row(random, id) for id in range(table.rows)]
             client.execute("; ".join([*table.statements(True), *[table.insert(rows, True)] * bool(rows)]))

@@ -7,6 +7,8 @@ from cluster import Client, Cluster, Failure
 # The rows that a query may read in the session's task. With 0, DataFusion runs it.
 BOUND = "meridian_test.operator_rows"
 ROUTING_CELL = 1
+# New statistics replace a plan, and the new plan has not yet learned that it is large. So only the test may analyse tables.
+CELL_ARGUMENTS = "--auto-analyze off"
 
 SCHEMA = """
 create table users (id int primary key, name text);
