@@ -18,10 +18,12 @@ database() { printf 'apiVersion: meridiandb.dev/v1alpha1\nkind: Database\nmetada
 ready() { kubectl wait --for=condition=Ready "database/$1" --timeout="${2:-180}s" >/dev/null || fail "database $1 becomes ready"; }
 status() { kubectl get database "$1" -o "jsonpath={.status$2}"; }
 # settled NAME SECONDS: nothing is under way, and nothing is missing.
+# One request reads all fields. Separate requests could combine versions of which none was settled.
 is_settled() {
-  [ "$(kubectl get database "$1" -o jsonpath='{.metadata.generation}')" = "$(status "$1" .observedGeneration)" ] &&
-    [ "$(status "$1" '.conditions[?(@.type=="Progressing")].status')" = False ] &&
-    [ "$(status "$1" '.conditions[?(@.type=="Degraded")].status')" = False ]
+  local generation observed progressing degraded
+  IFS=, read -r generation observed progressing degraded < <(kubectl get database "$1" -o "jsonpath={.metadata.generation},\
+{.status.observedGeneration},{.status.conditions[?(@.type=='Progressing')].status},{.status.conditions[?(@.type=='Degraded')].status}{'\n'}")
+  [ "$generation" = "$observed" ] && [ "$progressing" = False ] && [ "$degraded" = False ]
 }
 settled() { until_true "database $1 settles" "$2" is_settled "$1"; }
 secret() { kubectl get secret "$1" -o "jsonpath={.data.$2}" | base64 -d; }

@@ -22,10 +22,11 @@ until_true "the engine makes the Database" 60 kubectl get database shop
 ready shop
 settled shop 120
 ok "commits install the operator and make a database"
-version() { kubectl get database shop -o jsonpath='{.metadata.resourceVersion}'; }
-before=$(version)
+# The object includes its resourceVersion, so every write shows as a difference.
+before=$(kubectl get database shop -o yaml)
 sleep 20
-is "the engine and the operator agree: nothing is written" "$before" "$(version)"
+diff <(echo "$before") <(kubectl get database shop -o yaml) || fail "the engine and the operator agree: nothing is written"
+ok "the engine and the operator agree: nothing is written"
 
 write "${small%\}}, routers: {replicas: 3}}"
 commit "three routers"
