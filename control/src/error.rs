@@ -80,6 +80,10 @@ pub enum ControlError {
     Decommissioned(StoreId),
     #[error("{0} was given up by `meridian cell repair`; start this cell with an empty --store")]
     GivenUp(StoreId),
+    #[error(
+        "{0} took no part in a `meridian cell repair`, and the cluster has continued without its commits; start this cell with an empty --store"
+    )]
+    MissedRepair(StoreId),
     /// The text says what the administrator has to change.
     #[error("{0}")]
     CannotRepair(String),
@@ -132,6 +136,7 @@ impl ControlError {
             | LiveCopy { .. }
             | Decommissioned(_)
             | GivenUp(_)
+            | MissedRepair(_)
             | CannotRepair(_)
             | ReplicasStopped(_)
             | NoPlace(_)

@@ -1,5 +1,5 @@
 //! Whether a store's directory may go on: it is refused if it is a copy of one that runs, older than one that has run
-//! since, or of another cluster.
+//! since, of another cluster, or left behind by a repair.
 //!
 //! Every process on a store has a start number that grows. The store keeps the last one; the others, and the registry,
 //! keep the one that they heard of. If theirs is newer than the store's, a process has run on another copy.
@@ -17,12 +17,15 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use kv::{CellDescriptor, StoreId};
 use prost::Message;
+use proto::wire::PeersReply;
 
 /// What a process knows of itself and its store.
 pub struct Claim<'a> {
     pub cluster_id: Bytes,
     pub store: StoreId,
     pub starts: Starts,
+    /// The number of the newest epoch that a repair has stored here.
+    pub epoch: u64,
     pub address: &'a str,
 }
 
@@ -36,6 +39,27 @@ impl Claim<'_> {
             return Ok(());
         }
         Err(ControlError::OldCopy { store: self.store, address: known.address.clone() })
+    }
+
+    /// Checks this store against the repairs that another cell's address book shows.
+    ///
+    /// A repair misses the cells that only the lost stores knew. They must not enter its epoch, because they may hold a majority of
+    /// a range's old members, which would outvote the repaired replica.
+    ///
+    /// # Errors
+    /// A repair has given up this store, or has finished without it.
+    pub fn judge_repairs(&self, book: &PeersReply) -> ControlResult<()> {
+        if book.cluster_id != self.cluster_id {
+            return Ok(());
+        }
+        if book.lost_stores.contains(&self.store.0) {
+            return Err(ControlError::GivenUp(self.store));
+        }
+        // Every survivor has stored an epoch before any of them opens it.
+        if book.epoch.as_ref().is_some_and(|epoch| !epoch.is_pending && epoch.number > self.epoch) {
+            return Err(ControlError::MissedRepair(self.store));
+        }
+        Ok(())
     }
 
     /// Asks everyone: `join` as the command line names them, `known` as the store remembers them.
@@ -70,9 +94,7 @@ impl Claim<'_> {
                     }
                     continue;
                 }
-                if reply.lost_stores.contains(&self.store.0) {
-                    return Err(ControlError::GivenUp(self.store));
-                }
+                self.judge_repairs(&reply)?;
                 let cells = reply.cells.into_iter().filter_map(|c| CellDescriptor::decode(c).ok());
                 for cell in cells.filter(|c| c.store_id == self.store.0) {
                     self.judge(&cell)?;
@@ -106,6 +128,7 @@ mod tests {
     fn a_store_is_old_if_a_process_has_run_elsewhere_since_its_last_start() {
         let claim = |last, this| Claim {
             cluster_id: Bytes::new(),
+            epoch: 0,
             store: StoreId(1),
             starts: Starts { last, this },
             address: "a:1",
@@ -116,5 +139,22 @@ mod tests {
         assert!(claim(10, 20).judge(&known(20)).is_ok(), "this start was heard of");
         assert!(claim(10, 20).judge(&known(15)).is_err(), "another copy ran and ended");
         assert!(claim(10, 20).judge(&known(25)).is_err(), "another copy has started since");
+    }
+
+    #[test]
+    fn only_a_finished_repair_of_its_own_cluster_leaves_a_store_behind() {
+        let starts = Starts { last: 1, this: 2 };
+        let claim = Claim { cluster_id: "own".into(), store: StoreId(1), starts, epoch: 1, address: "" };
+        let judge = |cluster: &'static str, number, is_pending| {
+            let epoch = Some(proto::wire::Epoch { number, is_pending, ..Default::default() });
+            claim.judge_repairs(&PeersReply { cluster_id: cluster.into(), epoch, ..Default::default() })
+        };
+
+        assert!(matches!(judge("own", 2, false), Err(ControlError::MissedRepair(_))));
+        for (cluster, number, is_pending) in
+            [("own", 2, true), ("own", 1, false), ("own", 0, false), ("other", 2, false)]
+        {
+            assert!(judge(cluster, number, is_pending).is_ok(), "{cluster} {number} {is_pending}");
+        }
     }
 }

@@ -48,14 +48,4 @@ impl Node {
         }
         Ok(())
     }
-
-    /// Follows another cell into an open epoch. A repair misses a cell that only the lost stores knew.
-    pub(super) async fn enter_missed_epoch(&self, epoch: Epoch) {
-        if !epoch.is_pending
-            && epoch.number > self.peers.epoch()
-            && let Err(error) = self.enter_epoch(epoch).await
-        {
-            tracing::warn!(%error, "the cell cannot store the cluster's new epoch");
-        }
-    }
 }

@@ -6,7 +6,7 @@ use crate::registry::{self, HEARTBEAT_EVERY, Order};
 use cell::node::Cell;
 use futures::future::BoxFuture;
 use kv::{CellDescriptor, DomicileId, KvError, StoreId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
 
 /// A cell whose replicas have all been stopped for so long ends. A replica that starts again by itself needs less.
@@ -20,6 +20,12 @@ struct Progress {
     all_stopped_since: Option<Instant>,
     /// Store, start and address of each cell in the saved address book.
     saved: Vec<(u64, u64, String)>,
+    /// The cells that were silent at the last heartbeat, with their addresses.
+    silent: BTreeMap<StoreId, String>,
+    /// The stores that have left the cluster. Their rows stay in the registry.
+    gone: BTreeSet<StoreId>,
+    /// Silent cells are asked in turn.
+    silent_turn: usize,
 }
 
 impl Node {
@@ -39,19 +45,26 @@ impl Node {
                         if let Err(error) = self.save_changed_book(&mut progress).await {
                             return error;
                         }
-                        // The other cells must soon hear of a full disk.
-                        let _ =
-                            timeout_at(runtime::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()).await;
+                        tokio::select! {
+                            biased;
+                            // The other cells must soon hear of a full disk.
+                            _ = timeout_at(runtime::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()) => {}
+                            Some(refusal) = self.ask_silent_cell(&mut progress) => return refusal,
+                        }
                     }
                     Ok(Err(error)) if is_fatal(&error) => return error,
                     Ok(Err(error)) => {
                         tracing::info!(%error, "the registry does not answer; asking the other cells");
-                        self.meet().await;
+                        if let Err(refusal) = self.meet().await {
+                            return refusal;
+                        }
                         sleep(ASK_AGAIN).await;
                     }
                     Err(_) => {
                         tracing::info!("the registry does not answer in time; asking the other cells");
-                        self.meet().await;
+                        if let Err(refusal) = self.meet().await {
+                            return refusal;
+                        }
                     }
                 }
             }
@@ -86,6 +99,9 @@ impl Node {
         let mine = CellDescriptor { cpu_percent, ..self.descriptor(cell) };
         registry::put_cell(&self.db, &mine).await?;
         cell.note_full_stores(full_stores(&cells));
+        let is_silent = |c: &&CellDescriptor| c.store_id != store.0 && registry::is_silent(c, mine.heartbeat);
+        progress.silent =
+            cells.iter().filter(is_silent).map(|c| (StoreId(c.store_id), c.address.clone())).collect();
         cells.into_iter().chain([mine]).for_each(|other| self.peers.learn(other));
 
         // The root range may have moved on without this cell.
@@ -93,6 +109,23 @@ impl Node {
             self.peers.set_root_range(root);
         }
         Ok(())
+    }
+
+    /// Asks one silent cell about repairs, and returns why this process must stop if one has left it behind.
+    ///
+    /// Cells that hold a majority of the old catalog lose no heartbeat to a repair. To them, its survivors only look silent.
+    async fn ask_silent_cell(&self, progress: &mut Progress) -> Option<ControlError> {
+        progress.silent.retain(|store, _| !progress.gone.contains(store));
+        let index = progress.silent_turn.checked_rem(progress.silent.len())?;
+        let (store, address) = progress.silent.iter().nth(index)?;
+        progress.silent_turn += 1;
+
+        if registry::orders(&self.db).await.ok()?.get(store) == Some(&Order::Gone) {
+            progress.gone.insert(*store);
+            return None;
+        }
+        let book = self.network.peers(address).await.ok()?;
+        self.claim(self.peers.store()).judge_repairs(&book).err()
     }
 
     /// Holds the registry's row of this store against it.

@@ -80,8 +80,11 @@ impl Node {
     }
 
     /// Says to everyone known that this cell is here, and learns whom they know.
-    pub(super) async fn meet(&self) {
-        let Some(cell) = self.cell.get() else { return };
+    ///
+    /// # Errors
+    /// A repair has left this store behind, so the process must stop.
+    pub(super) async fn meet(&self) -> ControlResult<()> {
+        let Some(cell) = self.cell.get() else { return Ok(()) };
         let mut addresses: Vec<String> = self.peers.cells().into_iter().map(|c| c.address).collect();
         addresses.extend(self.network.resolve(&self.options.join).await);
         addresses.sort();
@@ -98,27 +101,28 @@ impl Node {
             let request = request.clone();
             async move {
                 match self.ask_to_join(address, request).await {
-                    Ok(reply) => {
-                        self.give_up(&reply.lost_stores);
-                        self.enter_missed_epoch(reply.epoch.unwrap_or_default()).await;
-                        if let Err(error) = self.learn(&reply.cells, &reply.root_range) {
+                    Ok(wire::JoinReply { cluster_id, cells, root_range, lost_stores, epoch, .. }) => {
+                        let book = wire::PeersReply { cluster_id, cells, root_range, lost_stores, epoch };
+                        self.claim(cell.store_id()).judge_repairs(&book)?;
+                        self.give_up(&book.lost_stores);
+                        if let Err(error) = self.learn(&book.cells, &book.root_range) {
                             tracing::warn!(address, %error, "the answer does not decode");
                         }
                     }
                     Err(AdminError::Refused(why))
                         if why == ControlError::GivenUp(cell.store_id()).to_string() =>
                     {
-                        // The next heartbeat ends the process.
-                        self.peers.give_up(&[cell.store_id().0]);
+                        return Err(ControlError::GivenUp(cell.store_id()));
                     }
                     Err(AdminError::Refused(why)) => {
                         tracing::warn!(address, why, "another cell refuses this one")
                     }
                     Err(error) => tracing::debug!(address, %error, "another cell does not answer"),
                 }
+                Ok(())
             }
         });
-        futures::future::join_all(all).await;
+        futures::future::try_join_all(all).await.map(drop)
     }
 
     /// Older cells admit fewer later releases than this one can work with. This one keeps to the gate of their version, so it asks

@@ -172,6 +172,7 @@ impl Node {
             cluster_id: self.peers.cluster_id(),
             store,
             starts: self.starts,
+            epoch: self.epoch.read().number,
             address: &self.options.address,
         }
     }

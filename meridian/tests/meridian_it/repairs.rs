@@ -19,7 +19,7 @@ const ASK_AGAIN: Duration = Duration::from_millis(200);
 const CLOSED_AFTER: Duration = Duration::from_secs(3);
 /// Cells are numbered from 1, and each has a router too.
 const ROUTER: usize = 0;
-const PROCESSES_MAX: usize = 5;
+const PROCESSES_MAX: usize = 6;
 const LOG_LINES_SHOWN: usize = 30;
 
 /// Killed when dropped, so also when a test fails.
@@ -444,6 +444,77 @@ async fn a_cell_that_joined_unseen_by_the_survivor_is_given_up_too() {
     })
     .await;
     assert!(lab.log(4).contains("was given up"), "{}", lab.log(4));
+}
+
+/// Repairs the cluster from cell 3, which does not know cells 4 and 5. These are stopped, and hold a majority of every range.
+/// The table `sides` has the row `lost` only on them, and the row `repaired` only on cell 3.
+async fn repair_without_the_majority(lab: &mut Lab) {
+    let app = lab.connect(1).await;
+    ask(&app, "create table sides (name text primary key)").await;
+    let replicated =
+        "select bool_and(cardinality(replicas) = 3 and state = 'ok') from meridian_catalog.ranges";
+    until("all ranges have three replicas", async || (ask(&app, replicated).await == "t").then_some(()))
+        .await;
+    until("every replica has the table", async || lab.administer("compare").ok()).await;
+    let first = ask(&app, "select store_id from meridian_catalog.cells where zone <> '3'").await;
+
+    lab.kill(&[ROUTER, 3]);
+    for (store, successor) in first.split(' ').zip([4, 5]) {
+        lab.start(successor);
+        lab.connect(successor).await;
+        lab.administer(&format!("decommission {store}")).unwrap();
+    }
+    ask(&lab.connect(4).await, "insert into sides values ('lost')").await;
+
+    lab.kill(&[1, 2, 4, 5]);
+    lab.start(3);
+    let repair = format!("repair --lost {} --yes --accept-loss", first.replace(' ', ","));
+    until("the repair succeeds", async || lab.administer(&repair).ok()).await;
+    ask(&lab.connect(3).await, "insert into sides values ('repaired')").await;
+}
+
+/// Expects cells 4 and 5 to end with the remedy, and cell 3 to keep its history, also when empty stores have replaced theirs.
+async fn expect_only_the_repaired_side(lab: &mut Lab) {
+    for cell in [4, 5] {
+        until("the cell ends", async || lab.processes.get_mut(&cell).unwrap().0.try_wait().unwrap()).await;
+        assert!(lab.log(cell).contains("took no part in a `meridian cell repair`"), "{}", lab.log(cell));
+    }
+    for cell in [4, 5] {
+        std::fs::remove_dir_all(lab.path(&cell.to_string())).unwrap();
+        lab.start(cell);
+    }
+
+    await_health(lab, &lab.connect(3).await).await;
+    for cell in 3..=5 {
+        assert_eq!(ask(&lab.connect(cell).await, "select name from sides").await, "repaired");
+    }
+}
+
+#[tokio::test]
+async fn a_majority_that_missed_the_repair_does_not_start() {
+    let mut lab = Lab::create().await;
+    repair_without_the_majority(&mut lab).await;
+
+    for cell in [4, 5] {
+        std::fs::remove_file(lab.path(&format!("{cell}.log"))).unwrap();
+        lab.start(cell);
+        until("the cell ends", async || lab.processes.get_mut(&cell).unwrap().0.try_wait().unwrap()).await;
+        assert!(!lab.log(cell).contains("the cell runs"), "{}", lab.log(cell));
+    }
+    expect_only_the_repaired_side(&mut lab).await;
+}
+
+#[tokio::test]
+async fn a_running_majority_that_missed_the_repair_stops_when_a_repaired_cell_answers() {
+    let mut lab = Lab::create().await;
+    repair_without_the_majority(&mut lab).await;
+
+    lab.kill(&[3]);
+    [4, 5].into_iter().for_each(|cell| lab.start(cell));
+    assert_eq!(ask(&lab.connect(4).await, "select name from sides").await, "lost");
+
+    lab.start(3);
+    expect_only_the_repaired_side(&mut lab).await;
 }
 
 async fn await_health(lab: &Lab, client: &Client) {
