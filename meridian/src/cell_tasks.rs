@@ -266,7 +266,9 @@ async fn decommission(store_id: u64, cluster: &Cluster, cancel: bool) -> anyhow:
     } else {
         until_empty(&mut client, store_id, |step| println!("{}", step.text)).await?;
     }
-    println!("cell {store_id} holds nothing any more: stop it, and remove its directory");
+    println!(
+        "cell {store_id} holds nothing any more: stop it and remove its directory, unless a new cell has taken its place"
+    );
     Ok(())
 }
 
