@@ -36,13 +36,18 @@ struct Lab {
     processes: BTreeMap<usize, Process>,
     dir: tempfile::TempDir,
     ports: Vec<u16>,
+    cell_options: &'static [&'static str],
 }
 
 impl Lab {
     /// Three cells with the database `app`, and the router.
     async fn create() -> Lab {
-        let mut lab =
-            Lab { processes: BTreeMap::new(), dir: tempfile::tempdir().unwrap(), ports: free_ports() };
+        Lab::create_with(&[]).await
+    }
+
+    async fn create_with(cell_options: &'static [&'static str]) -> Lab {
+        let dir = tempfile::tempdir().unwrap();
+        let mut lab = Lab { processes: BTreeMap::new(), dir, ports: free_ports(), cell_options };
         let (ca, password) = (lab.path("ca"), lab.path("password"));
         assert!(succeeds(&["certs", "ca", "--dir", &ca]));
         for role in ["cell", "router", "admin"] {
@@ -76,7 +81,7 @@ impl Lab {
         command.args([role, "--region", "local", "--join", &self.join(), "--certs", &self.path(role)]);
         command.args(["--listen-sql", &self.sql_address(number), "--memory", "268435456"]);
         if number != ROUTER {
-            command.args([
+            command.args(self.cell_options).args([
                 "--merge-after",
                 "1",
                 "--zone",
@@ -448,7 +453,8 @@ async fn a_cell_that_joined_unseen_by_the_survivor_is_given_up_too() {
 
 /// Repairs the cluster from cell 3, which does not know cells 4 and 5. These are stopped, and hold a majority of every range.
 /// The table `sides` has the row `lost` only on them, and the row `repaired` only on cell 3.
-async fn repair_without_the_majority(lab: &mut Lab) {
+async fn repair_without_the_majority() -> Lab {
+    let mut lab = Lab::create_with(&["--lost-after", "15"]).await;
     let app = lab.connect(1).await;
     ask(&app, "create table sides (name text primary key)").await;
     let replicated =
@@ -459,18 +465,23 @@ async fn repair_without_the_majority(lab: &mut Lab) {
     let first = ask(&app, "select store_id from meridian_catalog.cells where zone <> '3'").await;
 
     lab.kill(&[ROUTER, 3]);
-    for (store, successor) in first.split(' ').zip([4, 5]) {
-        lab.start(successor);
-        lab.connect(successor).await;
-        lab.administer(&format!("decommission {store}")).unwrap();
+    for cell in [4, 5] {
+        lab.start(cell);
+        lab.connect(cell).await;
     }
-    ask(&lab.connect(4).await, "insert into sides values ('lost')").await;
+    lab.administer(&format!("decommission {}", first.split(' ').next().unwrap())).unwrap();
+    let app = lab.connect(4).await;
+    let moved = "select bool_and(state = 'ok' and replicas @> array(
+                   select 's' || store_id from meridian_catalog.cells where zone in ('4', '5'))) from meridian_catalog.ranges";
+    until("cells 4 and 5 vote in all ranges", async || (ask(&app, moved).await == "t").then_some(())).await;
+    ask(&app, "insert into sides values ('lost')").await;
 
     lab.kill(&[1, 2, 4, 5]);
     lab.start(3);
     let repair = format!("repair --lost {} --yes --accept-loss", first.replace(' ', ","));
     until("the repair succeeds", async || lab.administer(&repair).ok()).await;
     ask(&lab.connect(3).await, "insert into sides values ('repaired')").await;
+    lab
 }
 
 /// Expects cells 4 and 5 to end with the remedy, and cell 3 to keep its history, also when empty stores have replaced theirs.
@@ -492,8 +503,7 @@ async fn expect_only_the_repaired_side(lab: &mut Lab) {
 
 #[tokio::test]
 async fn a_majority_that_missed_the_repair_does_not_start() {
-    let mut lab = Lab::create().await;
-    repair_without_the_majority(&mut lab).await;
+    let mut lab = repair_without_the_majority().await;
 
     for cell in [4, 5] {
         std::fs::remove_file(lab.path(&format!("{cell}.log"))).unwrap();
@@ -506,8 +516,7 @@ async fn a_majority_that_missed_the_repair_does_not_start() {
 
 #[tokio::test]
 async fn a_running_majority_that_missed_the_repair_stops_when_a_repaired_cell_answers() {
-    let mut lab = Lab::create().await;
-    repair_without_the_majority(&mut lab).await;
+    let mut lab = repair_without_the_majority().await;
 
     lab.kill(&[3]);
     [4, 5].into_iter().for_each(|cell| lab.start(cell));
