@@ -7,10 +7,13 @@
 #![allow(unsafe_code)]
 
 mod mapped;
+mod shared;
+
+pub use shared::note_serving_thread;
 
 use libmimalloc_sys::{mi_collect, mi_option_set_default, mi_option_t};
-use mapped::MappingAllocator;
 use runtime::heap;
+use shared::SharingAllocator;
 use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::c_long;
 use std::io::Read;
@@ -18,9 +21,9 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 #[global_allocator]
 static ALLOCATOR: Counted = Counted;
-static BLOCKS: MappingAllocator = MappingAllocator::new();
+static BLOCKS: SharingAllocator = SharingAllocator::new();
 
-/// A process with a smaller budget cannot spare what huge pages and mimalloc's large pages waste.
+/// A process with a smaller budget cannot spare what huge pages, mimalloc's large pages and those of sleeping threads waste.
 pub const AMPLE_BYTES_MIN: u64 = 2 << 30;
 
 /// `mi_option_purge_delay` of mimalloc.h, which the bindings do not name.
@@ -101,13 +104,14 @@ fn look(coming_bytes: usize) {
     let Ok(_alone) = LOOKING.try_lock() else { return };
     SINCE_LOOK_BYTES.store(0, Relaxed);
     let is_near_limit = resident_bytes().is_some_and(|bytes| bytes.saturating_add(coming_bytes) > limit / 2);
-    BLOCKS.set_mapping(is_near_limit && (limit as u64) < AMPLE_BYTES_MIN);
+    BLOCKS.mapping.set_mapping(is_near_limit && (limit as u64) < AMPLE_BYTES_MIN);
     if !is_near_limit {
         return tables::budget::set_overhead(0);
     }
 
     // Safety: it may be called from any thread, and this one is not inside mimalloc.
     unsafe { mi_collect(true) };
+    shared::trim();
     let allocated = heap::used_bytes().saturating_sub(coming_bytes);
     tables::budget::set_overhead(resident_bytes().unwrap_or(0).saturating_sub(allocated));
 }
@@ -148,8 +152,14 @@ pub fn resident_bytes() -> Option<usize> {
     Some(std::str::from_utf8(line).ok()?.split_whitespace().next()?.parse::<usize>().ok()? << 10)
 }
 
+/// Trades some speed for memory from now on. It is for budgets below `AMPLE_BYTES_MIN`.
+pub fn economize() {
+    avoid_huge_pages();
+    BLOCKS.start_sharing();
+}
+
 /// From now on the process gets small pages only. Each thread holds huge pages that it has hardly used, over 100 MiB in all.
-pub fn avoid_huge_pages() {
+fn avoid_huge_pages() {
     #[cfg(target_os = "linux")]
     {
         let (disabled, unused): (libc::c_ulong, libc::c_ulong) = (1, 0);

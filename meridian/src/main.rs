@@ -217,7 +217,8 @@ fn main() -> ExitCode {
     languages::install();
     let cli = Cli::parse();
     let cpu = cpu::CpuMeter::start();
-    let threads = match runtime_builder(workers_for(runtime::cores::count())).build() {
+    let mut builder = runtime_builder(workers_for(runtime::cores::count()));
+    let threads = match builder.on_thread_start(allocator::note_serving_thread).build() {
         Ok(threads) => threads,
         Err(error) => {
             eprintln!("meridian: no threads could be started: {error}");

@@ -69,7 +69,7 @@ pub fn settle(stated_bytes: u64, least_bytes: u64) -> u64 {
     if let Some(bytes) = bound.or(machine) {
         runtime::heap::set_limit(usize::try_from(bytes).unwrap_or(usize::MAX));
         if bytes < allocator::AMPLE_BYTES_MIN {
-            allocator::avoid_huge_pages();
+            allocator::economize();
         }
     }
     datum::budget::set_fallback(tables::budget::check_process, Arc::new(tables::budget::RowBudget));

@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// Source: `MI_MEDIUM_MAX_OBJ_SIZE` and `MI_LARGE_MAX_OBJ_SIZE` of mimalloc 3.
-const MAPPED_BYTES: RangeInclusive<usize> = (80 << 10) + 1..=512 << 10;
+pub const MAPPED_BYTES: RangeInclusive<usize> = (80 << 10) + 1..=512 << 10;
 /// Every mapping is aligned to this.
 const ALIGN_MAX: usize = 4 << 10;
 
