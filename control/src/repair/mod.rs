@@ -22,6 +22,8 @@ mod choice;
 mod stopped;
 mod epoch;
 mod lost;
+#[cfg(test)]
+mod tests;
 
 pub use choice::{Choice, RangeRepair, Verdict};
 
@@ -256,7 +258,31 @@ impl<'a> Repair<'a> {
     /// # Errors
     /// A survivor does not answer. `CannotRepair`: a part of the system domicile has no copy left.
     pub fn plan(&self) -> BoxFuture<'_, ControlResult<Plan>> {
-        Box::pin(self.plan_from(self.first_surveys.clone()))
+        Box::pin(async move {
+            let mut plan = self.plan_from(self.first_surveys.clone()).await?;
+            while let Some(surveys) = self.survey_if_outdated(&plan.ranges).await? {
+                plan = self.plan_from(surveys).await?;
+            }
+            Ok(plan)
+        })
+    }
+
+    /// Returns a new survey if one of the ranges that may lose commits has no running replica any more.
+    ///
+    /// A lagging cell can remove its replica of a merged range between a survey and `coverage`. That range then seems to have lost its
+    /// majority, and `coverage` cannot report it as merged.
+    async fn survey_if_outdated(&self, ranges: &[RangeRepair]) -> ControlResult<Option<Surveys>> {
+        let at_risk = ranges.iter().filter(|range| range.may_lose_commits());
+        let mut missing: BTreeSet<u64> = at_risk.map(|repair| repair.range.0).collect();
+        if missing.is_empty() {
+            return Ok(None);
+        }
+
+        let surveys = self.survey().await?;
+        for replica in surveys.values().flat_map(|survey| &survey.replicas) {
+            missing.remove(&replica.range_id);
+        }
+        Ok((!missing.is_empty()).then_some(surveys))
     }
 
     async fn plan_from(&self, surveys: Surveys) -> ControlResult<Plan> {
@@ -408,6 +434,10 @@ impl<'a> Repair<'a> {
             let domiciles = judged.ranges.iter().map(|range| range.domicile).collect();
             let merged = self.coverage(&surveys, domiciles, &BTreeSet::new()).await?.merged;
             judged.ranges.retain(|repair| !merged.contains(&repair.range));
+            if self.survey_if_outdated(&judged.ranges).await?.is_some() {
+                was_done = false;
+                continue;
+            }
 
             let at_risk = domiciles_at_risk(&judged.ranges);
             if loss == Loss::Refused && !at_risk.is_empty() {
