@@ -9,12 +9,17 @@ use kv::{Request, key};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use sim::cluster::OPEN;
 use sim::conductor::Phase;
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 const USUAL_SEEDS: u64 = 4;
 const FAULTS_FOR: Duration = Duration::from_secs(25);
+/// A seed proves little unless more transactions than this commit under faults.
+const FEW_COMMITS: usize = 10;
+/// Faults can leave the cluster without a majority for a whole round, so a seed may take several.
+const FAULT_ROUNDS_MAX: usize = 4;
 /// For the cluster to heal, and for all that has committed to arrive.
 const CALM_FOR: Duration = Duration::from_secs(40);
 /// Its router is never harmed, so its listener must hear everything.
@@ -51,14 +56,31 @@ async fn set_up(world: &World, seed: u64, tables: &[&str]) -> Client {
     client
 }
 
-/// Harms cells and routers, and cuts the range of the notifications where they are being written.
-async fn do_harm(world: &World, mut rng: StdRng) {
+/// Sends transactions through every router, and causes faults until enough of them have committed.
+async fn send_under_faults(world: &World, seed: u64, transaction: fn(u64, &mut StdRng) -> String) {
+    let commits = Cell::new(0);
+    let senders = (0..ROUTERS).map(|router| send(world, router, rng_of(seed, router), transaction, &commits));
+    let faults = async {
+        let mut rng = rng_of(seed, ROUTERS);
+        world.act.set(Phase::Faults);
+        for _ in 0..FAULT_ROUNDS_MAX {
+            do_harm(world, &mut rng).await;
+            if commits.get() > FEW_COMMITS {
+                break;
+            }
+        }
+        world.act.set(Phase::Peace);
+    };
+    join!(join_all(senders), faults);
+}
+
+/// Harms routers for one round, and cuts the range of the notifications where they are being written.
+async fn do_harm(world: &World, rng: &mut StdRng) {
     let until = Instant::now() + FAULTS_FOR;
-    world.act.set(Phase::Faults);
     let routers = async {
         while Instant::now() < until {
-            think(&mut rng, 3_000).await;
-            world.harm_router(rng.random_range(0..SPARED), &mut rng).await;
+            think(rng, 3_000).await;
+            world.harm_router(rng.random_range(0..SPARED), rng).await;
         }
     };
     let splits = async {
@@ -72,11 +94,16 @@ async fn do_harm(world: &World, mut rng: StdRng) {
         }
     };
     join!(routers, splits);
-    world.act.set(Phase::Peace);
 }
 
-/// Runs `transaction` for one id after the other, and never again for the same.
-async fn send(world: &World, router: u64, mut rng: StdRng, transaction: fn(u64, &mut StdRng) -> String) {
+/// Runs `transaction` for one id after the other, and never again for the same. Counts the acknowledged commits.
+async fn send(
+    world: &World,
+    router: u64,
+    mut rng: StdRng,
+    transaction: fn(u64, &mut StdRng) -> String,
+    commits: &Cell<usize>,
+) {
     let mut client = world.connect(router, "sender").await;
     for id in router * IDS_PER_SENDER.. {
         if world.act.phase() == Phase::Peace {
@@ -86,8 +113,11 @@ async fn send(world: &World, router: u64, mut rng: StdRng, transaction: fn(u64, 
         if client.is_closed() {
             client = world.connect(router, "sender").await;
         }
-        if client.run(&transaction(id, &mut rng)).await.is_err() {
+        let sql = transaction(id, &mut rng);
+        if client.run(&sql).await.is_err() {
             drop(client.run("ROLLBACK").await);
+        } else if !sql.ends_with("ROLLBACK") {
+            commits.set(commits.get() + 1);
         }
     }
 }
@@ -153,9 +183,7 @@ async fn events_story(world: &World, seed: u64) {
 
     let listeners =
         join_all(clients.into_iter().zip(0..).map(|(client, router)| hear(world, router, client)));
-    let senders =
-        join_all((0..ROUTERS).map(|router| send(world, router, rng_of(seed, router), announce_event)));
-    let (heard, ..) = join!(listeners, senders, do_harm(world, rng_of(seed, ROUTERS)));
+    let (heard, ()) = join!(listeners, send_under_faults(world, seed, announce_event));
 
     let [all] = &heard[SPARED as usize][..] else { panic!("the spared listener has lost its connection") };
     let mut stored = Vec::new();
@@ -167,7 +195,7 @@ async fn events_story(world: &World, seed: u64) {
     for domicile in table.primary.domiciles() {
         count += world.scan(key::index_span(domicile, id, table.primary.id)).await.len();
     }
-    assert!(count > 10, "only {count} transactions have committed");
+    assert!(count > FEW_COMMITS, "only {count} transactions have committed");
     assert_eq!(
         [all.len(), BTreeSet::from_iter(all).len(), stored.len()],
         [count; 3],
@@ -242,8 +270,7 @@ async fn queue_story(world: &World, seed: u64) {
     let judge = set_up(world, seed, &tables).await;
 
     let producing = async {
-        let senders = join_all((0..ROUTERS).map(|router| send(world, router, rng_of(seed, router), add_job)));
-        join!(senders, do_harm(world, rng_of(seed, ROUTERS)));
+        send_under_faults(world, seed, add_job).await;
         sleep(CALM_FOR).await;
 
         // By now all workers wait for a notification.
