@@ -256,14 +256,18 @@ impl<'a> Repair<'a> {
     /// Says what `carry_out` would do, and changes nothing.
     ///
     /// # Errors
-    /// A survivor does not answer. `CannotRepair`: a part of the system domicile has no copy left.
+    /// A survivor does not answer. `CannotRepair`: a part of the system domicile has no copy left, or replicas keep disappearing.
     pub fn plan(&self) -> BoxFuture<'_, ControlResult<Plan>> {
         Box::pin(async move {
-            let mut plan = self.plan_from(self.first_surveys.clone()).await?;
-            while let Some(surveys) = self.survey_if_outdated(&plan.ranges).await? {
-                plan = self.plan_from(surveys).await?;
+            let mut surveys = self.first_surveys.clone();
+            for _ in 0..ROUNDS_MAX {
+                let plan = self.plan_from(surveys).await?;
+                match self.survey_if_outdated(&plan.ranges).await? {
+                    Some(newer) => surveys = newer,
+                    None => return Ok(plan),
+                }
             }
-            Ok(plan)
+            Err(refusal(format!("replicas still disappear after {ROUNDS_MAX} surveys; repeat the repair")))
         })
     }
 
