@@ -11,7 +11,7 @@ mod shared;
 
 pub use shared::note_serving_thread;
 
-use libmimalloc_sys::{mi_collect, mi_option_set_default, mi_option_t};
+use libmimalloc_sys::{mi_collect, mi_option_purge_delay, mi_option_set_default};
 use runtime::heap;
 use shared::SharingAllocator;
 use std::alloc::{GlobalAlloc, Layout};
@@ -26,8 +26,6 @@ static BLOCKS: SharingAllocator = SharingAllocator::new();
 /// A process with a smaller budget cannot spare what huge pages, mimalloc's large pages and those of sleeping threads waste.
 pub const AMPLE_BYTES_MIN: u64 = 2 << 30;
 
-/// `mi_option_purge_delay` of mimalloc.h, which the bindings do not name.
-const PURGE_DELAY: mi_option_t = 15;
 /// Freed memory goes back at most once in this time. mimalloc's own choice is a second.
 const PURGE_DELAY_MS: c_long = 10_000;
 
@@ -171,7 +169,7 @@ fn avoid_huge_pages() {
 /// For the start of the process, before it has other threads. `MIMALLOC_PURGE_DELAY` in the environment overrules it.
 pub fn purge_seldom() {
     // Safety: it stores a number, which no other thread reads yet.
-    unsafe { mi_option_set_default(PURGE_DELAY, PURGE_DELAY_MS) }
+    unsafe { mi_option_set_default(mi_option_purge_delay, PURGE_DELAY_MS) }
 }
 
 #[cfg(test)]
@@ -187,12 +185,5 @@ mod tests {
 
         drop(block);
         assert_eq!(heap::of_thread().grown_since(start), 0);
-    }
-
-    /// No other option of mimalloc is 1,000 by default, so this fails if a new release numbers them anew.
-    #[test]
-    fn the_option_is_the_delay_of_purges() {
-        // Safety: it reads a number that no test writes.
-        assert_eq!(unsafe { libmimalloc_sys::mi_option_get(PURGE_DELAY) }, 1_000);
     }
 }
