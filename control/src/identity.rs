@@ -19,7 +19,7 @@ const BOOK_KEY: &[u8] = b"book";
 const CLUSTER_KEY: &[u8] = b"cluster";
 
 /// Version of everything that lies in a cell's directory, once its cluster has the version of this binary.
-pub const STORE_VERSION: u32 = 10;
+pub const STORE_VERSION: u32 = 11;
 /// Until then a store keeps its version, and a new one gets this, which every earlier release opens.
 pub const STORE_VERSION_PREVIOUS: u32 = 1;
 

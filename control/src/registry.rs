@@ -83,7 +83,7 @@ pub fn binary_version() -> &'static str {
     env!("CARGO_PKG_VERSION")
 }
 
-/// A binary works in a cluster of its own version and of the nine before: then it may be rolled through.
+/// A binary works in a cluster of its own version and of the ten before, so that the data of every release opens.
 ///
 /// # Errors
 /// It does not: the text names both versions.
@@ -91,11 +91,11 @@ pub fn compatible(binary: &str, cluster: &str) -> Result<(), String> {
     let (Some(b), Some(c)) = (ClusterVersion::parse(binary), ClusterVersion::parse(cluster)) else {
         return Err(format!("version {binary:?} or {cluster:?} is not major.minor"));
     };
-    if b.major == c.major && matches!(b.minor.checked_sub(c.minor), Some(0..=9)) {
+    if b.major == c.major && matches!(b.minor.checked_sub(c.minor), Some(0..=10)) {
         return Ok(());
     }
     Err(format!(
-        "binary of version {binary} does not fit a cluster of version {cluster}; it must be of the same or one of the next nine"
+        "binary of version {binary} does not fit a cluster of version {cluster}; it must be of the same or one of the next ten"
     ))
 }
 
@@ -464,13 +464,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_binary_fits_its_own_cluster_version_and_the_nine_before() {
-        assert_eq!(version_in_refusal(&compatible("0.12.0", "0.2").unwrap_err()), Some("0.2"));
+    fn a_binary_fits_its_own_cluster_version_and_the_ten_before() {
+        assert_eq!(version_in_refusal(&compatible("0.13.0", "0.2").unwrap_err()), Some("0.2"));
         assert!(compatible(binary_version(), "0.1").is_ok(), "the first release can be upgraded");
         assert!(compatible("0.9.0", "0.10").is_err(), "versions compare as numbers");
         assert!(compatible("0.3.7", "0.3").is_ok());
-        assert!(compatible("0.12.0", "0.3").is_ok());
-        for (binary, cluster) in [("0.13.0", "0.3"), ("0.2.9", "0.3"), ("1.3.0", "0.3"), ("x", "0.3")] {
+        assert!(compatible("0.13.0", "0.3").is_ok());
+        for (binary, cluster) in [("0.14.0", "0.3"), ("0.2.9", "0.3"), ("1.3.0", "0.3"), ("x", "0.3")] {
             assert!(compatible(binary, cluster).is_err(), "{binary} in {cluster}");
         }
     }

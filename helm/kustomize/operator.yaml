@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
 ---
 # Source: meridian/templates/crds.yaml
 apiVersion: apiextensions.k8s.io/v1
@@ -3497,9 +3497,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
 rules:
   - apiGroups: [meridiandb.dev]
     resources: [databases]
@@ -3571,9 +3571,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -3589,9 +3589,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
@@ -3606,9 +3606,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -3623,9 +3623,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -3640,9 +3640,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -3656,9 +3656,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/version: "0.11.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.10.0
+    helm.sh/chart: meridian-0.11.0
 spec:
   replicas: 1
   selector:
@@ -3679,11 +3679,11 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: operator
-          image: meridiandb/meridian:0.10.0
+          image: meridiandb/meridian:0.11.0
           imagePullPolicy: IfNotPresent
           args: [operator]
           env:
-            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.10.0" }
+            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.11.0" }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
           ports: [{ name: http, containerPort: 8080 }]

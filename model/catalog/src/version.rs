@@ -512,8 +512,9 @@ impl ClusterVersion {
     pub const V0_8: ClusterVersion = ClusterVersion { major: 0, minor: 8 };
     pub const V0_9: ClusterVersion = ClusterVersion { major: 0, minor: 9 };
     pub const V0_10: ClusterVersion = ClusterVersion { major: 0, minor: 10 };
+    pub const V0_11: ClusterVersion = ClusterVersion { major: 0, minor: 11 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_10;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_11;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {
