@@ -54,6 +54,8 @@ if [ "$kind" = stop ]; then
   for name in test alone quorum a b; do
     if is_running $name; then pg pg_ctl stop -s -m immediate -D "$dir/$name"; fi
   done
+  # Minor releases differ in some answers. Every comparison stops its server last, so a failure's output ends with this line.
+  [ ! -e "$dir/test.log" ] || sed -n '/starting PostgreSQL/{s/.*starting \(PostgreSQL [^ ]*\).*/the oracle was \1/p;q}' "$dir/test.log" >&2
   exit
 fi
 

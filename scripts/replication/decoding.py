@@ -59,3 +59,5 @@ def decoded_schema_changes_match(scene: Scene) -> None:
 def slot_functions_match(scene: Scene) -> None:
     """The functions on slots give PostgreSQL's results and errors."""
     compare(scene, "functions")
+    # This is not compared, because PostgreSQL answers 42501 from 15.19 on, where `output_plugin_libraries` omits the plugin.
+    scene.meridian().refuses("select pg_create_logical_replication_slot('other', 'no_such_plugin')", "58P01")

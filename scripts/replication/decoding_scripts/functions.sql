@@ -21,7 +21,6 @@ select data from pg_logical_slot_get_changes('s', null, null, :plain)
 
 select pg_create_logical_replication_slot('s', 'test_decoding') -- fails
 select pg_create_logical_replication_slot('Bad name', 'test_decoding') -- fails
-select pg_create_logical_replication_slot('other', 'no_such_plugin') -- fails
 insert into t values (5); select pg_create_logical_replication_slot('other', 'test_decoding') -- fails
 select pg_logical_slot_get_changes('none', null, null) -- fails
 select pg_logical_slot_get_changes(null, null, null) -- fails
