@@ -80,6 +80,8 @@ large_statements() { # CHANGER NAME
 }
 
 # Statements whose results an earlier release would misread. Whatever this release adds to the catalog belongs into the first list.
+after_0_10=(
+)
 after_0_9=(
   "grant pg_maintain to keeper"
   "grant reader to keeper with set false"
@@ -188,8 +190,11 @@ case $from in
 0.1) gated=("${after_0_9[@]}" "${after_0_8[@]}" "${after_0_1[@]}") released=() ;;
 0.8) gated=("${after_0_9[@]}" "${after_0_8[@]}") released=() ;;
 0.9) gated=("${after_0_9[@]}") released=("${after_0_8[@]}") ;;
-*) fail "this test knows the releases 0.1, 0.8 and 0.9, and not $from" ;;
+0.10) gated=() released=("${after_0_8[@]}") ;;
+*) fail "this test knows the releases 0.1, 0.8, 0.9 and 0.10, and not $from" ;;
 esac
+gated+=("${after_0_10[@]}")
+ignores_expiry() { [ "$from" = 0.8 ] || [ "$from" = 0.9 ]; }
 
 start "$old"
 on router "create role reader; create role keeper; create table parents (id int primary key, name text, size int);
@@ -197,7 +202,7 @@ on router "create role reader; create role keeper; create table parents (id int 
   create table tenants (id int primary key)"
 on router "insert into parents values (1, 'one', 1); insert into accounts select generate_series(0, 19), 100"
 # Earlier releases accept the options of expiry, and ignore them.
-[ "$from" = 0.1 ] || on router "create table lasting (ends timestamptz) with (ttl_expiration_expression = 'ends', ttl_job_cron = '@every 1 s');
+! ignores_expiry || on router "create table lasting (ends timestamptz) with (ttl_expiration_expression = 'ends', ttl_job_cron = '@every 1 s');
   insert into lasting values ('2020-01-01')"
 # Release 0.8 lets the second statement put a duplicate into the key.
 [ "$from" != 0.8 ] || on router "create table queue (id int primary key deferrable, n int); insert into queue values (1, 0)"
@@ -252,7 +257,7 @@ done
 # --- forward for good
 roll "$new" cell1 cell2 cell3
 if raises_version; then
-  refuses "replicas are not compared before the finish" "once the upgrade to 0.10 is finished" admin cell compare
+  [ "$from" = 0.10 ] || refuses "replicas are not compared before the finish" "once the upgrade to 0.10 is finished" admin cell compare
   refuses "an old router holds the upgrade up" "a router that runs $from" admin upgrade finish
   stop cell3
   refuses "a cell that is down holds the upgrade up" "cell 3 at .* does not answer" admin upgrade finish
@@ -294,7 +299,7 @@ fi
 for statement in "${gated[@]}"; do
   on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"
 done
-if [ "$from" != 0.1 ]; then
+if ignores_expiry; then
   on cell1 "alter table lasting set (fillfactor = 70, ttl_job_cron = '@every 1 s'); insert into fleeting values ('2020-01-01')"
   on cell1 "alter table fleeting set (ttl_job_cron = '@every 1 s')"
   has_expired() { [ "$(on cell1 "select count(*) from fleeting")" = 0 ]; }

@@ -123,7 +123,7 @@ LONG = {
     "alerts": "scripts/test-alerts.sh",
     "chrony": "scripts/test-chrony.sh",
     "coming-from": f"{PAGE_TEST} docs/start/coming-from.md",
-    "upgrade": 'for release in ${*:-459148ed d11b12e e9ab9c8}; do scripts/test-upgrade.sh "$release"; done',
+    "upgrade": 'scripts/test-upgrade.sh "${1:-a340015b}"',
     "backlog": 'scripts/test-backlog.sh "$@"',
     "clearing": "scripts/test-clearing.sh",
     "cold-reads": 'scripts/test-cold-reads.sh "$@"',
