@@ -60,7 +60,7 @@ async fn ask(options: &Options) -> anyhow::Result<String> {
     };
     let explain = format!("EXPLAIN (DISTSQL, FORMAT JSON, ANALYZE {}) {statement}", options.analyze);
 
-    let client = workload::postgres::connect(url).await.context("cannot connect to the database")?;
+    let client = crate::database_url::connect(url).await?;
     // This refuses a text of several statements, of which all but the first would really run.
     client.prepare(&explain).await?;
 

@@ -12,6 +12,7 @@ mod clock;
 mod health;
 mod store;
 mod remote;
+mod database_url;
 mod progress;
 mod faults;
 mod domiciles;

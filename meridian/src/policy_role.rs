@@ -1,13 +1,13 @@
 //! `meridian policy`: sends policy modules to a database.
 
-use crate::progress;
+use crate::{database_url, progress};
 use anstream::{eprintln, println};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use datum::functions::string_any::{quote_ident, quote_literal};
 use std::path::PathBuf;
-use tokio_postgres::error::{DbError, SqlState};
-use workload::postgres::connect_and_hear;
+use tokio_postgres::AsyncMessage;
+use tokio_postgres::error::SqlState;
 
 #[derive(Args)]
 pub struct Options {
@@ -53,12 +53,13 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         Some(name) => name.to_owned(),
         None => anyhow::bail!("{} gives no name: use --name", file.display()),
     };
-    let hear = |notice: DbError| {
+    let print_notice = |message: AsyncMessage| {
+        let AsyncMessage::Notice(notice) = message else { return };
         let text = with_advice(notice.message(), notice.detail(), notice.hint());
         progress::erase();
         eprintln!("{}: {text}", notice.severity().to_lowercase());
     };
-    let client = connect_and_hear(&url, hear).await.context("cannot connect to the database")?;
+    let client = database_url::connect_with_listener(&url, Box::new(print_notice)).await?;
     let refused = |e: tokio_postgres::Error| match e.as_db_error() {
         Some(said) => {
             let hint = match *said.code() {

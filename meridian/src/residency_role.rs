@@ -145,7 +145,7 @@ fn authorities(ca: &Path) -> anyhow::Result<Authorities> {
 }
 
 async fn fetch(url: &str, database: Option<String>) -> anyhow::Result<Report> {
-    let client = workload::postgres::connect(url).await.context("cannot connect to the database")?;
+    let client = crate::database_url::connect(url).await?;
     let sql =
         "SELECT pg_catalog.meridian_residency_report(coalesce($1::text, current_database()::text))::text";
     let row = client.query_one(sql, &[&database]).await.context("the database has made no report")?;

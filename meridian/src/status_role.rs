@@ -113,7 +113,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
 }
 
 async fn connect(url: &str) -> anyhow::Result<Client> {
-    let client = workload::postgres::connect(url).await?;
+    let client = crate::database_url::connect(url).await?;
     client.batch_execute(SETTINGS).await?;
     Ok(client)
 }
@@ -122,7 +122,7 @@ async fn connect(url: &str) -> anyhow::Result<Client> {
 async fn ask(url: &str, kept: &mut Option<Client>) -> anyhow::Result<Status> {
     let client = match kept.take().filter(|client| !client.is_closed()) {
         Some(client) => client,
-        None => timeout(ANSWER_WAIT, connect(url)).await?.context("cannot connect to the database")?,
+        None => timeout(ANSWER_WAIT, connect(url)).await.context("cannot connect to the database")??,
     };
 
     let mut findings = Vec::new();

@@ -28,7 +28,7 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     let url = options.url.as_deref().context("no database is named: give --url, or set DATABASE_URL")?;
     let lose = options.lose.join(",");
     let ask = async {
-        let client = workload::postgres::connect(url).await.context("cannot connect to the database")?;
+        let client = crate::database_url::connect(url).await?;
         client.query(QUESTION, &[&lose]).await.map_err(|error| match error.as_db_error() {
             Some(said) => anyhow::Error::msg(said.message().to_owned()),
             None => anyhow::Error::from(error),

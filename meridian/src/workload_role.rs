@@ -1,5 +1,6 @@
 //! `meridian workload`: writes against any PostgreSQL URL and checks what came of it.
 
+use crate::database_url;
 use crate::progress::{self, Step};
 use anstream::println;
 use clap::{Args, Subcommand, ValueEnum, value_parser};
@@ -94,7 +95,7 @@ impl Tpcc {
 /// The database does not answer, or has lost something.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
     match options.kind {
-        Kind::Ledger { url, clients, seconds } => run_ledger(&url, clients, seconds, stop).await,
+        Kind::Ledger { url, clients, seconds } => run_ledger(&database_url::complete(&url)?, clients, seconds, stop).await,
         Kind::Tpcc(options) => run_tpcc(options, stop).await,
     }
 }
@@ -121,6 +122,7 @@ async fn run_ledger(url: &str, clients: u64, seconds: u64, stop: CancellationTok
 async fn run_tpcc(options: Tpcc, stop: CancellationToken) -> anyhow::Result<()> {
     let run = options.run();
     let Tpcc { url: urls, warehouses, shrink, regions, seconds, no_check, .. } = options;
+    let urls = urls.iter().map(|url| database_url::complete(url)).collect::<anyhow::Result<_>>()?;
     let database = tpcc::Database { urls, warehouses, shrink, regions };
 
     let (started, parts_done, parts) = (Instant::now(), AtomicU64::new(0), tpcc::load_parts(&database));

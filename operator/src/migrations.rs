@@ -317,6 +317,18 @@ mod tests {
     }
 
     #[test]
+    fn pg_dump_gives_an_unverified_source_only_scram() {
+        let restrictions = |ssl_mode| {
+            let job = job(&database(), "app", &MigrationSource { ssl_mode, ..source() }, "m:1");
+            let dump = job["spec"]["template"]["spec"]["initContainers"].to_string();
+            ["PGREQUIREAUTH", "PGCHANNELBINDING"].map(|variable| dump.contains(variable))
+        };
+        assert_eq!(restrictions(SslMode::Disable), [true, false]);
+        assert_eq!(restrictions(SslMode::Require), [false, true]);
+        assert_eq!(restrictions(SslMode::VerifyFull), [false, false]);
+    }
+
+    #[test]
     fn neither_row_values_nor_variables_reach_the_status() {
         assert_eq!(
             quotable("meridian: a key is missing\nDETAIL: (id)=(7)").as_deref(),

@@ -8,12 +8,13 @@ import psycopg
 
 from cluster import Failure, work_folder
 
-from . import balancer, certificates, rules, tokens, verdicts
+from . import balancer, certificates, commands, rules, tokens, verdicts
 from .scene import scene
 
 SHORT = [
     *(rules.changes, rules.lock_out, verdicts.verdicts, tokens.tokens, tokens.late_proofs, tokens.rotation),
     *(certificates.certificates, certificates.bundles, certificates.administrators, certificates.psql, balancer.balancer),
+    *(commands.false_server, commands.verified_server),
 ]
 CASES = {case.__name__: case for case in [*SHORT, tokens.key_files, tokens.session_max, certificates.jdbc, rules.restore]}
 

@@ -61,7 +61,7 @@ def secure(scene: Scene, source: Database) -> Path:
 
 @case(versions=(15, 18))
 def every_kind_of_log_in_works(scene: Scene) -> None:
-    """SCRAM with channel binding, MD5, clear text and client certificates, under each sslmode."""
+    """SCRAM with channel binding and client certificates under each sslmode; MD5 and clear text only with a verified server."""
     source, target = scene.postgres(private=True), scene.meridian()
     source.run(f"{TABLE}; grant select on t to public; create publication p for table t")
     target.run(TABLE)
@@ -91,9 +91,11 @@ def every_kind_of_log_in_works(scene: Scene) -> None:
     accepts("sslmode=require channel_binding=require")
 
     serve_certificate(source, "named", "TLSv1.3")
-    for role in ("by_md5", "by_password", "unencrypted"):
-        accepts(f"user={role}")
-        refuses(f"user={role} password=wrong", "password authentication failed")
+    for login in (f"user=by_md5 sslmode=verify-full {root}", f"user=by_password sslmode=require {root}", "user=unencrypted"):
+        accepts(login)
+        refuses(f"{login} password=wrong", "password authentication failed")
+    for role in ("by_md5", "by_password"):
+        refuses(f"user={role} sslmode=require", "only a verified server")
     accepts(f"user=by_certificate sslcert={data}/by_certificate.crt sslkey={data}/by_certificate.key")
     accepts(f"password='' passfile={data}/passfile sslmode=allow")
     accepts(f"host=127.0.0.1 sslmode=verify-ca {root} target_session_attrs=read-write")

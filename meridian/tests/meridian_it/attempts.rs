@@ -5,7 +5,6 @@ use crate::backends::session;
 use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
 use futures::SinkExt;
-use std::future::poll_fn;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -88,18 +87,16 @@ fn expand(sql: &str) -> String {
 
 /// A session, with the notices and notifications that it receives.
 pub async fn listener(demo: &Demo) -> (Client, UnboundedReceiver<String>) {
-    let (client, mut connection) =
-        tokio_postgres::connect(&demo.urls[0], workload::postgres::tls()).await.unwrap();
     let (sender, received) = unbounded_channel();
-    tokio::spawn(async move {
-        while let Some(Ok(message)) = poll_fn(|context| connection.poll_message(context)).await {
-            let _ = match message {
-                AsyncMessage::Notice(notice) => sender.send(notice.message().to_owned()),
-                AsyncMessage::Notification(sent) => sender.send(sent.payload().to_owned()),
-                _ => Ok(()),
-            };
-        }
-    });
+    let forward = move |message| {
+        let _ = match message {
+            AsyncMessage::Notice(notice) => sender.send(notice.message().to_owned()),
+            AsyncMessage::Notification(sent) => sender.send(sent.payload().to_owned()),
+            _ => Ok(()),
+        };
+    };
+    let config = pg_client::Config::parse(&demo.urls[0]).unwrap();
+    let client = pg_client::typed::connect(&config, Box::new(forward)).await.unwrap();
     run(&client, "listen c").await;
     (client, received)
 }

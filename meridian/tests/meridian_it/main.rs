@@ -138,6 +138,8 @@ struct Session(tokio_postgres::Client);
 enum Failed {
     #[error("{}: {}", .0.code().map_or("no SQLSTATE", |c| c.code()), .0.as_db_error().map_or_else(|| .0.to_string(), |e| e.message().to_owned()))]
     Database(#[from] tokio_postgres::Error),
+    #[error("{0}")]
+    Connect(#[from] pg_client::Error),
     #[error("no answer within {STATEMENT:?}")]
     Late,
 }
@@ -178,6 +180,7 @@ impl AsyncDB for Session {
     fn error_sql_state(error: &Failed) -> Option<String> {
         match error {
             Failed::Database(error) => error.code().map(|c| c.code().to_owned()),
+            Failed::Connect(error) => Some(error.code().to_owned()),
             Failed::Late => None,
         }
     }

@@ -40,7 +40,8 @@ fn pod(database: &Database, target: &str, source: &MigrationSource, image: &str)
         variables.push(json!({ "name": "PGSSLROOTCERT", "value": format!("/source/{CA_CERT}") }));
         volumes.push(secret_volume("source", &source.secret_name, &[CA_CERT]));
     }
-    let mut dump = container(database, "pg-dump", &source.pg_dump_image, &variables, &volumes);
+    let dump_variables = [variables.clone(), scram_only(source).into_iter().collect()].concat();
+    let mut dump = container(database, "pg-dump", &source.pg_dump_image, &dump_variables, &volumes);
     dump["command"] = json!(["pg_dump", "--schema-only", "--encoding=UTF8", format!("--file={SCHEMA_FILE}")]);
 
     let (host, port, mut files) = (names.host(), ports::CLIENT, vec![CA_CERT]);
@@ -78,6 +79,15 @@ fn pod(database: &Database, target: &str, source: &MigrationSource, image: &str)
         "containers": [migrate],
         "volumes": volumes,
     })
+}
+
+/// Keeps `pg_dump` from giving an unverified source the password or its MD5 hash. Only libpq 16 and later know `PGREQUIREAUTH`.
+fn scram_only(source: &MigrationSource) -> Option<Value> {
+    match source.ssl_mode {
+        SslMode::Disable => Some(json!({ "name": "PGREQUIREAUTH", "value": "scram-sha-256,none" })),
+        SslMode::Require => Some(json!({ "name": "PGCHANNELBINDING", "value": "require" })),
+        SslMode::VerifyCa | SslMode::VerifyFull => None,
+    }
 }
 
 fn source_variables(source: &MigrationSource) -> Vec<Value> {

@@ -3,6 +3,7 @@
 
 use crate::postgres::connect;
 use futures::future::BoxFuture;
+use pg_client::Error;
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
@@ -72,7 +73,7 @@ async fn patiently(url: &str, sql: &str) -> Result<u64, String> {
     for _ in 0..TRIES {
         let once = async {
             let client = connect(url).await?;
-            client.simple_query(sql).await
+            client.simple_query(sql).await.map_err(Error::from)
         };
         match tokio::time::timeout(ATTEMPT, once).await {
             Ok(Ok(messages)) => {
@@ -82,6 +83,8 @@ async fn patiently(url: &str, sql: &str) -> Result<u64, String> {
                 });
                 return Ok(first.unwrap_or(0));
             }
+            // The client itself refuses the server, and would do so again.
+            Ok(Err(e)) if e.server().is_none() && !e.is_transient() => return Err(e.to_string()),
             Ok(Err(e)) => last = explain(&e),
             Err(_) => last = format!("no answer within {} s", ATTEMPT.as_secs()),
         }
@@ -90,8 +93,8 @@ async fn patiently(url: &str, sql: &str) -> Result<u64, String> {
     Err(format!("{sql}: {last}"))
 }
 
-fn explain(error: &tokio_postgres::Error) -> String {
-    error.as_db_error().map_or_else(|| error.to_string(), |e| format!("{} {}", e.code().code(), e.message()))
+fn explain(error: &Error) -> String {
+    error.server().map_or_else(|| error.to_string(), |e| format!("{} {}", e.code, e.message))
 }
 
 /// One client: acknowledged rows, the longest gap, and what ended it early.
@@ -111,7 +114,7 @@ async fn write(
             };
             // The same row again, if the answer to the last attempt was lost.
             let sql = format!("insert into ledger values ({client}, {number}) on conflict do nothing");
-            open.batch_execute(&sql).await.map(|()| open)
+            open.batch_execute(&sql).await.map(|()| open).map_err(Error::from)
         };
         match tokio::time::timeout(ATTEMPT, once).await {
             Ok(Ok(open)) => {
@@ -120,7 +123,7 @@ async fn write(
                 gap = gap.max(last.elapsed());
                 last = Instant::now();
             }
-            Ok(Err(e)) if e.code().is_some_and(|c| !is_transient(c.code())) => {
+            Ok(Err(e)) if !is_transient(e.code()) => {
                 return (number, gap, Some(explain(&e)));
             }
             _ => {

@@ -110,6 +110,10 @@ async fn run_pg_dump(program: &Path, source: &Config) -> Result<Vec<u8>> {
     command.arg(format!("--dbname={source}")).kill_on_drop(true);
     // Other users can read the arguments of a process, but not its environment.
     command.envs(source.get("password").map(|password| ("PGPASSWORD", password)));
+    // libpq, from version 16 on, then keeps the client's rule for unverified servers.
+    if !source.verifies_server() {
+        command.env("PGREQUIREAUTH", "scram-sha-256,none");
+    }
 
     let output = command.output().await.map_err(|error| failed(&error.to_string()))?;
     if !output.status.success() {

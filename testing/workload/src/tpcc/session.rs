@@ -12,6 +12,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Debug)]
 pub enum Error {
+    Connect(pg_client::Error),
     Database(tokio_postgres::Error),
     /// This statement has not given a row or a value that a consistent database has.
     Missing(String),
@@ -36,6 +37,7 @@ impl From<tokio_postgres::Error> for Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Error::Connect(error) => write!(f, "cannot connect to the database: {error}"),
             Error::Database(_) => f.write_str("a request to the database has failed"),
             Error::Missing(statement) => {
                 write!(f, "a row or a value is missing in the answer to: {statement}")
@@ -187,7 +189,7 @@ pub struct Session {
 
 impl Session {
     pub async fn open(url: &str, values: Values) -> Result<Session, Error> {
-        let client = crate::postgres::connect(url).await?;
+        let client = crate::postgres::connect(url).await.map_err(Error::Connect)?;
         // The type of regions lies in `public`.
         client.batch_execute(&format!("set search_path = {SCHEMA}, public")).await?;
         Ok(Session { client, values, prepared: HashMap::new() })

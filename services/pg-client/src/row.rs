@@ -1,6 +1,6 @@
 //! A result row, with its values as text.
 
-use super::error::{Result, malformed};
+use crate::error::{Result, malformed};
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::message::backend::DataRowBody;
 use std::str::FromStr;
@@ -29,7 +29,7 @@ impl Row {
         self.get(column) == Some("t")
     }
 
-    pub(super) fn decode(body: &DataRowBody) -> Result<Row> {
+    pub(crate) fn decode(body: &DataRowBody) -> Result<Row> {
         let (mut ranges, mut values) = (body.ranges(), Vec::new());
         while let Some(range) = ranges.next().map_err(malformed)? {
             let value = range.map(|range| String::from_utf8(body.buffer()[range].to_vec()));

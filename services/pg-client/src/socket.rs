@@ -1,6 +1,6 @@
 //! Buffers a byte stream and splits it into messages. Every call is cancel-safe, because all progress is kept in the buffers.
 
-use super::error::{Error, Result, malformed};
+use crate::error::{Error, Result, malformed};
 use bytes::{Buf, BytesMut};
 use postgres_protocol::message::backend::{Header, Message};
 use std::future::poll_fn;
@@ -22,13 +22,13 @@ pub trait Transport: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static> Transport for T {}
 
-pub(super) enum Frame {
+pub(crate) enum Frame {
     Message(Message),
     /// `postgres-protocol` does not know this message.
     CopyBothResponse,
 }
 
-pub(super) struct Socket {
+pub(crate) struct Socket {
     stream: Box<dyn Transport>,
     input: BytesMut,
     pub output: BytesMut,
@@ -48,6 +48,11 @@ impl Socket {
             message_bytes_max: SHORT_MESSAGE_BYTES_MAX,
             silence_max: None,
         }
+    }
+
+    /// Returns the stream, and the bytes that were read from it beyond the last message.
+    pub fn into_parts(self) -> (Box<dyn Transport>, BytesMut) {
+        (self.stream, self.input)
     }
 
     pub fn allow_long_messages(&mut self) {

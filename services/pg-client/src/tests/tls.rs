@@ -1,6 +1,6 @@
 //! The checks of a server's certificate, in both versions of TLS.
 
-use crate::client::{Config, tls};
+use crate::{Config, tls};
 use rcgen::{BasicConstraints, Certificate, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};

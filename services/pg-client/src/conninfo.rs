@@ -2,18 +2,18 @@
 //!
 //! Errors quote nothing, because a badly escaped password can end up in any part of the text.
 
-use super::error::{Error, Result};
+use crate::error::{Error, Result};
 
-pub(super) type Pairs = Vec<(String, String)>;
+pub(crate) type Pairs = Vec<(String, String)>;
 
-pub(super) fn parse(text: &str) -> Result<Pairs> {
+pub(crate) fn parse(text: &str) -> Result<Pairs> {
     match text.strip_prefix("postgresql://").or_else(|| text.strip_prefix("postgres://")) {
         Some(rest) => parse_url(rest),
         None => parse_pairs(text),
     }
 }
 
-pub(super) fn format<'a>(pairs: impl Iterator<Item = &'a (String, String)>) -> String {
+pub(crate) fn format<'a>(pairs: impl Iterator<Item = &'a (String, String)>) -> String {
     let format_pair = |(keyword, value): &(String, String)| {
         if value.is_empty() || value.contains(|c: char| c.is_whitespace() || c == '\'' || c == '\\') {
             format!("{keyword}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))

@@ -1,10 +1,10 @@
 //! Opens an authenticated socket to one host: tries its addresses, and negotiates TLS as `sslmode` says.
 
-use super::config::{Config, Host, SslMode};
-use super::error::{Error, Result, malformed};
-use super::log_in::log_in;
-use super::socket::{Socket, Transport};
-use super::tls;
+use crate::config::{Config, Host, SslMode};
+use crate::error::{Error, Result, malformed};
+use crate::log_in::{Channel, log_in};
+use crate::socket::{Socket, Transport};
+use crate::tls;
 use bytes::BytesMut;
 use postgres_protocol::message::frontend;
 use socket2::{SockRef, TcpKeepalive};
@@ -20,7 +20,7 @@ const KEEPALIVE_IDLE_S: u32 = 30;
 const KEEPALIVE_INTERVAL_S: u32 = 10;
 const KEEPALIVE_COUNT: u32 = 3;
 
-pub(super) struct Dialer<'a> {
+pub(crate) struct Dialer<'a> {
     pub config: &'a Config,
     pub host: &'a Host<'a>,
 }
@@ -31,7 +31,7 @@ impl Dialer<'_> {
         if address.starts_with('/') {
             let stream = UnixStream::connect(format!("{address}/.s.PGSQL.{port}")).await;
             let stream = stream.map_err(|cause| self.unreachable(cause))?;
-            return self.in_time(self.authenticate(stream, None)).await;
+            return self.in_time(self.authenticate(stream, Channel::default())).await;
         }
 
         let found = lookup_host((address.to_owned(), port)).await;
@@ -49,10 +49,10 @@ impl Dialer<'_> {
     pub async fn authenticate(
         &self,
         stream: impl Transport,
-        end_point_hash: Option<Vec<u8>>,
+        channel: Channel,
     ) -> Result<Socket> {
         let mut socket = Socket::new(stream);
-        log_in(&mut socket, self.config, self.host, end_point_hash).await?;
+        log_in(&mut socket, self.config, self.host, channel).await?;
         socket.allow_long_messages();
         Ok(socket)
     }
@@ -94,8 +94,8 @@ impl Dialer<'_> {
         let mut stream = self.connect(address).await.map_err(|cause| self.unreachable(cause))?;
         if mode >= SslMode::Prefer && self.request_tls(&mut stream).await? {
             let stream = tls::handshake(stream, self.config, self.host.name).await?;
-            let hash = tls::end_point_hash(&stream);
-            return self.authenticate(stream, hash).await;
+            let channel = Channel { end_point_hash: tls::end_point_hash(&stream), is_verified: self.config.verifies_server() };
+            return self.authenticate(stream, channel).await;
         }
 
         if mode >= SslMode::Require {
@@ -103,7 +103,7 @@ impl Dialer<'_> {
                 "the server does not offer it; turn ssl on there, or lower sslmode".to_owned(),
             ));
         }
-        self.authenticate(stream, None).await
+        self.authenticate(stream, Channel::default()).await
     }
 
     /// Reads exactly one byte, so that nothing sent in clear text can pass for encrypted.

@@ -6,9 +6,9 @@
 //! | `verify-ca` | lead to `sslrootcert` |
 //! | `verify-full` | lead to `sslrootcert` or else to the system's authorities, and name the host |
 
-use super::config::{Config, SslMode};
-use super::error::{Error, Result};
-use super::socket::Transport;
+use crate::config::{Config, SslMode};
+use crate::error::{Error, Result};
+use crate::socket::Transport;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
@@ -26,7 +26,7 @@ use x509_parser::certificate::X509Certificate;
 type Verdict<T> = std::result::Result<T, rustls::Error>;
 
 /// Reads the certificates again each time, so that a subscription picks up renewed ones.
-pub(super) async fn handshake<S: Transport>(stream: S, config: &Config, host: &str) -> Result<TlsStream<S>> {
+pub(crate) async fn handshake<S: Transport>(stream: S, config: &Config, host: &str) -> Result<TlsStream<S>> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = Verifier {
         trusted: trusted_certificates(config).await?,
@@ -51,7 +51,7 @@ pub(super) async fn handshake<S: Transport>(stream: S, config: &Config, host: &s
 }
 
 /// Hashes the server's certificate for channel binding, with the hash function of its signature. Source: RFC 5929, section 4.1.
-pub(super) fn end_point_hash<S>(stream: &TlsStream<S>) -> Option<Vec<u8>> {
+pub(crate) fn end_point_hash<S>(stream: &TlsStream<S>) -> Option<Vec<u8>> {
     let der = stream.get_ref().1.peer_certificates()?.first()?;
     let algorithm = parse(der).ok()?.signature_algorithm.algorithm.to_id_string();
     // RSA is under 113549 and ECDSA under 10045. SHA-256 stands in for MD5 and SHA-1.

@@ -3,11 +3,12 @@
 //! A server error is returned only once the server is ready again, so the connection stays usable. Any other error, and a call
 //! that is dropped half way, leave it `Busy` for good: a later call must not take the old answers for its own.
 
-use super::config::Config;
-use super::dial::Dialer;
-use super::error::{Error, Result, ServerError, malformed};
-use super::row::Row;
-use super::socket::{Frame, Socket, Transport};
+use crate::config::Config;
+use crate::dial::Dialer;
+use crate::error::{Error, Result, ServerError, malformed};
+use crate::log_in::Channel;
+use crate::row::Row;
+use crate::socket::{Frame, Socket, Transport};
 use bytes::{Bytes, BytesMut};
 use postgres_protocol::IsNull;
 use postgres_protocol::message::backend::{CommandCompleteBody, Message};
@@ -95,7 +96,7 @@ impl Connection {
     pub async fn over(stream: impl Transport, config: &Config) -> Result<Connection> {
         let hosts = config.hosts()?;
         let dialer = Dialer { config, host: &hosts[0] };
-        let socket = dialer.in_time(dialer.authenticate(stream, None)).await?;
+        let socket = dialer.in_time(dialer.authenticate(stream, Channel::default())).await?;
         dialer.in_time(Connection::start(socket)).await
     }
 
@@ -266,6 +267,10 @@ impl Connection {
             self.set_timeout(Some(CLOSE_TIMEOUT));
             drop(self.socket.flush().await);
         }
+    }
+
+    pub(crate) fn into_socket(self) -> Socket {
+        self.socket
     }
 
     fn begin(&mut self, write: impl FnOnce(&mut BytesMut) -> io::Result<()>) -> Result<()> {

@@ -1,6 +1,6 @@
 //! Connection strings and password files.
 
-use crate::client::{Config, passfile};
+use crate::{Config, passfile};
 use std::os::unix::fs::PermissionsExt;
 
 #[test]

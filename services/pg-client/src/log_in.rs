@@ -1,8 +1,11 @@
 //! Sends the start-up packet and authenticates: by SCRAM with or without channel binding, by MD5, or in clear text.
+//!
+//! The server chooses the method, and an impostor would choose one that reveals the password. An MD5 hash is no safer, because the
+//! impostor can relay the real server's salt. So only a verified server may choose anything but SCRAM.
 
-use super::config::{Config, Host};
-use super::error::{Error, Result, ServerError, malformed};
-use super::socket::{Frame, Socket};
+use crate::config::{Config, Host};
+use crate::error::{Error, Result, ServerError, malformed};
+use crate::socket::{Frame, Socket};
 use fallible_iterator::FallibleIterator;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{
@@ -16,19 +19,30 @@ const NO_BINDING: &str = "channel_binding=require needs TLS and a server that of
 const NO_PROOF: &str = "the server did not prove that it knows the password";
 const UNSUPPORTED: &str =
     "the server's authentication method is not supported; use scram-sha-256, md5, password or cert";
+const UNVERIFIED: &str = "the server asks for a token, a clear-text password or an MD5 hash, which only a verified server gets; \
+    connect with sslmode=verify-full and sslrootcert, or let the server use scram-sha-256";
 
-/// Returns once the server has accepted the user. `end_point_hash` identifies the server's certificate, if it has one.
-pub(super) async fn log_in(
+/// The guarantees of a connection's TLS. The default stands for a connection without TLS.
+#[derive(Default)]
+pub(crate) struct Channel {
+    /// Identifies the server's certificate, for channel binding.
+    pub end_point_hash: Option<Vec<u8>>,
+    /// The certificate leads to a trusted authority.
+    pub is_verified: bool,
+}
+
+/// Returns once the server has accepted the user.
+pub(crate) async fn log_in(
     socket: &mut Socket,
     config: &Config,
     host: &Host<'_>,
-    end_point_hash: Option<Vec<u8>>,
+    channel: Channel,
 ) -> Result<()> {
     frontend::startup_message(config.startup_parameters(), &mut socket.output).map_err(malformed)?;
     let request = receive(socket).await?;
 
     let (mechanism, binding) =
-        match end_point_hash.filter(|_| config.get("channel_binding") != Some("disable")) {
+        match channel.end_point_hash.filter(|_| config.get("channel_binding") != Some("disable")) {
             Some(hash) if offers(&request, SCRAM_SHA_256_PLUS) => {
                 (SCRAM_SHA_256_PLUS, ChannelBinding::tls_server_end_point(hash))
             }
@@ -41,6 +55,9 @@ pub(super) async fn log_in(
     let password = async { config.password_for(host).await?.ok_or(Error::LogIn(NO_PASSWORD)) };
     match &request {
         Message::AuthenticationOk => return Ok(()),
+        Message::AuthenticationCleartextPassword | Message::AuthenticationMd5Password(_) if !channel.is_verified => {
+            return Err(Error::LogIn(UNVERIFIED));
+        }
         Message::AuthenticationCleartextPassword => {
             frontend::password_message(password.await?.as_bytes(), &mut socket.output).map_err(malformed)?;
         }

@@ -1,8 +1,8 @@
 //! The options of a connection, under libpq's keywords. An option that would have no effect here is refused.
 
-use super::conninfo::{self, Pairs};
-use super::error::{Error, Result};
-use super::passfile;
+use crate::conninfo::{self, Pairs};
+use crate::error::{Error, Result};
+use crate::passfile;
 use std::os::unix::fs::PermissionsExt;
 use std::{env, fmt, io};
 
@@ -60,6 +60,19 @@ const KEYWORDS: &[(&str, Option<&str>, Values)] = &[
     ("target_session_attrs", Some("PGTARGETSESSIONATTRS"), Values::OneOf(&["any", "read-write", "primary"])),
 ];
 
+/// libpq's variables that restrict a connection in a way that this client cannot, each with the values that restrict nothing here.
+const UNSUPPORTED_VARIABLES: [(&str, &[&str]); 9] = [
+    ("PGSSLCRL", &[]),
+    ("PGSSLCRLDIR", &[]),
+    ("PGSSLCERTMODE", &["allow"]),
+    ("PGSSLMINPROTOCOLVERSION", &["TLSv1", "TLSv1.1", "TLSv1.2"]),
+    ("PGSSLMAXPROTOCOLVERSION", &["TLSv1.3"]),
+    ("PGREQUIRESSL", &["0"]),
+    ("PGREQUIREAUTH", &[]),
+    ("PGREQUIREPEER", &[]),
+    ("PGSERVICE", &[]),
+];
+
 /// The files that libpq looks for in the home directory.
 const HOME_FILES: [(&str, &str); 4] = [
     ("passfile", ".pgpass"),
@@ -70,7 +83,7 @@ const HOME_FILES: [(&str, &str); 4] = [
 
 /// The values of `sslmode`, from the weakest to the strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum SslMode {
+pub(crate) enum SslMode {
     Disable,
     Allow,
     Prefer,
@@ -80,7 +93,7 @@ pub(super) enum SslMode {
 }
 
 /// One of the servers that a connection string lists.
-pub(super) struct Host<'a> {
+pub(crate) struct Host<'a> {
     /// The name for certificates and the password file.
     pub name: &'a str,
     /// A host name, an IP address, or the directory of a Unix socket.
@@ -120,10 +133,7 @@ impl Config {
         let variables = KEYWORDS
             .iter()
             .filter_map(|(keyword, variable, _)| Some((*keyword, env::var((*variable)?).ok()?)));
-        let files = HOME_FILES.into_iter().filter_map(|(keyword, file)| {
-            let path = format!("{}/{file}", env::var("HOME").ok()?);
-            std::fs::exists(&path).ok()?.then_some((keyword, path))
-        });
+        let files = HOME_FILES.into_iter().filter_map(|(keyword, file)| Some((keyword, home_file(file)?)));
         let user = env::var("USER").ok().map(|user| ("user", user));
 
         for (keyword, value) in variables.chain(files).chain(user) {
@@ -132,7 +142,20 @@ impl Config {
             }
         }
         self.check()?;
+        self.refuse_ignored_restrictions()?;
         Ok(self)
+    }
+
+    fn refuse_ignored_restrictions(&self) -> Result<()> {
+        for (variable, harmless) in UNSUPPORTED_VARIABLES {
+            if env::var(variable).is_ok_and(|value| !value.is_empty() && !harmless.contains(&value.as_str())) {
+                return Err(Error::Config(format!("the variable {variable} is not supported; unset it")));
+            }
+        }
+        match home_file(".postgresql/root.crl").filter(|_| self.get("sslrootcert").is_some()) {
+            Some(path) => Err(Error::Config(format!("revocation lists are not supported; move {path} away"))),
+            None => Ok(()),
+        }
     }
 
     /// Returns an option's value. An empty value stands for the default.
@@ -185,6 +208,11 @@ impl Config {
         self.get("dbname").unwrap_or(self.user())
     }
 
+    /// Whether every connection over TCP has TLS with a certificate that leads to a trusted authority.
+    pub fn verifies_server(&self) -> bool {
+        self.ssl_mode() >= SslMode::VerifyCa || (self.ssl_mode() == SslMode::Require && self.get("sslrootcert").is_some())
+    }
+
     /// Returns the option `password`, or else the first host's entry in the password file.
     pub async fn find_password(&self) -> Result<Option<String>> {
         self.password_for(&self.hosts()?[0]).await
@@ -194,7 +222,7 @@ impl Config {
         conninfo::format(self.options.iter())
     }
 
-    pub(super) fn check(&self) -> Result<()> {
+    pub(crate) fn check(&self) -> Result<()> {
         check_options(&self.options)?;
         self.hosts()?;
 
@@ -212,7 +240,7 @@ impl Config {
     }
 
     /// Returns at least one host.
-    pub(super) fn hosts(&self) -> Result<Vec<Host<'_>>> {
+    pub(crate) fn hosts(&self) -> Result<Vec<Host<'_>>> {
         let [names, addresses, ports] = ["host", "hostaddr", "port"].map(|keyword| {
             self.get(keyword).map(|list| list.split(',').collect::<Vec<_>>()).unwrap_or_default()
         });
@@ -237,11 +265,11 @@ impl Config {
         Ok(hosts)
     }
 
-    pub(super) fn number(&self, keyword: &str) -> Option<u32> {
+    pub(crate) fn number(&self, keyword: &str) -> Option<u32> {
         self.get(keyword)?.parse().ok()
     }
 
-    pub(super) fn ssl_mode(&self) -> SslMode {
+    pub(crate) fn ssl_mode(&self) -> SslMode {
         match self.get("sslmode") {
             None if self.get("sslrootcert") == Some("system") => SslMode::VerifyFull,
             Some("disable") => SslMode::Disable,
@@ -253,7 +281,7 @@ impl Config {
         }
     }
 
-    pub(super) fn startup_parameters(&self) -> Vec<(&str, &str)> {
+    pub(crate) fn startup_parameters(&self) -> Vec<(&str, &str)> {
         let mut parameters = vec![("user", self.user()), ("database", self.database())];
         let application = self.get("application_name").or(self.get("fallback_application_name"));
         parameters.extend(application.map(|name| ("application_name", name)));
@@ -263,7 +291,7 @@ impl Config {
         parameters
     }
 
-    pub(super) async fn password_for(&self, host: &Host<'_>) -> Result<Option<String>> {
+    pub(crate) async fn password_for(&self, host: &Host<'_>) -> Result<Option<String>> {
         if let Some(password) = self.get("password") {
             return Ok(Some(password.to_owned()));
         }
@@ -274,7 +302,7 @@ impl Config {
     }
 
     /// Returns the PEM text that `sslrootcert` names or contains.
-    pub(super) async fn root_certificates(&self) -> Result<Option<String>> {
+    pub(crate) async fn root_certificates(&self) -> Result<Option<String>> {
         match self.get("sslrootcert") {
             Some("system") => Ok(None),
             Some(text) if text.contains(PEM_CERTIFICATE) => Ok(Some(text.to_owned())),
@@ -283,7 +311,7 @@ impl Config {
     }
 
     /// Reads the file that an option names. Its group may read a secret, because Kubernetes mounts Secrets that way.
-    pub(super) async fn read_file(&self, keyword: &'static str) -> Result<Option<String>> {
+    pub(crate) async fn read_file(&self, keyword: &'static str) -> Result<Option<String>> {
         let Some(path) = self.get(keyword) else { return Ok(None) };
         let failed = |cause: io::Error| Error::File { keyword, path: path.to_owned(), cause };
 
@@ -310,6 +338,12 @@ impl fmt::Debug for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Config({self})")
     }
+}
+
+/// Returns the path of a file in the home directory, if it exists.
+fn home_file(name: &str) -> Option<String> {
+    let path = format!("{}/{name}", env::var("HOME").ok()?);
+    std::fs::exists(&path).ok()?.then_some(path)
 }
 
 fn set(pairs: &mut Pairs, keyword: &str, value: &str) {

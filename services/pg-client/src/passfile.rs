@@ -1,7 +1,7 @@
 //! libpq's password file, with lines of `host:port:database:user:password`. Source: PostgreSQL 15, section 34.16.
 
 /// Returns the password of the first line that matches host, port, database and user.
-pub(super) fn find(file: &str, wanted: [&str; 4]) -> Option<String> {
+pub(crate) fn find(file: &str, wanted: [&str; 4]) -> Option<String> {
     file.lines().filter(|line| !line.starts_with('#')).find_map(|line| {
         let rest = wanted.into_iter().try_fold(line, skip_matching_field)?;
         Some(split_field(rest).0)

@@ -1,7 +1,8 @@
-//! A PostgreSQL client for subscriptions and `meridian migrate`. All values travel as text.
+//! The PostgreSQL client of subscriptions and of every command that takes a URL: connection strings, TLS and the log-in.
 //!
 //! `tokio-postgres` has neither replication connections nor libpq's TLS modes, so this builds on its lower half, `postgres-protocol`.
 //! A connection has no task of its own: bytes move only during a call, so a slow caller slows the server down and nothing piles up.
+//! All its values travel as text; [`typed`] hands a session to `tokio-postgres` instead.
 //!
 //! Source: PostgreSQL 15, section 34.1 (connection strings) and chapter 55 (the protocol).
 
@@ -15,6 +16,7 @@ mod tls;
 mod log_in;
 mod dial;
 mod connection;
+pub mod typed;
 #[cfg(test)]
 mod tests;
 

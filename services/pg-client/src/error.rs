@@ -62,8 +62,22 @@ impl Error {
     }
 }
 
+impl From<tokio_postgres::Error> for Error {
+    fn from(error: tokio_postgres::Error) -> Error {
+        let Some(report) = error.as_db_error() else { return Error::Lost(io::Error::other(error)) };
+        Error::Server(Box::new(ServerError {
+            severity: report.severity().to_owned(),
+            code: report.code().code().to_owned(),
+            message: report.message().to_owned(),
+            detail: report.detail().map(str::to_owned),
+            hint: report.hint().map(str::to_owned),
+            ..ServerError::default()
+        }))
+    }
+}
+
 /// Wraps the failure to encode or decode a message.
-pub(super) fn malformed(cause: impl std::fmt::Display) -> Error {
+pub(crate) fn malformed(cause: impl std::fmt::Display) -> Error {
     Error::Protocol(cause.to_string())
 }
 
@@ -86,7 +100,7 @@ pub struct ServerError {
 }
 
 impl ServerError {
-    pub(super) fn decode(mut fields: ErrorFields<'_>) -> Result<ServerError> {
+    pub(crate) fn decode(mut fields: ErrorFields<'_>) -> Result<ServerError> {
         let mut error = ServerError::default();
         while let Some(field) = fields.next().map_err(malformed)? {
             let value = String::from_utf8_lossy(field.value_bytes()).into_owned();

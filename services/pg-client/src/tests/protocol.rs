@@ -1,6 +1,6 @@
 //! The connection's states, against servers that answer late, badly or not at all.
 
-use crate::client::{Config, Connection, Error, Statement, TransactionStatus};
+use crate::{Config, Connection, Error, Statement, TransactionStatus};
 use futures::FutureExt;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
@@ -115,11 +115,12 @@ async fn a_silent_server_times_out() {
 }
 
 #[tokio::test]
-async fn a_server_cannot_skip_its_proof_or_the_required_binding() {
+async fn an_unverified_server_cannot_skip_scram_its_proof_or_the_required_binding() {
+    let md5: Message<'_> = (b'R', b"\0\0\0\x05salt");
     let (scram, clear_text): (Message<'_>, Message<'_>) =
         ((b'R', b"\0\0\0\x0aSCRAM-SHA-256\0\0"), (b'R', b"\0\0\0\x03"));
     for (request, binding) in
-        [(scram, "prefer"), (scram, "require"), (clear_text, "require"), (AUTHENTICATED, "require")]
+        [(scram, "prefer"), (scram, "require"), (clear_text, "require"), (clear_text, "prefer"), (md5, "prefer"), (AUTHENTICATED, "require")]
     {
         let (near, mut server) = duplex(PIPE_BYTES);
         send(&mut server, &[request, AUTHENTICATED, READY]).await;
@@ -128,7 +129,7 @@ async fn a_server_cannot_skip_its_proof_or_the_required_binding() {
 
         let mut sent = Vec::new();
         server.read_to_end(&mut sent).await.unwrap();
-        assert!(!String::from_utf8_lossy(&sent).contains("secret"));
+        assert!(["secret", "md5"].iter().all(|word| !String::from_utf8_lossy(&sent).contains(word)));
     }
 }
 
