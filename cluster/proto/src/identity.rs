@@ -106,8 +106,8 @@ pub enum Refusal {
     NoCluster(String),
     #[error("the certificate is for region {certified:?}, not for {claimed:?}")]
     OtherRegion { certified: String, claimed: String },
-    #[error("the certificate is {role}, which may not call {call:?}")]
-    Role { role: &'static str, call: Call },
+    #[error("the certificate is {role}, which may not call {call:?}: use one that is {needed}")]
+    Role { role: &'static str, call: Call, needed: &'static str },
 }
 
 /// What a certificate says about its holder.
@@ -181,8 +181,6 @@ impl Claims {
             Call::Purge => &Identity::ALL,
             Call::Enlist | Call::Join | Call::Raft | Call::AdoptVersion => &[Cell],
             Call::Overview => &[Admin, Cell],
-            // Scripts for earlier releases may give these orders with a cell's certificate.
-            Call::Init | Call::Decommission if self.scope.is_none() => &[Admin, Cell],
             Call::Init
             | Call::Decommission
             | Call::Configure
@@ -195,7 +193,7 @@ impl Claims {
 
         match self.role {
             Some(role) if allowed.contains(&role) => Ok(()),
-            role => Err(Refusal::Role { role: role.map_or("of another kind", Identity::name), call }),
+            role => Err(Refusal::Role { role: role.map_or("of another kind", Identity::name), call, needed: allowed[0].name() }),
         }
     }
 }

@@ -69,8 +69,8 @@ async fn clusters_that_share_a_ca_stay_apart_and_change_their_certificates_while
 #[tokio::test]
 async fn each_role_makes_only_its_own_calls() {
     let ca = Issuer::new();
-    let member = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, in_eu("shop")), CLUSTER).await;
-    let waiting = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, in_eu("shop")), b"").await;
+    let member = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, transitional("shop")), CLUSTER).await;
+    let waiting = listen_at("127.0.0.1:0", ca.issue(Identity::Cell, transitional("shop")), b"").await;
     let table = [
         (Identity::Cell, "status peers kv create attest purge enlist join raft adopt overview"),
         (Identity::Router, "status peers kv create attest purge"),
@@ -80,8 +80,8 @@ async fn each_role_makes_only_its_own_calls() {
         ),
     ];
 
-    for (role, expected) in table {
-        let tls = ca.issue(role, in_eu("shop"));
+    for ((role, expected), scope) in table.into_iter().flat_map(|row| [(row, in_eu("shop")), (row, None)]) {
+        let tls = ca.issue(role, scope);
         let mut admin = client(tls.clone(), &member).await.unwrap();
         let mut founder = client(tls.clone(), &waiting).await.unwrap();
         let streams = peers(Arc::new(TcpDial), tls, CLUSTER, &member.address);
