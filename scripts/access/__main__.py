@@ -14,6 +14,7 @@ from .scene import scene
 SHORT = [
     *(rules.changes, rules.lock_out, verdicts.verdicts, tokens.tokens, tokens.late_proofs, tokens.rotation),
     *(certificates.certificates, certificates.bundles, certificates.administrators, certificates.psql, balancer.balancer),
+    *(tokens.key_forms, certificates.unusable_authorities, certificates.subjects),
     *(commands.false_server, commands.verified_server),
 ]
 CASES = {case.__name__: case for case in [*SHORT, tokens.key_files, tokens.session_max, certificates.jdbc, rules.restore]}

@@ -2,6 +2,7 @@
 
 import subprocess
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -95,6 +96,75 @@ def bundles(scene: Scene) -> None:
     scene.refuses("a certificate of the second list", "revoked", "etl", **alone(revoked))
     for issuer, words in [(below, "revoked"), (expired, "no valid CA"), (lapsed, "expired")]:
         scene.refuses(f"a certificate of {issuer.certificate.subject}", words, "etl", **alone(issuer.issue("etl")))
+
+
+def openssl_certificate(stem: Path, subject: str, *options: str, key: str = "ec", mask: str = "utf8only") -> str:
+    """Writes STEM.crt and STEM.key, and returns the certificate. It is self-signed unless the options name an issuer."""
+    config = stem.with_suffix(".cnf")
+    config.write_text(f"oid_section=oids\n[oids]\nourOwn=1.2.3.4\n[req]\nstring_mask={mask}\ndistinguished_name=dn\n[dn]\n")
+    curve = ["-pkeyopt", "ec_paramgen_curve:P-256"] if key == "ec" else []
+    request = ["openssl", "req", "-config", str(config), "-x509", "-nodes", "-utf8", "-subj", subject, "-newkey", key, *curve]
+    subprocess.run([*request, "-keyout", f"{stem}.key", "-out", f"{stem}.crt", *options], check=True, capture_output=True)
+    return stem.with_suffix(".crt").read_text()
+
+
+def unusable_authorities(scene: Scene) -> None:
+    """A CA whose certificates could not be verified is refused when it is set, with the reason."""
+    root = pki.authority("Root")
+    files = root.save(scene.home / "root")
+    by_root = ["-CA", files["sslcert"], "-CAkey", files["sslkey"]]
+
+    def limited_to(name: x509.GeneralName) -> pki.Holder:
+        return root.issue("Limited", [pki.IS_AUTHORITY, x509.NameConstraints([name], None)])
+
+    def authority(name: str, *options: str, key: str = "ec") -> str:
+        return openssl_certificate(scene.home / name, f"/CN={name}", "-addext", "basicConstraints=CA:TRUE", *options, key=key)
+
+    def below_root(*options: str) -> str:
+        return root.pem + authority("Below", *by_root, *options)
+
+    unusable = {
+        "CN=Limited,O=Shop has a name constraint on URIs": limited_to(x509.UniformResourceIdentifier("example.org")).pem,
+        "on directory names": root.pem + limited_to(x509.DirectoryName(root.certificate.subject)).pem,
+        "on e-mail addresses": limited_to(x509.RFC822Name("example.org")).pem,
+        "CN=Short has an unsupported key": authority("Short", key="rsa:1024"),
+        "CN=Ed448 has an unsupported key": authority("Ed448", key="ed448"),
+        "such as SHA-1": below_root("-sha1"),
+        "not by its issuer": pki.authority("Root").pem + root.issue("Orphan", [pki.IS_AUTHORITY]).pem,
+        "without client authentication": below_root("-addext", "extendedKeyUsage=serverAuth"),
+        "a critical one": below_root("-addext", "1.2.3.4=critical,ASN1:NULL"),
+    }
+    for words, bundle in unusable.items():
+        refused("an unusable CA", partial(scene.set, "client_ca", bundle), words)
+
+    by_domain = limited_to(x509.DNSName("example.org"))
+    scene.set("client_ca", by_domain.pem + below_root())
+    scene.set_rules("hostssl all all all cert")
+
+    def named(domain: str) -> dict[str, Any]:
+        return by_domain.issue("etl", [x509.SubjectAlternativeName([x509.DNSName(domain)])]).save(scene.home / "client")
+
+    expect("a name within the constraint", scene.value_as("etl", **named("etl.example.org")), "etl")
+    scene.refuses("a name outside it", "name constraint", "etl", **named("example.com"))
+
+
+def subjects(scene: Scene) -> None:
+    """A map matches a subject as OpenSSL prints it, whatever its attributes and their encodings."""
+    root, stem = pki.authority("Root"), scene.home / "subject"
+    files = root.save(scene.home / "root")
+    scene.set("client_ca", root.pem)
+    scene.set_rules("hostssl all all all cert map=people clientname=DN")
+
+    subject = "/postalCode=10115/organizationIdentifier=VATDE-1/businessCategory=Shop/jurisdictionC=DE/dnQualifier=a/pseudonym=b"
+    subject += "/initials=c/generationQualifier=d/unstructuredName=e/mail=f/ourOwn=g/L=Łódź/O=Müller, Inc./CN=etl"
+    signing = ["-CA", files["sslcert"], "-CAkey", files["sslkey"], "-addext", "extendedKeyUsage=clientAuth"]
+    # The second mask chooses T61String and BMPString.
+    for mask in ("utf8only", "default"):
+        openssl_certificate(stem, subject, *signing, mask=mask)
+        show = ["openssl", "x509", "-in", f"{stem}.crt", "-noout", "-subject", "-nameopt", "RFC2253"]
+        printed = subprocess.check_output(show, text=True).strip().removeprefix("subject=")
+        scene.set("ident", f'people "{printed}" etl')
+        expect(printed, scene.value_as("etl", "select current_user", "", sslcert=f"{stem}.crt", sslkey=f"{stem}.key"), "etl")
 
 
 def administrators(scene: Scene) -> None:

@@ -51,9 +51,6 @@ class Key:
             "EdDSA": ed25519.Ed25519PrivateKey.generate,
         }
         self.private: Any = makers.get(self.algorithm, partial(rsa.generate_private_key, 65537, 2048))()
-        # PyJWT drops a coordinate's leading zeros, which RFC 7518 forbids.
-        if self.algorithm == "ES256" and any(len(self.jwk()[name]) != 43 for name in "xy"):
-            self.__post_init__()
 
     def jwk(self, is_private: bool = False) -> dict[str, Any]:
         kinds: dict[str, Any] = {"RS256": RSAAlgorithm, "ES256": ECAlgorithm, "EdDSA": OKPAlgorithm}
@@ -154,6 +151,22 @@ def tokens(scene: Scene) -> None:
     until("the audit log names the person", lambda: re.search("identity.*Ana Lopez.*class.*READ", scene.logs()))
     scene.run("alter role etl valid until 'infinity'")
     check_logs(scene, [token for _, token in good] + [token for token, _ in bad.values()])
+
+
+def key_forms(scene: Scene) -> None:
+    """A key's numbers may have leading zeros, padding, or the standard alphabet of base64."""
+    create = "create or replace token provider corp issuer {} audience 'shop' with (keys = {})"
+    rsa_key, ec_key = Key("rsa"), Key("ecdsa", "ES256")
+    scene.run(create, ISSUER, key_set(rsa_key))
+    scene.set("ident", MAPS)
+    scene.set_rules(RULE)
+
+    for key, names in [(rsa_key, "ne"), (ec_key, "xy")]:
+        numbers = {name: base64.urlsafe_b64decode(key.jwk()[name] + "==") for name in names}
+        for zeros, encode in [(b"\0", base64.urlsafe_b64encode), (b"", base64.urlsafe_b64encode), (b"", base64.b64encode)]:
+            members = {name: encode(zeros + number).decode() for name, number in numbers.items()}
+            scene.run(create, ISSUER, json.dumps({"keys": [key.jwk() | members]}))
+            expect(f"a key with {members}", scene.value_as("ana", password=key.token()), "ana")
 
 
 def late_proofs(scene: Scene) -> None:

@@ -5,6 +5,7 @@
 //! or against the clients' CAs for a login rule. [`ClientChain`] hides its bytes, so nothing can read names from an unverified chain.
 
 use crate::certs;
+use crate::distinguished_name::{rfc_2253, with_slashes};
 use crate::identity::Identity;
 use crate::tls::{self, TlsFiles};
 use rustls_pki_types::pem::PemObject;
@@ -13,25 +14,9 @@ use std::collections::HashSet;
 use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
 use x509_parser::certificate::{Validity, X509Certificate};
 use x509_parser::extensions::GeneralName;
-use x509_parser::x509::{AttributeTypeAndValue, X509Name, X509Version};
+use x509_parser::x509::X509Version;
 
-/// OpenSSL's short names, which PostgreSQL's maps use.
-const ATTRIBUTE_NAMES: [(&str, &str); 14] = [
-    ("2.5.4.3", "CN"),
-    ("2.5.4.4", "SN"),
-    ("2.5.4.5", "serialNumber"),
-    ("2.5.4.6", "C"),
-    ("2.5.4.7", "L"),
-    ("2.5.4.8", "ST"),
-    ("2.5.4.9", "street"),
-    ("2.5.4.10", "O"),
-    ("2.5.4.11", "OU"),
-    ("2.5.4.12", "title"),
-    ("2.5.4.42", "GN"),
-    ("0.9.2342.19200300.100.1.1", "UID"),
-    ("0.9.2342.19200300.100.1.25", "DC"),
-    ("1.2.840.113549.1.9.1", "emailAddress"),
-];
+pub(crate) const DAMAGED: &str = "a certificate is damaged";
 
 /// The certificates that a client has shown. It holds the key of the first, and nothing else is known yet.
 pub struct ClientChain {
@@ -56,6 +41,8 @@ pub enum ChainError {
     IsAuthority,
     #[error("it has X.509 version 1; issue it again with an extension, such as extendedKeyUsage=clientAuth")]
     Version1,
+    #[error("a name constraint of its CA excludes it, or is on other names than DNS names and IP addresses")]
+    NameConstraint,
     #[error("it is malformed, or uses an algorithm or a critical extension that is not supported")]
     Unusable,
 }
@@ -119,6 +106,7 @@ fn chain_error(error: webpki::Error) -> ChainError {
         webpki::Error::RequiredEkuNotFoundContext(_) => ChainError::WrongUsage,
         webpki::Error::CaUsedAsEndEntity => ChainError::IsAuthority,
         webpki::Error::UnsupportedCertVersion => ChainError::Version1,
+        webpki::Error::NameConstraintViolation => ChainError::NameConstraint,
         _ => ChainError::Unusable,
     }
 }
@@ -142,7 +130,7 @@ impl ClientAuthorities {
     pub fn revoke(&mut self, bundle: &str) -> Result<(), String> {
         for der in sections::<CertificateRevocationListDer<'static>>(bundle, "X509 CRL")? {
             let (_, list) = x509_parser::parse_x509_crl(&der).map_err(|_| "a revocation list is damaged")?;
-            let issuer = distinguished_name(list.issuer());
+            let issuer = rfc_2253(list.issuer());
             let serials = list.iter_revoked_certificates().map(|entry| entry.serial().to_string());
             self.revoked.extend(serials.map(|serial| (issuer.clone(), serial)));
         }
@@ -154,20 +142,18 @@ impl ClientAuthorities {
     /// # Errors
     /// As `revoke`.
     pub fn trust(&mut self, bundle: &str) -> Result<(), String> {
-        const DAMAGED: &str = "a certificate is damaged";
         let all = certificates(bundle)?;
         let parsed: Vec<_> = all.iter().map(parse).collect::<Option<_>>().ok_or(DAMAGED)?;
-        let subjects: HashSet<&[u8]> = parsed.iter().map(|own| own.subject().as_raw()).collect();
 
         for (der, own) in all.iter().zip(&parsed) {
             let is_root = own.issuer().as_raw() == own.subject().as_raw();
             // A root of version 1 has no place to say that it is a CA.
             if !(own.is_ca() || (is_root && own.version() == X509Version::V1)) {
-                let name = distinguished_name(own.subject());
+                let name = rfc_2253(own.subject());
                 return Err(format!("the certificate of {name} is not that of a CA; remove it"));
             }
 
-            if !is_root && subjects.contains(own.issuer().as_raw()) {
+            if parsed.iter().any(|other| names_as_issuer(own, other)) {
                 self.intermediates.push(der.clone());
             } else if !self.is_revoked(der) {
                 let anchor = webpki::anchor_from_trusted_cert(der).map_err(|_| DAMAGED)?;
@@ -190,7 +176,7 @@ impl ClientAuthorities {
 
     fn is_revoked(&self, der: &CertificateDer<'_>) -> bool {
         parse(der).is_some_and(|own| {
-            self.revoked.contains(&(distinguished_name(own.issuer()), own.serial.to_string()))
+            self.revoked.contains(&(rfc_2253(own.issuer()), own.serial.to_string()))
         })
     }
 }
@@ -222,7 +208,12 @@ fn sections<T: PemObject>(bundle: &str, label: &str) -> Result<Vec<T>, String> {
     Ok(found)
 }
 
-fn parse<'a>(der: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
+/// Whether `own` is no root, and its issuer has the name of `other`.
+pub(crate) fn names_as_issuer(own: &X509Certificate<'_>, other: &X509Certificate<'_>) -> bool {
+    own.issuer().as_raw() != own.subject().as_raw() && own.issuer().as_raw() == other.subject().as_raw()
+}
+
+pub(crate) fn parse<'a>(der: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>> {
     x509_parser::parse_x509_certificate(der).ok().map(|(_, certificate)| certificate)
 }
 
@@ -233,45 +224,14 @@ fn names(certificate: &X509Certificate<'_>) -> ClientNames {
             GeneralName::URI(uri) => Some((*uri).to_owned()),
             _ => None,
         });
-    let with_slashes = |name: &X509Name<'_>| {
-        name.iter_attributes()
-            .map(|own| format!("/{}={}", attribute_name(own), own.as_str().unwrap_or("?")))
-            .collect()
-    };
 
     let subject = certificate.subject();
     ClientNames {
         common_name: subject.iter_common_name().next().and_then(|name| name.as_str().ok()).map(str::to_owned),
-        distinguished_name: distinguished_name(subject),
+        distinguished_name: rfc_2253(subject),
         uri: <[String; 1]>::try_from(uris.collect::<Vec<_>>()).ok().map(|[uri]| uri),
         subject: with_slashes(subject),
         issuer: with_slashes(certificate.issuer()),
         serial: certificate.serial.to_string(),
     }
-}
-
-fn attribute_name(attribute: &AttributeTypeAndValue<'_>) -> String {
-    let oid = attribute.attr_type().to_id_string();
-    ATTRIBUTE_NAMES.iter().find(|(known, _)| *known == oid).map_or(oid, |(_, name)| (*name).to_owned())
-}
-
-/// Source: RFC 2253, with OpenSSL's escapes for bytes outside printable ASCII.
-fn distinguished_name(name: &X509Name<'_>) -> String {
-    let attribute = |own: &AttributeTypeAndValue<'_>| {
-        let (value, mut text) = (own.as_slice(), attribute_name(own) + "=");
-        for (at, byte) in value.iter().copied().enumerate() {
-            let is_at_edge =
-                (at == 0 && matches!(byte, b' ' | b'#')) || (at + 1 == value.len() && byte == b' ');
-            match byte {
-                _ if is_at_edge || b",+\"\\<>;".contains(&byte) => text.extend(['\\', char::from(byte)]),
-                b' '..=b'~' => text.push(char::from(byte)),
-                _ => text.push_str(&format!("\\{byte:02X}")),
-            }
-        }
-        text
-    };
-
-    let reversed =
-        |parts: Vec<String>, separator: &str| parts.into_iter().rev().collect::<Vec<_>>().join(separator);
-    reversed(name.iter().map(|part| reversed(part.iter().map(attribute).collect(), "+")).collect(), ",")
 }

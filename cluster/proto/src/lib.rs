@@ -34,7 +34,9 @@ pub mod signature;
 pub mod stream;
 mod possession;
 pub mod tls;
+mod distinguished_name;
 pub mod clients;
+pub mod authority_check;
 pub mod revocation;
 pub mod traffic;
 

@@ -2,6 +2,8 @@
 //!
 //! No error quotes any part of a token, since errors are logged.
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use catalog::access::TokenProvider;
 use catalog::access::ident::Principal;
 use jsonwebtoken::errors::ErrorKind;
@@ -149,18 +151,19 @@ impl Key {
             return None;
         }
 
+        let number = |name: &str, bytes_min: usize| canonical_number(member(name)?, bytes_min);
         let (mut algorithms, public) = match (member("kty")?, member("crv")) {
             ("RSA", _) => {
-                let public = DecodingKey::from_rsa_components(member("n")?, member("e")?);
+                let public = DecodingKey::from_rsa_components(&number("n", 1)?, &number("e", 1)?);
                 (vec![RS256, RS384, RS512, PS256, PS384, PS512], public)
             }
             ("EC", Some("P-256")) => {
-                (vec![ES256], DecodingKey::from_ec_components(member("x")?, member("y")?))
+                (vec![ES256], DecodingKey::from_ec_components(&number("x", 32)?, &number("y", 32)?))
             }
             ("EC", Some("P-384")) => {
-                (vec![ES384], DecodingKey::from_ec_components(member("x")?, member("y")?))
+                (vec![ES384], DecodingKey::from_ec_components(&number("x", 48)?, &number("y", 48)?))
             }
-            ("OKP", Some("Ed25519")) => (vec![EdDSA], DecodingKey::from_ed_components(member("x")?)),
+            ("OKP", Some("Ed25519")) => (vec![EdDSA], DecodingKey::from_ed_components(&number("x", 32)?)),
             _ => return None,
         };
         if let Some(name) = member("alg") {
@@ -172,6 +175,15 @@ impl Key {
             public: public.ok()?,
         })
     }
+}
+
+/// Rewrites a key's number as RFC 7518 demands: in unpadded base64url, with leading zeros only up to `bytes_min`.
+/// Providers also publish numbers with a sign byte, with too few bytes, with padding, or in the standard alphabet.
+fn canonical_number(text: &str, bytes_min: usize) -> Option<String> {
+    let bytes = URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_")).ok()?;
+    let digits = &bytes[bytes.iter().position(|byte| *byte != 0)?..];
+    let zeros = vec![0; bytes_min.saturating_sub(digits.len())];
+    Some(URL_SAFE_NO_PAD.encode([&zeros[..], digits].concat()))
 }
 
 fn token_error(kind: &ErrorKind) -> TokenError {

@@ -2,7 +2,7 @@
 
 use crate::access::{CONTENTS_HINT, Request};
 use crate::session::Session;
-use catalog::access::{AccessChange, KeySource, TokenProvider};
+use catalog::access::{AccessChange, AccessSetting, KeySource, TokenProvider};
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -31,6 +31,11 @@ impl Session {
         let (tag, _) = self.ddl(catalog, text, ddl).await?;
         let (after, ()) = self.look_up(None, |_| ()).await?;
         let policy = self.services.policies.proposed(&after.snapshot)?;
+        if let AccessChange::Set { setting: AccessSetting::ClientCa, value: Some(bundle) } = change {
+            proto::authority_check::check_authorities(bundle).map_err(|problem| {
+                SqlError::new(SqlState::CONFIG_FILE_ERROR, format!("meridian.client_ca cannot be used: {problem}"))
+            })?;
+        }
         let is_forced = self.shared.settings.lock().get(FORCE).as_deref() == Some("on");
         if let Some(login) = self.handle.login.as_ref().filter(|_| !is_forced) {
             let request = Request { policy: &policy, snapshot: &after.snapshot, client: &login.client };
