@@ -84,15 +84,16 @@ impl Session {
     /// Source: Docker's "Token Authentication Specification".
     async fn authenticate(&self, registry: &Url, challenge: Option<Challenge>) -> Result<String, PullError> {
         let basic = self.credentials.as_ref().map(Credentials::basic);
-        let Some(Challenge::Bearer { realm, service }) = challenge else {
+        let Some(Challenge::Bearer { realm, service, scope }) = challenge else {
             return basic.ok_or_else(|| PullError::Denied("the registry requires credentials".to_owned()));
         };
 
         let mut url = next_url(registry, &realm)?;
-        let scope = format!("repository:{}:pull", self.repository);
+        // A registry behind a prefix or a mirror knows the repository by another name.
+        let scopes = scope.unwrap_or_else(|| format!("repository:{}:pull", self.repository));
         url.query_pairs_mut()
             .extend_pairs(service.map(|service| ("service", service)))
-            .append_pair("scope", &scope);
+            .extend_pairs(scopes.split_whitespace().map(|scope| ("scope", scope)));
         let (at, answer) = self.follow(&url, "application/json", basic.as_deref()).await?;
         let document: Value =
             serde_json::from_slice(&body(&at, answer, TOKEN_BYTES_MAX).await?).unwrap_or_default();

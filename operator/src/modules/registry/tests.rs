@@ -91,6 +91,25 @@ async fn blob_storage_gets_no_credentials_and_cannot_ask_for_them() {
 }
 
 #[tokio::test]
+async fn the_token_is_for_the_scopes_that_the_registry_names() {
+    let tokens =
+        serve(|head| match head.contains("?scope=repository%3amirror%2fpolicy%3apull&scope=other ") {
+            true => ok(r#"{"token": "t0ken"}"#),
+            false => status("403 Forbidden"),
+        });
+    let challenge = format!(
+        "401 Unauthorized\r\nwww-authenticate: Bearer realm=\"http://{}/\",scope=\"repository:mirror/policy:pull other\"",
+        tokens.await
+    );
+    let registry = serve(move |head| match (head.contains("bearer t0ken"), head.contains("/manifests/")) {
+        (false, _) => status(&challenge),
+        (true, true) => ok(&manifest(WASM_TYPES[1], CODE.len())),
+        (true, false) => ok(CODE),
+    });
+    assert_eq!(pull_from(&registry.await, &manifest(WASM_TYPES[1], CODE.len())).await, CODE);
+}
+
+#[tokio::test]
 async fn only_the_bytes_that_the_digest_names_are_accepted() {
     let good = manifest(WASM_TYPES[0], CODE.len());
     let (image, huge) =
