@@ -3,7 +3,7 @@
 //! mimalloc keeps such blocks in pages of 4 MiB, one for each thread and size class, and cannot return a page that has any block in
 //! use. The batches of a load over fifty ranges thereby waste about 200 MiB. A mapping wastes nothing, but costs its page faults.
 
-use libmimalloc_sys::mi_is_in_heap_region;
+use libmimalloc_sys::mi_any_heap_contains;
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
 use std::ops::RangeInclusive;
@@ -49,7 +49,7 @@ fn map(layout: Layout) -> *mut u8 {
 #[inline(always)]
 fn is_mapped(block: *mut u8, layout: Layout) -> bool {
     // Safety: mimalloc looks the address up without reading from it.
-    MAPPED_BYTES.contains(&layout.size()) && !unsafe { mi_is_in_heap_region(block.cast()) }
+    MAPPED_BYTES.contains(&layout.size()) && !unsafe { mi_any_heap_contains(block.cast()) }
 }
 
 // Safety: each block is freed by the source that it came from, which `is_mapped` tells from its address.

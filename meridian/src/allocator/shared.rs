@@ -5,7 +5,7 @@
 //! They are slower, so the threads that serve requests stay with mimalloc.
 
 use super::mapped::{MAPPED_BYTES, MappingAllocator};
-use libmimalloc_sys::mi_is_in_heap_region;
+use libmimalloc_sys::mi_any_heap_contains;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -58,7 +58,7 @@ impl SharingAllocator {
     #[inline(always)]
     fn is_shared(&self, block: *mut u8, layout: Layout) -> bool {
         // Safety: mimalloc looks the address up without reading from it.
-        self.may_share(layout) && !unsafe { mi_is_in_heap_region(block.cast()) }
+        self.may_share(layout) && !unsafe { mi_any_heap_contains(block.cast()) }
     }
 }
 
