@@ -1,6 +1,7 @@
 """The cases of the purge's proof. Each gets an empty folder, and starts its own cluster there."""
 
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
@@ -190,8 +191,10 @@ def exceptions(work: Path) -> None:
         cluster.ask("create materialized view digest as select note from notes")
         cluster.ask("delete from customers; delete from notes")
 
-        trial.start()
-        purge = trial.await_end()
+        with ThreadPoolExecutor() as pool:
+            statement = pool.submit(cluster.ask, "purge database app")
+            purge = trial.await_end()
+        expect("the statement fails", getattr(statement.exception(), "sqlstate", None), "55000")
         expect(f"both are named: {purge.incomplete_because}", (purge.names("customers"), purge.names("digest")), (True, True))
         expect("the names hold no value", [text for text in markers.values() if text in str(purge)], [])
         expect("the attestation is refused", trial.refusal(purge.attestation) is not None, True)

@@ -7,11 +7,11 @@ use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 
 pub(crate) const TAG: &str = "PURGE DATABASE";
 
-/// Starts the purge, and waits for it unless it is detached. Returns a notice or a warning for the client. The caller has checked
+/// Starts the purge, and waits for it unless it is detached. Returns a notice for the client. The caller has checked
 /// the privileges.
 ///
 /// # Errors
-/// 25001, 25006, 55006; the job has failed, was cancelled or is paused.
+/// 25001, 25006, 55006; the job has failed, was cancelled or is paused. 55000: the purge is incomplete, so deleted data remains.
 pub(crate) async fn execute(
     admin: &AdminContext<'_>,
     catalog: &SessionCatalog,
@@ -62,7 +62,9 @@ pub(crate) async fn execute(
                 None => format!("Job {job_id} keeps trying. Follow it in meridian_catalog.purges."),
             };
             let text = format!("the purge of database \"{name}\" is incomplete");
-            Ok(Some(SqlError::warning(SqlState::WARNING, text).with_detail(reasons).with_hint(hint)))
+            Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+                .with_detail(reasons)
+                .with_hint(hint))
         }
     }
 }
