@@ -219,6 +219,10 @@ impl Options {
 /// # Errors
 /// The store, an address or the certificates cannot be used, or the cell does not fit the cluster.
 pub async fn run(mut options: Options, stop: CancellationToken) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !cfg!(target_os = "macos"),
+        "a cell cannot make commits durable on macOS, whose fsync does not reach the disk: run it on Linux, or try `meridian demo`"
+    );
     if options.clients.allow_faults && stop.run_until_cancelled(faults::stay_down()).await.is_none() {
         return Ok(());
     }
