@@ -141,13 +141,7 @@ def log_passes(cluster: Cluster, region: str, second: float) -> bool:
 
 def check_refusals(cluster: Cluster) -> None:
     with cluster.connect(DATABASE) as client:
-        warnings: list[str] = []
-        client.add_notice_handler(lambda notice: warnings.append(notice.message_primary or ""))
-        client.execute("begin; delete from notes; set local meridian.erasure = 'late'; rollback")
         client.execute("set meridian.erasure = 'refused'")
-        if ["already written" in warning for warning in warnings] != [True]:
-            raise Failure(f"only a mark after a write should give a warning\n{warnings}")
-
         for statement, remedy in REFUSED.items():
             try:
                 client.execute(statement)

@@ -320,6 +320,13 @@ impl Write {
             Kind::Delete { .. } => format!("DELETE {count}"),
         }
     }
+
+    /// Whether it leaves all existing rows as they are.
+    pub fn only_inserts(&self) -> bool {
+        let is_skipping = |conflict: &Conflict| matches!(conflict.action, ConflictAction::Nothing);
+        matches!(&self.kind, Kind::Insert { conflict, .. } if conflict.as_ref().is_none_or(is_skipping))
+    }
+
     pub fn returns_rows(&self) -> bool {
         match &self.kind {
             Kind::Insert { returning, .. } | Kind::Update { returning, .. } | Kind::Delete { returning } => {

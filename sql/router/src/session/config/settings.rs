@@ -115,6 +115,8 @@ pub struct Settings {
     pub(crate) exported: Option<kv::Timestamp>,
     /// The transaction has called `meridian_commit_timestamp()`.
     pub(crate) has_read_commit_timestamp: bool,
+    /// The transaction has run a statement that can delete or overwrite rows while `meridian.erasure` was not set.
+    pub(crate) has_unmarked_changes: bool,
     /// A setting has got a value that may come from a row, and the `ReadTracker` has not been told yet.
     pub(crate) has_computed_value: bool,
     /// The client has named a setting of pgaudit at start-up, which overrides the stored one.
@@ -154,6 +156,7 @@ impl Settings {
             transaction_id: None,
             exported: None,
             has_read_commit_timestamp: false,
+            has_unmarked_changes: false,
             has_computed_value: false,
             has_own_audit_settings: false,
             levels: Levels::default(),
@@ -304,6 +307,10 @@ impl Settings {
         if key == isolation::CURRENT {
             return self.keep_isolation(values);
         }
+        if key == catalog::erasure::SETTING && values.is_some_and(|values| !values.concat().is_empty()) {
+            self.require_no_unmarked_changes()?;
+        }
+
         let value = match (parameter::find(name).filter(|p| self.has(p)), values) {
             (Some(p), Some(v)) => Some(p.check(v, self.value_of(p))?),
             (Some(p), None) => {
@@ -324,6 +331,16 @@ impl Settings {
         };
         self.set_checked(&key, value, local);
         Ok(())
+    }
+
+    /// A late mark would give the erasure ledger no entries for the earlier changes, and a restore would bring those rows back.
+    fn require_no_unmarked_changes(&self) -> SqlResult<()> {
+        if !self.has_unmarked_changes {
+            return Ok(());
+        }
+        let text = "meridian.erasure must be set before the transaction deletes or updates rows";
+        Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text)
+            .with_hint("Roll back, and set it right after BEGIN."))
     }
 
     /// Notes that a setting's new value is no constant. Only the settings in which applications keep their own data count.
@@ -370,7 +387,7 @@ impl Settings {
         self.savepoints.clear();
         (self.levels.of_block, self.levels.began_deferrable) = (None, None);
         (self.transaction_id, self.exported) = (None, None);
-        self.has_read_commit_timestamp = false;
+        (self.has_read_commit_timestamp, self.has_unmarked_changes) = (false, false);
         let begin = self.at_begin.take();
         let had_local = !self.local.is_empty();
         if had_local {

@@ -207,16 +207,7 @@ impl Session {
                     SetValue::Values(v) => Some(v.clone()),
                     SetValue::Current => return tag("SET"),
                 };
-                let is_marked =
-                    |session: &Session| session.shared.settings.lock().derived().erasure.is_some();
-                let is_late = name.eq_ignore_ascii_case(catalog::erasure::SETTING)
-                    && !is_marked(self)
-                    && self.txn.txn.as_ref().is_some_and(|txn| txn.has_writes());
                 self.set(name, values, *local)?;
-                if is_late && is_marked(self) {
-                    let text = "meridian.erasure does not mark what this transaction has already written";
-                    self.notice(SqlError::warning(SqlState::WARNING, text));
-                }
                 if self.frames.run_computed_text() {
                     self.shared.settings.lock().note_computed(name);
                 }

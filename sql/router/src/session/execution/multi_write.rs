@@ -263,7 +263,7 @@ impl Session {
         let queries = write.asks_queries().then(|| {
             self.check_queries(attempt.plan.clone(), attempt.query.clone(), attempt.before_statement.clone())
         });
-        let cx = self.write_context(eval, params, slots, queries);
+        let cx = self.write_context(write, eval, params, slots, queries);
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
         let mut progress = Progress::new(changes);
         progress.changes.firing.clone_from(&attempt.firing);

@@ -36,6 +36,7 @@ pub(crate) struct WriteInput<'a> {
 impl Session {
     pub(crate) fn write_context(
         &mut self,
+        write: &Write,
         eval: EvalContext,
         params: Arc<[Datum]>,
         slots: Arc<[Datum]>,
@@ -44,6 +45,10 @@ impl Session {
         let (txn, row_ids) = (self.transaction().for_checks(), self.services.row_ids.clone());
         let request = self.shared.settings.lock().derived().erasure.clone();
         let erasure = request.map(|request| Arc::new(Recorder::new(request, &eval)));
+        if erasure.is_none() && !write.only_inserts() {
+            self.shared.settings.lock().has_unmarked_changes = true;
+        }
+
         let confined = self.shared.within().confined();
         WriteContext { eval, params, slots, txn, row_ids, queries, confined, erasure }
     }
@@ -61,7 +66,7 @@ impl Session {
         input: WriteInput<'_>,
     ) -> SqlResult<Finished> {
         let WriteInput { write, mut source, slots, eval, queries } = input;
-        let cx = self.write_context(eval, bound.params.clone(), slots, queries);
+        let cx = self.write_context(write, eval, bound.params.clone(), slots, queries);
         let (scope, mut changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
         let firing = self.firing_of(&compiled.plan);
         changes.firing.clone_from(&firing);

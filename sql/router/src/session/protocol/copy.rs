@@ -83,9 +83,9 @@ impl Session {
             txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
             changes.firing = self.firing_of(&compiled.plan);
-            let routed = routed
-                .as_deref()
-                .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default(), None)));
+            let routed = routed.as_deref().map(|write| {
+                (write, self.write_context(write, ctx.clone(), Arc::default(), Arc::default(), None))
+            });
             let (mut remarks, mut skipped) = (Vec::new(), SkippedRows::default());
             let job = CopyJob {
                 remarks: &mut remarks,
