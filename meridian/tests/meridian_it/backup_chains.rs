@@ -149,11 +149,14 @@ async fn the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_
     let first = status(&admin, "first_restorable").await;
 
     let add = r#"alter database shop add region "us-east""#;
-    assert_explains(&admin, add, "stops in all regions until you run CREATE BACKUP LOCATION").await;
+    refused(&admin, add, "55000", "would stop: backup location \"vault\" has no site for region").await;
+    refused(&admin, &format!("explain {add}"), "55000", "would stop").await;
     let before_add = now(&admin).await;
-    let (warned, mut notices) = listener(&demo).await;
-    run(&warned, add).await;
-    assert!(notices.try_recv().unwrap().contains("stops in all regions"));
+
+    // The log waits until the folder behind the link exists.
+    std::os::unix::fs::symlink(&us, home.path().join("mount")).unwrap();
+    add_site(&admin, "us-east", &home.path().join("mount")).await;
+    run(&admin, add).await;
     // EXPLAIN ANALYZE turns the buffered writes into intents.
     run(&shop, "begin; delete from t where id > 150; explain analyze select 1; commit").await;
     run(&shop, "create table r (id int, primary key (meridian_region, id)) locality regional by row").await;
@@ -169,11 +172,8 @@ async fn the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_
     ] {
         run(&shop, sql).await;
     }
-    until_status(&admin, &format!("error like '%no site for region%' and last_restorable >= '{before_add}'"))
-        .await;
+    until_status(&admin, "error is not null").await;
     fs::create_dir(&us).unwrap();
-    std::os::unix::fs::symlink(&us, home.path().join("mount")).unwrap();
-    add_site(&admin, "us-east", &home.path().join("mount")).await;
 
     let (set_primary, drop_region) = (
         r#"alter database shop set primary region "us-east""#,

@@ -367,6 +367,13 @@ async fn each_region_logs_into_its_own_folder_and_another_cluster_restores_any_m
     let status =
         |test: &str| format!("select {test} from meridian_catalog.backup_status where schedule = 'always'");
     until(&admin, &status("last_full is not null"), "t").await;
+    for without_site in [
+        r#"alter database shop add region "ap-south""#,
+        r#"create database far primary region "ap-south" placement restricted"#,
+    ] {
+        refused(&admin, without_site, "55000", "backup schedule \"always\" would stop").await;
+    }
+    run(&admin, r#"create database near primary region "us-east" placement restricted"#).await;
 
     run(&in_us, "insert into people (id) values (3)").await;
     run(&in_eu, "update people set id = 4 where meridian_region = 'eu-west'").await;

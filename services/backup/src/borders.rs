@@ -1,4 +1,4 @@
-//! Compares the sites of one backup location with a change of super regions. Pure.
+//! Compares the sites of one backup location with a change of a database's regions or borders. Pure.
 
 use crate::failure::not_now;
 use crate::placement::{site_for, site_name};
@@ -51,11 +51,17 @@ impl BorderChange<'_> {
         Ok(())
     }
 
+    /// Refuses a change that would stop a schedule. Rows that lack a site already do not count, so their repair is never refused.
+    ///
     /// # Errors
-    /// 55000: some rows would have no site any more, which would stop the schedule.
+    /// 55000: some rows would have no site.
     pub fn require_sites(&self, schedule: &str) -> SqlResult<()> {
-        for (domicile, _) in self.displaced() {
-            site_for(self.sites, &domicile).map_err(|error| {
+        let old_homes = self.before.homes();
+        for home in self.after.homes() {
+            if old_homes.contains(&home) && site_for(self.sites, &self.before.domicile(home, 0)).is_err() {
+                continue;
+            }
+            site_for(self.sites, &self.after.domicile(home, 0)).map_err(|error| {
                 not_now(format!("backup schedule \"{schedule}\" would stop: {}", error.0.message))
             })?;
         }

@@ -65,10 +65,28 @@ fn kind_of(work: &Work, status: &Status, at: Timestamp) -> String {
     }
 }
 
+/// Checks a new database against the schedules of the whole cluster.
+///
+/// # Errors
+/// 55000: a schedule has no site for some of its rows.
+pub async fn new_database(cx: &Context, database: &DatabaseDescriptor) -> SqlResult<()> {
+    // Any site takes the rows of a database without regions.
+    if database.regions.is_empty() {
+        return Ok(());
+    }
+
+    let before = &DatabaseDescriptor::default();
+    for schedule in records::all_schedules(&cx.db).await?.iter().filter(|own| own.database.is_empty()) {
+        let sites = &records::sites(&cx.db, &schedule.location).await?;
+        BorderChange { sites, before, after: database }.require_sites(&schedule.name)?;
+    }
+    Ok(())
+}
+
 /// Returns the warnings for a change of a database's regions, super regions or placement.
 ///
 /// # Errors
-/// 55000: the sites of a location do not allow the new members of a super region.
+/// 55000: the sites of a location do not allow the new members of a super region, or a schedule would stop.
 pub async fn region_change(
     cx: &Context,
     before: &DatabaseDescriptor,
@@ -79,15 +97,19 @@ pub async fn region_change(
         return Ok(Vec::new());
     }
     let mut schedules = records::all_schedules(&cx.db).await?;
-    schedules.retain(|schedule| schedule.database.is_empty() || schedule.database == before.name);
+    schedules.retain(|schedule| match schedule.database.as_str() {
+        "" => !before.is_excluded_from_backups,
+        name => name == before.name,
+    });
 
     let mut texts = Vec::new();
-    for schedule in &schedules {
-        let sites = records::sites(&cx.db, &schedule.location).await?;
-        texts.extend(effects(schedule, &sites, before, &after));
-    }
     if let RegionChange::Super(change) = change {
         texts.extend(border_effects(cx, &schedules, before, &after, change).await?);
+    }
+    for schedule in &schedules {
+        let sites = &records::sites(&cx.db, &schedule.location).await?;
+        BorderChange { sites, before, after: &after }.require_sites(&schedule.name)?;
+        texts.extend(effects(schedule, sites, before, &after));
     }
     Ok(texts.into_iter().map(|text| SqlError::warning(SqlState::WARNING, text)).collect())
 }
@@ -106,17 +128,15 @@ async fn border_effects(
     let mut texts = Vec::new();
     for sites in all_sites.chunk_by(|a, b| a.location == b.location) {
         let location = &sites[0].location;
-        let schedule = schedules.iter().find(|schedule| schedule.location == *location);
+        let has_schedule = schedules.iter().any(|schedule| schedule.location == *location);
         let has_backups = statuses.iter().any(|own| own.location == *location && !own.last_backup.is_zero());
-        if schedule.is_none() && !has_backups {
+        if !has_schedule && !has_backups {
             continue;
         }
 
-        // The site of a new super region is usually created afterwards, so ADD only warns.
         let border = BorderChange { sites, before, after };
         if matches!(change.action, SuperRegionAction::SetMembers { .. }) {
             border.require_undivided_sites()?;
-            schedule.map_or(Ok(()), |schedule| border.require_sites(&schedule.name))?;
         }
         texts.extend(border.backups_outside());
         texts.extend(border.partial_site(&change.name));
@@ -162,22 +182,14 @@ fn effects(
     for home in after.homes() {
         let is_new = matches!(home, Home::Region(region) if before.region(region).is_none());
         let old = site_for(sites, &before.domicile(home, 0)).ok().filter(|_| !is_new);
-        let domicile = after.domicile(home, 0);
-        let (location, region) = (&schedule.location, &domicile.home_region);
-        let remedy = match after.super_region_of(region) {
-            Some(own) => {
-                format!("CREATE OR REPLACE BACKUP LOCATION \"{location}\" FOR SUPER REGION \"{}\"", own.name)
-            }
-            None => format!("CREATE BACKUP LOCATION \"{location}\" FOR REGION \"{region}\""),
-        };
-        texts.extend(match site_for(sites, &domicile) {
-            Err(_) => Some(format!("{name} stops in all regions until you run {remedy}")),
-            Ok(new) if old.is_some_and(|old| old != new) => Some(format!(
+        if let (Some(old), Ok(new)) = (old, site_for(sites, &after.domicile(home, 0)))
+            && old != new
+        {
+            texts.insert(format!(
                 "{name} must take a full backup before later moments can be restored, because rows move to {}",
                 site_name(new)
-            )),
-            Ok(_) => None,
-        });
+            ));
+        }
     }
 
     let dropped = before.regions.iter().filter(|region| after.region(&region.name).is_none());

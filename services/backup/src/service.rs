@@ -173,6 +173,13 @@ impl Backups for Service {
         })
     }
 
+    fn require_sites<'a>(
+        &'a self,
+        database: &'a catalog::DatabaseDescriptor,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(forecast::new_database(&self.0, database))
+    }
+
     fn warnings<'a>(
         &'a self,
         before: &'a CatalogSnapshot,

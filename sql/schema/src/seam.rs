@@ -99,6 +99,13 @@ pub trait Backups: Send + Sync {
         as_of: Option<kv::Timestamp>,
     ) -> BoxFuture<'a, SqlResult<DdlOutcome>>;
 
+    /// Checks that every backup schedule of the cluster has sites for the rows of a new database.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read. 55000: a schedule would stop, so the database must not be created.
+    fn require_sites<'a>(&'a self, database: &'a catalog::DatabaseDescriptor)
+    -> BoxFuture<'a, SqlResult<()>>;
+
     /// Warns of the effects that a schema change has on backup schedules. `before` is the catalog without that change.
     ///
     /// # Errors

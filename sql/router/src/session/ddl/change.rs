@@ -77,6 +77,8 @@ impl Session {
         self.check_read_only_change(ddl)?;
         if self.shared.settings.lock().derived().erasure.is_some() {
             refuse_in_erasure(ddl)?;
+        } else if matches!(ddl, Ddl::Truncate { .. }) {
+            self.shared.settings.lock().has_unmarked_changes = true;
         }
         let _eviction = Box::pin(evict_sessions(&self.services, catalog, ddl)).await?;
 
@@ -159,6 +161,9 @@ impl Session {
                 let text = "this router allows no faults; start it with --allow-faults";
                 Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text))
             }
+            Ddl::CreateDatabase(create) => {
+                Box::pin(self.create_database(catalog, (ddl, text), &create.name)).await
+            }
             Ddl::AlterRegions { .. } => Box::pin(self.alter_regions(catalog, text, ddl)).await,
             Ddl::CreateTableAs(create) => {
                 Box::pin(self.create_table_as(wire, catalog, create, bound, types)).await
@@ -173,6 +178,25 @@ impl Session {
                 Ok(Box::pin(self.ddl(catalog, text, &ddl)).await?.0)
             }
         }
+    }
+
+    /// Creates a database, unless a backup schedule of the cluster would stop because it has no site for the new rows.
+    async fn create_database(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        (ddl, text): (&Ddl, &Arc<str>),
+        name: &str,
+    ) -> SqlResult<String> {
+        let (tag, is_new) = Box::pin(self.ddl(catalog, text, ddl)).await?;
+        let Some(backups) = self.services.options.backups.clone().filter(|_| is_new) else { return Ok(tag) };
+
+        let find =
+            |after: &Arc<SessionCatalog>| after.snapshot.database(name).map(|(_, database)| database.clone());
+        let (_, database) = Box::pin(self.look_up(None, find)).await?;
+        let database =
+            database.ok_or_else(|| SqlError::internal("the new database is not in the catalog"))?;
+        backups.require_sites(&database).await?;
+        Ok(tag)
     }
 
     /// Changes the regions of a database. The backup sites are checked last, because they assume a valid and permitted statement.
