@@ -3,6 +3,8 @@
 //! The arguments describe the table, and each column yields the three fields of its `Outcome`. The plan above applies ON EMPTY,
 //! ON ERROR and the constraints of domains. All three fields are NULL where the column's path has no row.
 //!
+//! Rows are computed on demand. Memory holds only the items of the paths that lead to the current row.
+//!
 //! ```text
 //! arguments   document, raises_on_error, pattern, (name, value)...
 //! pattern     path, number of columns, number of nested patterns, column..., pattern...
@@ -11,22 +13,24 @@
 
 use super::JsonPath;
 use super::sql_query::{Operation, Options, Outcome, SqlQuery};
-use crate::jsonb::Node;
+use crate::jsonb::Jsonb;
 use crate::{Datum, DatumError, EvalContext, SqlType, TypeId, budget};
+use std::ops::Range;
+use std::sync::Arc;
 
 const FIELDS_PER_COLUMN: usize = 3;
 
-struct Pattern<'a> {
-    path: &'a JsonPath,
-    /// The position of its first field in the row.
-    start: usize,
-    columns: Vec<Column<'a>>,
-    nested: Vec<Pattern<'a>>,
+struct Pattern {
+    path: JsonPath,
+    /// The positions of its own fields in the row.
+    fields: Range<usize>,
+    columns: Vec<Column>,
+    nested: Vec<Arc<Pattern>>,
 }
 
-struct Column<'a> {
-    name: &'a str,
-    path: Option<&'a JsonPath>,
+struct Column {
+    name: String,
+    path: Option<JsonPath>,
     options: Options,
     ty: SqlType,
 }
@@ -35,14 +39,15 @@ fn malformed() -> DatumError {
     DatumError::Internal("wrong arguments of JSON_TABLE".into())
 }
 
-impl<'a> Pattern<'a> {
+impl Pattern {
     /// Takes one pattern from the front of `args`, and adds its fields to `width`.
-    fn read(args: &mut &'a [Datum], width: &mut usize) -> Result<Pattern<'a>, DatumError> {
+    fn read(args: &mut &[Datum], width: &mut usize) -> Result<Arc<Pattern>, DatumError> {
         let [Datum::JsonPath(path), Datum::Int4(columns), Datum::Int4(nested), rest @ ..] = *args else {
             return Err(malformed());
         };
         *args = rest;
-        let mut pattern = Pattern { path, start: *width, columns: Vec::new(), nested: Vec::new() };
+        let mut pattern =
+            Pattern { path: path.clone(), fields: *width..*width, columns: Vec::new(), nested: Vec::new() };
 
         for _ in 0..*columns {
             let [name, path, Datum::Int4(options), Datum::Oid(ty), Datum::Int4(typmod), rest @ ..] = *args
@@ -52,87 +57,167 @@ impl<'a> Pattern<'a> {
             *args = rest;
             *width += FIELDS_PER_COLUMN;
             pattern.columns.push(Column {
-                name: name.as_str().ok_or_else(malformed)?,
-                path: if let Datum::JsonPath(path) = path { Some(path) } else { None },
+                name: name.as_str().ok_or_else(malformed)?.to_owned(),
+                path: if let Datum::JsonPath(path) = path { Some(path.clone()) } else { None },
                 options: Options::decode(*options)?,
                 ty: SqlType::new(TypeId(*ty), *typmod),
             });
         }
+        pattern.fields.end = *width;
 
         for _ in 0..*nested {
             pattern.nested.push(Pattern::read(args, width)?);
         }
-        Ok(pattern)
+        Ok(Arc::new(pattern))
     }
 }
 
-struct Table<'a> {
-    ctx: &'a EvalContext,
+/// What all paths of one call are evaluated with.
+struct Call {
+    ctx: EvalContext,
     raises_on_error: bool,
-    passing: &'a [Datum],
-    /// The fields of the open patterns. The others are NULL.
-    row: Vec<Datum>,
-    rows: Vec<Vec<Datum>>,
+    passing: Vec<Datum>,
 }
 
-impl Table<'_> {
-    fn add_rows(&mut self, pattern: &Pattern<'_>, document: Node<'_>) -> Result<(), DatumError> {
-        let (ctx, passing) = (self.ctx, self.passing);
+impl Call {
+    /// Finds the items of a pattern's path.
+    fn open(&self, pattern: Arc<Pattern>, document: &Jsonb) -> Result<OpenPattern, DatumError> {
         let options = Options {
             operation: Operation::Query,
             raises_on_empty: false,
             raises_on_error: self.raises_on_error,
         };
-        let returning = TypeId::JSONB.plain();
-        let items = SqlQuery { document, path: pattern.path, options, returning, passing, column: None, ctx }
-            .items()?;
-        let own = pattern.start..pattern.start + FIELDS_PER_COLUMN * pattern.columns.len();
+        let query = SqlQuery {
+            document: document.root(),
+            path: &pattern.path,
+            options,
+            returning: TypeId::JSONB.plain(),
+            passing: &self.passing,
+            column: None,
+            ctx: &self.ctx,
+        };
+        let items = query.items()?.into_iter();
+        Ok(OpenPattern { pattern, items, ordinality: 0, current: None })
+    }
 
-        for (item, number) in items.iter().zip(1..) {
-            let fields = self.row[own.clone()].chunks_exact_mut(FIELDS_PER_COLUMN);
-            for (column, fields) in pattern.columns.iter().zip(fields) {
-                let Column { name, path, options, ty: returning } = *column;
-                let outcome = match path {
-                    Some(path) => SqlQuery {
-                        document: item.root(),
-                        path,
-                        options,
-                        returning,
-                        passing,
-                        column: Some(name),
-                        ctx,
-                    }
-                    .run()?,
-                    None => Outcome::Value(Datum::Int4(number)),
-                };
-                fields.clone_from_slice(&outcome.into_fields());
-            }
-
-            // Siblings are united, and the item keeps its row if none of them has one.
-            let before = self.rows.len();
-            for nested in &pattern.nested {
-                self.add_rows(nested, item.root())?;
-            }
-            if self.rows.len() == before {
-                budget::reserve(size_of_val(self.row.as_slice()))?;
-                self.rows.push(self.row.clone());
-            }
-        }
-        self.row[own].fill(Datum::Null);
-        Ok(())
+    fn compute(&self, column: &Column, item: &Jsonb, ordinality: i32) -> Result<Outcome, DatumError> {
+        let Some(path) = &column.path else { return Ok(Outcome::Value(Datum::Int4(ordinality))) };
+        let query = SqlQuery {
+            document: item.root(),
+            path,
+            options: column.options,
+            returning: column.ty,
+            passing: &self.passing,
+            column: Some(&column.name),
+            ctx: &self.ctx,
+        };
+        query.run()
     }
 }
 
+/// A pattern whose items are being turned into rows.
+struct OpenPattern {
+    pattern: Arc<Pattern>,
+    /// The items after the current one.
+    items: std::vec::IntoIter<Jsonb>,
+    ordinality: i32,
+    current: Option<CurrentItem>,
+}
+
+struct CurrentItem {
+    value: Jsonb,
+    /// The number of nested patterns that have been opened for it.
+    nested_opened: usize,
+    /// `Table::rows_returned` when the item became current.
+    rows_before: u64,
+}
+
+/// The rows of one call.
+pub(crate) struct Table {
+    call: Call,
+    /// The outermost pattern comes first.
+    open: Vec<OpenPattern>,
+    /// The fields of the open patterns. The others are NULL.
+    row: Vec<Datum>,
+    rows_returned: u64,
+}
+
+impl Table {
+    /// # Errors
+    /// As `SqlQuery::run`.
+    pub fn next_row(&mut self) -> Result<Option<Vec<Datum>>, DatumError> {
+        while let Some(OpenPattern { pattern, items, ordinality, current }) = self.open.last_mut() {
+            budget::poll()?;
+            if let Some(item) = current {
+                if let Some(nested) = pattern.nested.get(item.nested_opened) {
+                    item.nested_opened += 1;
+                    let nested = self.call.open(nested.clone(), &item.value)?;
+                    self.open.push(nested);
+                    continue;
+                }
+
+                // Siblings are united, and the item keeps its row if none of them has one.
+                let has_own_row = item.rows_before == self.rows_returned;
+                *current = None;
+                if has_own_row {
+                    self.rows_returned += 1;
+                    return Ok(Some(self.row.clone()));
+                }
+            }
+
+            let own = &mut self.row[pattern.fields.clone()];
+            let Some(value) = items.next() else {
+                own.fill(Datum::Null);
+                self.open.pop();
+                continue;
+            };
+            *ordinality += 1;
+            for (column, fields) in pattern.columns.iter().zip(own.chunks_exact_mut(FIELDS_PER_COLUMN)) {
+                fields.clone_from_slice(&self.call.compute(column, &value, *ordinality)?.into_fields());
+            }
+            *current = Some(CurrentItem { value, nested_opened: 0, rows_before: self.rows_returned });
+        }
+        Ok(None)
+    }
+}
+
+/// Returns `None` if the document is NULL.
+///
 /// # Errors
 /// As `SqlQuery::run`.
-pub(crate) fn rows(ctx: &EvalContext, args: &[Datum]) -> Result<Vec<Vec<Datum>>, DatumError> {
+pub(crate) fn open(ctx: &EvalContext, args: &[Datum]) -> Result<Option<Table>, DatumError> {
     let [document, Datum::Bool(raises_on_error), rest @ ..] = args else { return Err(malformed()) };
-    let Datum::Jsonb(document) = document else { return Ok(Vec::new()) };
+    let Datum::Jsonb(document) = document else { return Ok(None) };
     let (mut rest, mut width) = (rest, 0);
     let root = Pattern::read(&mut rest, &mut width)?;
 
-    let row = vec![Datum::Null; width];
-    let mut table = Table { ctx, raises_on_error: *raises_on_error, passing: rest, row, rows: Vec::new() };
-    table.add_rows(&root, document.root())?;
-    Ok(table.rows)
+    let call = Call { ctx: ctx.clone(), raises_on_error: *raises_on_error, passing: rest.to_vec() };
+    let open = vec![call.open(root, document)?];
+    Ok(Some(Table { call, open, row: vec![Datum::Null; width], rows_returned: 0 }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::jsonb::build;
+
+    #[test]
+    fn a_row_is_returned_before_the_next_is_computed() {
+        let path = |text| Datum::JsonPath(JsonPath::parse(text).unwrap());
+        let items = ["1", "no number"].map(build::string);
+        let document = Datum::Jsonb(build::array(items.iter().map(Jsonb::root)).unwrap());
+        let options = Options { operation: Operation::Value, raises_on_empty: true, raises_on_error: true };
+        let table = [document, Datum::Bool(true), path("$[*]"), Datum::Int4(1), Datum::Int4(0)];
+        let column = [
+            Datum::text("n"),
+            path("$"),
+            Datum::Int4(options.encode()),
+            Datum::Oid(TypeId::INT4.0),
+            Datum::Int4(-1),
+        ];
+
+        let mut rows = open(&EvalContext::default(), &[table, column].concat()).unwrap().unwrap();
+        assert!(matches!(rows.next_row().unwrap().as_deref(), Some([_, _, Datum::Int4(1)])));
+        assert!(rows.next_row().is_err());
+    }
 }

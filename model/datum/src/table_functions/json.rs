@@ -7,6 +7,7 @@ use crate::json::Kind;
 use crate::json::error::invalid;
 use crate::json::lexer::Escapes;
 use crate::json::part::Part;
+use crate::jsonpath::sql_table;
 use crate::record::RowType;
 use crate::{Datum, DatumError, EvalContext, TypeId as T};
 
@@ -122,7 +123,16 @@ const fn of_rows(function: TableFunction) -> TableFunction {
 pub static JSON_TABLE: TableFunction = of_rows(t(0, "JSON_TABLE", &[T::ANY], T::RECORD, json_table));
 
 fn json_table(ctx: &EvalContext, args: &[Datum]) -> Opened {
-    Ok(Box::new(crate::jsonpath::sql_table::rows(ctx, args)?.into_iter()))
+    match sql_table::open(ctx, args)? {
+        Some(table) => Ok(Box::new(table)),
+        None => values(Vec::new()),
+    }
+}
+
+impl Rows for sql_table::Table {
+    fn next(&mut self) -> Result<Option<Vec<Datum>>, DatumError> {
+        self.next_row()
+    }
 }
 
 pub(super) static FUNCTIONS: &[TableFunction] = &[
