@@ -248,7 +248,7 @@ impl Coordinator {
         let (gone, aborted) = match &state.phase {
             Phase::Ended | Phase::Deciding => (true, false),
             Phase::Aborted(_) => (false, true),
-            Phase::Active | Phase::FlushIncomplete => (false, false),
+            Phase::Active | Phase::FlushIncomplete(_) => (false, false),
         };
         if gone || state.tasks.is_leaf() {
             return None;

@@ -72,8 +72,8 @@ pub enum TxnError {
     InvalidRequest { source: KvError },
     #[error("{source}")]
     Corrupt { source: KvError },
-    /// A flush failed or was dropped, so the statement's writes are in part there: only `rollback_to` or `rollback` may
-    /// follow.
+    /// A flush or a remote task was cut off, so the statement's writes are in part there: only `rollback_to` or `rollback` may
+    /// follow. After a flush that has failed, calls repeat its own error instead.
     #[error("a flush of this transaction failed or was cancelled; roll back first")]
     FlushIncomplete,
     /// The transaction has committed, rolled back, or is about to.

@@ -190,10 +190,10 @@ impl Coordinator {
 
     /// Marks the transaction if `flush` fails or is dropped.
     async fn or_incomplete(&self, flush: impl Future<Output = Result<(), TxnError>>) -> Result<(), TxnError> {
-        let mut guard = IncompleteFlush { of: self, armed: true };
-        flush.await?;
-        guard.armed = false;
-        Ok(())
+        let mut guard = IncompleteFlush { of: self, cause: Some(TxnError::FlushIncomplete) };
+        let flushed = flush.await;
+        guard.cause = flushed.as_ref().err().cloned();
+        flushed
     }
 
     /// Sends the writes up to `last` in portions, the oldest first. The caller holds the flush gate.
@@ -332,14 +332,17 @@ fn into_batches(blocks: impl Iterator<Item = WriteBlock>, batch_bytes: usize) ->
 
 struct IncompleteFlush<'a> {
     of: &'a Coordinator,
-    armed: bool,
+    /// `None`: the flush has succeeded.
+    cause: Option<TxnError>,
 }
 
 impl Drop for IncompleteFlush<'_> {
     fn drop(&mut self) {
         let mut state = self.of.state.lock();
-        if self.armed && matches!(state.phase, Phase::Active) {
-            state.phase = Phase::FlushIncomplete;
+        if let Some(cause) = self.cause.take()
+            && matches!(state.phase, Phase::Active)
+        {
+            state.phase = Phase::FlushIncomplete(Box::new(cause));
         }
     }
 }

@@ -156,7 +156,7 @@ impl Coordinator {
         let domiciles = {
             let state = &mut *self.state.lock();
             match state.phase {
-                Phase::Active | Phase::FlushIncomplete | Phase::Deciding => {
+                Phase::Active | Phase::FlushIncomplete(_) | Phase::Deciding => {
                     state.footprint.begin_heartbeats()
                 }
                 Phase::Aborted(_) | Phase::Ended => return false,

@@ -69,8 +69,8 @@ pub struct TxnOptions {
 #[derive(Clone, Debug)]
 pub(crate) enum Phase {
     Active,
-    /// A flush has failed or was dropped under way.
-    FlushIncomplete,
+    /// A flush has failed or was dropped under way. Later calls repeat its error, so that their callers know whether to retry.
+    FlushIncomplete(Box<TxnError>),
     /// Learnt from a reply or a heartbeat.
     Aborted(KvError),
     /// The decision is on its way: only the record knows from here on.
@@ -230,7 +230,7 @@ impl State {
     pub fn usable(&self) -> Result<(), TxnError> {
         match &self.phase {
             Phase::Active => Ok(()),
-            Phase::FlushIncomplete => Err(TxnError::FlushIncomplete),
+            Phase::FlushIncomplete(cause) => Err(TxnError::clone(cause)),
             Phase::Aborted(source) => Err(source.clone().into()),
             Phase::Deciding | Phase::Ended => Err(TxnError::Ended),
         }
@@ -338,7 +338,7 @@ impl State {
         self.required.retain(|r| r.sequence <= savepoint.sequence);
         self.given_up.truncate_after(savepoint.sequence);
         self.sequences.rollback_to(savepoint);
-        if matches!(self.phase, Phase::FlushIncomplete) {
+        if matches!(self.phase, Phase::FlushIncomplete(_)) {
             self.phase = Phase::Active;
         }
     }
@@ -375,7 +375,7 @@ impl State {
     }
 
     pub fn mark_aborted(&mut self, error: &KvError) {
-        if matches!(self.phase, Phase::Active | Phase::FlushIncomplete) {
+        if matches!(self.phase, Phase::Active | Phase::FlushIncomplete(_)) {
             self.phase = Phase::Aborted(error.clone());
         }
     }

@@ -77,7 +77,8 @@ impl Coordinator {
             // A commit sees to them itself, and its clean-up would not wait for this request.
             let is_due = {
                 let state = coordinator.state.lock();
-                !state.stored.is_committing && matches!(state.phase, Phase::Active | Phase::FlushIncomplete)
+                !state.stored.is_committing
+                    && matches!(state.phase, Phase::Active | Phase::FlushIncomplete(_))
             };
             if is_due && let Err(error) = coordinator.store_deferred(|_, _, _| true).await {
                 tracing::debug!(txn = %coordinator.id, %error, "locks were not stored");

@@ -164,7 +164,7 @@ impl State {
 
     fn demand_rollback(&mut self) {
         if matches!(self.phase, Phase::Active) {
-            self.phase = Phase::FlushIncomplete;
+            self.phase = Phase::FlushIncomplete(Box::new(TxnError::FlushIncomplete));
         }
     }
 }

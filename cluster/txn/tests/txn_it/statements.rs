@@ -131,6 +131,22 @@ async fn a_statement_ends_at_its_deadline() {
     holder.rollback().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_calls_after_a_failed_flush_repeat_its_error() {
+    let cluster = Cluster::new(&[16]);
+    let (db, faults) = cluster.faulty(0, 0);
+    let txn = db.begin(TxnOptions::default());
+    txn.put(row(16, 1), bytes(1)).await.unwrap();
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Put(_))));
+    let first = txn.flush().await.unwrap_err();
+    assert_ne!(first.kind(), TxnErrorKind::Bug, "{first}");
+
+    *faults.filter.lock() = None;
+    assert_eq!(txn.get(row(16, 1)).await.unwrap_err().kind(), first.kind());
+    assert_eq!(txn.commit().await.unwrap_err().kind(), first.kind());
+    assert_eq!(db.get(row(16, 1)).await.unwrap(), None);
+}
+
 #[tokio::test]
 async fn a_dropped_flush_leaves_only_the_way_back() {
     let cluster = Cluster::new(&[16]);

@@ -58,7 +58,8 @@ impl Search<'_> {
 
         // None is dropped half way, for a scan may be sending the transaction's writes.
         let (mut rivals, mut looks) = (vec![None::<Key>; entries.len()], Vec::new());
-        for (number, scanned) in all_or_cause(join_all(scans).await)? {
+        for result in join_all(scans).await {
+            let (number, scanned) = result?;
             match scanned {
                 Scanned::Rival(key) => rivals[number] = rivals[number].take().or(Some(key)),
                 Scanned::Gaps(spans) => {
@@ -69,7 +70,8 @@ impl Search<'_> {
 
         if self.rivals == Rivals::AlsoSimultaneous && rivals.iter().all(Option::is_none) {
             self.send_entries().await?;
-            for (number, key) in all_or_cause(join_all(looks).await)? {
+            for result in join_all(looks).await {
+                let (number, key) = result?;
                 rivals[number] = rivals[number].take().or(key);
             }
         }
@@ -179,15 +181,6 @@ impl Search<'_> {
             }
         }
         Ok(None)
-    }
-}
-
-/// Collects the results of concurrent searches. If a flush has failed in one of them, the others only report that it is incomplete.
-fn all_or_cause<T>(results: Vec<Result<T, TxnError>>) -> Result<Vec<T>, TxnError> {
-    let mut errors = results.iter().filter_map(|result| result.as_ref().err());
-    match errors.find(|error| !matches!(error, TxnError::FlushIncomplete)) {
-        Some(cause) => Err(cause.clone()),
-        None => results.into_iter().collect(),
     }
 }
 
