@@ -180,6 +180,14 @@ pub(crate) struct BatchLimits {
     pub lock_timeout_ms: Option<u64>,
 }
 
+/// What a read of keys does if a range refuses to return all their values at once.
+#[derive(Clone, Copy)]
+pub(crate) enum TooLarge {
+    /// It asks for fewer keys at a time, and collects the values.
+    Divide,
+    Fail,
+}
+
 impl Coordinator {
     pub fn get_many<'a>(
         self: &'a Arc<Self>,
@@ -189,8 +197,20 @@ impl Coordinator {
         view: View,
         values: Values,
     ) -> BoxFuture<'a, Result<Vec<GetReply>, TxnError>> {
+        self.get_filled(keys, lock, wait, view, values, TooLarge::Divide)
+    }
+
+    pub(crate) fn get_filled<'a>(
+        self: &'a Arc<Self>,
+        keys: &'a [Key],
+        lock: LockStrength,
+        wait: WaitPolicy,
+        view: View,
+        values: Values,
+        too_large: TooLarge,
+    ) -> BoxFuture<'a, Result<Vec<GetReply>, TxnError>> {
         runtime::boxed(move || async move {
-            let mut replies = self.get_with_buffer(keys, lock, wait, view, values.clone()).await?;
+            let mut replies = self.get_with_buffer(keys, lock, wait, view, values.clone(), too_large).await?;
             let rows = with_references(keys.iter().zip(replies.iter_mut().map(|reply| reply.value.as_mut())));
             if !rows.is_empty() {
                 Box::pin(self.fill_rows(rows, &values, view)).await?;
@@ -206,6 +226,7 @@ impl Coordinator {
         wait: WaitPolicy,
         mut view: View,
         values: Values,
+        too_large: TooLarge,
     ) -> Result<Vec<GetReply>, TxnError> {
         if lock != LockStrength::None && self.is_read_only() {
             return Err(TxnError::ReadOnly);
@@ -221,7 +242,7 @@ impl Coordinator {
             keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>()
         };
         if own.iter().all(Option::is_none) {
-            return self.get_at_ranges(keys, lock, wait, view, values).await;
+            return self.get_in_parts(keys, lock, wait, view, values, too_large).await;
         }
 
         let asked: Vec<usize> = {
@@ -229,7 +250,7 @@ impl Coordinator {
             (0..keys.len()).filter(|at| own[*at].is_none() || state.needs_upgrade(&keys[*at], lock)).collect()
         };
         let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
-        let read = self.get_at_ranges(&asked_keys, lock, wait, view, values).await?;
+        let read = self.get_in_parts(&asked_keys, lock, wait, view, values, too_large).await?;
 
         let mut replies: Vec<_> = own
             .iter()
@@ -252,6 +273,18 @@ impl Coordinator {
         view: View,
         values: Values,
     ) -> Result<Vec<GetReply>, TxnError> {
+        self.get_in_parts(keys, lock, wait, view, values, TooLarge::Divide).await
+    }
+
+    async fn get_in_parts(
+        self: &Arc<Self>,
+        keys: &[Key],
+        lock: LockStrength,
+        wait: WaitPolicy,
+        view: View,
+        values: Values,
+        too_large: TooLarge,
+    ) -> Result<Vec<GetReply>, TxnError> {
         let (mut replies, mut got_bytes, mut part_keys) = (Vec::new(), 0, keys.len());
         while replies.len() < keys.len() {
             if got_bytes > get_parts_bytes_max() {
@@ -270,7 +303,11 @@ impl Coordinator {
                     got_bytes += got.iter().flat_map(|reply| &reply.value).map(Bytes::len).sum::<usize>();
                     replies.extend(got);
                 }
-                Err(TxnError::InvalidRequest { .. }) if part.len() > 1 => part_keys = part.len().div_ceil(4),
+                Err(TxnError::InvalidRequest { .. })
+                    if part.len() > 1 && matches!(too_large, TooLarge::Divide) =>
+                {
+                    part_keys = part.len().div_ceil(4)
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -228,6 +228,20 @@ impl Transaction {
         self.inner.get_many(keys, strength, wait, self.view, values).await
     }
 
+    /// As `lock_many`, for a caller that works in pages. The values are read in one round trip, or not at all.
+    ///
+    /// # Errors
+    /// `InvalidRequest` for several keys: their values are too large together, so the caller asks for fewer.
+    pub fn lock_page<'a>(
+        &'a self,
+        keys: &'a [Key],
+        values: Values,
+        strength: LockStrength,
+        wait: WaitPolicy,
+    ) -> BoxFuture<'a, Result<Vec<GetReply>, TxnError>> {
+        self.inner.get_filled(keys, strength, wait, self.view, values, crate::read::TooLarge::Fail)
+    }
+
     /// Takes locks in one round trip for each range. Afterwards the read timestamp lies above all versions in their spans.
     /// Returns the stored values of the single keys in their order, first of those that count as read.
     pub fn lock_all(

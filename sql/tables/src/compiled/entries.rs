@@ -36,6 +36,8 @@ const PAGE_BYTES_MAX: u64 = 1 << 20;
 const OVERTAKEN_PAGES_MAX: u32 = 3;
 /// Keys of one multi-get.
 const GET_KEYS_MAX: usize = 512;
+/// The size that a multi-get aims at, once the size of the rows is known. A range refuses twice as much.
+const GET_BYTES: usize = 8 << 20;
 /// Spans of one page: as many as it may have rows, within these bounds.
 const PAGE_SPANS_MIN: u64 = 16;
 const PAGE_SPANS_MAX: u64 = 512;
@@ -91,6 +93,9 @@ pub struct Entries {
     /// No key is in two regions, for it names its own, and nobody asks for an order.
     apart: bool,
     page_rows: u64,
+    /// Keys that were taken from the lanes, but whose rows the last page had no room for.
+    unread_keys: Vec<Key>,
+    page_keys: PageKeys,
     guard: Option<Guard>,
     /// Some lie in another region than whoever asks.
     are_far: bool,
@@ -182,6 +187,8 @@ impl Entries {
             merged_from: INDEX_PREFIX_LEN,
             apart,
             page_rows,
+            unread_keys: Vec::new(),
+            page_keys: PageKeys::default(),
             guard,
             are_far,
             carried: None,
@@ -302,9 +309,12 @@ impl Entries {
             [] => Ok(None),
             [lane] => {
                 permit(self.guard.as_ref(), lane)?;
-                if !lane.keys.is_empty() {
-                    let keys = take_keys(&mut lane.keys);
-                    let entries = get(txn, keys, &self.values, options.lock_keys).await?;
+                if self.unread_keys.is_empty() {
+                    self.unread_keys = take_keys(&mut lane.keys);
+                }
+                if !self.unread_keys.is_empty() {
+                    let (keys, page_keys) = (&mut self.unread_keys, &mut self.page_keys);
+                    let entries = get_first(txn, keys, page_keys, &self.values, options.lock_keys).await?;
                     return Ok(Some(Page { entries, locked: options.lock_keys.is_some() }));
                 }
                 if lane.spans.is_empty() {
@@ -333,7 +343,10 @@ impl Entries {
                 }
                 Ok(Some(Page { entries, locked: options.lock_spans.is_some() }))
             }
-            lanes if self.apart && lanes.iter().any(|l| !l.keys.is_empty()) => {
+            lanes
+                if self.apart
+                    && (!self.unread_keys.is_empty() || lanes.iter().any(|l| !l.keys.is_empty())) =>
+            {
                 self.next_apart(txn).await.map(Some)
             }
             [first, ..] if !first.keys.is_empty() => self.next_keys(txn, options.lock_spans).await.map(Some),
@@ -357,13 +370,32 @@ impl Entries {
 
     /// Some keys, in the nearest region and then in the others. The keys of all regions have the same columns in the same order.
     async fn next_keys(&mut self, txn: &Transaction, lock: Option<RowLock>) -> SqlResult<Page> {
-        let [first, others @ ..] = &mut self.lanes[..] else {
-            return Ok(Page { entries: Vec::new(), locked: false });
-        };
+        loop {
+            let count = self.page_keys.of(self.lanes[0].keys.len().min(GET_KEYS_MAX));
+            let Some(page) = self.find_keys(txn, count, lock).await? else {
+                self.page_keys.shrink(count);
+                continue;
+            };
+
+            self.page_keys.adapt(page.entries.iter().map(|(_, value)| value));
+            for lane in &mut self.lanes {
+                lane.keys.drain(..count.min(lane.keys.len()));
+            }
+            return Ok(page);
+        }
+    }
+
+    /// Reads the first `count` keys for `next_keys`. `None`: their rows are too large for one page.
+    async fn find_keys(
+        &self,
+        txn: &Transaction,
+        count: usize,
+        lock: Option<RowLock>,
+    ) -> SqlResult<Option<Page>> {
+        let (first, others) = (&self.lanes[0], &self.lanes[1..]);
         permit(self.guard.as_ref(), first)?;
-        let near = take_keys(&mut first.keys);
-        let count = near.len();
-        let mut entries = get(txn, near.clone(), &self.values, None).await?;
+        let near: Vec<Key> = first.keys.iter().take(count).cloned().collect();
+        let Some(mut entries) = get_page(txn, &near, &self.values, None).await? else { return Ok(None) };
         let found: Vec<bool> = {
             let mut there = entries.iter().map(|e| &e.0).peekable();
             near.iter().map(|k| there.next_if(|t| *t == k).is_some()).collect()
@@ -373,8 +405,9 @@ impl Entries {
             if found.contains(&false) {
                 permit(self.guard.as_ref(), lane)?;
             }
-            let keys = lane.keys.drain(..count.min(lane.keys.len()));
-            far.extend(keys.zip(&found).filter(|(_, found)| !**found).map(|(key, _)| key));
+            far.extend(
+                lane.keys.iter().zip(&found).filter(|(_, found)| !**found).map(|(key, _)| key.clone()),
+            );
         }
 
         // A page is locked as a whole or not at all, so only the search for a single row takes its lock along.
@@ -382,12 +415,16 @@ impl Entries {
             lock.filter(|lock| found == [false] && lock.wait == kv::request::WaitPolicy::Block)
             && let Some(rows) = Box::pin(txn.lock_existing(&far, self.values.clone(), lock.strength)).await?
         {
-            return Ok(Page {
-                entries: rows.into_iter().map(|row| (row.key, row.value)).collect(),
-                locked: true,
-            });
+            let entries = rows.into_iter().map(|row| (row.key, row.value)).collect();
+            return Ok(Some(Page { entries, locked: true }));
         }
-        let elsewhere = get(txn, far, &self.values, None).await?;
+
+        // One row is a page whatever its size, although several regions are asked for it.
+        let elsewhere = match count {
+            1 => Some(Box::pin(get(txn, far, &self.values, None)).await?),
+            _ => get_page(txn, &far, &self.values, None).await?,
+        };
+        let Some(elsewhere) = elsewhere else { return Ok(None) };
         if !elsewhere.is_empty() {
             entries.extend(elsewhere);
             entries.sort_by(|a, b| a.0.get(self.merged_from..).cmp(&b.0.get(self.merged_from..)));
@@ -395,17 +432,19 @@ impl Entries {
                 entries.reverse();
             }
         }
-        Ok(Page { entries, locked: false })
+        Ok(Some(Page { entries, locked: false }))
     }
 
     /// Some keys of each region.
     async fn next_apart(&mut self, txn: &Transaction) -> SqlResult<Page> {
-        let mut keys = Vec::new();
-        for lane in self.lanes.iter_mut().filter(|l| !l.keys.is_empty()) {
-            permit(self.guard.as_ref(), lane)?;
-            keys.extend(take_keys(&mut lane.keys));
+        if self.unread_keys.is_empty() {
+            for lane in self.lanes.iter_mut().filter(|l| !l.keys.is_empty()) {
+                permit(self.guard.as_ref(), lane)?;
+                self.unread_keys.extend(take_keys(&mut lane.keys));
+            }
         }
-        Ok(Page { entries: get(txn, keys, &self.values, None).await?, locked: false })
+        let entries = get_first(txn, &mut self.unread_keys, &mut self.page_keys, &self.values, None).await?;
+        Ok(Page { entries, locked: false })
     }
 
     /// Reads a page of each region that has nothing at hand, then gives out what can be given.
@@ -499,43 +538,83 @@ pub async fn get(
     values: &Values,
     lock: Option<RowLock>,
 ) -> SqlResult<Vec<Entry>> {
-    let (mut rest, mut keys_max) = (keys, usize::MAX);
-    let mut entries = get_first(txn, &mut rest, &mut keys_max, values, lock).await?;
+    let (mut rest, mut page_keys) = (keys, PageKeys::default());
+    let mut entries = get_first(txn, &mut rest, &mut page_keys, values, lock).await?;
     while !rest.is_empty() {
         datum::budget::check(0)?;
-        entries.extend(Box::pin(get_first(txn, &mut rest, &mut keys_max, values, lock)).await?);
+        entries.extend(Box::pin(get_first(txn, &mut rest, &mut page_keys, values, lock)).await?);
     }
     Ok(entries)
 }
 
-/// As `get`, for up to `keys_max` of the first keys, which it takes out. It lowers `keys_max` if their rows are too large to read at once.
+/// As `get`, for as many of the first keys as fill a page. It removes them from `keys`.
 ///
 /// # Errors
 /// As `get`.
 pub async fn get_first(
     txn: &Transaction,
     keys: &mut Vec<Key>,
-    keys_max: &mut usize,
+    page_keys: &mut PageKeys,
     values: &Values,
     lock: Option<RowLock>,
 ) -> SqlResult<Vec<Entry>> {
-    let read = loop {
-        let first = &keys[..keys.len().min(*keys_max)];
-        let read = match lock {
-            _ if first.is_empty() => return Ok(Vec::new()),
-            Some(lock) => txn.lock_many(first, values.clone(), lock.strength, lock.wait).await,
-            None => txn.read_many(first, values.clone(), None).await,
+    loop {
+        let count = page_keys.of(keys.len());
+        let Some(entries) = get_page(txn, &keys[..count], values, lock).await? else {
+            page_keys.shrink(count);
+            continue;
         };
-        match read {
-            Err(txn::TxnError::InvalidRequest { .. }) if first.len() > 1 => {
-                *keys_max = first.len().div_ceil(8)
-            }
-            read => break read?,
-        }
-    };
 
-    let there = |(key, reply): (Key, GetReply)| Some((key, reply.value.filter(|_| !reply.skipped)?));
-    Ok(keys.drain(..read.len()).zip(read).filter_map(there).collect())
+        page_keys.adapt(entries.iter().map(|(_, value)| value));
+        keys.drain(..count);
+        return Ok(entries);
+    }
+}
+
+/// As `get`, in one round trip. `None`: there are several keys, and their rows are too large for that.
+pub(super) async fn get_page(
+    txn: &Transaction,
+    keys: &[Key],
+    values: &Values,
+    lock: Option<RowLock>,
+) -> SqlResult<Option<Vec<Entry>>> {
+    if keys.is_empty() {
+        return Ok(Some(Vec::new()));
+    }
+
+    let (strength, wait) =
+        lock.map_or((LockStrength::None, kv::request::WaitPolicy::Block), |lock| (lock.strength, lock.wait));
+    let replies = match txn.lock_page(keys, values.clone(), strength, wait).await {
+        Err(txn::TxnError::InvalidRequest { .. }) if keys.len() > 1 => return Ok(None),
+        replies => replies?,
+    };
+    let there = |(key, reply): (&Key, GetReply)| Some((key.clone(), reply.value.filter(|_| !reply.skipped)?));
+    Ok(Some(keys.iter().zip(replies).filter_map(there).collect()))
+}
+
+/// How many keys are read at once: all at first, and then as many as suit the size of their rows.
+#[derive(Clone, Copy, Default)]
+pub struct PageKeys(Option<usize>);
+
+impl PageKeys {
+    /// The number of keys in the next page, if `left` are still to be read.
+    pub(super) fn of(self, left: usize) -> usize {
+        self.0.map_or(left, |keys| keys.min(left))
+    }
+
+    /// Notes that the rows of `count` keys were too large for a page.
+    pub(super) fn shrink(&mut self, count: usize) {
+        self.0 = Some(count.div_ceil(8));
+    }
+
+    /// Notes the values that a page has brought.
+    pub(super) fn adapt<'v>(&mut self, values: impl ExactSizeIterator<Item = &'v Bytes>) {
+        let rows = values.len();
+        self.0 = match values.map(Bytes::len).sum::<usize>() {
+            0 => self.0.map(|keys| keys.saturating_mul(2)),
+            bytes => Some((GET_BYTES * rows / bytes).max(1)),
+        };
+    }
 }
 
 #[cfg(test)]

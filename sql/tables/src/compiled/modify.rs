@@ -14,6 +14,7 @@ pub(super) use large::skip_large_values;
 pub use triggered::{begin_statement, end_statement};
 
 use super::changed_rows::ChangedRows;
+use super::entries::{PageKeys, get_page};
 use super::erasure::Recorder;
 use super::eval::{Env, eval_all_hosted, eval_hosted, passes_hosted};
 use super::exclusion::Checker;
@@ -33,7 +34,7 @@ use catalog::trigger::Operation;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use kv::{Key, mvcc::LockStrength, request::WaitPolicy};
-use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, Update};
+use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, RowLock, Update};
 use planner::row_check::CheckedRow;
 use planner::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use std::borrow::Cow;
@@ -196,6 +197,22 @@ impl Locks {
         };
         Ok(keys.into_iter().zip(found).filter_map(|(key, value)| Some((key, value?))).collect())
     }
+
+    /// As `read`, for the keys of `rows` new rows. `None`: the rows that they conflict with are too large for one page.
+    async fn read_page(
+        self,
+        txn: &Transaction,
+        keys: Vec<Key>,
+        values: Values,
+        rows: usize,
+    ) -> SqlResult<Option<HashMap<Key, kv::Bytes>>> {
+        if rows == 1 || matches!(self, Locks::Absent) {
+            return self.read(txn, keys, values).await.map(Some);
+        }
+        let lock =
+            RowLock { strength: LockStrength::NoKeyUpdate, wait: WaitPolicy::Block, is_of_write: true };
+        Ok(get_page(txn, &keys, &values, Some(lock)).await?.map(HashMap::from_iter))
+    }
 }
 
 /// What accumulates over the batches of one statement.
@@ -210,6 +227,8 @@ pub struct Progress {
     seen: HashSet<Key>,
     /// Keys of arbiters that updated rows have given up.
     freed: HashSet<Key>,
+    /// For how many new rows an upsert reads the conflicting ones at once.
+    upserted_rows: PageKeys,
 }
 
 impl Progress {
@@ -221,6 +240,7 @@ impl Progress {
             changed: None,
             seen: HashSet::new(),
             freed: HashSet::new(),
+            upserted_rows: PageKeys::default(),
         }
     }
 }
@@ -644,16 +664,17 @@ impl Write {
             }
             self.check(cx, checks, row, full).await?;
         }
-        // The keys of all rows are locked and read together.
         let keys = rows.iter().map(|row| self.arbiter_keys(conflict, row, known_unique));
         let keys = keys.collect::<SqlResult<Vec<_>>>()?;
-        let found = self.lock_arbiters(cx, &keys, conflict).await?;
-        if cx.txn.is_weak() {
-            cx.txn.require_seen(&found.keys().cloned().collect::<Vec<_>>()).await?;
-        }
+        let (mut found, mut page_end) = (HashMap::new(), 0);
         let settled: Vec<usize> = known_unique.iter().chain(&conflict.arbiters).copied().collect();
         let mut rekeyed = Rekeyed::default();
         for (n, full) in rows.iter().enumerate() {
+            if n == page_end {
+                found.clear();
+                page_end +=
+                    self.lock_page(cx, &keys[n..], conflict, &mut progress.upserted_rows, &mut found).await?;
+            }
             let mine = &keys[n].all;
             let is_taken = |k: &&(usize, Key)| {
                 (found.contains_key(&k.1) && !progress.freed.contains(&k.1)) || progress.seen.contains(&k.1)
@@ -818,15 +839,41 @@ impl Write {
         Ok(())
     }
 
+    /// Locks the arbiters of the first rows together, and puts what is there into `found`. Returns the number of these rows, which
+    /// is all of them unless the conflicting rows are large.
+    async fn lock_page(
+        &self,
+        cx: &WriteContext,
+        keys: &[ArbiterKeys],
+        conflict: &Conflict,
+        page_rows: &mut PageKeys,
+        found: &mut HashMap<Key, kv::Bytes>,
+    ) -> SqlResult<usize> {
+        loop {
+            let count = page_rows.of(keys.len());
+            let Some(page) = self.lock_arbiters(cx, &keys[..count], conflict).await? else {
+                page_rows.shrink(count);
+                continue;
+            };
+
+            page_rows.adapt(page.values());
+            if cx.txn.is_weak() {
+                cx.txn.require_seen(&page.keys().cloned().collect::<Vec<_>>()).await?;
+            }
+            *found = page;
+            return Ok(count);
+        }
+    }
+
     /// Locks, for each arbiter of each row, the one key that decides: where the row is, or in the row's own region if it is nowhere.
     /// (Locking both would let two statements about one row wait for each other.) Returns
-    /// what is there; without its value if nobody reads that.
+    /// what is there; without its value if nobody reads that. `None`: as for `Locks::read_page`.
     async fn lock_arbiters(
         &self,
         cx: &WriteContext,
         keys: &[ArbiterKeys],
         conflict: &Conflict,
-    ) -> SqlResult<HashMap<Key, kv::Bytes>> {
+    ) -> SqlResult<Option<HashMap<Key, kv::Bytes>>> {
         let reads = matches!(conflict.action, ConflictAction::Update { .. });
         // An update takes the row before its entries, as a deleter does. DO NOTHING needs its conflict to last only if it is serializable.
         let is_by_row = || conflict.arbiters.iter().any(|at| self.codec.indexes[*at].holds_rows);
@@ -848,11 +895,11 @@ impl Write {
         wanted.sort_unstable();
         wanted.dedup();
         if reads && self.travel.is_none() {
-            return locks.read(&cx.txn, wanted, conflict.values.clone()).await;
+            return locks.read_page(&cx.txn, wanted, conflict.values.clone(), keys.len()).await;
         }
         let found = locks.read(&cx.txn, wanted, Values::None).await?;
         if !reads {
-            return Ok(found);
+            return Ok(Some(found));
         }
 
         // A policy is asked about rows that are there, wherever they are; for new ones nothing travels.
@@ -863,7 +910,7 @@ impl Write {
             let parts = conflict.arbiters.iter().flat_map(|at| self.codec.indexes[*at].codec.parts());
             travel.check(parts.filter(|part| is_read(&part.prefix)), cx.txn.gateway_region(), &cx.eval)?;
         }
-        locks.read(&cx.txn, taken, Values::Columns(self.codec.column_ids())).await
+        locks.read_page(&cx.txn, taken, Values::Columns(self.codec.column_ids()), keys.len()).await
     }
 
     /// The row behind an arbiter's entry, locked.

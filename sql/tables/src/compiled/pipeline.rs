@@ -12,7 +12,7 @@ mod union;
 pub(super) use carry::{ColumnSource, carry_column, column_sources};
 pub use single::SingleRow;
 
-use super::entries::{Entries, Entry, PageOptions, get, get_first};
+use super::entries::{Entries, Entry, PageKeys, PageOptions, get, get_first};
 use super::eval::{Env, eval, is_compilable, passes, passes_hosted};
 use super::postings::Postings;
 use super::skip_locked::{SEARCH, Search};
@@ -384,7 +384,7 @@ pub struct Cursor {
     waiting: VecDeque<Vec<Datum>>,
     /// Of an index join: the primary keys of the last page whose rows are still to be fetched, and how many are fetched at once.
     unjoined: Vec<Key>,
-    joined_keys_max: usize,
+    joined_keys: PageKeys,
     /// The keys that follow `unjoined`, if the index was read ahead.
     sorted_keys: SortedKeys,
     progress: union::Progress,
@@ -434,7 +434,7 @@ impl Cursor {
             batch_bytes: 0,
             waiting: VecDeque::new(),
             unjoined: Vec::new(),
-            joined_keys_max: usize::MAX,
+            joined_keys: PageKeys::default(),
             sorted_keys: SortedKeys::default(),
             progress: union::Progress::default(),
         }
@@ -741,12 +741,7 @@ impl Cursor {
             let direct = op.lock.filter(|_| op.filter.is_none());
             locked = direct.is_some();
             primary_rows =
-                get_first(&self.txn, &mut self.unjoined, &mut self.joined_keys_max, &of_rows, direct).await?;
-
-            let bytes: usize = primary_rows.iter().map(|(_, value)| value.len()).sum();
-            if let Some(keys) = (2 * BATCH_BYTES * primary_rows.len()).checked_div(bytes) {
-                self.joined_keys_max = keys.max(1);
-            }
+                get_first(&self.txn, &mut self.unjoined, &mut self.joined_keys, &of_rows, direct).await?;
         }
 
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
