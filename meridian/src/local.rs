@@ -265,6 +265,7 @@ impl LocalCluster {
             cells.iter().for_each(Cell::allow_reshaping);
             cells.iter().for_each(Cell::allow_lock_handover);
             cells.iter().for_each(Cell::allow_large_values);
+            cells.iter().for_each(Cell::allow_largest_rows);
             cells.iter().for_each(Cell::allow_shared_heartbeats);
             let users = crate::wiring::Databases::default();
             Remover { cells: &cells, db: &db, users: &users, grace: GRACE }.run().await;

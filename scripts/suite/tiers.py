@@ -126,6 +126,7 @@ LONG = {
     "upgrade": 'scripts/test-upgrade.sh "${1:-a340015b}"',
     "backlog": 'scripts/test-backlog.sh "$@"',
     "clearing": "scripts/test-clearing.sh",
+    "large-rows": 'scripts/test-large-rows.sh "$@"',
     "cold-reads": 'scripts/test-cold-reads.sh "$@"',
     "root": "scripts/test-root.sh",
     "starvation": 'scripts/test-starvation.sh "$@"',

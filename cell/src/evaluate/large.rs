@@ -11,7 +11,7 @@ use kv::{
     command::Keyspace,
     error::TxnRetry,
     key,
-    large::{self, RowView, UnusedColumns},
+    large::{self, RowView, TOTAL_BYTES_MAX, UnusedColumns},
     reply::{DoneReply, GetReply, Row},
     request::{Collect, Scan},
 };
@@ -103,8 +103,18 @@ impl Evaluator<'_> {
     fn separate_values(&mut self, key: &[u8], row: &RowView<'_>) -> Result<Option<Bytes>, Stop> {
         // Backups and other readers of whole rows rely on the limit.
         let len = row.whole_len();
-        if len > VALUE_BYTES_MAX && !row.references.is_empty() {
+        if len > VALUE_BYTES_MAX {
             return Err(KvError::invalid(format!("value of {len} bytes exceeds {VALUE_BYTES_MAX}")).into());
+        }
+        if len > TOTAL_BYTES_MAX
+            && !self
+                .input
+                .large_values
+                .is_some_and(|shared| shared.allows_largest_rows.load(Ordering::Relaxed))
+        {
+            let text =
+                format!("row of {len} bytes exceeds {TOTAL_BYTES_MAX} until the upgrade to 0.11 is finished");
+            return Err(KvError::invalid(text).into());
         }
         if !has_all_values(self.value_reader(), key, row).map_err(Self::bad_row)? {
             return Err(self.stale_reference());

@@ -196,8 +196,8 @@ struct Evaluator<'a> {
     added_values: AddedValues,
 }
 
-/// Bytes of one command: an intent with two values of the greatest size fits, and the command fits into a frame.
-pub const COMMAND_BYTES_MAX: usize = 2 * kv::VALUE_BYTES_MAX + (16 << 20);
+/// Bytes of one command: an intent with two of the largest rows that SQL writes fits, and the command fits into a frame.
+pub const COMMAND_BYTES_MAX: usize = 2 * kv::VALUE_BYTES_MAX;
 const _: () = assert!(COMMAND_BYTES_MAX < proto::FRAME_BYTES_MAX);
 
 /// A commit with blocks holds its latches for long anyway, so it may refresh one more version for so many of their bytes.

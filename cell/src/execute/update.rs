@@ -197,7 +197,7 @@ impl Executor {
             return true;
         }
         let row = RowView::of(key, row);
-        row.whole_len() <= kv::VALUE_BYTES_MAX
+        row.whole_len() <= large::TOTAL_BYTES_MAX
             && self.replica.row_format().is_none_or(|format| format.large_columns(row.columns).is_empty())
     }
 

@@ -24,6 +24,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 pub struct LargeValues {
     /// Writes may separate values. Reads understand references in any case.
     pub is_enabled: AtomicBool,
+    /// A row may have `kv::VALUE_BYTES_MAX`. Release 0.10 cannot back up a row of more than `kv::large::TOTAL_BYTES_MAX`.
+    pub allows_largest_rows: AtomicBool,
     pub counters: LargeValueCounters,
 }
 

@@ -44,6 +44,11 @@ impl Cell {
         self.inner.shared.large_values.is_enabled.store(true, Ordering::Relaxed);
     }
 
+    /// Lets rows have up to `kv::VALUE_BYTES_MAX` from now on. Every process of the cluster must be of release 0.11.
+    pub fn allow_largest_rows(&self) {
+        self.inner.shared.large_values.allows_largest_rows.store(true, Ordering::Relaxed);
+    }
+
     /// `None`: reshaping is not allowed yet.
     pub fn merge_limits(&self) -> Option<MergeLimits> {
         let config = &self.inner.config;

@@ -1,15 +1,16 @@
 //! The versions that `Request::Ingest` carries: a [`Block`], or for cells before 0.5 the same in the flat form of a write batch.
 
 use crate::{
-    Bytes, DecodeError, Key, Span, Timestamp,
+    Bytes, DecodeError, Key, Span, Timestamp, VALUE_BYTES_MAX,
     block::{Block, BlockBuilder},
     command::{Keyspace, WriteIter},
     key, mvcc,
     request::Ingest,
 };
 
-/// Bytes of the versions of one block at most: one command of the log.
-pub const INGEST_BYTES_MAX: usize = 8 << 20;
+/// The most bytes of versions in one block, which is one command of the log. Writers end their blocks at a few MiB, so the largest
+/// row always fits in. Cells before 0.11 take only 8 MiB.
+pub const INGEST_BYTES_MAX: usize = VALUE_BYTES_MAX + (8 << 20);
 
 impl Ingest {
     /// A block of `rows`, whose keys ascend, at `at`. `None` if there are none.

@@ -13,6 +13,8 @@ use std::ops::Range;
 
 /// A column value of this size or more is stored separately.
 pub const VALUE_BYTES_MIN: usize = 4 << 10;
+/// The large values of one row may have so many bytes together. Before release 0.11, this was the limit of the whole row.
+pub const TOTAL_BYTES_MAX: usize = 64 << 20;
 
 /// The row codec rejects this prefix, so a reader that does not expect references fails instead of misreading them.
 const MAGIC: [u8; 4] = *b"\xFELV1";

@@ -65,5 +65,5 @@ pub use transaction::{Txn, TxnRecord, TxnStatus};
 pub const WIRE_VERSION: u32 = 1;
 /// Longest key in bytes that a request may carry; fjall's own limit is 65,536 and a version adds 12.
 pub const KEY_BYTES_MAX: usize = 60_000;
-/// Longest value in bytes of one key.
-pub const VALUE_BYTES_MAX: usize = 64 << 20;
+/// Longest value in bytes of one key: a row's large values, and room for a small value in each column that a table may have.
+pub const VALUE_BYTES_MAX: usize = large::TOTAL_BYTES_MAX + (8 << 20);

@@ -300,6 +300,8 @@ impl Node {
                 cell.allow_comparison();
                 cell.allow_large_values();
                 cell.allow_shared_heartbeats();
+                self.until_allowed(Feature::LargestRows).await;
+                cell.allow_largest_rows();
             };
             let users = self.catalog.domicile_users();
             let remover = Remover { cells: std::slice::from_ref(cell), db: &self.db, users, grace };

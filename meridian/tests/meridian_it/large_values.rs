@@ -53,12 +53,20 @@ async fn triggers_jobs_backups_and_columnar_replicas_get_whole_rows() {
     run(client, "update seen set body = upper(body)").await;
     assert_intact(client, &format!("seen as of system time '{past}'")).await;
 
+    // This row is larger than the blocks that jobs and restores make of other rows.
+    run(client, "create table huge as select 1 as id, repeat('x', 9000000) as body").await;
+    run(client, "alter table huge add primary key (id)").await;
+    refused(client, "update huge set body = repeat(body, 8)", "54000", "row is too big for table \"huge\"")
+        .await;
+
     run(client, "update docs set views = 2").await;
     job(admin, "backup database library into location vault with incremental").await;
     let written = large_values(&demo, "written");
     job(admin, "restore database library from location vault with new_db_name = 'again'").await;
     assert!(large_values(&demo, "written") >= written + 200, "a restore separates the values too");
-    assert_intact(&session(&demo, 0, "again").await.0, "docs").await;
+    let restored = &session(&demo, 0, "again").await.0;
+    assert_intact(restored, "docs").await;
+    assert_eq!(rows(restored, "select length(body) from huge").await, "9000000");
 
     for sql in [
         "create unique index on docs (md5(body))",
@@ -103,6 +111,19 @@ async fn a_document_that_must_stay_is_not_read_for_another_region_and_moves_with
     assert_intact(us, "spread").await;
     run(us, "update spread set meridian_region = 'us-east' where id <= 10; commit").await;
     assert_intact(eu, "spread").await;
+
+    // A range does not return these four rows at once, so each statement needs several pages, near the rows and far from them.
+    run(eu, "update spread set body = repeat('x', 4500000) where id between 21 and 24; analyze spread").await;
+    let listed = "id in (1, 21, 22, 23, 24, 99, 200)";
+    for client in [eu, us] {
+        for regions in ["true", "meridian_region in ('eu-west', 'us-east')"] {
+            let read = format!("select count(*), sum(length(body)) from spread where {listed} and {regions}");
+            assert_eq!(rows(client, &read).await, "6|18019200");
+        }
+    }
+    let upsert = "on conflict (id) do update set views = length(spread.body)";
+    run(eu, &format!("insert into spread (id) select generate_series(20, 25) {upsert}")).await;
+    assert_eq!(rows(eu, "select sum(views) from spread where id between 20 and 25").await, "18019200");
 }
 
 #[tokio::test(flavor = "multi_thread")]

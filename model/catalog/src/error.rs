@@ -12,6 +12,11 @@ pub enum CatalogError {
     /// The client's to mend.
     #[error("index row of {bytes} bytes exceeds {limit} for index \"{index}\"")]
     ValueTooLong { index: String, bytes: usize, limit: usize },
+    /// The client's to mend. A job records only the message, so that names the remedy.
+    #[error(
+        "row is too big for table \"{table}\": its large values have {bytes} bytes, and may have {limit}; split them over several rows"
+    )]
+    RowTooBig { table: String, bytes: usize, limit: usize },
     /// The client's to mend.
     #[error("region \"{region}\" is none of this table's: {known}")]
     UnknownRegion { region: String, known: String },

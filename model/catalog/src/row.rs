@@ -43,6 +43,7 @@ use crate::vector_index::CODE_COLUMN;
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use bucket::Bucketing;
 use datum::{Datum, EnumType, TypeId, key, value_format};
+use kv::large::{RowView, TOTAL_BYTES_MAX};
 use kv::{Bytes, DomicileId, Key, Span};
 use std::{ops::Range, sync::Arc};
 
@@ -111,6 +112,7 @@ pub struct Part {
 #[derive(Clone, Debug)]
 pub struct IndexCodec {
     table_id: u32,
+    table_name: String,
     index_id: u32,
     index_name: String,
     parts: Vec<Part>,
@@ -260,6 +262,7 @@ impl IndexCodec {
         }
         Ok(IndexCodec {
             table_id,
+            table_name: table.name.clone(),
             index_id: index.id,
             index_name: index.name.clone(),
             parts,
@@ -542,6 +545,33 @@ impl IndexCodec {
         if !references.is_empty() {
             drop(out.splice(start..start, kv::large::prefix(&references)));
         }
+    }
+
+    /// Checks the size of an entry that is about to be written.
+    ///
+    /// Only large values count. A row thus stays within the limit when it gains small ones without being written, as it does by a
+    /// new column with a default, and it can still be updated, rewritten, and loaded from a dump.
+    ///
+    /// # Errors
+    /// `RowTooBig`: for the client.
+    #[inline]
+    pub fn check_size(&self, key: &[u8], value: &[u8]) -> Result<(), CatalogError> {
+        let row = RowView::of(key, value);
+        if row.whole_len() <= TOTAL_BYTES_MAX {
+            return Ok(());
+        }
+
+        let inline = large_columns(row.columns).into_iter().map(|(_, at)| at.len());
+        let bytes: usize =
+            inline.chain(row.references.iter().map(|(_, reference)| reference.len as usize)).sum();
+        if bytes > TOTAL_BYTES_MAX {
+            return Err(CatalogError::RowTooBig {
+                table: self.table_name.clone(),
+                bytes,
+                limit: TOTAL_BYTES_MAX,
+            });
+        }
+        Ok(())
     }
 
     /// Reads the columns for which `wanted` says so into `out` (both by position); what the entry does not give becomes
@@ -864,6 +894,27 @@ mod tests {
         let (key, value) = (codec.encode_key(&row).unwrap(), codec.encode_value(&row));
         codec.decode(&key, &value, &[true; 5], &mut out).unwrap();
         assert!(out[4].is_null());
+    }
+
+    #[test]
+    fn only_large_values_count_towards_the_limit_of_a_row() {
+        use kv::large::{Field, Reference, VALUE_BYTES_MIN};
+
+        let mut table = table();
+        table.columns.push(column(9, "added", TypeId::TEXT));
+        let codec = IndexCodec::new(100, &table, &table.primary).unwrap();
+        let check = |added_bytes: usize| {
+            let text = |bytes| Datum::text("x".repeat(bytes));
+            let row = [Datum::Int4(7), text(VALUE_BYTES_MIN), Datum::Null, Datum::Int8(5), text(added_bytes)];
+            let (key, value) = (codec.encode_key(&row).unwrap(), codec.encode_value(&row));
+
+            // The first large value stands for one that fills the row.
+            let (column, at) = large_columns(&value).remove(0);
+            let full = Field::Reference(Reference { column, len: TOTAL_BYTES_MAX as u32, hash: 0 });
+            codec.check_size(&key, &RowView::of(&key, &value).replace(vec![(at, full)]))
+        };
+        assert_eq!(check(VALUE_BYTES_MIN - 16), Ok(()));
+        assert!(matches!(check(VALUE_BYTES_MIN), Err(CatalogError::RowTooBig { .. })));
     }
 
     #[test]

@@ -47,6 +47,8 @@ pub enum Feature {
     MentionRows,
     /// Requests, commands and transaction records that make commits and bulk writes cheaper.
     FastWrites,
+    /// Ingested blocks of more than 8 MiB, which older cells refuse, and rows of more than 64 MiB, which older routers cannot back up.
+    LargestRows,
     /// The mark of `setval(s, n, false)` in a counter, which older routers cannot draw from. Until then `n` is stored without it,
     /// unless no bigint comes before it: those routers draw nothing from such a sequence either way.
     UncalledSequences,
@@ -179,6 +181,7 @@ impl Feature {
             Feature::IndependentChanges => (ClusterVersion::V0_4, "this schema change"),
             Feature::MentionRows => (ClusterVersion::V0_8, "the rows of mentions"),
             Feature::FastWrites => (ClusterVersion::V0_5, "parallel commits and bulk writes"),
+            Feature::LargestRows => (ClusterVersion::V0_11, "rows of this size"),
             Feature::UncalledSequences => (ClusterVersion::V0_8, "sequences that are set but not called"),
             Feature::TablesTogether => (ClusterVersion::V0_6, "distributed, interleaved and hashed tables"),
             Feature::WeakIsolation => (ClusterVersion::V0_6, "weaker isolation levels"),

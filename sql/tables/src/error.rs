@@ -288,7 +288,7 @@ pub struct SqlErrorFields {
     pub cause: Option<RetryCause>,
     /// The statement was planned by an outdated catalog. A statement within another one may run again by itself.
     pub is_stale: bool,
-    /// What the transaction said, for `Transaction::restart_statement`.
+    /// What the transaction said, for `Transaction::restart_statement` and `came_of`.
     pub txn: Option<txn::TxnError>,
 }
 
@@ -657,7 +657,7 @@ impl From<catalog::rights::Denied> for SqlError {
 impl From<catalog::CatalogError> for SqlError {
     fn from(e: catalog::CatalogError) -> SqlError {
         match e {
-            catalog::CatalogError::ValueTooLong { .. } => {
+            catalog::CatalogError::ValueTooLong { .. } | catalog::CatalogError::RowTooBig { .. } => {
                 SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, e.to_string())
             }
             catalog::CatalogError::Datum(e) => e.into(),
@@ -837,7 +837,11 @@ E::Cancelled => SqlError::new(SqlState::QUERY_CANCELED, text),
             )
             .with_detail(text),
             E::StoreFull { .. } => SqlError::new(SqlState::DISK_FULL, text),
-            E::Unavailable { .. } => SqlError::new(SqlState::CANNOT_CONNECT_NOW, text),
+            E::Unavailable { .. } => {
+                let mut error = SqlError::new(SqlState::CANNOT_CONNECT_NOW, text);
+                error.0.txn = Some(e);
+                error
+            }
             E::BelowCollection { .. } => {
                 SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, COLLECTED)
                     .with_detail(text)

@@ -95,6 +95,7 @@ impl Decoded {
                 .all(|check| matches!(eval(check, &new, env), Ok(Datum::Bool(true) | Datum::Null)))
             && returning.iter().all(|value| eval(value, &new, env).is_ok_and(is_small));
         let value = is_valid.then(|| self.codec.encode_successor(&new, stored))?.ok()?;
+        self.codec.check_size(&update.key, &value).ok()?;
         (value.len() <= VALUE_BYTES_MAX).then_some(Computed::Value(value))
     }
 }

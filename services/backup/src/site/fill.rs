@@ -17,7 +17,7 @@ use crate::order::{Answer, Order, Part};
 use crate::remarks::listing;
 use crate::transplant::Transplant;
 use crate::{history, records, selection};
-use catalog::{Descriptor, DescriptorKind, reserved};
+use catalog::{Descriptor, DescriptorKind, Feature, reserved};
 use kv::request::Ingest;
 use kv::{DomicileId, Key, Span, Timestamp, key};
 use planner::TableRef;
@@ -31,9 +31,11 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Db;
 
-/// A block ends with the row that passes this. A row of more bytes is written by a transaction, so blocks stay below their limit.
+/// A block ends with the row that passes this.
 const BLOCK_BYTES: usize = 3 << 20;
 const LOTS_IN_FLIGHT_MAX: usize = 3;
+/// A batch with more bytes has a very large row, and is written before the next one is read.
+const CONCURRENT_LOT_BYTES_MAX: usize = 8 << 20;
 const KEEP_POSITION_EVERY: Duration = Duration::from_secs(5);
 /// Ranges are cut ahead at this size, if the domicile would have so many. A smaller one stays whole, as it would if it had grown.
 const RANGE_BYTES: u64 = 96 << 20;
@@ -54,6 +56,8 @@ struct Filling<'a> {
     transplant: Arc<Transplant>,
     new: DomicileId,
     eraser: Option<Arc<Eraser>>,
+    /// Until the upgrade to 0.11 is finished, a cell may refuse a block with a larger row, so a transaction writes that row.
+    ingested_row_bytes_max: usize,
 }
 
 /// Fills a domicile from a backup.
@@ -101,7 +105,15 @@ impl<'a> Filling<'a> {
         let new = part.destination.domiciles.get(&part.domicile_id);
         let new = new.ok_or_else(|| SqlError::internal("a domicile without its new one"))?;
         let origin = Origin { domicile: DomicileId(part.domicile_id), moment: part.moment, medium };
-        Ok(Filling { cx, part, origin, transplant, new: DomicileId(*new), eraser: None })
+        Ok(Filling {
+            cx,
+            part,
+            origin,
+            transplant,
+            new: DomicileId(*new),
+            eraser: None,
+            ingested_row_bytes_max: BLOCK_BYTES,
+        })
     }
 
     async fn run(
@@ -112,6 +124,9 @@ impl<'a> Filling<'a> {
     ) -> SqlResult<Answer> {
         self.eraser = Box::pin(Eraser::with_values(self.cx, order, self.part, &descriptors)).await?;
         let (db, at) = (&self.cx.db, self.part.at);
+        if schema::cluster_version(db).await?.allows(Feature::LargestRows) {
+            self.ingested_row_bytes_max = kv::VALUE_BYTES_MAX;
+        }
         db.clock().reach(at).await;
         let filled = async {
             let remarks = self.counters(&descriptors).await?;
@@ -196,11 +211,16 @@ impl<'a> Filling<'a> {
         loop {
             let gathered = rows.next_batch().await?;
             let is_last = gathered.is_none();
+            let bytes: usize = gathered.iter().flat_map(|(old, _)| old).map(|(_, value)| value.len()).sum();
             if let Some((old, end)) = gathered {
                 let (passed, count) = (cuts.partition_point(|cut| *cut <= old[0].0), old.len() as u64);
                 let (transplant, eraser, at) = (self.transplant.clone(), self.eraser.clone(), self.part.at);
-                let lot =
-                    Class::Background.run(move || pack(&transplant, eraser.as_deref(), old, at)).await?;
+                let row_bytes_max = self.ingested_row_bytes_max;
+                let pack = move || {
+                    new_rows(&transplant, eraser.as_deref(), old)
+                        .map(|rows| blocks_of(rows, at, row_bytes_max))
+                };
+                let lot = Class::Background.run(pack).await?;
                 if passed > 0 {
                     cuts.drain(..passed);
                     self.cut_before(&lot).await?;
@@ -212,7 +232,8 @@ impl<'a> Filling<'a> {
                 writing.push_back((AbortOnDropHandle::new(tokio::spawn(write)), end, count));
             }
 
-            let writing_max = if is_last { 1 } else { LOTS_IN_FLIGHT_MAX };
+            let writing_max =
+                if is_last || bytes > CONCURRENT_LOT_BYTES_MAX { 1 } else { LOTS_IN_FLIGHT_MAX };
             while writing.len() >= writing_max {
                 let Some((written, end, count)) = writing.pop_front() else { break };
                 written.await.map_err(SqlError::internal)??;
@@ -254,7 +275,8 @@ impl<'a> Filling<'a> {
             .filter_map(|(table, values)| table.values_row(values?, self.new))
             .collect();
         rows.sort();
-        write(db.clone(), blocks_of(rows, self.part.at), self.part.at, Closed::of(self.part)).await
+        let lot = blocks_of(rows, self.part.at, self.ingested_row_bytes_max);
+        write(db.clone(), lot, self.part.at, Closed::of(self.part)).await
     }
 
     /// Restores the sequences, and returns remarks on them.
@@ -289,7 +311,7 @@ impl<'a> Filling<'a> {
         // Backups already follow the counters of an open database, and would miss a version that is ingested into the past.
         let closed = Closed::of(self.part);
         let lot = match closed {
-            Closed::Database { .. } => blocks_of(rows, self.part.at),
+            Closed::Database { .. } => blocks_of(rows, self.part.at, self.ingested_row_bytes_max),
             Closed::Table { .. } => Lot { blocks: Vec::new(), transactional: rows },
         };
         write(self.cx.db.clone(), lot, self.part.at, closed).await?;
@@ -329,12 +351,8 @@ impl Closed {
     }
 }
 
-fn pack(
-    transplant: &Transplant,
-    eraser: Option<&Eraser>,
-    mut old: Vec<Row>,
-    at: Timestamp,
-) -> SqlResult<Lot> {
+/// Returns the rows that are not erased, sorted by their new keys.
+fn new_rows(transplant: &Transplant, eraser: Option<&Eraser>, mut old: Vec<Row>) -> SqlResult<Vec<Row>> {
     if let Some(eraser) = eraser {
         old = eraser.filter(old)?;
     }
@@ -344,12 +362,12 @@ fn pack(
         runtime::background::step();
     }
     rows.sort_by(|a: &Row, b: &Row| a.0.cmp(&b.0));
-    Ok(blocks_of(rows, at))
+    Ok(rows)
 }
 
 /// `rows` are sorted.
-fn blocks_of(mut rows: Vec<Row>, at: Timestamp) -> Lot {
-    let large = rows.extract_if(.., |(_, value)| value.len() > BLOCK_BYTES).collect();
+fn blocks_of(mut rows: Vec<Row>, at: Timestamp, row_bytes_max: usize) -> Lot {
+    let large = rows.extract_if(.., |(_, value)| value.len() > row_bytes_max).collect();
     let (mut blocks, mut start, mut bytes) = (Vec::new(), 0, 0);
     for (position, (key, value)) in rows.iter().enumerate() {
         bytes += key.len() + value.len();

@@ -144,7 +144,9 @@ pub async fn compute_column(
             if row[at].is_null() && column.not_null {
                 return Err(contains_nulls(&table.descriptor, at));
             }
-            edit.txn.put(stored.key, codec.primary().encode_value(&row)).await?;
+            let encoded = codec.primary().encode_value(&row);
+            codec.primary().check_size(&stored.key, &encoded)?;
+            edit.txn.put(stored.key, encoded).await?;
         }
     }
     edit.txn.see_own_writes();

@@ -21,7 +21,8 @@ pub enum Filling {
     /// All rows have the same value, which the descriptor keeps.
     Constant,
     Generated,
-    Volatile,
+    /// The default is written into each row, because it is volatile or counts towards the row's size limit.
+    PerRow,
     /// The value needs the client's session, for a sequence, a sleep or an advisory lock.
     Numbered,
 }
@@ -38,12 +39,26 @@ impl Filling {
         let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
         Ok(if calls_nextval(&default) || matches!(Calls::of(&default), Calls::Sequence | Calls::Waiting) {
             Filling::Numbered
-        } else if planner::rules::is_volatile(&default) {
-            Filling::Volatile
+        } else if planner::rules::is_volatile(&default) || is_large(edit, def, &default) {
+            Filling::PerRow
         } else {
             Filling::Constant
         })
     }
+}
+
+/// Whether a constant default is a large value (`IndexCodec::check_size`). If it fails, `missing_value` reports that.
+fn is_large(edit: &Editor<'_>, def: &ColumnDef, default: &Scalar) -> bool {
+    let evaluate = || planner::eval(default, &[], &[], &[], &edit.session.eval);
+    def.ty.id.width() < 0
+        && datum::budget::for_row(evaluate)
+            .is_ok_and(|value| encode(&value).len() >= kv::large::VALUE_BYTES_MIN)
+}
+
+fn encode(value: &Datum) -> Bytes {
+    let mut bytes = Vec::new();
+    datum::value_format::encode(&mut bytes, value);
+    bytes.into()
 }
 
 fn default_of(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<String>> {
@@ -135,11 +150,7 @@ pub async fn add(
 async fn missing_value(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<Bytes>> {
     let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
     let value = edit.evaluate(&default, &[]).await?;
-    Ok((!value.is_null()).then(|| {
-        let mut bytes = Vec::new();
-        datum::value_format::encode(&mut bytes, &value);
-        bytes.into()
-    }))
+    Ok((!value.is_null()).then(|| encode(&value)))
 }
 
 /// Computes the table's last column for each row, in the transaction.

@@ -148,7 +148,7 @@ fn computes_in_place(edit: &Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlR
         let is_better = match Filling::of(edit, column)? {
             Filling::Constant => false,
             Filling::Numbered => return Ok(true),
-            Filling::Volatile => adds_key || attached::owns(edit, id),
+            Filling::PerRow => adds_key || attached::owns(edit, id),
             Filling::Generated => attached::owns(edit, id),
         };
         if is_better && attached::reads_all_rows(edit, id)? {
@@ -295,7 +295,7 @@ async fn needs_rewrite(
                     || table.is_in_partition_tree()
                     || table.is_in_inheritance_tree()
             }
-            Filling::Volatile => true,
+            Filling::PerRow => true,
         },
         _ => false,
     })

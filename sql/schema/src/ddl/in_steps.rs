@@ -38,7 +38,7 @@ pub async fn column_needs_rewrite(
 ) -> SqlResult<bool> {
     let (filling, version) = (Filling::of(edit, column)?, edit.snapshot().cluster_version);
     let mut rows = Rows::None;
-    if matches!(filling, Filling::Numbered | Filling::Volatile) {
+    if matches!(filling, Filling::Numbered | Filling::PerRow) {
         rows = index::stored_rows(edit, &edit.table_to_edit(id)?, id).await?;
     }
     if filling == Filling::Numbered && rows == Rows::Some {

@@ -20,6 +20,8 @@ use txn::{Db, ScanOptions, Transaction, TxnOptions, Values};
 pub const PAGE_BYTES: u64 = 1 << 20;
 /// Pages in memory at most, beside the one that is read.
 const PAGES_IN_WORK: usize = 4;
+/// No further page is read while those in work have so many bytes. A page has at least one row, however large that is.
+const IN_WORK_BYTES_MAX: usize = 8 << 20;
 /// What pages have gathered is written when it is this old: a successor has to read those pages again.
 const GATHERED_AGE_MAX: Duration = Duration::from_secs(20);
 
@@ -145,6 +147,7 @@ struct Reading {
 struct InWork {
     task: AbortOnDropHandle<SqlResult<()>>,
     rows: u64,
+    bytes: usize,
     /// What comes after it.
     rest: Option<Span>,
 }
@@ -202,14 +205,17 @@ impl Pages<'_> {
         let begun = Instant::now();
         loop {
             let pages_max = if self.stride.is_short() { 1 } else { PAGES_IN_WORK };
-            while let Some(span) = reading.unread.take_if(|_| reading.in_work.len() < pages_max) {
+            while reading.in_work.len() < pages_max
+                && reading.in_work.iter().map(|page| page.bytes).sum::<usize>() < IN_WORK_BYTES_MAX
+                && let Some(span) = reading.unread.take()
+            {
                 pace.admit(self.work.written_spans()).await;
                 let page = self.begin_page(&reading.reader, span).await?;
                 reading.unread.clone_from(&page.rest);
                 reading.in_work.push_back(page);
             }
 
-            let Some(InWork { task, rows, rest }) = reading.in_work.pop_front() else { return Ok(None) };
+            let Some(InWork { task, rows, rest, .. }) = reading.in_work.pop_front() else { return Ok(None) };
             join(task).await?;
             self.meter.lock().advance(rows);
             let gathered = self.work.gather(rest.as_ref().map(|rest| &rest.start));
@@ -227,8 +233,9 @@ impl Pages<'_> {
         let page = reader.scan(span, options).await.map_err(failure::of_page)?;
 
         let rows = page.rows.len() as u64;
+        let bytes = page.rows.iter().map(|row| row.value.len()).sum();
         let task =
             tokio::spawn(runtime::trace::carry(self.work.clone().page(self.db.clone(), self.at, page.rows)));
-        Ok(InWork { task: AbortOnDropHandle::new(task), rows, rest: page.resume })
+        Ok(InWork { task: AbortOnDropHandle::new(task), rows, bytes, rest: page.resume })
     }
 }

@@ -161,7 +161,7 @@ impl Runs {
         runs
     }
 
-    /// Writes blocks of equal size in the order of their keys, several at a time unless the stride is short.
+    /// Writes blocks of equal size in the order of their keys, several at a time unless the stride is short or a row is very large.
     async fn write_run(
         &self,
         db: &Db,
@@ -184,10 +184,14 @@ impl Runs {
             }
 
             pace.admit(std::slice::from_ref(&block.span)).await;
+            let is_oversized = block.bytes() > 2 * BLOCK_BYTES;
             let write = self.build.clone().write(db.clone(), target, block, at);
             writing.push_back(AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(write))));
-            let writing_max =
-                if pace.stride.is_short() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
+            let writing_max = if pace.stride.is_short() || is_oversized || pages.is_empty() {
+                1
+            } else {
+                BLOCKS_IN_FLIGHT_MAX
+            };
             while writing.len() >= writing_max
                 && let Some(oldest) = writing.pop_front()
             {

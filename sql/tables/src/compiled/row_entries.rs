@@ -81,6 +81,7 @@ impl RowEntries {
         let start = self.open();
         codec.encode_key_into(row, &mut self.bytes)?;
         self.close(start);
+        let key = start..self.bytes.len();
 
         let start = self.open();
         match parts {
@@ -89,7 +90,7 @@ impl RowEntries {
             Parts::Stamped(stamp) => codec.encode_stamped_into(row, Some(stamp), &mut self.bytes),
         }
         self.close(start);
-        Ok(())
+        Ok(codec.check_size(&self.bytes[key], &self.bytes[start..])?)
     }
 
     fn open(&mut self) -> usize {

@@ -90,7 +90,7 @@ impl IndexEntry {
     /// Replaces `out` by the entries of a row, which is laid out as the table's columns.
     ///
     /// # Errors
-    /// For the client: an expression fails, a key is too long, or the region is unknown. `out` is empty then.
+    /// For the client: an expression fails, a key or the row is too long, or the region is unknown. `out` is empty then.
     pub fn encode(&self, row: &[Datum], parts: Parts, out: &mut RowEntries) -> SqlResult<()> {
         out.encode(&self.codec, self.computation.as_deref(), row, parts)
     }

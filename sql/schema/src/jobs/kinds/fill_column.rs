@@ -108,6 +108,7 @@ impl Fill {
                 cluster_version.require(Feature::TimeAndBitTypes)?;
             }
             let value = codec.encode_value(&row);
+            codec.check_size(key, &value)?;
             if value != stored {
                 out.push((key.clone(), value));
             }
