@@ -169,7 +169,8 @@ async fn done(log: &dyn LogStore, group: RangeId, changes: Vec<LogChange>) -> Re
     submit(log, group, changes).await.expect("done is called")
 }
 
-pub(crate) async fn log_store(open: &mut dyn FnMut(Reopen) -> Box<dyn LogStore>) {
+/// `purge_files` does the store's periodic removal of old files.
+pub(crate) async fn log_store<L: LogStore>(open: &mut dyn FnMut(Reopen) -> Box<L>, purge_files: fn(&L)) {
     use LogChange::{Append, PurgeThrough, Put, Remove, TruncateAfter};
     let (a, b) = (RangeId(1), RangeId(2));
     let log = open(Reopen::Clean);
@@ -242,13 +243,18 @@ pub(crate) async fn log_store(open: &mut dyn FnMut(Reopen) -> Box<dyn LogStore>)
     let log = open(Reopen::PowerLoss);
     assert_eq!(read(&*log, a, 0..20), ["1@5", "2@5"]);
     assert_eq!(log.get(a, "vote").unwrap(), None);
-    log_against_a_model(log, open).await;
+    log_against_a_model(log, open, purge_files).await;
 }
 
-/// Random changes of three groups with restarts, compared with maps.
-async fn log_against_a_model(mut log: Box<dyn LogStore>, open: &mut dyn FnMut(Reopen) -> Box<dyn LogStore>) {
+/// Random changes of three groups, compared with maps. Rewrites and purges of files run beside the writer, and the store restarts.
+async fn log_against_a_model<L: LogStore>(
+    mut log: Box<L>,
+    open: &mut dyn FnMut(Reopen) -> Box<L>,
+    purge_files: fn(&L),
+) {
     use LogChange::{Append, PurgeThrough, Put, Remove, TruncateAfter};
-    let mut rng = SmallRng::seed_from_u64(11);
+    let seed = std::env::var("SEED").map_or(11, |seed| seed.parse().unwrap());
+    let mut rng = SmallRng::seed_from_u64(seed);
     let groups = [RangeId(11), RangeId(12), RangeId(13)];
     let mut models: Vec<(BTreeMap<u64, String>, Option<String>, u64)> = vec![Default::default(); 3];
     for round in 0..400u64 {
@@ -256,7 +262,7 @@ async fn log_against_a_model(mut log: Box<dyn LogStore>, open: &mut dyn FnMut(Re
         let (group, (model, value, purged)) = (groups[which], &mut models[which]);
         let (first, last) = (model.keys().next().copied(), model.keys().last().copied());
         let change = match rng.random_range(0..20) {
-            0..12 => {
+            0..9 => {
                 let low = first.unwrap_or(*purged + 1);
                 let from = last
                     .map_or(low, |last| rng.random_range(low.max((last + 1).saturating_sub(3))..last + 2));
@@ -265,12 +271,12 @@ async fn log_against_a_model(mut log: Box<dyn LogStore>, open: &mut dyn FnMut(Re
                 model.extend(new.iter().map(|e| (e.index, String::from_utf8(e.data.to_vec()).unwrap())));
                 Append(new)
             }
-            12..15 => {
+            9..14 => {
                 let keep = last.map_or(0, |last| rng.random_range(last.saturating_sub(6)..last + 1));
                 model.retain(|index, _| *index <= keep);
                 TruncateAfter { last: keep }
             }
-            15..17 => {
+            14..17 => {
                 let through = last.unwrap_or(*purged).saturating_sub(rng.random_range(0..4)).max(*purged);
                 *purged = through;
                 model.retain(|index, _| *index > through);
@@ -285,9 +291,22 @@ async fn log_against_a_model(mut log: Box<dyn LogStore>, open: &mut dyn FnMut(Re
                 Remove
             }
         };
+        let is_append = matches!(change, Append(_));
+        let step = rng.random_range(0..20);
+        if step < 8 {
+            done(&*log, group, vec![]).await.unwrap();
+        }
         let acknowledged = submit(&*log, group, vec![change]);
-        if round % 25 == 0 {
+        // raft-engine fails an assertion, which stops the log, if an append overwrites both copied entries and those that it is copying.
+        if (is_append && step < 8) || (8..14).contains(&step) {
             acknowledged.await.unwrap().unwrap();
+        }
+        match step {
+            0..2 => log.rewrite_files().unwrap(),
+            2..8 => purge_files(&log),
+            _ => {}
+        }
+        if rng.random_ratio(1, 12) {
             for group in groups {
                 done(&*log, group, vec![]).await.unwrap(); // all earlier ones are synced
             }

@@ -1,4 +1,15 @@
 //! One group's log in memory: its bounds, its values and its newest entries; turns changes into raft-engine's operations.
+//!
+//! raft-engine copies live data out of old files, and at a restart it replays the copies before the newer files. Of all removals, it
+//! carries only `Clean` forward. A deleted key, a compaction or an overwritten tail is forgotten with the file that recorded it, and the
+//! copied data returns. So the log relies on none of them:
+//!
+//! | to forget | the log writes |
+//! |---|---|
+//! | a value | nothing but a new value |
+//! | a prefix | the purged index, as a value |
+//! | a tail | the last remaining entry again. A live entry always cuts off the stale ones behind it |
+//! | all entries | `Clean`, and the values again |
 
 use super::{Engine, Message, bounds::LogBounds, log_error};
 use crate::seam::{LogChange, LogEntry, StoreError};
@@ -11,8 +22,10 @@ use std::{
 
 /// Named values lie under `v:NAME`; `__` is raft-engine's own prefix.
 const VALUE_PREFIX: &[u8] = b"v:";
-/// Entries above it were forgotten, though raft-engine still holds them (u64 little-endian).
-const LAST_KEY: &[u8] = b"b:last";
+/// Releases up to 0.10 hide a truncated tail above this index (u64 little-endian), and delete the key at the next append.
+pub(super) const LAST_KEY: &[u8] = b"b:last";
+/// The value of `LAST_KEY` that hides nothing.
+const HIDES_NOTHING: [u8; 8] = u64::MAX.to_le_bytes();
 /// Entries at or below it were forgotten (u64 little-endian).
 const PURGED_KEY: &[u8] = b"b:purged";
 /// What an entry takes in memory besides its bytes.
@@ -22,7 +35,8 @@ const ENTRY_OVERHEAD_BYTES: usize = 64;
 pub(super) enum Operation {
     Append(Vec<LogEntry>),
     Put(Vec<u8>, Vec<u8>),
-    Delete(Vec<u8>),
+    /// Appends the synced entry at this index again. The writer reads it, and makes this an `Append`.
+    Repeat(u64),
     /// Forgets entries below the index.
     Compact(u64),
     /// Forgets all.
@@ -34,8 +48,7 @@ impl Operation {
         match self {
             Operation::Append(entries) => entries.iter().map(entry_bytes).sum(),
             Operation::Put(key, value) => key.len() + value.len(),
-            Operation::Delete(key) => key.len(),
-            Operation::Compact(_) | Operation::Clean => 16,
+            Operation::Repeat(_) | Operation::Compact(_) | Operation::Clean => 16,
         }
     }
     pub(super) fn add_to(self, batch: &mut LogBatch, group: u64) -> Result<(), StoreError> {
@@ -52,7 +65,7 @@ impl Operation {
                 batch.add_entries::<Message>(group, &entries).map_err(log_error)?;
             }
             Operation::Put(key, value) => batch.put(group, key, value).map_err(log_error)?,
-            Operation::Delete(key) => batch.delete(group, key),
+            Operation::Repeat(_) => unreachable!("the writer has read the entry"),
             Operation::Compact(index) => batch.add_command(group, Command::Compact { index }),
             Operation::Clean => batch.add_command(group, Command::Clean),
         }
@@ -80,20 +93,29 @@ pub(super) struct Group {
     pub(super) values: BTreeMap<String, Bytes>,
     /// The newest entries, in a row, up to the last; whatever is not in it is synced.
     cache: VecDeque<Cached>,
-    /// raft-engine holds entries above the last, and `LAST_KEY` says so.
-    has_last_key: bool,
+}
+
+/// Disables the truncation markers of earlier releases, so that they hide no entry after a downgrade either.
+///
+/// A marker may have outlived its deletion and hide acknowledged entries, and nothing tells it from a valid one. Ignoring a valid one is
+/// safe: no append has followed it, so the log is as if the process had crashed just before the truncation.
+pub(super) fn disable_truncation_markers(engine: &Engine) -> Result<(), StoreError> {
+    let mut batch = LogBatch::default();
+    for id in engine.raft_groups() {
+        if engine.get(id, LAST_KEY).is_some_and(|last| last != HIDES_NOTHING) {
+            batch.put(id, LAST_KEY.to_vec(), HIDES_NOTHING.to_vec()).map_err(log_error)?;
+        }
+    }
+    engine.write(&mut batch, true).map(drop).map_err(log_error)
 }
 
 impl Group {
     pub(super) fn recover(engine: &Engine, id: u64) -> Result<Group, StoreError> {
         let mut group = Group::default();
         let number = |value: &[u8]| value.try_into().map(u64::from_le_bytes).ok();
-        let (mut last_valid, mut damaged) = (None, false);
+        let mut damaged = false;
         let scanned = engine.scan_raw_messages(id, None, None, false, |key, value| {
-            if key == LAST_KEY {
-                last_valid = number(value);
-                damaged |= last_valid.is_none();
-            } else if key == PURGED_KEY {
+            if key == PURGED_KEY {
                 group.bounds.purged = number(value).unwrap_or_default();
             } else if let Some(name) = key.strip_prefix(VALUE_PREFIX) {
                 match std::str::from_utf8(name) {
@@ -109,11 +131,9 @@ impl Group {
         if damaged {
             return Err(StoreError::Corrupt(format!("log of r{id}: a value is malformed")));
         }
-        group.has_last_key = last_valid.is_some();
         let stored = engine.first_index(id).zip(engine.last_index(id));
-        let first = stored.map(|(first, _)| first.max(group.bounds.purged + 1));
-        let last = stored.map(|(_, last)| last_valid.map_or(last, |valid| valid.min(last)));
-        group.bounds.span = first.zip(last).filter(|(first, last)| first <= last);
+        let unpurged = stored.map(|(first, last)| (first.max(group.bounds.purged + 1), last));
+        group.bounds.span = unpurged.filter(|(first, last)| first <= last);
         // Entries below the first came back with a restart; those of an empty log would stand in the way of an append.
         if let Some((stored_first, stored_last)) = stored {
             let keep_from = group.bounds.first().unwrap_or(stored_last + 1);
@@ -159,9 +179,6 @@ impl Group {
                     if before.first().is_some_and(|f| first < f) {
                         self.clean_but_values(&mut operations);
                     }
-                    if std::mem::take(&mut self.has_last_key) {
-                        operations.push(Operation::Delete(LAST_KEY.to_vec()));
-                    }
                     self.forget_cached_from(first, cached_bytes);
                     cached_bytes.fetch_add(entries.iter().map(entry_bytes).sum(), Ordering::Relaxed);
                     self.cache.extend(entries.iter().map(|e| Cached { entry: e.clone(), submission }));
@@ -171,10 +188,10 @@ impl Group {
                     self.forget_cached_from(last.saturating_add(1), cached_bytes);
                     match self.bounds.last() {
                         now if now == before.last() => {}
-                        Some(last) => {
-                            operations.push(Operation::Put(LAST_KEY.to_vec(), last.to_le_bytes().to_vec()));
-                            self.has_last_key = true;
-                        }
+                        Some(last) => operations.push(match self.cache.back() {
+                            Some(cached) => Operation::Append(vec![cached.entry.clone()]),
+                            None => Operation::Repeat(last),
+                        }),
                         None => self.clean_but_values(&mut operations),
                     }
                 }
@@ -183,8 +200,8 @@ impl Group {
                     while self.cached_from().is_some_and(|index| index <= purged) {
                         self.forget_oldest(cached_bytes);
                     }
-                    if self.bounds.span.is_none() && self.has_last_key {
-                        self.clean_but_values(&mut operations); // entries above the last would come back
+                    if self.bounds.span.is_none() {
+                        self.clean_but_values(&mut operations);
                     } else {
                         operations.push(Operation::Put(PURGED_KEY.to_vec(), purged.to_le_bytes().to_vec()));
                         operations.push(Operation::Compact(purged + 1));
@@ -202,7 +219,6 @@ impl Group {
                 LogChange::Remove => {
                     self.forget_cached_from(0, cached_bytes);
                     self.values.clear();
-                    self.has_last_key = false;
                     operations.push(Operation::Clean);
                 }
             }
@@ -211,8 +227,7 @@ impl Group {
     }
 
     /// Forgets all entries in raft-engine; the values are put again, in the same atomic batch.
-    fn clean_but_values(&mut self, operations: &mut Vec<Operation>) {
-        self.has_last_key = false;
+    fn clean_but_values(&self, operations: &mut Vec<Operation>) {
         operations.push(Operation::Clean);
         let purged = self.bounds.purged;
         if purged > 0 {

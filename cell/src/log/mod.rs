@@ -7,9 +7,7 @@
 //! Each group keeps its newest entries in memory: those that are not synced always, those that are up to a bound over
 //! all groups, since openraft reads an entry again to send and to apply it.
 //!
-//! raft-engine has no command that forgets a tail, so a group that was truncated carries its last valid index as a
-//! value until the next append overwrites. It may also bring back purged entries after a restart; the purged index is
-//! therefore a value too.
+//! raft-engine has no command that forgets a tail, and removed data may return after a restart. `group` explains how the log copes.
 //!
 //! At most one batch is ever unsynced, and it is the last: raft-engine checks it whole when it opens and cuts it if it is
 //! torn (it checks the entries of earlier batches only when they are read). Anything else that does not read back is
@@ -200,6 +198,7 @@ impl RaftEngineLog {
             ..Config::default()
         };
         let engine = Engine::open_with_file_system(config, Arc::new(files::Files)).map_err(log_error)?;
+        group::disable_truncation_markers(&engine)?;
         let mut groups = BTreeMap::new();
         for id in engine.raft_groups() {
             let group = Group::recover(&engine, id)?;
@@ -286,15 +285,17 @@ fn purge_regularly(inner: &Inner) {
 }
 
 impl Inner {
-    /// raft-engine panics when a sync fails. That ends the log, as it does in the writer.
+    /// A failed write or sync ends the log, as it does in the writer. raft-engine would not write the failed `Clean` commands again, and
+    /// the next purge would remove their only record. A restart finds them.
     fn purge_by(&self, purge: impl FnOnce(&Engine) -> raft_engine::Result<Vec<u64>>) {
         let _only_purge = self.purging.lock();
         if self.poisoned.lock().is_some() {
             return;
         }
-        match panics::catch(|| purge(&self.engine)) {
+        match panics::catch(|| purge(&self.engine).map_err(log_error)) {
             Ok(Ok(_)) => {}
-            Ok(Err(e)) => tracing::warn!(error = %e, "cannot purge old log files"),
+            Ok(Err(error @ StoreError::Corrupt(_))) => tracing::warn!(%error, "cannot purge old log files"),
+            Ok(Err(error)) => self.poison("log-purge", format!("purge of the log: {error}")),
             Err(why) => self.poison("log-purge", format!("purge of the log: {why}")),
         }
     }
@@ -420,7 +421,6 @@ impl Drop for RaftEngineLog {
         self.inner.filled.0.notify_all();
         *self.inner.purge.0.lock() = true;
         self.inner.purge.1.notify_all();
-        drop(self.inner.reads.send(fetch::Job::Close));
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
                 tracing::error!("a thread of the log ended by a panic");

@@ -1,14 +1,16 @@
 //! Copies the live entries of the log into new files and removes all older files, so that no file holds a purged entry.
 //!
-//! raft-engine's forced rewrite does not look for a batch that is in a file but not yet in its index, and would remove that file.
-//! The step that removes files therefore runs between two batches. The long copy comes before it, beside the writer.
+//! raft-engine's forced rewrite does not look for a batch that is in a file but not yet in its index. It would copy the values that
+//! this batch replaces, and remove its file. The steps that close the last file and that remove files therefore run between two batches.
+//! The long copy runs beside the writer, and reads only closed files.
 
 use super::Inner;
 use crate::{seam::StoreError, store::directory::sync_directory};
 use raft_engine::internals::LogQueue;
 use std::{fs, io, path::Path};
 
-/// `must_rewrite_append_queue` then returns before it removes files. Source: raft-engine 0.4.2, purge.rs.
+/// `must_rewrite_append_queue` can return after these steps. Source: raft-engine 0.4.2, purge.rs.
+const STEP_BEFORE_COPY: u64 = 1;
 const STEP_BEFORE_REMOVAL: u64 = 2;
 
 /// See `LogStore::rewrite_files`. `data` is the engine's folder.
@@ -19,12 +21,17 @@ pub(super) fn run(log: &Inner, data: &Path) -> Result<(), StoreError> {
     log.purge_by(|engine| {
         let manager = engine.purge_manager();
         manager.must_rewrite_rewrite_queue();
-        manager.must_rewrite_append_queue(None, Some(STEP_BEFORE_REMOVAL));
+        let last_closed = {
+            let _between_batches = log.writing.lock();
+            manager.must_rewrite_append_queue(None, Some(STEP_BEFORE_COPY));
+            engine.file_span(LogQueue::Append).1 - 1
+        };
+        manager.must_rewrite_append_queue(Some(last_closed), Some(STEP_BEFORE_REMOVAL));
 
         // The ordinary purge removes the files of a large log without stopping the writer.
         engine.purge_expired_files()?;
         let _between_batches = log.writing.lock();
-        manager.must_rewrite_append_queue(Some(last_appended), None);
+        manager.must_rewrite_append_queue(Some(last_closed), None);
         Ok(Vec::new())
     });
 

@@ -17,13 +17,22 @@ fn open(dir: &Path) -> RaftEngineLog {
     RaftEngineLog::open(dir, LogOptions::small()).unwrap()
 }
 
+/// With these options, every purge removes some files.
+fn files_of(bytes: u64) -> LogOptions {
+    LogOptions { file_bytes: bytes, purge_bytes: bytes, ..LogOptions::small() }
+}
+
+fn purge_files(log: &RaftEngineLog) {
+    log.inner.purge_by(Engine::purge_expired_files);
+}
+
 #[tokio::test]
 async fn keeps_the_contract_of_a_log_store() {
     for cache_bytes in [0, 4 << 20] {
         let dir = tempfile::tempdir().unwrap();
         let mut current: PathBuf = dir.path().join("0");
         let mut lives = 0;
-        conformance::log_store(&mut |reopen| {
+        let mut open = |reopen: Reopen| {
             if reopen == Reopen::PowerLoss {
                 lives += 1;
                 let next = dir.path().join(lives.to_string());
@@ -31,11 +40,95 @@ async fn keeps_the_contract_of_a_log_store() {
                 fs::remove_dir_all(&current).unwrap();
                 current = next;
             }
-            let options = LogOptions { cache_bytes, ..LogOptions::small() };
-            Box::new(RaftEngineLog::open(&current, options).unwrap())
-        })
-        .await;
+            Box::new(RaftEngineLog::open(&current, LogOptions { cache_bytes, ..files_of(600) }).unwrap())
+        };
+        conformance::log_store(&mut open, purge_files).await;
     }
+}
+
+/// Writes to another group, and purges, until the files with all earlier batches are gone.
+async fn outlive_appended_files(log: &RaftEngineLog) {
+    let files = || log.inner.engine.file_span(raft_engine::internals::LogQueue::Append);
+    let (_, last) = files();
+    for _ in 0..100 {
+        let filler = LogChange::Put { name: "filler", value: vec![1; 20_000].into() };
+        submit(log, RangeId(99), vec![filler]).await.unwrap().unwrap();
+        purge_files(log);
+        if files().0 > last {
+            return;
+        }
+    }
+    panic!("file {last} stays");
+}
+
+#[tokio::test]
+async fn what_follows_a_rewrite_outlives_the_file_that_recorded_it() {
+    use LogChange::{Append, PurgeThrough, Remove, TruncateAfter};
+    let cases = [
+        (vec![TruncateAfter { last: 3 }], vec![Append(entries(4..9, 2))], Some(8)),
+        (vec![], vec![TruncateAfter { last: 3 }], Some(3)),
+        (vec![], vec![TruncateAfter { last: 3 }, PurgeThrough { through: 3 }], None),
+        (vec![], vec![Append(entries(3..4, 2)), PurgeThrough { through: 3 }], None),
+        (vec![], vec![Remove], None),
+        (vec![PurgeThrough { through: 4 }], vec![Remove, Append(entries(1..3, 2))], Some(2)),
+    ];
+    let groups = || (1..).map(RangeId).zip(&cases);
+
+    let dir = tempfile::tempdir().unwrap();
+    let log = RaftEngineLog::open(dir.path(), LogOptions { cache_bytes: 0, ..files_of(20_000) }).unwrap();
+    for (group, (before, ..)) in groups() {
+        submit(&log, group, vec![Append(entries(1..7, 1))]).await.unwrap().unwrap();
+        submit(&log, group, before.clone()).await.unwrap().unwrap();
+    }
+    log.rewrite_files().unwrap();
+    for (group, (_, after, _)) in groups() {
+        submit(&log, group, after.clone()).await.unwrap().unwrap();
+    }
+    outlive_appended_files(&log).await;
+    drop(log);
+
+    let log = open(dir.path());
+    for (group, (.., last)) in groups() {
+        assert_eq!(log.last_index(group), *last, "{group}");
+    }
+}
+
+#[tokio::test]
+async fn a_stale_truncation_marker_of_an_earlier_release_hides_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = RaftEngineLog::open(dir.path(), files_of(20_000)).unwrap();
+    submit(&log, RangeId(1), vec![LogChange::Append(entries(1..7, 1))]).await.unwrap().unwrap();
+
+    // Release 0.10 truncates after entry 3, rewrites its files, and appends.
+    let mut batch = raft_engine::LogBatch::default();
+    batch.put(1, group::LAST_KEY.to_vec(), 3u64.to_le_bytes().to_vec()).unwrap();
+    log.inner.engine.write(&mut batch, true).unwrap();
+    log.rewrite_files().unwrap();
+    let mut batch = raft_engine::LogBatch::default();
+    batch.delete(1, group::LAST_KEY.to_vec());
+    log.inner.engine.write(&mut batch, true).unwrap();
+    submit(&log, RangeId(1), vec![LogChange::Append(entries(4..9, 2))]).await.unwrap().unwrap();
+    outlive_appended_files(&log).await;
+    drop(log);
+
+    let log = open(dir.path());
+    assert_eq!(
+        log.read(RangeId(1), 1, 99, usize::MAX).unwrap(),
+        [entries(1..4, 1), entries(4..9, 2)].concat()
+    );
+    let marker = log.inner.engine.get(1, group::LAST_KEY);
+    assert_eq!(marker, Some(u64::MAX.to_le_bytes().to_vec()), "0.10 reads the whole log too");
+}
+
+#[tokio::test]
+async fn a_purge_that_cannot_write_ends_the_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open(dir.path());
+    log.inner.purge_by(|_| Err(raft_engine::Error::Corruption("an entry".into())));
+    submit(&log, RangeId(1), vec![]).await.unwrap().unwrap();
+
+    log.inner.purge_by(|_| Err(std::io::Error::from(std::io::ErrorKind::StorageFull).into()));
+    assert!(matches!(submit(&log, RangeId(1), vec![]).await.unwrap(), Err(StoreError::Poisoned(_))));
 }
 
 #[tokio::test]

@@ -1,9 +1,9 @@
 //! The thread that writes: everything queued goes into one batch with one sync.
 
-use super::{Inner, completions, group::Operation};
+use super::{Inner, Message, completions, fetch, group::Operation};
 use crate::{
     panics,
-    seam::{LogDone, StoreError},
+    seam::{LogDone, LogEntry, StoreError},
 };
 use kv::RangeId;
 use raft_engine::LogBatch;
@@ -42,6 +42,23 @@ impl Item {
         let bytes = operations.iter().map(Operation::bytes).sum();
         Item { group, submission, operations, result, done, bytes }
     }
+
+    /// Reads the entries that are to be written again. If one is damaged, this submission fails, and other groups go on.
+    fn read_repeated(&mut self, log: &Inner) {
+        let group = self.group;
+        let read = self.operations.iter_mut().try_for_each(|operation| {
+            let Operation::Repeat(index) = *operation else { return Ok(()) };
+            let found = fetch::entries::<Message>(log, group, index..index + 1, usize::MAX)?.pop();
+            let missing = || StoreError::Corrupt(format!("log of {group}: entry {index} is missing"));
+            *operation = Operation::Append(vec![LogEntry { index, data: found.ok_or_else(missing)?.data }]);
+            Ok(())
+        });
+
+        if read.is_err() {
+            self.operations.clear();
+            self.result = read;
+        }
+    }
 }
 
 /// Runs until the log closes and the queue is empty.
@@ -77,6 +94,9 @@ pub(super) fn run(inner: &Inner) {
             }
         }
     }
+
+    // The reader outlives the writer, which needs it for truncations.
+    drop(inner.reads.send(fetch::Job::Close));
 }
 
 /// Waits for work. `None`: the log closes.
@@ -106,6 +126,7 @@ fn write(inner: &Inner, items: &mut [Item]) -> Result<(), StoreError> {
     }
     let mut batch = LogBatch::default();
     for item in items {
+        item.read_repeated(inner);
         for operation in item.operations.drain(..) {
             operation.add_to(&mut batch, item.group.0)?;
         }

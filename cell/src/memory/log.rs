@@ -226,13 +226,13 @@ mod tests {
     #[tokio::test]
     async fn keeps_the_contract_of_a_log_store() {
         let log = MemoryLog::default();
-        conformance::log_store(&mut |reopen| {
+        let mut open = |reopen: conformance::Reopen| {
             if reopen == conformance::Reopen::PowerLoss {
                 log.crash();
             }
             Box::new(log.clone())
-        })
-        .await;
+        };
+        conformance::log_store(&mut open, |_| ()).await;
     }
 
     #[tokio::test]
