@@ -197,6 +197,29 @@ impl GroupLog {
         Ok(self.read_without_commands(index, index + 1)?.last().map(RaftEntry::log_id).or(purged))
     }
 
+    /// Discards a log that the applied state contradicts. It must run before the group starts.
+    ///
+    /// A crash between the installation of a snapshot and the purge leaves the uncommitted tail that the snapshot has replaced.
+    /// openraft 0.10.2 notices that only if the tail has both a lower index and a lower term. Source: its later commit da57e448e.
+    pub(crate) async fn discard_if_superseded(&self, applied: LogId) -> io::Result<()> {
+        let Some(last) = self.last()? else { return Ok(()) };
+        let is_superseded = if last.index < applied.index {
+            last > applied
+        } else if last.committed_leader_id() > applied.committed_leader_id() {
+            let found = self.read_from(applied.index, applied.index + 1, READ_BYTES_MAX).await?;
+            found.first().is_some_and(|entry| entry.log_id != applied)
+        } else {
+            last < applied
+        };
+
+        if is_superseded {
+            let mut log = self.clone();
+            log.truncate_after(Some(applied)).await?;
+            log.purge(applied).await?;
+        }
+        Ok(())
+    }
+
     /// Outlines the unapplied entries before the group starts. Returns the last index if they are a backlog.
     pub(crate) async fn find_backlog(&self, applied: u64) -> io::Result<Option<u64>> {
         let Some(last) = self.store.last_index(self.group).filter(|last| applied < *last) else {

@@ -531,6 +531,7 @@ impl Replica {
         self.log.seed(seed.vote(), seed.log_id()).await?;
         self.recall_sleep()?;
         if !self.is_asleep() {
+            self.log.discard_if_superseded(self.applied().log_id()).await?;
             self.measure_backlog().await?;
             self.start_group().await?;
         }

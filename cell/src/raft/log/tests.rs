@@ -108,6 +108,29 @@ async fn a_log_ends_at_a_snapshot_that_has_passed_its_entries() {
 }
 
 #[tokio::test]
+async fn a_start_discards_the_tail_that_a_snapshot_has_replaced() {
+    // The log has entries 1 to 100 of term 2, and 101 to 103 of term 4.
+    let own = log_id(4, 1, 103);
+    for (applied, last) in [
+        (log_id(3, 1, 110), log_id(3, 1, 110)),
+        (log_id(3, 1, 103), log_id(3, 1, 103)),
+        (log_id(3, 1, 102), log_id(3, 1, 102)),
+        (log_id(5, 1, 102), log_id(5, 1, 102)),
+        (log_id(2, 1, 100), own),
+        (log_id(4, 1, 102), own),
+        (own, own),
+    ] {
+        let (store, mut log) = restarted().await;
+        log.save_vote(&vote(6, 1)).await.unwrap();
+        log.append((101..=103).map(|index| entry(4, index)), IOFlushed::noop()).await.unwrap();
+
+        log.discard_if_superseded(applied).await.unwrap();
+        assert_eq!(log.last().unwrap(), Some(last), "{applied}");
+        assert_eq!(store.last_index(GROUP), (last == own).then_some(103), "{applied}");
+    }
+}
+
+#[tokio::test]
 async fn votes_and_applied_entries_are_never_taken_back() {
     let (_, mut log) = restarted().await;
     log.record_durable(log_id(2, 1, 50)).await.unwrap();
