@@ -151,6 +151,8 @@ impl FjallStore {
         };
         let [versions, locks, markers, local, store, values] = Keyspace::ALL.map(open);
         let keyspaces = [versions?, locks?, markers?, local?, store?, values?];
+        // fjall syncs the folder of a new keyspace, but not its entry in the parent.
+        directory::sync_directory(&data.join("keyspaces"))?;
         for (compactions, keyspace) in compactions.iter().zip(&keyspaces) {
             compactions.write_back(standard(keyspace));
         }
@@ -189,7 +191,7 @@ impl FjallStore {
             let filter_of = filter_of.clone();
             let opened = Database::builder(data)
                 .cache_size(options.cache_bytes)
-                .worker_threads(options.worker_threads.max(1))
+                .worker_threads(options.worker_threads.max(2))
                 .max_cached_files(Some(options.open_files_max))
                 .max_journaling_size(options.journal_bytes_max.max(64 << 20))
                 .manual_journal_persist(true)

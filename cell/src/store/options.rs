@@ -23,8 +23,8 @@ pub struct StoreOptions {
     pub row_cache_bytes: u64,
     /// Memtable of the keyspace of versions; that of large values gets a half, and the others a quarter.
     pub memtable_bytes: u64,
-    /// Threads that flush and compact; at least 1. The first of several only flushes, and spins while a compaction waits for
-    /// one of the others. So there must be one thread, or more than compactions run at a time.
+    /// Threads that flush and compact; at least 2, because a single one can block on its own full queue. The first only flushes, and
+    /// spins while a compaction waits for one of the others. So there should be more threads than compactions run at a time.
     pub worker_threads: usize,
     /// Journals may take this much before cold keyspaces are flushed; at least 64 MiB.
     pub journal_bytes_max: u64,
@@ -91,7 +91,7 @@ impl StoreOptions {
             cache_bytes: 8 << 20,
             row_cache_bytes: 4 << 20,
             memtable_bytes: 8 << 20,
-            worker_threads: 1,
+            worker_threads: 3,
             journal_bytes_max: 64 << 20,
             open_files_max: 100,
         }
