@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 static ALLOCATOR: Counted = Counted;
 static BLOCKS: SharingAllocator = SharingAllocator::new();
 
-/// A process with a smaller budget cannot spare what huge pages, mimalloc's large pages and those of sleeping threads waste.
+/// A process with a smaller budget cannot spare what huge pages, mimalloc's rounding and the pages of sleeping threads waste.
 pub const AMPLE_BYTES_MIN: u64 = 2 << 30;
 
 /// Freed memory goes back at most once in this time. mimalloc's own choice is a second.
@@ -144,10 +144,25 @@ pub fn trim_stack() {}
 
 /// Without mapped files, which the system can take back. It allocates nothing. `None` on systems other than Linux.
 pub fn resident_bytes() -> Option<usize> {
-    let mut status = [0; 2_048];
-    let len = std::fs::File::open("/proc/self/status").ok()?.read(&mut status).ok()?;
-    let line = status[..len].split(|byte| *byte == b'\n').find_map(|line| line.strip_prefix(b"RssAnon:"))?;
-    Some(std::str::from_utf8(line).ok()?.split_whitespace().next()?.parse::<usize>().ok()? << 10)
+    anonymous_bytes(std::fs::File::open("/proc/self/status").ok()?)
+}
+
+/// Finds `RssAnon` in a process's status, which has no bound on its size: an earlier line lists all groups of the user.
+fn anonymous_bytes(mut status: impl Read) -> Option<usize> {
+    /// Longer than the line that is wanted.
+    const LINE_BYTES_MAX: usize = 64;
+
+    let (mut buffer, mut kept) = ([0u8; 2_048], 0usize);
+    loop {
+        let len = kept + status.read(&mut buffer[kept..]).ok().filter(|read| *read > 0)?;
+        let mut lines = buffer[..len].split_inclusive(|byte| *byte == b'\n');
+        if let Some(kib) = lines.find_map(|line| line.strip_prefix(b"RssAnon:")?.strip_suffix(b"kB\n")) {
+            return Some(std::str::from_utf8(kib).ok()?.trim().parse::<usize>().ok()? << 10);
+        }
+
+        kept = len.min(LINE_BYTES_MAX);
+        buffer.copy_within(len - kept..len, 0);
+    }
 }
 
 /// Trades some speed for memory from now on. It is for budgets below `AMPLE_BYTES_MIN`.
@@ -175,6 +190,16 @@ pub fn purge_seldom() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn resident_memory_is_found_behind_any_number_of_groups() {
+        for groups in 0..2_500 {
+            let status =
+                format!("Groups:\t{}\nRssAnon:\t    1234 kB\nRssFile:\t 5 kB\n", "7 ".repeat(groups));
+            assert_eq!(anonymous_bytes(status.as_bytes()), Some(1_234 << 10), "{groups}");
+        }
+        assert_eq!(anonymous_bytes(&b"Name:\tmeridian\n"[..]), None);
+    }
 
     #[test]
     fn what_a_thread_takes_and_frees_is_counted() {

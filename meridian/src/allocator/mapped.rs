@@ -1,7 +1,7 @@
 //! Gives mid-sized blocks a mapping of their own while a small memory budget is nearly used.
 //!
-//! mimalloc keeps such blocks in pages of 4 MiB, one for each thread and size class, and cannot return a page that has any block in
-//! use. The batches of a load over fifty ranges thereby waste about 200 MiB. A mapping wastes nothing, but costs its page faults.
+//! mimalloc gives each such block a page of its own, in whole slices of 64 KiB, and reuses slices that are still resident. Blocks of
+//! random sizes thereby take about a third more than they need. A mapping wastes nothing, but costs its page faults.
 
 use libmimalloc_sys::mi_any_heap_contains;
 use mimalloc::MiMalloc;
@@ -9,7 +9,7 @@ use std::alloc::{GlobalAlloc, Layout};
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// Source: `MI_MEDIUM_MAX_OBJ_SIZE` and `MI_LARGE_MAX_OBJ_SIZE` of mimalloc 3.
+/// Smaller blocks share pages, and larger ones lose little to rounding. Source: `MI_MEDIUM_MAX_OBJ_SIZE` of mimalloc 3.7.3.
 pub const MAPPED_BYTES: RangeInclusive<usize> = (80 << 10) + 1..=512 << 10;
 /// Every mapping is aligned to this.
 const ALIGN_MAX: usize = 4 << 10;
