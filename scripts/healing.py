@@ -183,8 +183,61 @@ def old_store(home: Path) -> None:
         expect("the alert ends", 0, cluster.counter(QUARANTINED))
 
 
+def await_heartbeats(cluster: Cluster, cell: int, count: int) -> None:
+    last = f"select heartbeat from meridian_catalog.cells where address = '{LOOPBACK}:{cluster.base_port + cell}'"
+    seen = set()
+
+    def has_enough() -> bool:
+        seen.add(cluster.value(last))
+        return len(seen) > count
+
+    until(f"cell {cell} sends heartbeats", has_enough)
+
+
+def launch(cluster: Cluster, cell: int, command: list[str], awaited: str) -> None:
+    """Starts one cell, and waits for a line of its log instead of a majority."""
+    log = cluster.home / f"{cluster.name(cell)}.log"
+    with log.open("w") as output:
+        process = subprocess.Popen(command, stdout=output, stderr=output)
+    (cluster.home / f"{cluster.name(cell)}.pid").write_text(str(process.pid))
+    until(f"cell {cell} logs {awaited!r}", lambda: awaited in log.read_text())
+
+
+def volume_snapshot(home: Path) -> None:
+    """A snapshot of the running cell 2 is refused in either order of starts, though only the restarted cell 3 remembers better."""
+    store, copy, original, log = home / "cell2", home / "copy", home / "original", home / "cell2.log"
+    with Cluster(home) as cluster:
+        commands = {cell: Path(f"/proc/{pid}/cmdline").read_text().split("\0")[:-1] for cell, pid in cluster.running().items()}
+        cluster.ask("create table t (k int primary key)")
+        os.kill(cluster.running()[2], signal.SIGSTOP)
+        shutil.copytree(store, copy)
+        os.kill(cluster.running()[2], signal.SIGCONT)
+        # Cell 2 writes a checkpoint and announces it. Cell 3 then reads it and stores it.
+        await_heartbeats(cluster, 2, 3)
+        await_heartbeats(cluster, 3, 3)
+
+        cluster.kill(3)
+        cluster.ask("insert into t select generate_series(1, 100) on conflict do nothing")
+        cluster.kill(1, 2)
+        store.rename(original)
+        copy.rename(store)
+
+        for first, second in (3, 2), (2, 3):
+            launch(cluster, first, commands[first], "the cell runs")
+            launch(cluster, second, commands[second], "listening")
+            until("the snapshot is refused", lambda: 2 not in cluster.running(), 60)
+            expect("the refusal names the remedy", True, "or with an empty --store" in log.read_text().splitlines()[-1])
+            cluster.kill(3)
+
+        shutil.rmtree(store)
+        original.rename(store)
+        cluster.start()
+        expect("no commit is lost", 100, cluster.value("select count(*) from t"))
+        expect("no replica is quarantined", 0, cluster.counter(QUARANTINED))
+
+
 def main() -> None:
-    scenarios = {scenario.__name__: scenario for scenario in (two_damaged, spare_cell, old_store)}
+    scenarios = {scenario.__name__: scenario for scenario in (two_damaged, spare_cell, old_store, volume_snapshot)}
     for name in sys.argv[1:] or scenarios:
         with work_folder() as work:
             scenarios[name](work)

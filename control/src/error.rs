@@ -69,7 +69,7 @@ pub enum ControlError {
     #[error("this directory is a store of cluster {ours}, and {address} (--join) is of cluster {theirs}")]
     ForeignCluster { address: String, theirs: String, ours: String },
     #[error(
-        "this directory is an old copy of store {store}: a process has run on a newer one since, at {address}; start this cell with an empty --store"
+        "this directory is an old copy of store {store}, such as a volume snapshot: a process has run on a newer one since, at {address}; start this cell on the newer one, or with an empty --store"
     )]
     OldCopy { store: StoreId, address: String },
     #[error(

@@ -11,10 +11,11 @@ use kv::{
 };
 use prost::Message;
 use proto::wire::PeersReply;
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 const IDENTITY_KEY: &[u8] = b"identity";
 const START_KEY: &[u8] = b"start";
+const CHECKPOINTS_KEY: &[u8] = b"checkpoints";
 const BOOK_KEY: &[u8] = b"book";
 const CLUSTER_KEY: &[u8] = b"cluster";
 
@@ -47,12 +48,25 @@ pub struct Starts {
     pub this: u64,
 }
 
+/// The newest checkpoints of this store and of the others; see `lineage`. The address book cannot hold them, because it is saved seldom,
+/// and release 0.10 would drop them.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Checkpoints {
+    /// At least 1, since 0 stands for a release without checkpoints.
+    #[prost(uint64, tag = "1")]
+    pub own_ms: u64,
+    /// By store id.
+    #[prost(btree_map = "uint64, uint64", tag = "2")]
+    pub seen_ms: BTreeMap<u64, u64>,
+}
+
 /// The stores of one cell, open.
 pub struct Stores {
     pub state: Arc<dyn StateStore>,
     pub log: Arc<dyn LogStore>,
     pub identity: Option<Identity>,
     pub starts: Starts,
+    pub(crate) checkpoints: Checkpoints,
 }
 
 impl Stores {
@@ -72,7 +86,10 @@ impl Stores {
                 bytes.as_ref().try_into().map_err(|_| ControlError::Corrupt("last start"))?,
             ),
         };
-        Ok(Stores { state, log, identity, starts: Starts { last, this: now_ms.max(last + 1) } })
+        let starts = Starts { last, this: now_ms.max(last + 1) };
+        let checkpoints = read(&*state, CHECKPOINTS_KEY, "the checkpoints of stores")?;
+        let checkpoints = checkpoints.unwrap_or(Checkpoints { own_ms: 1, seen_ms: BTreeMap::new() });
+        Ok(Stores { state, log, identity, starts, checkpoints })
     }
 
     /// Gives an empty store its identity. The address book goes with it, so that no crash leaves a member that knows nobody.
@@ -111,6 +128,12 @@ impl Stores {
     /// Records which start was the last: this one once the process may go on, or the one before if it turns out that it may not.
     pub(crate) fn set_last_start(&self, start: u64) -> ControlResult<()> {
         self.write(&[(START_KEY, start.to_be_bytes().to_vec())])
+    }
+
+    pub(crate) fn set_checkpoints(&mut self, checkpoints: Checkpoints) -> ControlResult<()> {
+        self.write(&[(CHECKPOINTS_KEY, checkpoints.encode_to_vec())])?;
+        self.checkpoints = checkpoints;
+        Ok(())
     }
 
     /// Keeps what is known of the cluster, for a start at which nobody else answers.

@@ -4,9 +4,15 @@
 //! Every process on a store has a start number that grows. The store keeps the last one; the others, and the registry,
 //! keep the one that they heard of. If theirs is newer than the store's, a process has run on another copy.
 //!
+//! A volume snapshot has the same start number as its original. So a store also writes a *checkpoint*, the current time, after each
+//! heartbeat that the registry has accepted, and announces it once it is durable. The others keep the newest one on their disks. A store
+//! that is behind it has lost synced writes. A copy cannot catch up by running alone, since it gets no heartbeat accepted.
+//!
 //! ```text
 //! start: ask everyone known --newer, live elsewhere, other cluster--> refused, before a replica votes
-//!        nobody answers (all start together): replicas start; the registry is asked as soon as it answers
+//!        nobody answers (all start together): replicas start
+//! later: both ends of every new stream compare checkpoints, so no vote passes between a copy and a cell that knows better
+//!        (`Peers::find_old_copy`); the copy stops when it reads the registry, or asks the others after a failed heartbeat
 //! ```
 
 use crate::error::{ControlError, ControlResult};
@@ -24,6 +30,7 @@ pub struct Claim<'a> {
     pub cluster_id: Bytes,
     pub store: StoreId,
     pub starts: Starts,
+    pub checkpoint_ms: u64,
     /// The number of the newest epoch that a repair has stored here.
     pub epoch: u64,
     pub address: &'a str,
@@ -41,6 +48,31 @@ impl Claim<'_> {
         Err(ControlError::OldCopy { store: self.store, address: known.address.clone() })
     }
 
+    /// Compares this store's checkpoint with the one that another cell has seen.
+    ///
+    /// # Errors
+    /// The store has gone on since this copy of it was taken.
+    pub fn judge_checkpoint(&self, known: &CellDescriptor) -> ControlResult<()> {
+        if known.checkpoint_ms <= self.checkpoint_ms {
+            return Ok(());
+        }
+        Err(ControlError::OldCopy { store: self.store, address: known.address.clone() })
+    }
+
+    /// Checks the store of a running process against another cell's address book.
+    ///
+    /// # Errors
+    /// The process must stop.
+    pub fn judge_book(&self, book: &PeersReply) -> ControlResult<()> {
+        self.judge_repairs(book)?;
+        self.own_descriptor(book).map_or(Ok(()), |known| self.judge_checkpoint(&known))
+    }
+
+    fn own_descriptor(&self, book: &PeersReply) -> Option<CellDescriptor> {
+        let mut cells = book.cells.iter().filter_map(|cell| CellDescriptor::decode(cell.clone()).ok());
+        cells.find(|cell| cell.store_id == self.store.0 && book.cluster_id == self.cluster_id)
+    }
+
     /// Checks this store against the repairs that another cell's address book shows.
     ///
     /// A repair misses the cells that only the lost stores knew. They must not enter its epoch, because they may hold a majority of
@@ -48,7 +80,7 @@ impl Claim<'_> {
     ///
     /// # Errors
     /// A repair has given up this store, or has finished without it.
-    pub fn judge_repairs(&self, book: &PeersReply) -> ControlResult<()> {
+    fn judge_repairs(&self, book: &PeersReply) -> ControlResult<()> {
         if book.cluster_id != self.cluster_id {
             return Ok(());
         }
@@ -80,7 +112,7 @@ impl Claim<'_> {
             let answers = addresses
                 .iter()
                 .map(|address| async move { network.peers(address).await.map(|reply| (*address, reply)) });
-            let mut elsewhere = Vec::new();
+            let (mut elsewhere, mut verdict) = (Vec::new(), Ok(()));
             // A peer that does not answer, or has no cluster yet, has no veto.
             for (address, reply) in futures::future::join_all(answers).await.into_iter().flatten() {
                 if reply.cluster_id != self.cluster_id {
@@ -95,9 +127,9 @@ impl Claim<'_> {
                     continue;
                 }
                 self.judge_repairs(&reply)?;
-                let cells = reply.cells.into_iter().filter_map(|c| CellDescriptor::decode(c).ok());
-                for cell in cells.filter(|c| c.store_id == self.store.0) {
+                if let Some(cell) = self.own_descriptor(&reply) {
                     self.judge(&cell)?;
+                    verdict = verdict.and(self.judge_checkpoint(&cell));
                     if cell.address != self.address && !elsewhere.contains(&cell.address) {
                         elsewhere.push(cell.address);
                     }
@@ -106,7 +138,8 @@ impl Claim<'_> {
             for address in elsewhere {
                 self.refuse_if_live(network, &address).await?;
             }
-            Ok(())
+            // The copy of a running store is soon behind it too, but the other refusal says more.
+            verdict
         })
     }
 
@@ -131,6 +164,7 @@ mod tests {
             epoch: 0,
             store: StoreId(1),
             starts: Starts { last, this },
+            checkpoint_ms: 1,
             address: "a:1",
         };
         let known = |epoch| CellDescriptor { store_id: 1, epoch, ..Default::default() };
@@ -144,7 +178,14 @@ mod tests {
     #[test]
     fn only_a_finished_repair_of_its_own_cluster_leaves_a_store_behind() {
         let starts = Starts { last: 1, this: 2 };
-        let claim = Claim { cluster_id: "own".into(), store: StoreId(1), starts, epoch: 1, address: "" };
+        let claim = Claim {
+            cluster_id: "own".into(),
+            store: StoreId(1),
+            starts,
+            checkpoint_ms: 1,
+            epoch: 1,
+            address: "",
+        };
         let judge = |cluster: &'static str, number, is_pending| {
             let epoch = Some(proto::wire::Epoch { number, is_pending, ..Default::default() });
             claim.judge_repairs(&PeersReply { cluster_id: cluster.into(), epoch, ..Default::default() })

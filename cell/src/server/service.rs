@@ -163,6 +163,11 @@ impl Streams {
                 hex(&cluster)
             ));
         }
+        if let Some(store) = self.peers.find_old_copy(hello) {
+            return refuse(format!(
+                "{store} runs on an old copy of its store; start that cell on the newer one, or with an empty --store"
+            ));
+        }
         Ok(())
     }
 

@@ -134,6 +134,7 @@ fn tls(dir: &Path, identity: Identity) -> Arc<TlsFiles> {
 
 struct Listening {
     handler: Arc<Handler>,
+    peers: Arc<Peers>,
     address: String,
     closing: CancellationToken,
     server: tokio::task::JoinHandle<Result<(), String>>,
@@ -153,8 +154,9 @@ async fn listen_at(address: &str, tls: Option<Arc<TlsFiles>>, cluster: &'static 
         clock: clock(),
         relay: Default::default(),
     };
+    let peers = server.peers.clone();
     let server = tokio::spawn(server.serve(accept(listener, tls), closing.clone()));
-    Listening { handler, address, closing, server }
+    Listening { handler, peers, address, closing, server }
 }
 
 fn peers(
@@ -321,6 +323,35 @@ async fn what_goes_to_another_region_takes_time_and_is_counted_and_recorded_befo
     let within = counted.iter().find(|c| c.from == c.to).expect("calls within a region count");
     assert_eq!((&*within.from, within.class, within.messages), ("eu", TrafficClass::Replication, 2));
     assert!(within.bytes > 16, "both ways: {}", within.bytes);
+}
+
+#[tokio::test]
+async fn no_message_passes_to_or_from_an_old_copy_of_a_store() {
+    let server = listen_at("127.0.0.1:0", None, CLUSTER).await;
+    server.peers.set_checkpoint(5, 200);
+    let seen = CellDescriptor { store_id: 1, epoch: 7, checkpoint_ms: 100, ..Default::default() };
+    server.peers.learn(seen.clone());
+    // Neither the copy's descriptor nor one from release 0.10 makes the server forget.
+    server.peers.learn(CellDescriptor { epoch: 8, checkpoint_ms: 99, ..seen.clone() });
+    server.peers.learn(CellDescriptor { checkpoint_ms: 0, ..seen });
+
+    for (start_ms, checkpoint_ms, seen_of_server, old_copy) in [
+        (8, 100, 200, None),
+        (7, 99, 200, None),
+        (0, 0, 0, None),
+        (8, 99, 200, Some("s1 runs on an old copy")),
+        (8, 100, 201, Some("s2 runs on an old copy")),
+    ] {
+        let caller = peers(Arc::new(TcpDial), None, CLUSTER, &server.address);
+        caller.set_checkpoint(start_ms, checkpoint_ms);
+        caller.learn(CellDescriptor { checkpoint_ms: seen_of_server, ..caller.cell(StoreId(2)).unwrap() });
+
+        match (soon("an answer", raft(&caller).call(StoreId(2), message(1, ""))).await, old_copy) {
+            (Ok(_), None) => {}
+            (Err(TransportError::Refused(why)), Some(wanted)) if why.contains(wanted) => {}
+            other => panic!("{other:?}"),
+        }
+    }
 }
 
 #[tokio::test]

@@ -445,6 +445,9 @@ pub struct CellDescriptor {
     /// Absent while the cell knows of no damage. Since release 0.10.
     #[prost(message, optional, boxed, tag = "1010")]
     pub damage: Option<Box<CellDamage>>,
+    /// The store's newest durable checkpoint, which reveals old copies of it; see `control::lineage`. 0 before release 0.11.
+    #[prost(uint64, tag = "1120")]
+    pub checkpoint_ms: u64,
 }
 
 /// Where rows may live, and how many copies there are.

@@ -36,7 +36,7 @@ type StreamKey = (StoreId, Class, usize);
 pub struct Peers {
     dialer: Dialer,
     me: Arc<RwLock<Hello>>,
-    cells: RwLock<BTreeMap<StoreId, CellDescriptor>>,
+    cells: Arc<RwLock<BTreeMap<StoreId, CellDescriptor>>>,
     /// Given up by a repair, and never in `cells`, whose lock comes first.
     lost: RwLock<BTreeSet<StoreId>>,
     root_range: RwLock<Option<RangeDescriptor>>,
@@ -56,14 +56,14 @@ impl Peers {
             cluster_id,
             store_id: store.0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            epoch: 0,
+            ..Hello::default()
         };
         let runtime = Handle::try_current().ok();
         let workers = runtime.as_ref().map_or(1, |runtime| runtime.metrics().num_workers());
         Arc::new(Peers {
             dialer,
             me: Arc::new(RwLock::new(me)),
-            cells: RwLock::default(),
+            cells: Arc::default(),
             lost: RwLock::default(),
             root_range: RwLock::default(),
             streams: RwLock::default(),
@@ -89,6 +89,29 @@ impl Peers {
         self.me.write().epoch = number;
     }
 
+    /// The newest checkpoint of this process's store.
+    pub fn checkpoint_ms(&self) -> u64 {
+        self.me.read().checkpoint_ms
+    }
+
+    /// The checkpoint must be durable. `start_ms` identifies this process among those on its store.
+    pub fn set_checkpoint(&self, start_ms: u64, checkpoint_ms: u64) {
+        let mut me = self.me.write();
+        (me.start_ms, me.checkpoint_ms) = (start_ms, checkpoint_ms);
+    }
+
+    /// The store at either end of a new stream that is behind a checkpoint which the other end has seen.
+    pub fn find_old_copy(&self, caller: &Hello) -> Option<StoreId> {
+        let own = self.store();
+        if caller.callee_store_id == own.0 && caller.callee_checkpoint_ms > self.checkpoint_ms() {
+            return Some(own);
+        }
+
+        // A process's later checkpoint can overtake its `Hello`.
+        let known = self.cell(StoreId(caller.store_id)).filter(|known| known.epoch != caller.start_ms)?;
+        is_behind(caller.checkpoint_ms, &known).then_some(StoreId(known.store_id))
+    }
+
     /// Is cancelled once the cluster is in a later epoch than this process, which must then restart.
     pub fn superseded(&self) -> &CancellationToken {
         &self.superseded
@@ -104,17 +127,20 @@ impl Peers {
     pub fn dialer(&self) -> &Dialer {
         &self.dialer
     }
-    /// Remembers a cell; an older heartbeat does not replace a newer. A changed address makes new connections.
+    /// Remembers a cell; an older heartbeat does not replace a newer, and its checkpoint never goes back. A changed address makes new
+    /// connections.
     pub fn learn(&self, cell: CellDescriptor) {
         let store = StoreId(cell.store_id);
         self.dialer.learn(&cell.address, &cell.region);
         let mut cells = self.cells.write();
         match cells.get(&store) {
-            Some(known) if known.heartbeat > cell.heartbeat => {}
+            Some(known) if is_behind(cell.checkpoint_ms, known) => {}
+            Some(known) if known.heartbeat > cell.heartbeat && known.checkpoint_ms >= cell.checkpoint_ms => {}
             None if self.is_lost(store) => {}
-            _ => {
+            known => {
+                let checkpoint_ms = known.map_or(0, |known| known.checkpoint_ms).max(cell.checkpoint_ms);
                 // Only the placement driver needs the load, and routing copies these rows.
-                cells.insert(store, CellDescriptor { load: None, ..cell });
+                cells.insert(store, CellDescriptor { load: None, checkpoint_ms, ..cell });
             }
         }
     }
@@ -262,13 +288,21 @@ impl Peers {
         if let Some(stream) = usable(&streams) {
             return Some(stream);
         }
-        let me = self.me.clone();
-        let hello: MakeHello = Arc::new(move || me.read().clone());
+        let (me, known) = (self.me.clone(), self.cells.clone());
+        let hello: MakeHello = Arc::new(move || {
+            let callee_checkpoint_ms = known.read().get(&store).map_or(0, |cell| cell.checkpoint_ms);
+            Hello { callee_store_id: store.0, callee_checkpoint_ms, ..me.read().clone() }
+        });
         let runtime = self.runtime.clone().unwrap_or_else(Handle::current);
         let stream = StreamClient::new(self.dialer.clone(), address, class, hello, &runtime);
         streams.insert(key, stream.clone());
         Some(stream)
     }
+}
+
+/// Releases before 0.11 have no checkpoint, and drop it from the descriptors that they pass on.
+fn is_behind(checkpoint_ms: u64, known: &CellDescriptor) -> bool {
+    (1..known.checkpoint_ms).contains(&checkpoint_ms)
 }
 
 /// Numbers the threads in the order of their first calls.

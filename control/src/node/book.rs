@@ -3,12 +3,12 @@
 use super::Node;
 use crate::domiciles::ROOT_RANGE;
 use crate::error::{ControlError, ControlResult, decode};
-use crate::identity::Stores;
+use crate::identity::{Checkpoints, Stores};
 use crate::registry::{self, ClusterRow};
 use bytes::Bytes;
 use catalog::ClusterVersion;
 use futures::future::BoxFuture;
-use kv::{RangeId, StoreId};
+use kv::{CellDescriptor, RangeId, StoreId};
 use prost::Message;
 use proto::wire;
 
@@ -42,6 +42,11 @@ impl Node {
                 self.learn(&book.cells, &book.root_range)?;
                 self.give_up(&book.lost_stores);
                 self.follow_epoch(book.epoch.unwrap_or_default());
+            }
+            for (store, checkpoint_ms) in stores.checkpoints.seen_ms.clone() {
+                if let Some(cell) = self.peers.cell(StoreId(store)) {
+                    self.peers.learn(CellDescriptor { checkpoint_ms, ..cell });
+                }
             }
             if let Some(row) = stores.cluster()? {
                 self.set_cluster(row);
@@ -93,6 +98,21 @@ impl Node {
         let stores = self.stores.clone().lock_owned().await;
         let (book, cluster) = (self.book(), self.cluster());
         self.blocking.run(move || stores.save_book(&book, cluster.as_ref())).await
+    }
+
+    /// Stores a new checkpoint, and those seen of the other stores. Others hear of it only once it is durable.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub(super) async fn write_checkpoint(&self) -> ControlResult<()> {
+        let now_ms = self.clock.now().to_timestamp().wall_ns / 1_000_000;
+        let own_ms = now_ms.max(self.peers.checkpoint_ms() + 1);
+        let others = self.peers.cells().into_iter().filter(|cell| cell.store_id != self.peers.store().0);
+        let seen_ms = others.map(|cell| (cell.store_id, cell.checkpoint_ms)).collect();
+
+        self.write_stores(move |stores| stores.set_checkpoints(Checkpoints { own_ms, seen_ms })).await?;
+        self.peers.set_checkpoint(self.starts.this, own_ms);
+        Ok(())
     }
 
     /// Reads the cluster's row and checks this process against it.

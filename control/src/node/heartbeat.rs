@@ -7,6 +7,8 @@ use cell::node::Cell;
 use futures::future::BoxFuture;
 use kv::{CellDescriptor, DomicileId, KvError, StoreId};
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use tokio::sync::Notify;
 use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
 
 /// A cell whose replicas have all been stopped for so long ends. A replica that starts again by itself needs less.
@@ -37,38 +39,66 @@ impl Node {
         on_heartbeat: &'a (dyn Fn() + Sync),
     ) -> BoxFuture<'a, ControlError> {
         Box::pin(async move {
-            let mut progress = Progress::default();
-            loop {
-                match timeout(HEARTBEAT_EVERY, self.heartbeat(cell, cpu_percent(), &mut progress)).await {
-                    Ok(Ok(())) => {
-                        on_heartbeat();
-                        if let Err(error) = self.save_changed_book(&mut progress).await {
-                            return error;
-                        }
-                        tokio::select! {
-                            biased;
-                            // The other cells must soon hear of a full disk.
-                            _ = timeout_at(runtime::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()) => {}
-                            Some(refusal) = self.ask_silent_cell(&mut progress) => return refusal,
-                        }
+            let accepted = Notify::new();
+            let on_heartbeat = || {
+                on_heartbeat();
+                accepted.notify_one();
+            };
+            tokio::select! {
+                biased;
+                error = self.send_heartbeats(cell, cpu_percent, &on_heartbeat) => error,
+                never = self.write_checkpoints(&accepted) => match never {},
+            }
+        })
+    }
+
+    /// Writes a checkpoint after each accepted heartbeat. A slow or failed store must not make the cell look silent.
+    async fn write_checkpoints(&self, accepted: &Notify) -> Infallible {
+        loop {
+            accepted.notified().await;
+            if let Err(error) = self.write_checkpoint().await {
+                tracing::warn!(%error, "cannot write a checkpoint of the store");
+            }
+        }
+    }
+
+    async fn send_heartbeats(
+        &self,
+        cell: &Cell,
+        cpu_percent: &(dyn Fn() -> u32 + Sync),
+        on_heartbeat: &(dyn Fn() + Sync),
+    ) -> ControlError {
+        let mut progress = Progress::default();
+        loop {
+            match timeout(HEARTBEAT_EVERY, self.heartbeat(cell, cpu_percent(), &mut progress)).await {
+                Ok(Ok(())) => {
+                    on_heartbeat();
+                    if let Err(error) = self.save_changed_book(&mut progress).await {
+                        return error;
                     }
-                    Ok(Err(error)) if is_fatal(&error) => return error,
-                    Ok(Err(error)) => {
-                        tracing::info!(%error, "the registry does not answer; asking the other cells");
-                        if let Err(refusal) = self.meet().await {
-                            return refusal;
-                        }
-                        sleep(ASK_AGAIN).await;
+                    tokio::select! {
+                        biased;
+                        // The other cells must soon hear of a full disk.
+                        _ = timeout_at(runtime::beat::next(HEARTBEAT_EVERY), cell.disk_level_changed()) => {}
+                        Some(refusal) = self.ask_silent_cell(&mut progress) => return refusal,
                     }
-                    Err(_) => {
-                        tracing::info!("the registry does not answer in time; asking the other cells");
-                        if let Err(refusal) = self.meet().await {
-                            return refusal;
-                        }
+                }
+                Ok(Err(error)) if is_fatal(&error) => return error,
+                Ok(Err(error)) => {
+                    tracing::info!(%error, "the registry does not answer; asking the other cells");
+                    if let Err(refusal) = self.meet().await {
+                        return refusal;
+                    }
+                    sleep(ASK_AGAIN).await;
+                }
+                Err(_) => {
+                    tracing::info!("the registry does not answer in time; asking the other cells");
+                    if let Err(refusal) = self.meet().await {
+                        return refusal;
                     }
                 }
             }
-        })
+        }
     }
 
     async fn heartbeat(&self, cell: &Cell, cpu_percent: u32, progress: &mut Progress) -> ControlResult<()> {
@@ -111,7 +141,7 @@ impl Node {
         Ok(())
     }
 
-    /// Asks one silent cell about repairs, and returns why this process must stop if one has left it behind.
+    /// Asks one silent cell, and returns why this process must stop if a repair has left it behind or its store is an old copy.
     ///
     /// Cells that hold a majority of the old catalog lose no heartbeat to a repair. To them, its survivors only look silent.
     async fn ask_silent_cell(&self, progress: &mut Progress) -> Option<ControlError> {
@@ -125,12 +155,13 @@ impl Node {
             return None;
         }
         let book = self.network.peers(address).await.ok()?;
-        self.claim(self.peers.store()).judge_repairs(&book).err()
+        self.claim(self.peers.store()).judge_book(&book).err()
     }
 
     /// Holds the registry's row of this store against it.
     async fn check_lineage(&self, row: &CellDescriptor) -> ControlResult<()> {
-        let judged = self.claim(StoreId(row.store_id)).judge(row);
+        let claim = self.claim(StoreId(row.store_id));
+        let judged = claim.judge(row).and_then(|()| claim.judge_checkpoint(row));
         if judged.is_err() && row.epoch < self.starts.this {
             // Nobody was there to refuse this old copy at its start. The next start must find it as old as it was.
             self.write_stores(|stores| stores.set_last_start(stores.starts.last)).await?;

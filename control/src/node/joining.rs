@@ -82,7 +82,7 @@ impl Node {
     /// Says to everyone known that this cell is here, and learns whom they know.
     ///
     /// # Errors
-    /// A repair has left this store behind, so the process must stop.
+    /// A repair has left this store behind, or it is an old copy, so the process must stop.
     pub(super) async fn meet(&self) -> ControlResult<()> {
         let Some(cell) = self.cell.get() else { return Ok(()) };
         let mut addresses: Vec<String> = self.peers.cells().into_iter().map(|c| c.address).collect();
@@ -103,7 +103,7 @@ impl Node {
                 match self.ask_to_join(address, request).await {
                     Ok(wire::JoinReply { cluster_id, cells, root_range, lost_stores, epoch, .. }) => {
                         let book = wire::PeersReply { cluster_id, cells, root_range, lost_stores, epoch };
-                        self.claim(cell.store_id()).judge_repairs(&book)?;
+                        self.claim(cell.store_id()).judge_book(&book)?;
                         self.give_up(&book.lost_stores);
                         if let Err(error) = self.learn(&book.cells, &book.root_range) {
                             tracing::warn!(address, %error, "the answer does not decode");

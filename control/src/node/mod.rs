@@ -115,6 +115,8 @@ impl Node {
         let db_options = DbOptions { gateway_region: options.region.clone() };
         let db = Db::new(sender.clone(), clock.clone(), entropy.clone(), db_options);
 
+        network.book().set_checkpoint(stores.starts.this, stores.checkpoints.own_ms);
+
         Arc::new(Node {
             options,
             clock,
@@ -172,6 +174,7 @@ impl Node {
             cluster_id: self.peers.cluster_id(),
             store,
             starts: self.starts,
+            checkpoint_ms: self.peers.checkpoint_ms(),
             epoch: self.epoch.read().number,
             address: &self.options.address,
         }
@@ -270,6 +273,7 @@ impl Node {
             heartbeat: self.clock.now().to_timestamp(),
             sql_address: self.options.sql_address.clone(),
             epoch: self.starts.this,
+            checkpoint_ms: self.peers.checkpoint_ms(),
             is_witness: self.options.is_witness && has_witnesses,
             class: self.options.class.clone(),
             ..Default::default()
