@@ -95,7 +95,9 @@ impl Tpcc {
 /// The database does not answer, or has lost something.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
     match options.kind {
-        Kind::Ledger { url, clients, seconds } => run_ledger(&database_url::complete(&url)?, clients, seconds, stop).await,
+        Kind::Ledger { url, clients, seconds } => {
+            run_ledger(&database_url::complete(&url)?, clients, seconds, stop).await
+        }
         Kind::Tpcc(options) => run_tpcc(options, stop).await,
     }
 }

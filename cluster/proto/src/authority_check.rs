@@ -52,7 +52,9 @@ pub fn check_authorities(bundle: &str) -> Result<(), String> {
 
 /// webpki refuses every certificate that has a name of a kind whose constraints it cannot evaluate.
 fn check_name_constraints(authority: &X509Certificate<'_>) -> Result<(), Problem> {
-    let Some(extension) = authority.name_constraints().map_err(|_| Problem::Extension)? else { return Ok(()) };
+    let Some(extension) = authority.name_constraints().map_err(|_| Problem::Extension)? else {
+        return Ok(());
+    };
     let lists = [&extension.value.permitted_subtrees, &extension.value.excluded_subtrees];
     let unsupported = lists.into_iter().flatten().flatten().find_map(|subtree| match subtree.base {
         GeneralName::DNSName(_) | GeneralName::IPAddress(_) => None,

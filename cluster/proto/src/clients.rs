@@ -175,9 +175,7 @@ impl ClientAuthorities {
     }
 
     fn is_revoked(&self, der: &CertificateDer<'_>) -> bool {
-        parse(der).is_some_and(|own| {
-            self.revoked.contains(&(rfc_2253(own.issuer()), own.serial.to_string()))
-        })
+        parse(der).is_some_and(|own| self.revoked.contains(&(rfc_2253(own.issuer()), own.serial.to_string())))
     }
 }
 

@@ -193,7 +193,11 @@ impl Claims {
 
         match self.role {
             Some(role) if allowed.contains(&role) => Ok(()),
-            role => Err(Refusal::Role { role: role.map_or("of another kind", Identity::name), call, needed: allowed[0].name() }),
+            role => Err(Refusal::Role {
+                role: role.map_or("of another kind", Identity::name),
+                call,
+                needed: allowed[0].name(),
+            }),
         }
     }
 }

@@ -148,7 +148,8 @@ impl Config {
 
     fn refuse_ignored_restrictions(&self) -> Result<()> {
         for (variable, harmless) in UNSUPPORTED_VARIABLES {
-            if env::var(variable).is_ok_and(|value| !value.is_empty() && !harmless.contains(&value.as_str())) {
+            if env::var(variable).is_ok_and(|value| !value.is_empty() && !harmless.contains(&value.as_str()))
+            {
                 return Err(Error::Config(format!("the variable {variable} is not supported; unset it")));
             }
         }
@@ -210,7 +211,8 @@ impl Config {
 
     /// Whether every connection over TCP has TLS with a certificate that leads to a trusted authority.
     pub fn verifies_server(&self) -> bool {
-        self.ssl_mode() >= SslMode::VerifyCa || (self.ssl_mode() == SslMode::Require && self.get("sslrootcert").is_some())
+        self.ssl_mode() >= SslMode::VerifyCa
+            || (self.ssl_mode() == SslMode::Require && self.get("sslrootcert").is_some())
     }
 
     /// Returns the option `password`, or else the first host's entry in the password file.

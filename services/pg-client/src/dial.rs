@@ -46,11 +46,7 @@ impl Dialer<'_> {
         Err(failure)
     }
 
-    pub async fn authenticate(
-        &self,
-        stream: impl Transport,
-        channel: Channel,
-    ) -> Result<Socket> {
+    pub async fn authenticate(&self, stream: impl Transport, channel: Channel) -> Result<Socket> {
         let mut socket = Socket::new(stream);
         log_in(&mut socket, self.config, self.host, channel).await?;
         socket.allow_long_messages();
@@ -94,7 +90,10 @@ impl Dialer<'_> {
         let mut stream = self.connect(address).await.map_err(|cause| self.unreachable(cause))?;
         if mode >= SslMode::Prefer && self.request_tls(&mut stream).await? {
             let stream = tls::handshake(stream, self.config, self.host.name).await?;
-            let channel = Channel { end_point_hash: tls::end_point_hash(&stream), is_verified: self.config.verifies_server() };
+            let channel = Channel {
+                end_point_hash: tls::end_point_hash(&stream),
+                is_verified: self.config.verifies_server(),
+            };
             return self.authenticate(stream, channel).await;
         }
 

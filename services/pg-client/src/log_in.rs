@@ -55,7 +55,9 @@ pub(crate) async fn log_in(
     let password = async { config.password_for(host).await?.ok_or(Error::LogIn(NO_PASSWORD)) };
     match &request {
         Message::AuthenticationOk => return Ok(()),
-        Message::AuthenticationCleartextPassword | Message::AuthenticationMd5Password(_) if !channel.is_verified => {
+        Message::AuthenticationCleartextPassword | Message::AuthenticationMd5Password(_)
+            if !channel.is_verified =>
+        {
             return Err(Error::LogIn(UNVERIFIED));
         }
         Message::AuthenticationCleartextPassword => {

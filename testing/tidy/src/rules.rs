@@ -66,7 +66,10 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("evidence", &["proto"]),
     ("console", &[]),
     ("pg-client", &[]),
-    ("replication", &["kv", "datum", "catalog", "planner", "runtime", "txn", "tables", "schema", "router", "pg-client"]),
+    (
+        "replication",
+        &["kv", "datum", "catalog", "planner", "runtime", "txn", "tables", "schema", "router", "pg-client"],
+    ),
     ("crds", &[]),
     ("operator", &["crds", "runtime", "proto", "evidence"]),
     (

@@ -119,9 +119,14 @@ async fn an_unverified_server_cannot_skip_scram_its_proof_or_the_required_bindin
     let md5: Message<'_> = (b'R', b"\0\0\0\x05salt");
     let (scram, clear_text): (Message<'_>, Message<'_>) =
         ((b'R', b"\0\0\0\x0aSCRAM-SHA-256\0\0"), (b'R', b"\0\0\0\x03"));
-    for (request, binding) in
-        [(scram, "prefer"), (scram, "require"), (clear_text, "require"), (clear_text, "prefer"), (md5, "prefer"), (AUTHENTICATED, "require")]
-    {
+    for (request, binding) in [
+        (scram, "prefer"),
+        (scram, "require"),
+        (clear_text, "require"),
+        (clear_text, "prefer"),
+        (md5, "prefer"),
+        (AUTHENTICATED, "require"),
+    ] {
         let (near, mut server) = duplex(PIPE_BYTES);
         send(&mut server, &[request, AUTHENTICATED, READY]).await;
         let config = Config::default().with("password", "secret").with("channel_binding", binding);

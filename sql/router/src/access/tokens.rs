@@ -180,7 +180,8 @@ impl Key {
 /// Rewrites a key's number as RFC 7518 demands: in unpadded base64url, with leading zeros only up to `bytes_min`.
 /// Providers also publish numbers with a sign byte, with too few bytes, with padding, or in the standard alphabet.
 fn canonical_number(text: &str, bytes_min: usize) -> Option<String> {
-    let bytes = URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_")).ok()?;
+    let bytes =
+        URL_SAFE_NO_PAD.decode(text.trim_end_matches('=').replace('+', "-").replace('/', "_")).ok()?;
     let digits = &bytes[bytes.iter().position(|byte| *byte != 0)?..];
     let zeros = vec![0; bytes_min.saturating_sub(digits.len())];
     Some(URL_SAFE_NO_PAD.encode([&zeros[..], digits].concat()))

@@ -33,7 +33,10 @@ impl Session {
         let policy = self.services.policies.proposed(&after.snapshot)?;
         if let AccessChange::Set { setting: AccessSetting::ClientCa, value: Some(bundle) } = change {
             proto::authority_check::check_authorities(bundle).map_err(|problem| {
-                SqlError::new(SqlState::CONFIG_FILE_ERROR, format!("meridian.client_ca cannot be used: {problem}"))
+                SqlError::new(
+                    SqlState::CONFIG_FILE_ERROR,
+                    format!("meridian.client_ca cannot be used: {problem}"),
+                )
             })?;
         }
         let is_forced = self.shared.settings.lock().get(FORCE).as_deref() == Some("on");
