@@ -99,6 +99,16 @@ def options(cluster: Cluster) -> None:
     db.expect("select id from t where crdb_internal_expiration < now() + interval '2 hours'", (4,))
     db.run("drop owned by editor")
 
+    db.run("create table parent (id int primary key); insert into parent values (0), (1), (2), (3)")
+    for key, action in enumerate(("cascade", "set null", "set default"), 1):
+        db.run(f"""
+            create table child (id int default 0 references parent on update {action}) with (ttl_expire_after = '1 day');
+            insert into child (id, crdb_internal_expiration) values ({key}, {FUTURE}), (0, {FUTURE});
+            update parent set id = -id where id = {key}
+        """)
+        db.expect("select count(*) from child where crdb_internal_expiration > now() + interval '2 hours'", (1,))
+        db.run("drop table child")
+
     [(_, definition)] = db.client.execute("show create table t").fetchall()
     db.run(f"drop table t; {definition}")
     db.expect("show create table t", ("t", definition))

@@ -102,6 +102,12 @@ impl TableDescriptor {
         self.storage.as_ref()?.expiry.as_ref()
     }
 
+    /// The id of the column that each update sets to its default, under `ttl_expire_after`.
+    pub fn renewed_column(&self) -> Option<u32> {
+        self.expiry().filter(|expiry| expiry.has_column())?;
+        self.column_by_name(crate::expiry::COLUMN).map(|column| column.id)
+    }
+
     pub fn column_storage(&self, column_id: u32) -> Option<&ColumnStorage> {
         self.storage.as_ref()?.columns.get(&column_id)
     }

@@ -52,8 +52,8 @@ impl Binder<'_> {
         }
 
         // Under `ttl_expire_after`, each update renews the row.
-        if table.descriptor.expiry().is_some_and(|expiry| expiry.has_column())
-            && let Some(i) = columns.iter().position(|c| c.name == catalog::expiry::COLUMN)
+        if let Some(renewed) = table.descriptor.renewed_column()
+            && let Some(i) = columns.iter().position(|c| c.id == renewed)
             && out.iter().all(|(assigned, _)| *assigned != i)
         {
             out.push((i, self.default_value(&columns[i])?));

@@ -125,6 +125,16 @@ impl<'a> Updates<'a> {
             };
             self.own.check_domain(at, &new[at], &scope.eval).await?;
         }
+
+        // Under `ttl_expire_after`, each update renews the row.
+        let renewed = link.child.codec.descriptor().renewed_column();
+        let mut columns = link.child.codec.descriptor().columns.iter();
+        if let Some(at) = renewed.and_then(|id| columns.position(|column| column.id == id))
+            && !link.child.positions.contains(&at)
+        {
+            let env = Env { ctx: &scope.eval, params: &[], slots: &[] };
+            new[at] = eval_hosted(self.own.default_of(at)?, &[], env).await?;
+        }
         Ok(new)
     }
 
