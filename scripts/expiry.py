@@ -1,5 +1,6 @@
 """Rows that expire and the jobs of pg_cron: from several routers, in several regions, in restores and clones, and with a cell killed."""
 
+import subprocess
 import sys
 from collections.abc import Callable
 from typing import Any
@@ -343,6 +344,33 @@ def copies(cluster: Cluster) -> None:
         cluster.ask(f"drop database {name} with (force)")
 
 
+def loaded_dumps(cluster: Cluster) -> None:
+    """A job stays active only in a database of the name that it has in the dump."""
+    db = Database(cluster, "production")
+    db.run("create extension pg_cron; select cron.schedule('own', '@yearly', 'select')")
+    db.run("set check_function_bodies = off; select cron.schedule_in_database('other', '@yearly', 'select', 'app')")
+    jobs = "select jobname, active from cron.job order by jobid"
+    db.expect(jobs, ("own", True), ("other", True))
+    dumps = [subprocess.check_output(["pg_dump", *form, cluster.url(1, db.name)]) for form in ([], ["--inserts"])]
+    db.client.close()
+    cluster.ask("drop database production with (force)")
+
+    # The second database has the extension already, with a trigger that accepts every row.
+    lenient = "create or replace function cron.check_job() returns trigger language plpgsql as 'begin return new; end'"
+    for name, dump, before in [
+        ("staging", dumps[0], "select"),
+        ("upgraded", dumps[1], f"create extension pg_cron; {lenient}"),
+        ("production", dumps[0], "select"),
+    ]:
+        copy = Database(cluster, name)
+        copy.run(before)
+        load = ["psql", "-Xq", "--set=ON_ERROR_STOP=1", cluster.url(1, name)]
+        subprocess.run(load, input=dump, capture_output=True, check=True)
+        copy.expect(jobs, ("own", name == "production"), ("other", False))
+        copy.client.close()
+        cluster.ask(f"drop database {name} with (force)")
+
+
 def killed_cell(cluster: Cluster) -> None:
     """The router that runs a pass and the launcher dies. Another finishes the pass, and no turn runs twice."""
     db = Database(cluster, "killed")
@@ -410,6 +438,7 @@ LAYOUTS: dict[tuple[str, ...], list[Scenario]] = {
         cron_jobs,
         foreign_code,
         copies,
+        loaded_dumps,
         killed_cell,
     ],
     ("eu",) * 3 + ("us",) * 3: [regions],

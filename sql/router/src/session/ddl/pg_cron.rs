@@ -5,12 +5,15 @@ use crate::session::execution::run::{Bound, Mode};
 use crate::session::plans::prepared::Prepared;
 use crate::wire::Wire;
 use catalog::pg_cron::NAME;
+use catalog::rights::Need;
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
 
 const CREATE_SCRIPT: &str = include_str!("pg_cron.sql");
+/// The rules for rows of `cron.job`. It replaces those of an earlier release.
+const RULES_SCRIPT: &str = include_str!("pg_cron_rules.sql");
 
 const DROPPED: [&str; 4] = [
     "TABLE IF EXISTS cron.job, cron.job_run_details",
@@ -24,7 +27,11 @@ const DROPPED: [&str; 4] = [
 pub(super) fn script(catalog: &SessionCatalog, ddl: &Ddl) -> Option<String> {
     match ddl {
         Ddl::CreateExtension(create) if create.name == NAME && catalog.extension(NAME).is_none() => {
-            Some(CREATE_SCRIPT.to_owned())
+            Some([CREATE_SCRIPT, RULES_SCRIPT].concat())
+        }
+        // A dump has this statement before its jobs, also if the database has had the extension since 0.10.
+        Ddl::CreateExtension(create) if create.name == NAME && catalog.may(Need::Superuser).is_ok() => {
+            Some(RULES_SCRIPT.to_owned())
         }
         Ddl::DropExtension { names, cascade, .. }
             if names.iter().any(|name| name == NAME) && catalog.extension(NAME).is_some() =>
