@@ -122,13 +122,14 @@ def options(cluster: Cluster) -> None:
 def kinds_of_key(cluster: Cluster) -> None:
     """Each table has several pages of expired rows between rows that stay."""
     db = Database(cluster, "kinds")
-    db.run("create extension citext")
+    db.run("create extension citext; create schema apart; create extension ltree schema apart")
     tables = {
         "keyless": ("", ""),
         "mixed": (", primary key (b desc, a)", ""),
         "hashed": (", primary key (a) using hash", ""),
         "collated": (", primary key (b)", ""),
         "caseless": (", primary key (c)", ""),
+        "labelled": (", d apart.ltree generated always as (a::text::apart.ltree) stored primary key", ""),
         "indexed": (", primary key (a)", "create index on indexed (ends)"),
         "tied": (", primary key (a)", "create index on tied (ends); update tied set ends = '2020-01-01' where a % 2 = 0"),
     }
@@ -187,6 +188,8 @@ def obstacles(cluster: Cluster) -> None:
     with db.session(2) as other, other.transaction():
         other.execute("select from t where id = 3 for update")
         db.run(f"alter table t set ({BY_ENDS})")
+        db.wait_for(f"select rows_deleted, error like '%SET search_path' from {STATUS}", (0, True))
+        db.run("alter function note set search_path = public")
         db.wait_for(f"select rows_deleted, rows_left, oldest_row_seconds >= 3600 from {STATUS}", (17, 3, True))
         other.execute(f"update t set ends = {FUTURE} where id = 3")
     db.wait_for(f"select rows_left, error like '%P0001%' and error not like '%secret%' from {STATUS}", (2, True))
@@ -285,13 +288,16 @@ def foreign_code(cluster: Cluster) -> None:
     db = Database(cluster, "foreign_code")
     db.run("""
         create extension pg_cron; create role guest login; create table calls (who text);
-        create table t (id varchar primary key, ends timestamp);
+        create table t (id varchar primary key, ends timestamp); create table child (id varchar references t);
+        create function compare() returns trigger language plpgsql as 'begin perform old.id = old.id; return old; end';
+        create trigger compare before delete on t for each row execute function compare();
         grant all on schema public, cron to guest; grant all on all tables in schema public, cron to guest; set role guest;
         create function same(varchar, varchar) returns boolean language plpgsql as $$ begin
             insert into public.calls values (current_user);
             return true;
         end $$;
         create operator = (leftarg = varchar, rightarg = varchar, function = same);
+        create type day as enum ('2020-01-01');
         create function note() returns trigger language plpgsql as $$ begin
             insert into public.calls values (current_user);
             return new;
@@ -299,12 +305,20 @@ def foreign_code(cluster: Cluster) -> None:
         create trigger note before insert on cron.job_run_details for each row execute function note();
         select cron.schedule('1 second', 'select');
         reset role;
+        create table by_cast (id day primary key) with (ttl_expiration_expression = 'id::text::date', ttl_pause);
+        insert into by_cast values ('2020-01-01'); set role guest;
+        create function as_text(day) returns text language plpgsql as $$ begin
+            insert into public.calls values (current_user);
+            return '2020-01-01';
+        end $$;
+        create cast (day as text) with function as_text as implicit;
+        reset role;
     """)
     db.run(f"insert into t values ('old', ({PAST}) at time zone 'UTC'), ('new', ({FUTURE}) at time zone 'UTC')")
     for setting in ("timezone = 'Asia/Tokyo'", "search_path = public, pg_catalog", "default_transaction_read_only = on"):
         db.run(f"alter database {db.name} set {setting}")
-    db.run(f"alter table t set ({BY_ENDS})")
-    db.wait_for(f"select rows_deleted, error from {STATUS}", (1, None))
+    db.run(f"alter table t set ({BY_ENDS}); alter table by_cast set ({OFTEN}, ttl_pause = false)")
+    db.wait_for(f"select rows_deleted, error from {STATUS}", (1, None), (1, None))
     db.wait_for("select distinct status from cron.job_run_details where end_time is not null", ("succeeded",))
     db.expect("select id, (select count(*) from calls) from t", ("new", 0))
 

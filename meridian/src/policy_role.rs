@@ -76,8 +76,8 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
     let sql = statement(&name, &settings, replace);
     let doing = if replace { "testing the module, also on the stored rows" } else { "testing the module" };
     progress::during(doing, client.execute(&sql, &[&code])).await.map_err(refused)?;
-    let shown =
-        "SELECT kind FROM meridian_catalog.policy_modules WHERE database = current_database() AND name = $1";
+    let shown = "SELECT kind FROM meridian_catalog.policy_modules \
+        WHERE database OPERATOR(pg_catalog.=) pg_catalog.current_database() AND name OPERATOR(pg_catalog.=) $1";
     let kind: String = client.query_one(shown, &[&name]).await.map_err(refused)?.get(0);
     println!("policy module {} is loaded: {kind}, {} bytes", quote_ident(&name), code.len());
     Ok(())

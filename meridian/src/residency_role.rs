@@ -148,6 +148,8 @@ async fn fetch(url: &str, database: Option<String>) -> anyhow::Result<Report> {
     let client = crate::database_url::connect(url).await?;
     let sql =
         "SELECT pg_catalog.meridian_residency_report(coalesce($1::text, current_database()::text))::text";
+    // The owner of the database could otherwise choose what these names mean.
+    client.batch_execute("SET search_path = pg_catalog").await?;
     let row = client.query_one(sql, &[&database]).await.context("the database has made no report")?;
     Report::from_json(row.try_get::<_, &str>(0)?).map_err(anyhow::Error::msg)
 }

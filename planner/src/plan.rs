@@ -526,6 +526,15 @@ pub enum AccessObject {
     Routine(u32),
 }
 
+/// The data by which the row-security policies of a statement decide, besides the row at hand.
+#[derive(Clone, Debug, Default)]
+pub struct PolicyInputs {
+    /// The relations that their subqueries read, and the routines that they call.
+    pub ids: std::collections::BTreeSet<u32>,
+    /// A policy calls a routine that runs in the session, and so may read any table.
+    pub are_unknown: bool,
+}
+
 /// Which executor runs a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Road {
@@ -580,6 +589,7 @@ pub struct Plan {
     pub needs_backends: bool,
     pub lookups: Lookups,
     pub access: Vec<Access>,
+    pub policy_inputs: PolicyInputs,
     /// Descriptors used: (id, version). The plan is stale once one has another version. Name look-ups that found nothing
     /// new are covered by the catalog's own version.
     pub versions: Vec<(u32, u64)>,

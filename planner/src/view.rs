@@ -305,6 +305,16 @@ pub trait CatalogView {
         Ok(())
     }
 
+    /// Whether this catalog has been superseded. A column may have had other grants then, or may have been dropped since.
+    fn is_of_past(&self) -> bool {
+        false
+    }
+
+    /// Whether unqualified names find the operators and functions of all extensions, even outside of the search path.
+    fn finds_all_extensions(&self) -> bool {
+        false
+    }
+
     /// Whether the session has asked that no view of users be opened, as pg_dump does.
     fn restricts_views(&self) -> bool {
         false

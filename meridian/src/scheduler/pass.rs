@@ -5,10 +5,8 @@
 
 use super::session::{Hooks, Session, is_outage};
 use super::statements::{ReadTime, Statements};
-use catalog::TableDescriptor;
 use catalog::expiry::{DELETE_BATCH_SIZE, DELETE_RATE_LIMIT, SELECT_BATCH_SIZE, SELECT_RATE_LIMIT};
 use catalog::scheduler::{ExpiringTable, LeftRows};
-use datum::functions::string_any::quote_ident;
 use kv::DomicileId;
 use prost::Message;
 use replication::client::Row;
@@ -16,6 +14,7 @@ use router::driver::Purpose;
 use router::server::Services;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::ALL_EXTENSIONS;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Lack;
 use tokio::time::{Instant, sleep};
@@ -74,9 +73,11 @@ impl<'a> Pass<'a> {
         domicile: DomicileId,
         outcome: &'a mut Outcome,
     ) -> SqlResult<Pass<'a>> {
-        let (sql, search_path) = prepare(services, table, domicile).await?;
+        let sql = prepare(services, table, domicile).await?;
         let hooks = Hooks::new(Purpose::Expiry, Some((table.key(), table.encode_to_vec().into())));
         let stream = hooks.connect(services, table.owner, table.database_id);
+        // Any other schema would let the roles that can create objects in it run an operator or a function as the table's owner.
+        let search_path = format!("pg_catalog, \"{ALL_EXTENSIONS}\", pg_temp");
         let settings = [
             ("search_path", search_path.as_str()),
             ("lock_timeout", LOCK_TIMEOUT),
@@ -171,6 +172,10 @@ impl<'a> Pass<'a> {
                         continue;
                     }
                     self.outcome.error.clone_from(&error.0.message);
+                    if error.is_undefined() {
+                        self.outcome.error +=
+                            "; a trigger's function must qualify its names, or have SET search_path";
+                    }
                     0
                 }
             };
@@ -231,12 +236,8 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// Returns the statements for the table as it is now, and the search path for them.
-async fn prepare(
-    services: &Services,
-    table: &ExpiringTable,
-    domicile: DomicileId,
-) -> SqlResult<(Statements, String)> {
+/// Returns the statements for the table as it is now.
+async fn prepare(services: &Services, table: &ExpiringTable, domicile: DomicileId) -> SqlResult<Statements> {
     let cache =
         services.catalog.cache().ok_or_else(|| SqlError::internal("this router has no stored catalog"))?;
     cache.refresh().await?;
@@ -247,28 +248,8 @@ async fn prepare(
     if ExpiringTable::of(table.id, &descriptor).as_ref() != Some(table) {
         return Err(changed());
     }
-    let database = catalog.database_by_id(table.database_id).ok_or_else(changed)?;
     let schema = catalog.schema_name(table.schema_id).ok_or_else(changed)?;
-
-    let mut path = vec!["pg_catalog".to_owned()];
-    if needs_user_schemas(&descriptor) {
-        path.extend([quote_ident(&schema), "public".to_owned()]);
-        let of_extensions = database.extensions.iter().filter_map(|own| catalog.schema_name(own.schema_id));
-        path.extend(of_extensions.map(|name| quote_ident(&name)));
-    }
-    Ok((
-        Statements::new(table.id, &schema, &descriptor, table.expiry.expression(), domicile),
-        path.join(", "),
-    ))
-}
-
-/// Triggers, including those of a cascade, name tables without their schema, and the operators of a type may belong to an extension.
-/// Other passes search only `pg_catalog`, because a role that can create objects on the path could overload an operator, which would
-/// then run as the table's owner.
-fn needs_user_schemas(table: &TableDescriptor) -> bool {
-    !table.triggers.is_empty()
-        || !table.referenced_by.is_empty()
-        || table.columns.iter().any(|column| column.sql_type().id.is_of_extension())
+    Ok(Statements::new(table.id, &schema, &descriptor, table.expiry.expression(), domicile))
 }
 
 /// How much longer the work on `rows` must last to keep a limit of rows per second.

@@ -87,6 +87,7 @@ mod row_locks;
 mod partitions;
 mod referenced_partitions;
 mod past;
+mod past_privileges;
 mod pauses;
 mod printed_views;
 mod schema_changes;

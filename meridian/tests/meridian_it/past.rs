@@ -61,7 +61,10 @@ async fn the_past_is_read_as_it_was() {
     reads_of_the_past_take_no_lock(&here, &there, &before).await;
     run(&here, "drop table t").await;
     assert_eq!(rows(&there, &past).await, "1|old\n2|gone", "what was dropped since");
+
+    let privileges = super::past_privileges::Scene::new(&demo).await;
     bounds(&here, &there).await;
+    privileges.check().await;
 }
 
 /// Neither session ends its transaction before the other's statement, so any wait for a lock would reach the timeout.

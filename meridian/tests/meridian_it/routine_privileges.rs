@@ -1,5 +1,6 @@
 //! Privileges around routines where PostgreSQL has no answer. `scripts/programs/rights` has the cases that it shares.
 
+use super::backends::session;
 use super::demo::Demo;
 use super::sql::{refused, rows, run};
 use tokio_postgres::Client;
@@ -16,6 +17,22 @@ async fn routines_bypass_no_privilege() {
     a_refresh_leaves_no_type_and_fires_no_pending_trigger(&admin).await;
     tenants_are_shown_to_readers_of_their_table(&admin, &reader).await;
     a_refresh_leaves_no_view_that_is_temporary_by_its_source(&admin).await;
+
+    run(&admin, "create database maintained postgres_version 18").await;
+    a_maintainer_does_not_choose_the_owners_functions(&session(&demo, 0, "maintained").await.0).await;
+}
+
+async fn a_maintainer_does_not_choose_the_owners_functions(admin: &Client) {
+    run(
+        admin,
+        "create schema own authorization reader;
+         create function shout() returns text language plpgsql as $$ begin return upper('a'::varchar); end $$;
+         create materialized view m as select shout(); grant maintain on m to reader; set role reader;
+         create function own.upper(varchar) returns text language sql return current_user::text;
+         set search_path = own, public; refresh materialized view m; reset role",
+    )
+    .await;
+    assert_eq!(rows(admin, "table m").await, "A");
 }
 
 async fn a_refresh_leaves_no_view_that_is_temporary_by_its_source(admin: &Client) {
@@ -70,10 +87,11 @@ async fn the_past_is_read_with_present_routines(admin: &Client, reader: &Client)
     .await;
     run(reader, "select is_current()").await;
 
-    assert_eq!(rows(reader, &past("guarded")).await, "1");
-    assert_eq!(rows(reader, &past("masked, replaced()")).await, "***|***");
-    assert_eq!(rows(reader, &past("lent('select recreated()')")).await, "***");
-    for source in ["demoted()", "given()", "above", "lent('table below')"] {
+    // Neither definition is safe for other roles: the old one may be more generous, and so may the new one.
+    assert_eq!(rows(admin, &past("masked, replaced()")).await, "***|***");
+    assert_eq!(rows(admin, &past("lent('select recreated()')")).await, "***");
+    let changed = ["guarded", "masked", "replaced()", "lent('select recreated()')", "demoted()", "given()"];
+    for source in changed.into_iter().chain(["above", "lent('table below')"]) {
         refused(reader, &past(source), "42501", "permission denied").await;
     }
     for source in ["dropped()", "lent('select dropped()')", "lent('select renamed()')"] {

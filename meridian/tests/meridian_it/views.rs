@@ -240,12 +240,13 @@ async fn a_view_reads_with_the_rights_of_its_owner(s: Scene) {
 async fn the_past_shows_no_wider_view(s: Scene) {
     run(
         &s.one,
-        "create role latecomer; create view v as select * from t; create view same as select id from t",
+        "create role latecomer; create view v as select * from t; create view same as select id from t;
+         grant select on same to latecomer",
     )
     .await;
     let before = rows(&s.one, "select clock_timestamp()").await;
     run(&s.one, "create or replace view v as select * from t where id = 1").await;
-    run(&s.one, "grant select on v, same to latecomer").await;
+    run(&s.one, "grant select on v to latecomer").await;
 
     let count = |view: &str| format!("select count(*) from {view} as of system time '{before}'");
     assert_eq!(rows(&s.one, &count("v")).await, "2");

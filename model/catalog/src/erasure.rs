@@ -3,6 +3,7 @@
 //! ```text
 //! /domicile/86/1/ transaction id, sequence   -> Entry, in the domicile of its row
 //! /domicile/86/2/ transaction id, request    -> the request's label, in each domicile that got an entry
+//! /domicile/86/3/ transaction id, table id   -> nothing, in each domicile that got an entry for it; absent before 0.11
 //! /system/74/6/                              -> the secret of the hashes; absent until the cluster's first erasure
 //! ```
 //! The timestamp of a version is the time of the erasure, unless a purge has rewritten the entry. Entries are also stored in buckets, so
@@ -15,6 +16,7 @@ use prost::Message;
 pub const TABLE_LEDGER: u32 = 86;
 const INDEX_ENTRIES: u32 = 1;
 const INDEX_REQUESTS: u32 = 2;
+const INDEX_TABLES: u32 = 3;
 
 /// The setting that marks a transaction. Its value labels the request.
 pub const SETTING: &str = "meridian.erasure";
@@ -90,4 +92,24 @@ pub fn request_key(domicile: DomicileId, txn: TxnId, request: &str) -> Key {
 
 pub fn requests_span(domicile: DomicileId) -> Span {
     key::index_span(domicile, TABLE_LEDGER, INDEX_REQUESTS)
+}
+
+/// The key that tells readers of the past which table a transaction has erased rows of. Unlike an entry, it may cross any border.
+pub fn table_key(domicile: DomicileId, txn: TxnId, table_id: u32) -> Key {
+    let mut out = key::index_prefix(domicile, TABLE_LEDGER, INDEX_TABLES);
+    out.extend_from_slice(&txn.0);
+    encoding::put_u32(&mut out, table_id);
+    out.into()
+}
+
+pub fn tables_span(domicile: DomicileId) -> Span {
+    key::index_span(domicile, TABLE_LEDGER, INDEX_TABLES)
+}
+
+/// Returns the transaction of a `request_key` or a `table_key`, and the table of the latter.
+pub fn decode_key(stored: &[u8]) -> Option<(TxnId, Option<u32>)> {
+    let (txn, rest) = stored.get(key::INDEX_PREFIX_LEN..)?.split_first_chunk()?;
+    let of_tables = key::index_prefix(key::domicile_of(stored).ok()?, TABLE_LEDGER, INDEX_TABLES);
+    let table_id = rest.first_chunk().filter(|_| stored.starts_with(&of_tables));
+    Some((TxnId(*txn), table_id.copied().map(u32::from_be_bytes)))
 }

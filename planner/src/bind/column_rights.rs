@@ -1,7 +1,7 @@
 //! Notes on which columns a statement needs its privileges.
 //!
 //! A write needs SELECT on its table exactly if the statement's own text reads one of the table's columns. Columns are listed
-//! only for a relation on whose columns something was granted, and for a view, whose writes pass them on.
+//! only for a relation on whose columns something was granted, for a view, whose writes pass them on, and in the past.
 
 use super::Binder;
 use super::scope::ScopeColumn;
@@ -29,10 +29,6 @@ struct Origin {
     is_target: bool,
 }
 
-fn lists_columns(relation: &TableRef) -> bool {
-    relation.descriptor.is_plain_view() || Object::table(&relation.descriptor).has_column_grants()
-}
-
 impl Reads {
     pub fn forget(&mut self, columns: &[ScopeColumn]) {
         for column in columns {
@@ -42,6 +38,12 @@ impl Reads {
 }
 
 impl Binder<'_> {
+    fn lists_columns(&self, relation: &TableRef) -> bool {
+        relation.descriptor.is_plain_view()
+            || Object::table(&relation.descriptor).has_column_grants()
+            || self.view.is_of_past()
+    }
+
     /// Needs one privilege on the relation, or else on each of these columns and on one at least.
     pub(super) fn need_columns(
         &mut self,
@@ -50,15 +52,16 @@ impl Binder<'_> {
         privilege: u32,
         columns: impl IntoIterator<Item = u32>,
     ) {
+        let is_listed = self.lists_columns(relation);
         let access = self.need_as(role, AccessObject::Table(relation.id), privilege);
-        if lists_columns(relation) {
+        if is_listed {
             access.columns.extend(columns.into_iter().chain([ANY_COLUMN]).map(|id| (privilege, id)));
         }
     }
 
     /// Marks the columns as those of a relation in FROM.
     pub(super) fn mark_source(&mut self, relation: &TableRef, columns: &[ScopeColumn]) {
-        if lists_columns(relation) {
+        if self.lists_columns(relation) {
             self.mark(
                 relation,
                 columns,
@@ -78,7 +81,7 @@ impl Binder<'_> {
     }
 
     fn mark(&mut self, relation: &TableRef, columns: &[ScopeColumn], origin: Origin) {
-        let is_listed = lists_columns(relation);
+        let is_listed = self.lists_columns(relation);
         for ScopeColumn { column, .. } in columns {
             let own = column.source.map(|(_, id)| id).filter(|_| is_listed);
             self.reads.origins.insert(column.id, Origin { column: own, ..origin });

@@ -103,6 +103,7 @@ pub struct Binder<'a> {
     reads: column_rights::Reads,
     /// Row-security policies filter one of its tables.
     pub(crate) has_policies: bool,
+    pub(crate) policy_inputs: crate::plan::PolicyInputs,
     pub(crate) versions: Vec<(u32, u64)>,
     /// What the SELECT at hand has met; innermost last.
     selects: Vec<aggregate::SelectState>,
@@ -166,6 +167,7 @@ impl<'a> Binder<'a> {
             access: vec![],
             reads: column_rights::Reads::default(),
             has_policies: false,
+            policy_inputs: Default::default(),
             versions: vec![],
             selects: vec![],
             untyped: false,

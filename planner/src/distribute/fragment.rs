@@ -131,6 +131,7 @@ impl Fragment {
             needs_backends: false,
             lookups: Lookups::default(),
             access: Vec::new(),
+            policy_inputs: Default::default(),
             versions: Vec::new(),
             road: Road::DataFusion,
             failure: None,

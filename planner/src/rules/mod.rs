@@ -671,6 +671,7 @@ pub(crate) fn finish(
         needs_backends,
         lookups,
         access: std::mem::take(&mut b.access),
+        policy_inputs: std::mem::take(&mut b.policy_inputs),
         versions: std::mem::take(&mut b.versions),
         road: Road::Router,
         failure,
@@ -680,6 +681,7 @@ pub(crate) fn finish(
     };
     if let PlanKind::Explain(e) = &plan.kind {
         plan.access = e.statement.access.clone();
+        plan.policy_inputs = e.statement.policy_inputs.clone();
         plan.versions = e.statement.versions.clone();
         plan.open_literals = e.statement.open_literals.clone();
         let ty = if e.json { TypeId::JSON } else { TypeId::TEXT };

@@ -15,6 +15,7 @@
 //! distances the round trips to other regions
 //! trips     how many of them a plan takes
 //! audit     the audit log: its settings, lines and verification
+//! erasures  the marked erasures that reads of the past must respect
 //! history   the statements that have run, by fingerprint
 //! tenant_loads  the same by tenant
 //! copy      COPY data in and out
@@ -27,6 +28,7 @@ pub mod access;
 pub mod admission;
 pub mod audit;
 pub mod auth;
+mod erasures;
 pub mod backends;
 pub mod copy;
 pub mod distances;

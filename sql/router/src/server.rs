@@ -123,6 +123,7 @@ pub struct Services {
     /// Set by whoever samples the load of this router.
     pub figures: OnceLock<FigureSource>,
     pub(crate) history: History,
+    pub(crate) erasures: crate::erasures::Erasures,
     pub(crate) tenant_loads: crate::tenant_loads::TenantLoads,
     pub row_ids: Arc<RowIds>,
     pub(crate) analyses: Arc<crate::statistics::Cache>,
@@ -409,6 +410,7 @@ impl Router {
         let first_session = db.entropy().below(1 << PID_SESSION_BITS) as u32;
         metrics.caches.lock().extend(catalog.cache().map(Arc::downgrade));
         metrics.transactions.follow(db.counts().clone());
+        let erasures = crate::erasures::Erasures::new(db.clock().now().to_timestamp());
         let monitor = Monitor::new(db.clone(), metrics.watched_rows.clone());
         Router {
             services: Arc::new(Services {
@@ -422,6 +424,7 @@ impl Router {
                 distances: Distances::default(),
                 figures: OnceLock::new(),
                 history: History::new(started_micros),
+                erasures,
                 tenant_loads: Default::default(),
                 row_ids,
                 analyses: Arc::default(),

@@ -116,6 +116,10 @@ pub struct SettingRow {
     pub source: &'static str,
 }
 
+/// An entry of the search path for statements that must run no code of other roles. It finds the operators and functions of all
+/// extensions, and nothing else in their schemas. Casts are on no path, so it also hides those that such roles own.
+pub const ALL_EXTENSIONS: &str = "$extensions";
+
 /// Schemas that every database has.
 const VIRTUAL_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", "meridian_catalog"];
 
@@ -275,6 +279,12 @@ impl CatalogView for SessionCatalog {
     fn methods(&self) -> planner::Methods {
         self.methods
     }
+    fn is_of_past(&self) -> bool {
+        self.snapshot.history().is_some()
+    }
+    fn finds_all_extensions(&self) -> bool {
+        self.search_path.iter().any(|name| name == ALL_EXTENSIONS)
+    }
     fn restricts_views(&self) -> bool {
         self.restricts_views
     }
@@ -382,7 +392,10 @@ impl CatalogView for SessionCatalog {
     }
     fn casts(&self) -> Vec<planner::RoutineRef> {
         let mut named = self.snapshot.routines_named(self.database_id, catalog::built_routines::CAST_NAME);
-        named.retain(|routine| routine.descriptor.cast.is_some());
+        let is_trusted = |owner: u32| {
+            !self.finds_all_extensions() || self.snapshot.may(owner, Need::Become(self.user_id)).is_ok()
+        };
+        named.retain(|routine| routine.descriptor.cast.is_some() && is_trusted(routine.descriptor.owner));
         self.snapshot.superseded.named(named)
     }
     fn sequence_of_default(&self, column: &catalog::ColumnDescriptor, name: &str) -> Option<u32> {

@@ -103,7 +103,9 @@ pub fn pg_stats(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for column in
             table.visible_columns().filter(|c| catalog.snapshot.shows_values(catalog.user_id, table, c.id))
         {
-            let Some(known) = found.columns.get(&column.id) else { continue };
+            let is_dropped =
+                catalog.snapshot.history().is_some_and(|history| history.has_dropped(id, column.id));
+            let Some(known) = found.columns.get(&column.id).filter(|_| !is_dropped) else { continue };
             let print = |value: &Datum| text_format::output(value, TypeId(column.type_oid), &eval);
             let (common, histogram) = (&known.common, &known.histogram);
             let fractions = common.iter().map(|(_, fraction)| Datum::Float4(*fraction as f32));

@@ -62,7 +62,7 @@ impl Binder<'_> {
         self.use_schema(schema, at)?;
         Ok(self.view.extension_schema(extension.name).is_some_and(|home| match schema {
             Some(schema) => schema == home,
-            None => self.view.search_path().contains(&home),
+            None => self.view.search_path().contains(&home) || self.view.finds_all_extensions(),
         }))
     }
 

@@ -154,7 +154,8 @@ impl Binder<'_> {
     }
 
     pub(super) fn rank_of_extension(&self, schema: Option<&str>, extension: &Extension) -> Option<usize> {
-        self.rank_of_home(schema, &self.view.extension_schema(extension.name)?)
+        let rank = self.rank_of_home(schema, &self.view.extension_schema(extension.name)?);
+        rank.or_else(|| (schema.is_none() && self.view.finds_all_extensions()).then_some(usize::MAX))
     }
 
     /// The rank of the schema `home` for a name that has the qualifier `schema`. `None`: the name does not find it.

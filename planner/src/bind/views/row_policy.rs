@@ -2,11 +2,15 @@
 
 use super::definition;
 use crate::bind::Binder;
+use crate::bind::query::filter;
 use crate::bind::scope::ScopeColumn;
 use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::eval::calls::suspends;
 use crate::parse::ast::{Expr, SetExpr, TableExpr};
 use crate::parse::ddl::ObjectName;
 use crate::parse::view::parse_query;
+use crate::plan::Rel;
+use crate::rules::{for_each_rel_mut, node_scalars_mut};
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use catalog::TableDescriptor;
@@ -37,6 +41,14 @@ pub(super) fn as_view(oid: u32, expression: &ViewDefinition, role: Option<u32>) 
     TableRef { id: oid, version: 0, descriptor: Arc::new(descriptor) }
 }
 
+fn needs_session(mut query: Rel) -> bool {
+    let mut is_found = false;
+    for_each_rel_mut(&mut query, &mut |node| {
+        is_found |= node_scalars_mut(node).into_iter().any(|scalar| suspends(scalar));
+    });
+    is_found
+}
+
 impl Binder<'_> {
     /// An expression of the policy `oid`, over these columns of its table.
     pub(in crate::bind) fn row_policy(
@@ -55,11 +67,22 @@ impl Binder<'_> {
 
         let view = as_view(oid, expression, role);
         let (name, written) = parts(&view)?;
-        self.in_view(&view, "", |binder| {
+        let (outer_versions, outer_ctes) = (std::mem::take(&mut self.versions), self.ctes.len());
+        let condition = self.in_view(&view, "", |binder| {
             let scope = binder.as_defined(&name, None, columns.to_vec())?;
             binder.scopes.push(scope);
             binder.policy_condition(&written)
-        })
+        });
+        for (id, version) in std::mem::replace(&mut self.versions, outer_versions) {
+            self.uses(id, version);
+            self.policy_inputs.ids.insert(id);
+        }
+
+        let condition = condition?;
+        let ctes = self.ctes[outer_ctes..].iter().filter_map(|cte| cte.rel.clone());
+        self.policy_inputs.are_unknown |=
+            ctes.chain([filter(Rel::one_row(), condition.clone())]).any(needs_session);
+        Ok(condition)
     }
 
     pub(super) fn policy_condition(&mut self, written: &Expr) -> Result<Scalar> {

@@ -54,6 +54,9 @@ async fn listen_at(services: &Services, relays: &dyn Relays, cell: &RelayCell) -
         let call = Some(Call::Listen(RelayListen { answers }));
         let reply =
             relays.relay(cell.store, RelayRequest { router_id: services.options.router_id, call }).await?;
+        if calls == 0 {
+            services.erasures.note_listening(services.db.clock().now().to_timestamp());
+        }
 
         let answer_to = |Letter { id, payload }| async move {
             let question = Question::decode(payload).unwrap_or_default();
@@ -104,6 +107,7 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
                 .into_iter()
                 .for_each(|(database_id, at)| services.notifications.want(database_id, at));
         }
+        Some(Wish::Erased(news)) => services.erasures.note_announced(news.database_id, news.at),
         Some(Wish::Reset(reset)) if is_in_time => {
             for pattern in reset.patterns {
                 services.history.reset(pattern, SessionShared::micros(now_ns));

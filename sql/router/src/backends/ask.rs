@@ -1,7 +1,8 @@
 //! Asks other routers. A question goes to all cells, and each passes it to the routers that listen there.
 
-use super::message::{Analysed, Answer, Notified, Patterns, Question, Wish};
+use super::message::{Analysed, Answer, Erased, Notified, Patterns, Question, Wish};
 use super::{Backend, RelayCell, Signal, Survey};
+use crate::erasures::UNANNOUNCED_MAX;
 use crate::residency::OtherRouters;
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
@@ -87,6 +88,19 @@ pub async fn abort(services: &Services, victim: &Backend) {
 /// Tells all routers that tables have new statistics.
 pub async fn announce_statistics(services: &Services, table_ids: Vec<u32>, at: kv::Timestamp) {
     send(services, RelayAsk::default(), 0, Wish::Analysed(Analysed { table_ids, at })).count().await;
+}
+
+/// Returns once no router begins to read the past of a database as if an erasure at or before `at` had not committed.
+pub async fn announce_erasure(services: &Services, database_id: u32, at: kv::Timestamp) {
+    services.erasures.note_announced(database_id, at);
+    let found_in_ledger = tokio::time::Instant::now()
+        + UNANNOUNCED_MAX
+        + std::time::Duration::from_nanos(services.db.clock().max_offset_ns());
+
+    let replies = send(services, RelayAsk::default(), 0, Wish::Erased(Erased { database_id, at }));
+    if !gather(replies).await.silent.is_empty() {
+        tokio::time::sleep_until(found_in_ledger).await;
+    }
 }
 
 /// Tells the routers at one cell of the newest commit with notifications in each of some databases.

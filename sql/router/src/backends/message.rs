@@ -22,7 +22,7 @@ pub(super) struct Question {
     /// Of the session that is to be cancelled or signalled.
     #[prost(int32, tag = 2)]
     pub pid: i32,
-    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 120, 180, 610, 900")]
+    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 120, 180, 610, 900, 1150")]
     pub wish: Option<Wish>,
     /// The statements that the router has run. It stands beside the wish, so that a router that keeps none still answers that.
     #[prost(bool, tag = 121)]
@@ -62,6 +62,18 @@ pub(super) enum Wish {
     Traffic(()),
     #[prost(message, tag = 900)]
     Notified(Notified),
+    #[prost(message, tag = 1150)]
+    Erased(Erased),
+}
+
+/// A marked erasure has committed.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Erased {
+    #[prost(uint32, tag = 1)]
+    pub database_id: u32,
+    /// The commit is no later.
+    #[prost(message, required, tag = 2)]
+    pub at: kv::Timestamp,
 }
 
 /// Notifications have committed. It names no channel and no payload, so it may cross any border.

@@ -299,9 +299,9 @@ impl Session {
     async fn load_catalog(&mut self, time: Option<ReadTime>) -> SqlResult<Arc<SessionCatalog>> {
         self.loading.is_confirmed = false;
         let past = match time {
-            Some(ReadTime::At(at)) => Some(at),
+            Some(ReadTime::At(at) | ReadTime::Follower(at)) => Some(at),
             // A bound is met by a time of which the present catalog holds too.
-            Some(ReadTime::NotBefore(_)) | None => self.txn.as_of,
+            Some(ReadTime::NotBefore(_) | ReadTime::Present) | None => self.txn.as_of,
         };
         let snapshot = if let Some(at) = past {
             self.services.catalog.at(at, &self.parts()).await?

@@ -55,10 +55,6 @@ impl CatalogCache {
     async fn with_present_privileges(&self, stored: &CatalogSnapshot) -> SqlResult<CatalogSnapshot> {
         let objects: Vec<Lack> = stored.all_loaded().map(|entry| Lack::Object(entry.id)).collect();
         let present = self.provide(&objects).await?;
-
-        let mut shown = stored.clone();
-        shown.take_privileges(&present);
-        shown.close_dropped(&present);
-        Ok(shown)
+        Ok(stored.seen_from(&present))
     }
 }

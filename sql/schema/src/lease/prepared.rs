@@ -32,6 +32,9 @@ pub struct PreparedDetails {
     pub locks: Vec<LockTag>,
     #[prost(message, optional, tag = 143)]
     pub change: Option<PreparedChange>,
+    /// It is a marked erasure, whose commit the routers must hear of.
+    #[prost(bool, tag = 1150)]
+    pub has_erased: bool,
 }
 
 /// What is left to do when a prepared transaction that has changed the schema ends.
@@ -48,7 +51,7 @@ pub struct PreparedChange {
 impl PreparedDetails {
     pub(super) fn new(owner_id: u32, database_id: u32, mut uses: Vec<Use>, version: u64) -> PreparedDetails {
         uses.push(Use::read(database_id));
-        PreparedDetails { owner_id, database_id, uses, version, locks: Vec::new(), change: None }
+        PreparedDetails { owner_id, database_id, uses, version, ..Default::default() }
     }
 
     /// # Errors

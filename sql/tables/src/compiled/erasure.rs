@@ -31,8 +31,8 @@ pub struct Recorder {
     /// `None` in a remote task, whose gateway has passed the version gate.
     cluster_version: Option<ClusterVersion>,
     secret: OnceLock<Bytes>,
-    /// The domiciles in which the request has been noted.
-    noted: Mutex<BTreeSet<DomicileId>>,
+    /// The domiciles and tables for which the request has been noted.
+    noted: Mutex<BTreeSet<(DomicileId, u32)>>,
 }
 
 impl Recorder {
@@ -115,10 +115,11 @@ impl Recorder {
         let key = codec.primary().encode_key(row)?;
         let domicile = kv::key::domicile_of(&key).map_err(SqlError::internal)?;
 
-        let is_first = self.noted.lock().insert(domicile);
+        let is_first = self.noted.lock().insert((domicile, table_id));
         if is_first {
             let label = Bytes::copy_from_slice(self.request.as_bytes());
             txn.put(erasure::request_key(domicile, txn.id(), &self.request), label).await?;
+            txn.put(erasure::table_key(domicile, txn.id(), table_id), Bytes::new()).await?;
         }
 
         let (hash, sequence) = (row_hash(&secret, table_id, table, row), txn.write_sequence());

@@ -32,7 +32,7 @@ impl SessionCatalog {
                 self.snapshot.may(role, Need::All(table.column(column_id), privilege))?;
             }
         }
-        Ok(())
+        self.need_past_access(access, id)
     }
 }
 

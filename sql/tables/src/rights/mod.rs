@@ -5,6 +5,7 @@ mod change;
 mod columns;
 mod function;
 mod past;
+mod past_access;
 mod requirement;
 mod restricted;
 pub mod row_details;

@@ -1,16 +1,23 @@
-//! The rights by which the past is read: those of the present.
+//! Makes the catalog by which the past is read: the definitions of that time, with the privileges of the present.
+//! `past_access` also requires those of that time.
 
-use crate::SessionCatalog;
-use crate::error::SqlResult;
-use crate::snapshot::{CatalogSnapshot, Entry, Object, Superseded};
-use catalog::descriptor::privilege::SELECT;
-use catalog::rights::{Acl, Need};
+use crate::snapshot::{CatalogSnapshot, Entry, History, Object, Superseded};
+use catalog::rights::Acl;
 use catalog::view::ViewDefinition;
 use catalog::{Descriptor, DescriptorKind, RoutineDescriptor, TableDescriptor};
 use std::collections::HashMap;
 use std::sync::Arc;
 
 impl CatalogSnapshot {
+    /// Returns this earlier catalog as statements use it. `present` must have loaded all its objects that still exist.
+    pub fn seen_from(&self, present: &CatalogSnapshot) -> CatalogSnapshot {
+        let mut shown = self.clone();
+        shown.take_privileges(present);
+        shown.close_dropped(present);
+        shown.history = Some(Arc::new(History { then: self.clone(), present: present.clone() }));
+        shown
+    }
+
     /// Who was allowed to read then may not be now: roles, and the owners, grants and row-level security of what is still
     /// there, are those of `present`.
     pub fn take_privileges(&mut self, present: &CatalogSnapshot) {
@@ -54,17 +61,15 @@ impl CatalogSnapshot {
     ///
     /// A view that has been redefined counts as gone: its present grants were given for its present query and options.
     /// Calls of routines run their present definitions, for the same reason.
-    pub fn close_dropped(&mut self, present: &CatalogSnapshot) {
+    fn close_dropped(&mut self, present: &CatalogSnapshot) {
         let is_gone =
             |old: &Entry| present.entry(old.id).is_none_or(|now| plain_view(now) != plain_view(old));
         let gone = self.all_loaded().filter(|e| e.schema_id().is_some() && is_gone(e));
         let owners: Vec<_> = gone.filter_map(|e| Some((e.id, self.guarded(e.id)?.owner))).collect();
-        let views =
-            owners.iter().map(|(id, _)| *id).filter(|id| self.loaded(*id).and_then(plain_view).is_some());
+        let relation_ids = owners.iter().map(|(id, _)| *id).filter(|id| self.table(*id).is_some()).collect();
         let bordered = present.databases().filter(|(_, database)| !database.super_regions.is_empty());
         let databases = bordered.map(|(id, database)| (id, Arc::clone(database))).collect();
-        self.superseded =
-            Arc::new(Superseded { view_ids: views.collect(), databases, ..self.changed_routines(present) });
+        self.superseded = Arc::new(Superseded { relation_ids, databases, ..self.changed_routines(present) });
 
         for (id, owner) in owners {
             self.set_acl(id, Acl::initial(owner, 0));
@@ -98,18 +103,6 @@ impl CatalogSnapshot {
         if let Some((version, kind)) = self.entry(id).and_then(|e| Some((e.version, e.with_acl(acl)?))) {
             self.put(Descriptor { version, ..Descriptor::new(id, kind) });
         }
-    }
-}
-
-impl SessionCatalog {
-    /// Keeps a role from reading the old query of a view through another view or a SECURITY DEFINER function of its owner.
-    pub(super) fn check_superseded_view(&self, id: u32) -> SqlResult<()> {
-        if !self.snapshot.superseded.view_ids.contains(&id) {
-            return Ok(());
-        }
-        let (session_user, _) = self.role_named(&self.session_user)?;
-        let is_borrowed = self.snapshot.may(session_user, Need::Become(self.user_id)).is_err();
-        self.need_as(if is_borrowed { session_user } else { self.user_id }, id, SELECT)
     }
 }
 

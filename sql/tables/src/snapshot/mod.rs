@@ -58,6 +58,7 @@ pub struct CatalogSnapshot {
     pub privileges_version: Option<u64>,
     /// Empty, except in a catalog of the past.
     pub(crate) superseded: Arc<Superseded>,
+    pub(crate) history: Option<Arc<History>>,
     /// Says which features may be used: see `catalog::version`.
     pub cluster_version: ClusterVersion,
     by_id: OrdMap<u32, Entry>,
@@ -68,6 +69,22 @@ pub struct CatalogSnapshot {
     /// The database in which its user works: ids of other databases mean nothing to that user.
     home: Option<u32>,
     lacks: Option<Lacks>,
+}
+
+/// The two catalogs from which one for reading the past is made. A role needs its privileges in both.
+pub struct History {
+    /// As it was stored, with the roles, grants and policies of its time.
+    pub then: CatalogSnapshot,
+    /// It has loaded every object of `then` that still exists.
+    pub present: CatalogSnapshot,
+}
+
+impl History {
+    /// Whether a column of `then` is gone from a table that still exists.
+    pub fn has_dropped(&self, table_id: u32, column_id: u32) -> bool {
+        let table = self.present.table(table_id);
+        table.is_some_and(|table| table.descriptor.column(column_id).is_none_or(|column| !column.is_public()))
+    }
 }
 
 /// The members of a database's enum types, as values are read by them.
@@ -84,6 +101,11 @@ impl CatalogSnapshot {
         let mut out = CatalogSnapshot { version, ..CatalogSnapshot::default() };
         out.add_loaded(rights::predefined::descriptors().chain(descriptors));
         out
+    }
+
+    /// `None` unless this is a catalog of the past that has been superseded.
+    pub fn history(&self) -> Option<&History> {
+        self.history.as_deref()
     }
 
     /// Adds or replaces a descriptor.

@@ -11,8 +11,8 @@ pub struct Superseded {
     pub routines: BTreeMap<u32, Arc<RoutineDescriptor>>,
     /// The routines that were dropped, or whose names now belong to others.
     pub unnamed_routine_ids: BTreeSet<u32>,
-    /// The views that were dropped or redefined.
-    pub view_ids: BTreeSet<u32>,
+    /// The tables and views that were dropped, and the views that were redefined.
+    pub relation_ids: BTreeSet<u32>,
     /// The present descriptors of the databases with super regions, whose borders also hold for earlier versions of rows.
     pub databases: BTreeMap<u32, Arc<DatabaseDescriptor>>,
 }

@@ -30,8 +30,8 @@ pub(crate) async fn execute(
 
     let as_of = match as_of {
         None => None,
-        Some(ReadTime::At(at)) => Some(at),
-        Some(ReadTime::NotBefore(_)) => {
+        Some(ReadTime::At(at) | ReadTime::Follower(at)) => Some(at),
+        Some(ReadTime::NotBefore(_) | ReadTime::Present) => {
             let text = format!("a bound for staleness is not supported in {}", statement.tag());
             return Err(SqlError::unsupported(text).with_hint("Give an exact time."));
         }

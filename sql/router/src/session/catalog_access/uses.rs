@@ -19,6 +19,10 @@ impl Session {
             Box::pin(self.hold_altered(plan, snapshot)).await?;
         }
 
+        if let Some(at) = self.txn.as_of {
+            Box::pin(self.check_past_rows(at, plan, snapshot)).await?;
+        }
+
         self.use_objects(named_by(plan, snapshot), snapshot).await
     }
 

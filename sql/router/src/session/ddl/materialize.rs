@@ -8,6 +8,7 @@ use crate::session::execution::run::{Bound, Mode};
 use crate::session::plans::planning;
 use crate::session::plans::prepared::Prepared;
 use crate::wire::Wire;
+use catalog::rights::Need;
 use catalog::view::{FillSources, ViewKind};
 use planner::parse::Statement;
 use planner::parse::ast::{Refill, StatementKind};
@@ -102,6 +103,14 @@ impl Session {
         let view = id?.and_then(|id| catalog.snapshot.table(id));
         let view = view.ok_or_else(|| SqlError::internal("a materialized view is gone after its change"))?;
         let (id, _as_owner) = (view.id, AsOwner::begin(&self.shared, view.descriptor.owner));
+        if catalog.may(Need::Inherit(view.descriptor.owner)).is_err() {
+            // A role with only MAINTAIN must not choose the functions and operators that the owner's routines call.
+            self.shared.set(
+                "search_path",
+                Some(&["pg_catalog".to_owned(), "pg_temp".to_owned()][..]),
+                true,
+            )?;
+        }
         let reads = self.reads.fill_view(&view.descriptor.name);
         let read_at = Some(self.transaction().read_ts());
         let ViewStatement::Refresh { with_data, concurrently, .. } = statement else {

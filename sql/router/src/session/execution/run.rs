@@ -420,12 +420,8 @@ impl Session {
         }
         // From here on a restart forgets what was read since: that must not be what earlier statements have read.
         self.begin_statement();
-        let time = self.time_of(&bound.prepared)?;
-        if let Some(time) = time {
-            // A token may come from a router whose clock is ahead.
-            self.shared.clock.reach(time.oldest()).await;
-        }
-        let (mut catalog, mut choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;
+        let (time, mut catalog, mut choice) =
+            self.planned_in_time(&bound.prepared, Some(&bound.params)).await?;
         let parameters = choice.constants.as_ref().unwrap_or(&bound.params);
         if time.is_none() && self.catch_up_for(&choice.planned.compiled.plan, &catalog, parameters).await {
             (catalog, choice) = self.planned(&bound.prepared, Some(&bound.params), time).await?;

@@ -44,6 +44,7 @@ impl Session {
     ) -> WriteContext {
         let (txn, row_ids) = (self.transaction().for_checks(), self.services.row_ids.clone());
         let request = self.shared.settings.lock().derived().erasure.clone();
+        self.txn.has_erased |= request.is_some();
         let erasure = request.map(|request| Arc::new(Recorder::new(request, &eval)));
         if erasure.is_none() && !write.only_inserts() {
             self.shared.settings.lock().has_unmarked_changes = true;

@@ -115,6 +115,14 @@ impl CatalogView for Recorder<'_> {
         self.ask(("methods", None, ""), |c, _, _| c.methods, PartialEq::eq)
     }
 
+    fn is_of_past(&self) -> bool {
+        self.ask(("is_of_past", None, ""), |c, _, _| c.is_of_past(), PartialEq::eq)
+    }
+
+    fn finds_all_extensions(&self) -> bool {
+        self.ask(("finds_all_extensions", None, ""), |c, _, _| c.finds_all_extensions(), PartialEq::eq)
+    }
+
     fn restricts_views(&self) -> bool {
         self.ask(("restricts_views", None, ""), |c, _, _| c.restricts_views, PartialEq::eq)
     }

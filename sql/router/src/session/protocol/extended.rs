@@ -267,13 +267,12 @@ impl Session {
             return Err(failed_block());
         }
         self.loading.wanted.clear();
-        let time = self.time_of(prepared)?;
 
         let (handle, deadline) = (self.handle.clone(), self.message_deadline());
         handle.signals.begin_statement();
         let planned = tokio::select! {
             biased;
-            planned = self.planned(prepared, None, time) => planned.map(|(_, choice)| choice.planned.compiled.clone()),
+            planned = self.planned_in_time(prepared, None) => planned.map(|(.., choice)| choice.planned.compiled.clone()),
             _ = handle.signals.any(&[Demand::Cancel, Demand::Terminate]) => Err(cancelled()),
             () = until(deadline) => Err(timed_out()),
         };

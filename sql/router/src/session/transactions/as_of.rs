@@ -6,16 +6,21 @@
 //! with_max_staleness, with_min_timestamp   a bound: what the replicas near by have closed now, if that is no older
 //! ```
 //! All that the transaction reads is of that time, by the catalog of that time, and it writes nothing.
+//!
+//! The last two forms leave the time to the router. It picks one after the last erasure, and reads the present where privileges or
+//! policies would refuse an exact time (`past_rows`).
 
 use super::transaction::Block;
 use crate::session::Session;
-use crate::session::plans::prepared::Prepared;
+use crate::session::plans::prepared::{Choice, Prepared};
 use crate::session::shared::POSTGRES_EPOCH_MICROS;
 use datum::datetime::{Zone, parse_interval, parse_timestamptz, timestamptz_add};
 use datum::{Datum, EvalContext};
 use kv::{DomicileId, Span, Timestamp, timestamp::FOLLOWER_READ_LAG_NS};
+use planner::CatalogView;
 use planner::parse::ast::{Argument, Expr, ExprKind, StatementKind};
 use planner::plan::Plan;
+use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -28,15 +33,20 @@ const LOGICAL_DIGITS: usize = 10;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadTime {
     At(Timestamp),
+    /// The time of `follower_read_timestamp()`.
+    Follower(Timestamp),
     /// As new as replicas near by serve at once, but no older.
     NotBefore(Timestamp),
+    /// In the place of the last two, if the role may not read the past.
+    Present,
 }
 
 impl ReadTime {
     /// The oldest time that it allows.
     pub fn oldest(self) -> Timestamp {
         match self {
-            ReadTime::At(at) | ReadTime::NotBefore(at) => at,
+            ReadTime::At(at) | ReadTime::Follower(at) | ReadTime::NotBefore(at) => at,
+            ReadTime::Present => Timestamp::ZERO,
         }
     }
 }
@@ -129,7 +139,7 @@ impl Session {
         };
         let time = match call(expr) {
             Some(("follower_read_timestamp", [])) => {
-                ReadTime::At(of_micros(now)?.saturating_sub_ns(FOLLOWER_READ_LAG_NS))
+                ReadTime::Follower(of_micros(now)?.saturating_sub_ns(FOLLOWER_READ_LAG_NS))
             }
             Some(("with_min_timestamp", [oldest])) => {
                 ReadTime::NotBefore(time_of(&value(&oldest.expr)?, now, &ctx)?)
@@ -144,8 +154,8 @@ impl Session {
         };
         let present = self.shared.clock.now().to_timestamp();
         let latest = match time {
-            ReadTime::At(_) => present,
             ReadTime::NotBefore(_) => present.add_ns(self.shared.clock.max_offset_ns()),
+            _ => present,
         };
         if time.oldest() > latest {
             let ahead = (time.oldest().wall_ns - present.wall_ns).div_ceil(1_000_000);
@@ -153,26 +163,83 @@ impl Session {
             return Err(error
                 .with_hint("Compare it with now(). A time without a zone is in the session's time zone."));
         }
-        Ok(time)
+
+        let erased = self.services.erasures.last_announced(self.database_id);
+        Ok(match time {
+            ReadTime::Follower(at) => ReadTime::Follower(at.max(erased)),
+            ReadTime::NotBefore(oldest) => ReadTime::NotBefore(oldest.max(erased)),
+            exact => exact,
+        })
     }
 
     /// When a statement reads, if it says so itself; EXPLAIN goes by the time of what it explains.
     ///
     /// # Errors
     /// As `read_time`.
-    pub(crate) fn time_of(&self, prepared: &Prepared) -> SqlResult<Option<ReadTime>> {
+    fn time_of(&self, prepared: &Prepared) -> SqlResult<Option<ReadTime>> {
         let statement = match &prepared.statement.kind {
             StatementKind::Explain { statement, .. } => statement.as_ref(),
             _ => &prepared.statement,
         };
         statement.as_of.as_ref().map(|expr| self.read_time(expr)).transpose()
     }
+
+    /// As `planned`, for the time at which the statement reads, which it also returns.
+    ///
+    /// # Errors
+    /// For the client.
+    pub(crate) async fn planned_in_time(
+        &mut self,
+        prepared: &Prepared,
+        values: Option<&[Datum]>,
+    ) -> SqlResult<(Option<ReadTime>, Arc<SessionCatalog>, Choice)> {
+        let mut time = self.time_of(prepared)?;
+        if let Some(time) = time {
+            // A token may come from a router whose clock is ahead.
+            self.shared.clock.reach(time.oldest()).await;
+        }
+
+        let is_free = matches!(time, Some(ReadTime::Follower(_) | ReadTime::NotBefore(_)));
+        if is_free && self.txn.as_of_statement && self.txn.statements == 0 {
+            // An earlier attempt has chosen.
+            time = Some(self.txn.as_of.map_or(ReadTime::Present, ReadTime::At));
+        }
+        let mut planned = self.planned(prepared, values, time).await;
+
+        if is_free && self.txn.as_of.is_none() && self.is_refused_in_past(&planned) {
+            time = Some(ReadTime::Present);
+            planned = Box::pin(self.planned(prepared, values, time)).await;
+        }
+        planned.map(|(catalog, choice)| (time, catalog, choice))
+    }
+
+    fn is_refused_in_past(&self, planned: &SqlResult<(Arc<SessionCatalog>, Choice)>) -> bool {
+        match planned {
+            Ok((catalog, choice)) => {
+                let plan = &choice.planned.compiled.plan;
+                catalog.is_of_past() && catalog.may_run(plan).is_err()
+                    || self.depends_on_later_rows(plan, &catalog.snapshot)
+            }
+            Err(error) => error.code() == SqlState::INSUFFICIENT_PRIVILEGE,
+        }
+    }
+
+    /// Has the transaction read at `at`, which the router has chosen for `time`.
+    fn read_at(&mut self, time: ReadTime, at: Timestamp) {
+        self.txn.as_of = Some(at);
+        if !matches!(time, ReadTime::At(_)) {
+            // It lies after the announced erasures, and later ones are concurrent.
+            let now = self.shared.clock.now().to_timestamp();
+            self.txn.past.erasures_until = Some(self.services.erasures.unannounced_until(now));
+        }
+    }
+
     /// BEGIN and SET TRANSACTION: all that the transaction reads is of the time.
     ///
     /// # Errors
     /// The transaction has read already, or the time is a bound.
     pub(crate) fn begin_in_past(&mut self, expr: &Expr) -> SqlResult<()> {
-        let ReadTime::At(at) = self.read_time(expr)? else {
+        let time @ (ReadTime::At(at) | ReadTime::Follower(at)) = self.read_time(expr)? else {
             return Err(SqlError::unsupported(
                 "a bound for staleness in a transaction block is not supported",
             )
@@ -184,7 +251,7 @@ impl Session {
                 format!("{PLACE} must be set before any query of the transaction"),
             ));
         }
-        self.txn.as_of = Some(at);
+        self.read_at(time, at);
         self.txn.read_only = true;
         Ok(())
     }
@@ -207,18 +274,21 @@ impl Session {
         };
         match (self.txn.as_of, self.txn.block) {
             // Another attempt.
-            (Some(_), _) if self.txn.as_of_statement && !is_of_earlier => return Ok(()),
-            (Some(at), _) if time == ReadTime::At(at) => return Ok(()),
+            _ if self.txn.as_of_statement && !is_of_earlier => return Ok(()),
+            (Some(at), _) if [ReadTime::At(at), ReadTime::Follower(at)].contains(&time) => return Ok(()),
             (None, Block::None) => {}
             (None, Block::Implicit) if self.txn.txn.is_none() => {}
             _ => return Err(another_time()),
         }
-        let at = match time {
-            ReadTime::At(at) => at,
-            ReadTime::NotBefore(oldest) => self.newest_near(oldest, plan, catalog).await?,
-        };
-        (self.txn.as_of, self.txn.as_of_statement) = (Some(at), true);
-        self.txn.read_only = true;
+        match time {
+            ReadTime::At(at) | ReadTime::Follower(at) => self.read_at(time, at),
+            ReadTime::NotBefore(oldest) => {
+                let at = self.newest_near(oldest, plan, catalog).await?;
+                self.read_at(time, at);
+            }
+            ReadTime::Present => {}
+        }
+        (self.txn.as_of_statement, self.txn.read_only) = (true, true);
         Ok(())
     }
     /// The newest time that replicas near by serve at once; if that is older than `oldest`, one that leaseholders serve without

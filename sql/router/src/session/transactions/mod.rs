@@ -1,5 +1,6 @@
 //! A session's transaction: its block, isolation level, snapshot and commit.
 
+pub(super) mod past_rows;
 pub(super) mod transaction;
 pub(super) mod isolation;
 pub(super) mod read_only;

@@ -77,6 +77,9 @@ pub struct TxnContext {
     pub as_of: Option<Timestamp>,
     /// A statement said so, not the transaction: that one ends with it, so that the next one reads the present.
     pub as_of_statement: bool,
+    pub(crate) past: super::past_rows::Checked,
+    /// It has written while `meridian.erasure` was set.
+    pub has_erased: bool,
     /// Set if that time is of an imported snapshot, which a chained transaction does not inherit.
     pub read_only_before_import: Option<bool>,
     /// Of now(), microseconds since 2000-01-01.
@@ -194,7 +197,7 @@ impl Session {
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
         let has_begun = context.has_begun();
-        let TxnContext { block, txn, mut schema, mut uses, statistics, .. } = context;
+        let TxnContext { block, txn, mut schema, mut uses, statistics, has_erased, .. } = context;
         let waiter = schema.has_changes().then(|| self.waiter_with(&uses));
         txn.iter().for_each(|txn| uses.bound(txn));
         let locker = self.shared.locks.lock().locker();
@@ -238,6 +241,9 @@ impl Session {
 
         if result.is_err() {
             Box::pin(schema.roll_back()).await;
+        }
+        if has_erased && matches!(result, Ok(_) | Err(TxnError::Ambiguous { .. })) {
+            Box::pin(self.announce_erasure(txn.as_ref().and_then(Transaction::commit_ts))).await;
         }
         let committed = result.map_err(|e| {
             let error = match e {

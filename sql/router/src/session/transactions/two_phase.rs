@@ -160,6 +160,7 @@ impl Session {
         let locks = self.shared.locks.lock().counts.of_transaction();
         let mut details = self.txn.uses.to_prepared(self.user_id, self.database_id);
         (details.locks, details.change) = (locks.keys().copied().collect(), self.txn.schema.to_prepared());
+        details.has_erased = self.txn.has_erased;
         self.txn.uses.bound(&txn);
         let locker = self.shared.locks.lock().locker();
         locker.iter().for_each(|locker| locker.bound(&txn));
@@ -243,6 +244,9 @@ impl Session {
         }
         if verdict == Verdict::Commit {
             self.acknowledge_present(self.wants_external()).await;
+            if details.has_erased {
+                Box::pin(self.announce_erasure(None)).await;
+            }
         }
         if details.change.is_some() || !details.locks.is_empty() {
             Box::pin(self.follow_verdict(entry, verdict)).await;
