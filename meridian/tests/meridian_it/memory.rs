@@ -25,6 +25,7 @@ async fn large_values_are_refused_and_the_process_stays_within_its_limit() {
     let demo = Demo::start_with(&["--memory", &LIMIT_BYTES.to_string()]);
     let client = connect(&demo.url).await.unwrap();
     run(&client, "create table kept (id int primary key, a text[])").await;
+    run(&client, "create extension hstore; create extension pg_cron").await;
 
     let doubled = |step: &str, first: &str| {
         nested(40, &format!("select {first} x"), |inner| format!("select {step} x from ({inner} offset 0) q"))
@@ -43,6 +44,13 @@ async fn large_values_are_refused_and_the_process_stays_within_its_limit() {
         "select ('{' || repeat('1,', 30000000) || '1}')::int[]".to_owned(),
         "select repeat('1 ', 20000000)::oidvector".to_owned(),
         "select to_json(repeat(chr(1), 50000000))".to_owned(),
+        "select hstore_to_json(hstore('k', repeat(chr(1), 100000000)))".to_owned(),
+        "select hstore_to_jsonb_loose(hstore(repeat(chr(1), 50000000), 't'))".to_owned(),
+        "select cron.schedule(repeat('* ', 10000000), 'select 1')".to_owned(),
+        format!(
+            "create table due (at timestamptz) with (ttl_expiration_expression = 'at', ttl_job_cron = '{}1 * * * *')",
+            "1,".repeat(500)
+        ),
         "select 'x' ~ repeat('(a|b)', 2000000)".to_owned(),
         "select to_char(now(), repeat('Month', 1000000))".to_owned(),
     ];

@@ -1,5 +1,6 @@
 //! When something is due: cron's five fields in UTC, or a fixed interval. Also lengths of time as options give them.
 
+use datum::DatumError;
 use datum::datetime::{UNIX_EPOCH_DAYS, civil_from_days};
 use kv::Timestamp;
 
@@ -12,6 +13,8 @@ const DAY_S: u64 = 24 * HOUR_S;
 const SEARCHED_DAYS_MAX: u64 = 8 * 366;
 /// So that no time overflows.
 const SECONDS_MAX: u64 = 100 * 366 * DAY_S;
+/// A schedule that lists every value of every field has less than half of this.
+const TEXT_BYTES_MAX: usize = 1_000;
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -38,6 +41,20 @@ pub struct Fields {
 }
 
 impl Cron {
+    /// Call this before a client's text is parsed or quoted. A stored schedule of an earlier release may be longer, and still runs.
+    ///
+    /// # Errors
+    /// `ProgramLimitExceeded`.
+    pub fn check_length(text: &str) -> Result<(), DatumError> {
+        if text.len() <= TEXT_BYTES_MAX {
+            return Ok(());
+        }
+        Err(DatumError::ProgramLimitExceeded(format!(
+            "a schedule of {} bytes exceeds the limit of {TEXT_BYTES_MAX}: shorten it with ranges and steps, such as 0-30/5",
+            text.len()
+        )))
+    }
+
     /// `None`: it is malformed, or never due.
     pub fn parse(text: &str) -> Option<Cron> {
         Cron::parse_basic(text).or_else(|| Cron::parse_basic(&in_basic_syntax(text)?))

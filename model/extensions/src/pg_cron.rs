@@ -7,7 +7,9 @@ use datum::functions::f;
 use datum::{Datum, DatumError, EvalContext, TypeId as T};
 
 fn schedule_is_valid(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    Ok(Datum::Bool(Cron::parse_pg_cron(get::<&str>(args, 0)?).is_some()))
+    let text: &str = get(args, 0)?;
+    Cron::check_length(text)?;
+    Ok(Datum::Bool(Cron::parse_pg_cron(text).is_some()))
 }
 
 pub const EXTENSION: Extension = Extension {

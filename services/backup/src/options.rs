@@ -85,7 +85,9 @@ impl<'a> Given<'a> {
     }
 
     fn cron(&mut self, name: &'static str) -> SqlResult<Option<String>> {
-        match self.take(name) {
+        let value = self.take(name);
+        value.map(Cron::check_length).transpose()?;
+        match value {
             Some(value) if Cron::parse(value).is_none() => {
                 Err(invalid(format!("option {name} is no schedule, or one that is never due: \"{value}\""))
                     .with_hint(

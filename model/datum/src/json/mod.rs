@@ -58,7 +58,15 @@ pub fn parse(text: &str) -> Result<Datum, DatumError> {
     Ok(Datum::Json(text.into()))
 }
 
-/// A string as a JSON literal.
+/// Appends a string of any length as a JSON literal. It asks the statement's budget first.
+///
+/// # Errors
+/// As `budget::grow_value`.
+pub fn append_quoted(out: &mut String, string: &str) -> Result<(), DatumError> {
+    text::quote_within(out, string, crate::budget::grow_value)
+}
+
+/// A short string, such as a name, as a JSON literal.
 pub fn quoted(string: &str) -> String {
     let mut out = String::with_capacity(string.len() + 2);
     text::quote(&mut out, string);

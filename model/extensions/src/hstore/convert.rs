@@ -110,39 +110,47 @@ fn is_json_number(text: &str) -> bool {
 }
 
 /// Booleans and numbers lose their quotes.
-fn loose_value(text: &str) -> String {
-    match text {
-        "t" => "true".into(),
-        "f" => "false".into(),
-        _ if is_json_number(text) => text.into(),
-        _ => json::quoted(text),
-    }
+fn append_loose(out: &mut String, text: &str) -> Result<(), DatumError> {
+    let bare = match text {
+        "t" => "true",
+        "f" => "false",
+        _ if is_json_number(text) => text,
+        _ => return json::append_quoted(out, text),
+    };
+    budget::grow_value(out.len() + bare.len())?;
+    out.push_str(bare);
+    Ok(())
 }
 
-fn json_text(args: &[Datum], write_value: fn(&str) -> String) -> Result<String, DatumError> {
+type AppendValue = fn(&mut String, &str) -> Result<(), DatumError>;
+
+fn json_text(args: &[Datum], append_value: AppendValue) -> Result<String, DatumError> {
     let mut out = String::from("{");
     for (at, (key, value)) in get::<Hstore>(args, 0)?.pairs().enumerate() {
         out.push_str(if at > 0 { ", " } else { "" });
-        out.push_str(&json::quoted(key));
+        json::append_quoted(&mut out, key)?;
         out.push_str(": ");
-        out.push_str(&value.map_or_else(|| "null".into(), write_value));
-        budget::grow_value(out.len())?;
+        match value {
+            Some(value) => append_value(&mut out, value)?,
+            None => out.push_str("null"),
+        }
     }
+    budget::grow_value(out.len())?;
     Ok(out + "}")
 }
 
 pub fn to_json(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    Ok(Datum::Json(json_text(args, json::quoted)?.into()))
+    Ok(Datum::Json(json_text(args, json::append_quoted)?.into()))
 }
 
 pub fn to_loose_json(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    Ok(Datum::Json(json_text(args, loose_value)?.into()))
+    Ok(Datum::Json(json_text(args, append_loose)?.into()))
 }
 
 pub fn to_jsonb(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    Jsonb::parse(&json_text(args, json::quoted)?).map(Datum::Jsonb)
+    Jsonb::parse(&json_text(args, json::append_quoted)?).map(Datum::Jsonb)
 }
 
 pub fn to_loose_jsonb(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    Jsonb::parse(&json_text(args, loose_value)?).map(Datum::Jsonb)
+    Jsonb::parse(&json_text(args, append_loose)?).map(Datum::Jsonb)
 }

@@ -11,7 +11,7 @@ use datum::functions::args::{IntoDatum, eval, get, pure};
 use datum::functions::send::send;
 use datum::functions::{f, n, ns};
 use datum::table_functions::{Rows, TableFunction, t, values};
-use datum::{Array, Datum, DatumError, EvalContext, Function, Operator, TypeId as T};
+use datum::{Array, Datum, DatumError, EvalContext, Function, Operator, TypeId as T, budget};
 use std::collections::BTreeSet;
 
 /// The value of a key, if the key exists.
@@ -35,12 +35,12 @@ fn lookups<'a>(hstore: Hstore<'a>, keys: &'a Array) -> impl Iterator<Item = Opti
 }
 
 /// The result has the shape of `keys`. Repeated keys share their value.
-fn values_of(hstore: Hstore<'_>, keys: &Array) -> Datum {
-    let (lookup, all) = (hstore.lookup(), all_values(hstore));
+fn values_of(hstore: Hstore<'_>, keys: &Array) -> Result<Datum, DatumError> {
+    let (lookup, all) = (hstore.lookup(), all_values(hstore)?);
     let value = |key: &Datum| {
         key.as_str().and_then(|key| lookup.position(key)).map_or(Datum::Null, |at| all[at].clone())
     };
-    keys.with_values(T::TEXT, keys.values.iter().map(value).collect()).into()
+    Ok(keys.with_values(T::TEXT, keys.values.iter().map(value).collect()).into())
 }
 
 fn slice(hstore: Hstore<'_>, keys: &Array) -> Result<Datum, DatumError> {
@@ -57,20 +57,32 @@ fn without_pairs(hstore: Hstore<'_>, removed: Hstore<'_>) -> Result<Datum, Datum
     build(hstore.pairs().filter(|pair| removed.get(pair.0) != Some(*pair)))
 }
 
-fn all_keys(hstore: Hstore<'_>) -> Vec<Datum> {
-    hstore.pairs().map(|pair| Datum::text(pair.0)).collect()
+/// Copies texts within the budget. Short ones take many times the bytes that they have in an hstore.
+fn copied<'a>(texts: impl Iterator<Item = Option<&'a str>>) -> Result<Vec<Datum>, DatumError> {
+    let copy = |text: Option<&str>| {
+        budget::reserve(size_of::<Datum>() + text.map_or(0, str::len)).map(|()| text.into_datum())
+    };
+    texts.map(copy).collect()
 }
 
-fn all_values(hstore: Hstore<'_>) -> Vec<Datum> {
-    hstore.pairs().map(|pair| pair.1.into_datum()).collect()
+fn all_keys(hstore: Hstore<'_>) -> Result<Vec<Datum>, DatumError> {
+    copied(hstore.pairs().map(|pair| Some(pair.0)))
 }
 
-fn keys_and_values(hstore: Hstore<'_>) -> Vec<Datum> {
-    hstore.pairs().flat_map(|(key, value)| [Datum::text(key), value.into_datum()]).collect()
+fn all_values(hstore: Hstore<'_>) -> Result<Vec<Datum>, DatumError> {
+    copied(hstore.pairs().map(|pair| pair.1))
+}
+
+fn keys_and_values(hstore: Hstore<'_>) -> Result<Vec<Datum>, DatumError> {
+    copied(hstore.pairs().flat_map(|(key, value)| [Some(key), value]))
+}
+
+fn text_array(texts: Vec<Datum>) -> Datum {
+    Datum::array(T::TEXT, texts)
 }
 
 fn matrix(hstore: Hstore<'_>) -> Result<Datum, DatumError> {
-    let texts = keys_and_values(hstore);
+    let texts = keys_and_values(hstore)?;
     Array::shaped(T::TEXT, &[texts.len() / 2, 2].map(Dimension::from_one), texts).map(Datum::from)
 }
 
@@ -84,7 +96,7 @@ impl Rows for PairRows {
 }
 
 fn each(_: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
-    Ok(Box::new(PairRows(keys_and_values(get(args, 0)?).into_iter())))
+    Ok(Box::new(PairRows(keys_and_values(get(args, 0)?)?.into_iter())))
 }
 
 /// `hstore[key] := value`. A NULL counts as an empty hstore.
@@ -114,7 +126,7 @@ pub const FUNCTIONS: &[Function] = &[
         "slice_array",
         &[HSTORE, T::TEXT_ARRAY],
         T::TEXT_ARRAY,
-        pure!(|h: Hstore, keys: &Array| values_of(h, keys)),
+        eval!(|h: Hstore, keys: &Array| values_of(h, keys)),
     ),
     f(15_204, "slice", &[HSTORE, T::TEXT_ARRAY], HSTORE, eval!(|h: Hstore, keys: &Array| slice(h, keys))),
     f(15_205, "exist", &[HSTORE, T::TEXT], T::BOOL, exists),
@@ -172,11 +184,11 @@ pub const FUNCTIONS: &[Function] = &[
         "hstore_to_array",
         &[HSTORE],
         T::TEXT_ARRAY,
-        pure!(|h: Hstore| Datum::array(T::TEXT, keys_and_values(h))),
+        eval!(|h: Hstore| keys_and_values(h).map(text_array)),
     ),
     f(15_226, "hstore_to_matrix", &[HSTORE], T::TEXT_ARRAY, eval!(|h: Hstore| matrix(h))),
-    f(15_227, "akeys", &[HSTORE], T::TEXT_ARRAY, pure!(|h: Hstore| Datum::array(T::TEXT, all_keys(h)))),
-    f(15_228, "avals", &[HSTORE], T::TEXT_ARRAY, pure!(|h: Hstore| Datum::array(T::TEXT, all_values(h)))),
+    f(15_227, "akeys", &[HSTORE], T::TEXT_ARRAY, eval!(|h: Hstore| all_keys(h).map(text_array))),
+    f(15_228, "avals", &[HSTORE], T::TEXT_ARRAY, eval!(|h: Hstore| all_values(h).map(text_array))),
     f(15_229, "hstore_eq", &[HSTORE, HSTORE], T::BOOL, pure!(|a: Hstore, b: Hstore| a == b)),
     f(15_230, "hstore_ne", &[HSTORE, HSTORE], T::BOOL, pure!(|a: Hstore, b: Hstore| a != b)),
     f(
@@ -249,8 +261,8 @@ pub const OPERATORS: &[Operator] = &[
 ];
 
 pub const TABLE_FUNCTIONS: &[TableFunction] = &[
-    t(15_280, "skeys", &[HSTORE], T::TEXT, |_, args| values(all_keys(get(args, 0)?))),
-    t(15_281, "svals", &[HSTORE], T::TEXT, |_, args| values(all_values(get(args, 0)?))),
+    t(15_280, "skeys", &[HSTORE], T::TEXT, |_, args| values(all_keys(get(args, 0)?)?)),
+    t(15_281, "svals", &[HSTORE], T::TEXT, |_, args| values(all_values(get(args, 0)?)?)),
     TableFunction {
         columns: &[("key", T::TEXT), ("value", T::TEXT)],
         ..t(15_282, "each", &[HSTORE], T::RECORD, each)

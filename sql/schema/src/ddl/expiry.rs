@@ -82,7 +82,7 @@ fn stored_value(name: &str, value: &str) -> SqlResult<String> {
         EXPIRE_AFTER => {
             Err(refuse("Give an interval that has a unit and is not negative, such as '30 days'."))
         }
-        JOB_CRON => match Cron::parse(value) {
+        JOB_CRON => match Cron::check_length(value).map(|()| Cron::parse(value))? {
             Some(_) => Ok(value.to_owned()),
             None => Err(refuse(
                 "Give cron's five fields, @hourly, @daily, @weekly, @monthly, or @every and a time.",
