@@ -6,6 +6,7 @@ use crate::{
     reads_count::ReadsTally,
     served::ServedDomiciles,
     state::{Phase, State},
+    weak::Rechecks,
 };
 use kv::{
     BatchReply, BatchRequest, Header, KvError, Request, Timestamp, TxnId, TxnStatus,
@@ -18,7 +19,7 @@ use kv_client::{
 };
 use parking_lot::Mutex;
 use runtime::{Clock, Entropy};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, atomic::Ordering};
 
 /// What all transactions of a process share.
 pub(crate) struct Services {
@@ -57,6 +58,7 @@ pub(crate) struct Coordinator {
     pub options: TxnOptions,
     pub services: Arc<Services>,
     pub state: Mutex<State>,
+    pub rechecks: Rechecks,
     /// Reads share it; a refresh is alone, so that no read at the old timestamp is under way while it moves.
     pub read_gate: tokio::sync::RwLock<()>,
     /// One flush at a time: sequence numbers reach a key in order.
@@ -100,10 +102,12 @@ impl Coordinator {
         start_ts: Timestamp,
         state: State,
     ) -> Arc<Coordinator> {
+        services.counts.coordinators.fetch_add(1, Ordering::Relaxed);
         Arc::new(Coordinator {
             id,
             start_ts,
             state: Mutex::new(state),
+            rechecks: Rechecks::default(),
             options,
             services,
             read_gate: Default::default(),
@@ -116,7 +120,7 @@ impl Coordinator {
     }
 
     pub fn allows_fast_writes(&self) -> bool {
-        self.services.fast_writes.load(std::sync::atomic::Ordering::Relaxed)
+        self.services.fast_writes.load(Ordering::Relaxed)
     }
 
     pub fn is_read_only(&self) -> bool {
@@ -303,6 +307,7 @@ impl Gate<'_> {
 /// A transaction whose last handle is dropped without an end is rolled back in the background.
 impl Drop for Coordinator {
     fn drop(&mut self) {
+        self.services.counts.coordinators.fetch_sub(1, Ordering::Relaxed);
         if let Some(ended) = self.abandon() {
             tracing::debug!(txn = %self.id, name = %self.options.name, "dropped without an end: rolling back");
             self.services.resolver.submit_or_leave(ended);

@@ -1,4 +1,4 @@
-//! Counts commits by protocol and flushes by cause, for the metrics.
+//! Counts commits by protocol, flushes by cause and the transactions in memory, for the metrics.
 //!
 //! A transaction is cheapest if its writes stay buffered until a one-phase commit. These totals show how often that fails, and why.
 
@@ -67,6 +67,7 @@ const CAUSE_LABELS: [(FlushCause, &str); 5] = [
 pub struct TxnCounts {
     commits: [AtomicU64; PROTOCOL_LABELS.len()],
     flushes: [AtomicU64; CAUSE_LABELS.len()],
+    pub(crate) coordinators: AtomicU64,
 }
 
 impl TxnCounts {
@@ -76,6 +77,11 @@ impl TxnCounts {
 
     pub(crate) fn count_flush(&self, cause: FlushCause) {
         self.flushes[cause as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the transactions that have not been freed yet, whether they are open or have ended.
+    pub fn in_memory(&self) -> u64 {
+        self.coordinators.load(Ordering::Relaxed)
     }
 
     /// Returns the commits with writes, by the label of their protocol. Prepared transactions have no coordinator, and are left out.

@@ -8,6 +8,7 @@
 use crate::{
     coordinator::{Coordinator, Services},
     state::Phase,
+    weak::renew_proofs,
 };
 use kv::{
     BatchReply, BatchRequest, DomicileId, Key, KvError, Reply, Request,
@@ -62,6 +63,7 @@ impl Coordinator {
     /// Starts the task of a transaction that has held locks `since`.
     fn keep_alive(self: &Arc<Self>, since: Instant) {
         let weak = Arc::downgrade(self);
+        let renewals = renew_proofs(weak.clone());
         let beats = {
             let weak = weak.clone();
             async move {
@@ -87,7 +89,13 @@ impl Coordinator {
                 tokio::time::sleep(Duration::from_millis(LOCK_AGAIN_INTERVAL_MS * intervals)).await;
             }
         };
-        tokio::spawn(async move { tokio::join!(beats, locks) });
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                _ = async { tokio::join!(beats, locks) } => {}
+                () = renewals => {}
+            }
+        });
     }
     /// Sends for the unreplicated locks once more; says whether there may be a next time.
     fn lock_again(self: &Arc<Self>) -> bool {

@@ -46,7 +46,7 @@
 //!   prepared           a transaction that leaves its coordinator before its commit
 //! changes              reads what has been committed between two timestamps
 //! changes_reader       the same for many spans, in the order of their keys
-//! counts               totals of commits and flushes, for the metrics
+//! counts               totals of commits, flushes and transactions in memory, for the metrics
 //! history              holds the collection of old versions back
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.

@@ -194,8 +194,20 @@ impl Coordinator {
             || batch.blocks.is_empty() && self.are_in_one_range(read_keys().chain(batch.keys()))
     }
 
+    /// Whether a late write lies above reads that the range of the writes cannot validate. That range would refuse the commit.
+    fn leaves_reads_behind(&self, batch: &Batch) -> bool {
+        let state = self.state.lock();
+        if !state.has_late_write || state.write_ts <= state.read_ts || state.may_forward() {
+            return false;
+        }
+
+        let starts: Vec<Key> =
+            refreshes(&state, batch.domicile).iter().map(|read| read.span().start).collect();
+        starts.is_empty() || !self.are_in_one_range(starts.iter().chain([&batch.record_key]))
+    }
+
     async fn prepare_batch(self: &Arc<Self>, batch: &mut Batch) -> Result<(), TxnError> {
-        if !self.carries_deferred_reads(batch) {
+        if !self.carries_deferred_reads(batch) || self.leaves_reads_behind(batch) {
             Box::pin(self.refresh_to_write_ts()).await?;
             self.state.lock().end_deferral();
         }

@@ -1,4 +1,6 @@
 //! What a coordinator knows of its transaction, behind one mutex that is never held while something is awaited.
+//!
+//! The state holds only data. An object of the caller, such as a `Recheck`, must stay outside, because its destructor may take this mutex.
 
 use crate::{
     CommitInfo, TxnError,
@@ -24,6 +26,11 @@ use tokio::time::{Duration, Instant};
 
 /// Bytes of read spans of one transaction; then they are condensed.
 pub(crate) const READ_SPANS_BYTES_MAX: usize = 256 << 10;
+
+/// How far below the arrival of its statement a write may commit, so that a read or a restore of an earlier time does not contain it.
+/// This is the default maximum clock offset. It does not shrink with the configured one, because every transaction that is older must
+/// refresh its reads.
+const WRITE_LAG_MAX_NS: u64 = 250_000_000;
 
 /// A row of `dated` without its date. Its number is its place among those of the transaction.
 #[derive(Clone, Debug)]
@@ -111,6 +118,10 @@ pub(crate) struct State {
     pub dated: Option<Box<Dated>>,
     pub read_ts: Timestamp,
     pub write_ts: Timestamp,
+    /// The lowest commit timestamp for the writes of the current statement.
+    write_floor: Timestamp,
+    /// Whether `write_floor` has raised the write timestamp.
+    pub has_late_write: bool,
     pub uncertainty_limit: Timestamp,
     pub observed: ObservedClocks,
     pub prefetched: Prefetched,
@@ -180,6 +191,8 @@ impl State {
             dated: None,
             read_ts,
             write_ts: read_ts,
+            write_floor: Timestamp::ZERO,
+            has_late_write: false,
             uncertainty_limit,
             observed: ObservedClocks::default(),
             prefetched: Prefetched::default(),
@@ -270,7 +283,8 @@ impl State {
         self.statement_start = self.sequences.savepoint();
     }
 
-    pub fn begin_statement(&mut self) {
+    pub fn begin_statement(&mut self, now: Timestamp) {
+        self.write_floor = now.saturating_sub_ns(WRITE_LAG_MAX_NS);
         self.statement += 1;
         self.prefetched = Prefetched::default();
         self.stored.of_statement = 0;
@@ -279,6 +293,13 @@ impl State {
         self.statement_start = self.sequences.savepoint();
         self.reads.append(&mut self.statement_reads);
         self.presences.append(&mut self.statement_presences);
+    }
+
+    /// Keeps the commit from lying long before the current statement, which writes. A transaction that only reads never moves.
+    pub fn raise_to_write_floor(&mut self) {
+        if self.write_ts < self.write_floor {
+            (self.write_ts, self.has_late_write) = (self.write_floor, true);
+        }
     }
 
     pub fn has_copy_reads(&self) -> bool {

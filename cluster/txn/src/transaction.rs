@@ -506,18 +506,19 @@ impl Transaction {
         Box::pin(self.inner.parked(ticket))
     }
 
-    /// Begins a statement: its reads see what earlier statements wrote, not its own writes; its deadline starts.
+    /// Begins a statement: its reads see what earlier statements wrote, not its own writes; its deadline starts. Its writes
+    /// commit at most `WRITE_LAG_MAX_NS` below the present.
     /// Never called: reads see all that was written.
     pub fn begin_statement(&self) {
         let mut state = self.inner.state.lock();
         if state.nesting.is_nested() {
             return state.begin_nested();
         }
-        state.begin_statement();
+        let clock = &self.inner.services.clock;
+        let now = clock.now();
+        state.begin_statement(now.to_timestamp());
         state.start_deadline();
         if self.is_weak() && !(self.isolation == Isolation::RepeatableRead && self.is_read_only()) {
-            let clock = &self.inner.services.clock;
-            let now = clock.now();
             state.begin_weak_statement(now.to_timestamp(), clock.uncertainty_limit(now));
         }
     }
@@ -542,6 +543,8 @@ impl Transaction {
     pub fn restart_statement(&self, error: TxnError) -> BoxFuture<'_, Result<(), TxnError>> {
         Box::pin(async move {
             let TxnError::Restart { retry_at, source } = error else { return Err(error) };
+            let statement = self.inner.state.lock().statement;
+            self.inner.forget_statements(statement);
             {
                 let state = &mut *self.inner.state.lock();
                 let start = state.statement_start;
@@ -550,9 +553,6 @@ impl Transaction {
                 state.statement_reads.clear();
                 state.copy_reads.clear();
                 state.statement_presences.clear();
-                if let Some(weak) = &mut state.weak {
-                    weak.forget_statements(state.statement);
-                }
                 state.usable()?;
             }
 
@@ -635,11 +635,9 @@ impl Transaction {
     /// # Errors
     /// The transaction was aborted or has ended.
     pub fn rollback_to(&self, savepoint: Savepoint) -> Result<(), TxnError> {
+        self.inner.forget_statements(savepoint.statement + 1);
         let mut state = self.inner.state.lock();
         state.rollback_to(savepoint);
-        if let Some(weak) = &mut state.weak {
-            weak.forget_statements(savepoint.statement + 1);
-        }
         if state.weak.is_some() && savepoint.statement < state.statement {
             state.tasks.keep_first(savepoint.tasks);
         }

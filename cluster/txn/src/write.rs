@@ -86,6 +86,7 @@ impl Coordinator {
         state.usable()?;
         let sequence = state.sequences.next();
         push(state, sequence);
+        state.raise_to_write_floor();
         if state.nesting.is_nested() {
             state.nesting.note_write(key, &state.sequences);
         }

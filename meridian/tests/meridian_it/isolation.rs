@@ -2,6 +2,7 @@
 
 use crate::cut_off::{answer, connect, run, until};
 use crate::demo::Demo;
+use crate::monitoring::assert_transactions_are_freed;
 use crate::sql::refused;
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -14,6 +15,9 @@ const TABLES: &str = "create table t (id int primary key, v int); create table p
     create table slots (id int primary key, at int4range, exclude using gist (at with &&));
     create table loose (id int primary key, p int references p);
     create table login (id int primary key, mail text unique, n int, p int references p on delete cascade);
+    create table watched (id int primary key); create table watcher (id int primary key, w int references watched on delete cascade);
+    create function note() returns trigger language plpgsql as 'begin return null; end';
+    create trigger note after delete on watched for each row execute function note();
     create table badge (id int primary key, code text unique deferrable, name text); create unique index on badge (lower(name))";
 const ROWS: &str = "delete from t; delete from slots; delete from loose; delete from login; delete from badge; delete from p;
     insert into t values (1, 10), (2, 20); insert into p values (1, 0), (2, 0)";
@@ -120,6 +124,7 @@ async fn play_all_cases(demo: Demo, take_snapshot: &str) {
             }
         }
     }
+    assert_transactions_are_freed(&demo).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -290,4 +290,5 @@ async fn statements_answer_as_written_down() {
         }
     }
     assert!(failures.is_empty(), "{} answer otherwise:\n{}", failures.len(), failures.join("\n"));
+    monitoring::assert_transactions_are_freed(&demo).await;
 }

@@ -29,6 +29,20 @@ pub fn get(demo: &Demo, path: &str) -> String {
     answer
 }
 
+/// Waits until no router has a transaction in memory. All sessions must be closed or outside a transaction.
+pub async fn assert_transactions_are_freed(demo: &Demo) {
+    const POLLS_MAX: usize = 600;
+    let mut left = Vec::new();
+    for _ in 0..POLLS_MAX {
+        left = counts(demo, "meridian_txn_in_memory", "");
+        if left.iter().max() == Some(&0) {
+            return;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+    panic!("the routers have not freed these numbers of transactions: {left:?}");
+}
+
 /// Returns the values of a counter's series that contain `text`.
 fn counts(demo: &Demo, name: &str, text: &str) -> Vec<u64> {
     let scraped = get(demo, "/metrics");

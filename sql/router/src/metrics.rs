@@ -52,6 +52,7 @@ pub(crate) struct TxnMetrics {
     source: Arc<Mutex<Arc<TxnCounts>>>,
     commits: IntCounterVec,
     flushes: IntCounterVec,
+    in_memory: IntGauge,
 }
 
 impl TxnMetrics {
@@ -62,7 +63,7 @@ impl TxnMetrics {
 
 impl Collector for TxnMetrics {
     fn desc(&self) -> Vec<&Desc> {
-        [self.commits.desc(), self.flushes.desc()].concat()
+        [self.commits.desc(), self.flushes.desc(), self.in_memory.desc()].concat()
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
@@ -75,6 +76,9 @@ impl Collector for TxnMetrics {
             }
             families.extend(counters.collect());
         }
+
+        self.in_memory.set(source.in_memory() as i64);
+        families.extend(self.in_memory.collect());
         families
     }
 }
@@ -130,6 +134,10 @@ impl Metrics {
                 source: Arc::default(),
                 commits: counters("meridian_txn_commits_total", "commits with writes", &["protocol"]),
                 flushes: counters("meridian_txn_flushes_total", "write buffers sent as intents", &["cause"]),
+                in_memory: made(IntGauge::new(
+                    "meridian_txn_in_memory",
+                    "transactions that have not been freed",
+                )),
             },
             retries: counter("meridian_sql_retries_total", "statements tried again by the server"),
             uncertainty_restarts: counter(

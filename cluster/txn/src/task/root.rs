@@ -240,6 +240,9 @@ impl Coordinator {
     fn prepare_task(&self, task: RemoteTask) -> Result<(Header, RunTask), TxnError> {
         let state = &mut *self.state.lock();
         state.usable()?;
+        if task.writes.is_some() {
+            state.raise_to_write_floor();
+        }
         let (last, read_sequence) = (state.sequences.last(), state.sequences.read_at());
         let header = self.header(state, last, WaitPolicy::Block)?;
 

@@ -38,7 +38,7 @@ const LOST_LOCK_ADVICE: &str = "row locks can be lost in a failover, and beyond 
     or some millions in one transaction; lock fewer rows at a time, or run LOCK TABLE ... IN EXCLUSIVE MODE first";
 
 impl State {
-    fn proofs(&mut self) -> &mut Proofs {
+    pub(super) fn proofs(&mut self) -> &mut Proofs {
         &mut self.weak.as_mut().expect("only a weak transaction has proofs").proofs
     }
 
@@ -201,25 +201,21 @@ impl Coordinator {
     }
 
     async fn prove(self: &Arc<Self>, at: Timestamp) -> Result<(), TxnError> {
-        let (keys, spans, searched) = {
-            let mut state = self.state.lock();
-            let proofs = state.proofs();
-            let keys: Vec<_> = proofs.of_keys().filter(|key| key.from < at).collect();
-            let spans: Vec<_> = proofs.of_spans(Kind::Value).chain(proofs.of_spans(Kind::Presence)).collect();
-            (keys, spans, proofs.of_spans(Kind::Search).collect::<Vec<_>>())
-        };
-
-        if !(self.are_keys_unchanged(&keys, at).await?
-            && self.are_packed_keys_unchanged(at).await?
-            && self.are_unchanged(&spans, at).await?)
-        {
+        if !self.are_locked_reads_unchanged(self, at).await? {
             return Err(failure(
                 at,
                 &format!("a row has changed whose lock the transaction has lost: {LOST_LOCK_ADVICE}"),
             ));
         }
-        let has_remote_changes = std::mem::take(&mut self.state.lock().tasks.needs_recheck);
-        let needs_recheck = has_remote_changes || !self.are_unchanged(&searched, at).await?;
+
+        let (has_known_changes, searched) = {
+            let mut state = self.state.lock();
+            let has_remote_changes = std::mem::take(&mut state.tasks.needs_recheck);
+            let proofs = state.proofs();
+            let has_earlier_changes = std::mem::take(&mut proofs.has_changed_searches);
+            (has_remote_changes || has_earlier_changes, proofs.of_spans(Kind::Search).collect::<Vec<_>>())
+        };
+        let needs_recheck = has_known_changes || !self.are_unchanged(&searched, at).await?;
         if needs_recheck && !self.recheck().await {
             return Err(failure(
                 at,
@@ -228,6 +224,25 @@ impl Coordinator {
         }
         self.state.lock().proofs().proved_at.forward(at);
         Ok(())
+    }
+
+    /// Whether all proofs except the searches hold at `at`. `reader` sends the requests.
+    pub(super) async fn are_locked_reads_unchanged(
+        &self,
+        reader: &Coordinator,
+        at: Timestamp,
+    ) -> Result<bool, TxnError> {
+        let (keys, spans) = {
+            let mut state = self.state.lock();
+            let proofs = state.proofs();
+            let keys: Vec<_> = proofs.of_keys().filter(|key| key.from < at).collect();
+            let spans: Vec<_> = proofs.of_spans(Kind::Value).chain(proofs.of_spans(Kind::Presence)).collect();
+            (keys, spans)
+        };
+
+        Ok(reader.are_keys_unchanged(&keys, at).await?
+            && self.are_packed_keys_unchanged(reader, at).await?
+            && reader.are_unchanged(&spans, at).await?)
     }
 
     /// Tries many keys by spans first, which mostly hold.
@@ -246,15 +261,15 @@ impl Coordinator {
     }
 
     /// Unpacks one block at a time, and only if something has changed around its keys.
-    async fn are_packed_keys_unchanged(&self, at: Timestamp) -> Result<bool, TxnError> {
+    async fn are_packed_keys_unchanged(&self, reader: &Coordinator, at: Timestamp) -> Result<bool, TxnError> {
         let blocks: Vec<Refresh> = self.state.lock().proofs().of_blocks().collect();
         for (all, numbers) in overlapping(blocks) {
-            if self.are_unchanged(&[all], at).await? {
+            if reader.are_unchanged(&[all], at).await? {
                 continue;
             }
             for number in numbers {
                 let keys = self.state.lock().proofs().of_keys_in_block(number);
-                if !self.are_unchanged(&keys, at).await? {
+                if !reader.are_unchanged(&keys, at).await? {
                     return Ok(false);
                 }
             }
@@ -263,7 +278,7 @@ impl Coordinator {
     }
 
     async fn recheck(self: &Arc<Self>) -> bool {
-        let Some(rechecks) = self.state.lock().proofs().rechecks() else { return false };
+        let Some(rechecks) = self.complete_rechecks() else { return false };
         self.state.lock().sequences.step();
 
         for recheck in rechecks {

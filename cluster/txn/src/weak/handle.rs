@@ -175,10 +175,7 @@ impl Transaction {
 
     /// See `for_search`. `bytes`: the memory that it holds.
     pub fn add_recheck(&self, recheck: Arc<dyn Recheck>, bytes: usize) {
-        let state = &mut *self.inner.state.lock();
-        if let Some(weak) = &mut state.weak {
-            weak.proofs.add_recheck(recheck, bytes, state.statement);
-        }
+        self.inner.add_recheck(&recheck, bytes);
     }
 
     /// Lets the next checks see all that has committed before the locks and intents so far were granted.

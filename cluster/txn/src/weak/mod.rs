@@ -15,14 +15,18 @@
 
 mod key_block;
 mod proofs;
+mod rechecks;
 mod snapshot;
 mod reading;
 mod checks;
 mod commit;
+mod renewal;
 mod handle;
 
-pub use proofs::Recheck;
 pub(crate) use reading::Reads;
+pub use rechecks::Recheck;
+pub(crate) use rechecks::Rechecks;
+pub(crate) use renewal::renew_proofs;
 pub use snapshot::AsideSnapshot;
 pub(crate) use snapshot::{KeptSnapshot, SnapshotView};
 
@@ -75,12 +79,6 @@ impl WeakState {
             looked: SpanSet::new(READ_SPANS_BYTES_MAX),
             is_committing: false,
         }
-    }
-
-    /// Forgets what the statements from `first` on depended on: their writes are undone.
-    pub fn forget_statements(&mut self, first: u64) {
-        self.looked.clear();
-        self.proofs.forget_statements(first);
     }
 
     pub fn note_write(&mut self, key: &[u8], sequence: u32) {

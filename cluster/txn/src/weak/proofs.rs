@@ -3,8 +3,6 @@
 //! Locked keys are kept exactly. A span around them would also cover rows that others are free to write.
 
 use super::key_block::KeyBlock;
-use crate::Transaction;
-use futures::future::BoxFuture;
 use kv::{
     DomicileId, Key, Span, Timestamp,
     key::{self, INDEX_PREFIX_LEN},
@@ -12,7 +10,7 @@ use kv::{
     transaction::SequenceRange,
 };
 use kv_client::spans::SpanSet;
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 /// Memory for keys that can be looked up. Further ones are packed into blocks.
 const KEYS_BYTES_MAX: usize = 64 << 20;
@@ -31,13 +29,6 @@ const LOT_BYTES_MAX: usize = 32 << 10;
 const RECHECKS_BYTES_MAX: usize = 64 << 20;
 /// What a recheck costs besides the bytes that its owner names, about.
 const RECHECK_OVERHEAD_BYTES: usize = 512;
-
-/// Repeats the searches of a statement at the commit, when something has changed where they looked. It must not own a handle of
-/// its transaction.
-pub trait Recheck: Send + Sync {
-    /// Whether the statement's constraints still hold. `txn` reads at the commit timestamp.
-    fn holds(&self, txn: Transaction) -> BoxFuture<'_, bool>;
-}
 
 /// What was read of a key or a span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,14 +72,18 @@ pub(super) struct Proofs {
     blocks: Vec<Block>,
     blocks_bytes: usize,
     lots: Vec<Lot>,
-    /// Each with its statement.
-    rechecks: Vec<(u64, Arc<dyn Recheck>)>,
+    /// The statement of each of the coordinator's `Rechecks`, in ascending order.
+    rechecks: Vec<u64>,
     rechecks_bytes: usize,
     newest_statement: u64,
     /// The first statement that has locked a key which another transaction has locked since.
     lost_lock_of: Option<u64>,
     /// All of it is known to hold up to here.
     pub proved_at: Timestamp,
+    /// A renewal has passed over a change in a searched span, so the commit must run the rechecks.
+    pub has_changed_searches: bool,
+    /// The running renewal covers the proofs from below this timestamp. Later ones may have been added since it began.
+    renewable_below: Timestamp,
 }
 
 impl Proofs {
@@ -152,6 +147,7 @@ impl Proofs {
         // The key may be a slice of a whole page of rows.
         let key = Key::copy_from_slice(key);
         self.newest_statement = origin.statement;
+        self.renewable_below = self.renewable_below.min(origin.at);
         if self.keys_bytes >= KEYS_BYTES_MAX {
             return self.pack_key(kind, key, origin);
         }
@@ -180,10 +176,12 @@ impl Proofs {
 
     pub fn add_span(&mut self, kind: Kind, span: Span, origin: Origin) {
         self.newest_statement = origin.statement;
+        self.renewable_below = self.renewable_below.min(origin.at);
         let is_full = self.lots.len() >= LOTS_MAX;
         match self.lots.iter_mut().rfind(|lot| lot.kind == kind) {
             Some(lot) if is_full || lot.origin == origin => {
                 lot.origin.at = lot.origin.at.min(origin.at);
+                self.renewable_below = self.renewable_below.min(lot.origin.at);
                 lot.spans.insert(span);
             }
             _ => {
@@ -194,12 +192,18 @@ impl Proofs {
         }
     }
 
-    pub fn add_recheck(&mut self, recheck: Arc<dyn Recheck>, bytes: usize, statement: u64) {
+    /// Counts a recheck, and returns whether there is room to keep it.
+    pub fn admit_recheck(&mut self, bytes: usize, statement: u64) -> bool {
         self.newest_statement = statement;
         self.rechecks_bytes += bytes + RECHECK_OVERHEAD_BYTES;
-        if self.rechecks_bytes <= RECHECKS_BYTES_MAX {
-            self.rechecks.push((statement, recheck));
+        if !self.has_dropped_rechecks() {
+            self.rechecks.push(statement);
         }
+        !self.has_dropped_rechecks()
+    }
+
+    pub fn recheck_count(&self) -> usize {
+        self.rechecks.len()
     }
 
     pub fn has_rechecks(&self) -> bool {
@@ -210,10 +214,24 @@ impl Proofs {
         self.rechecks_bytes > RECHECKS_BYTES_MAX
     }
 
-    /// `None`: they do not cover all searches.
-    pub fn rechecks(&self) -> Option<Vec<Arc<dyn Recheck>>> {
-        let are_complete = self.has_rechecks() && !self.has_dropped_rechecks();
-        are_complete.then(|| self.rechecks.iter().map(|(_, recheck)| recheck.clone()).collect())
+    /// Whether the rechecks cover all searches.
+    pub fn are_rechecks_complete(&self) -> bool {
+        self.has_rechecks() && !self.has_dropped_rechecks()
+    }
+
+    pub fn begin_renewal(&mut self) {
+        self.renewable_below = Timestamp::MAX;
+    }
+
+    /// Lets the proofs that existed at `begin_renewal` start from `at`, up to which the caller has validated them.
+    pub fn finish_renewal(&mut self, at: Timestamp) {
+        let keys =
+            self.values.values_mut().chain(self.presences.values_mut()).map(|locked| &mut locked.origin);
+        let blocks = self.blocks.iter_mut().map(|block| &mut block.origin);
+        let lots = self.lots.iter_mut().map(|lot| &mut lot.origin);
+        for origin in keys.chain(blocks).chain(lots).filter(|origin| origin.at < self.renewable_below) {
+            origin.at.forward(at);
+        }
     }
 
     pub fn forget_statements(&mut self, first: u64) {
@@ -225,7 +243,8 @@ impl Proofs {
         self.retain_keys(|_, origin| origin.statement < first);
         self.retain_blocks(|block| block.origin.statement < first);
         self.lots.retain(|lot| lot.origin.statement < first);
-        self.rechecks.retain(|(statement, _)| *statement < first);
+        self.rechecks.retain(|statement| *statement < first);
+        self.has_changed_searches &= self.lots.iter().any(|lot| lot.kind == Kind::Search);
         if self.rechecks.is_empty() && self.lots.is_empty() {
             self.rechecks_bytes = 0;
         }
@@ -238,6 +257,10 @@ impl Proofs {
     }
 
     fn retain_blocks(&mut self, is_kept: impl Fn(&Block) -> bool) {
+        if !self.blocks.iter().all(&is_kept) {
+            // A running renewal knows the blocks by their numbers.
+            self.renewable_below = Timestamp::ZERO;
+        }
         self.blocks.retain(is_kept);
         self.blocks_bytes = self.blocks.iter().map(|block| block.keys.bytes()).sum();
     }
@@ -274,7 +297,7 @@ impl Proofs {
     }
 
     pub fn of_keys_in_block(&self, number: usize) -> Vec<Refresh> {
-        let Block { kind, origin, keys } = &self.blocks[number];
+        let Some(Block { kind, origin, keys }) = self.blocks.get(number) else { return Vec::new() };
         keys.keys().map(|key| self.refresh(*kind, Span::point(key), *origin)).collect()
     }
 
@@ -344,6 +367,18 @@ mod tests {
         let left: Vec<_> = proofs.of_keys().map(|proof| (proof.span.start, proof.from)).collect();
         assert_eq!(left, [(row(100, 1), origin(1).at)]);
         assert_eq!(proofs.of_spans(Kind::Search).count(), 0);
+    }
+
+    #[test]
+    fn a_renewal_leaves_out_what_was_added_while_it_ran() {
+        let mut proofs = Proofs::default();
+        proofs.add_key(Kind::Value, &row(100, 1), origin(1));
+        proofs.begin_renewal();
+        proofs.add_key(Kind::Value, &row(100, 2), origin(2));
+        proofs.finish_renewal(origin(9).at);
+
+        let starts: Vec<_> = proofs.of_keys().map(|proof| proof.from).collect();
+        assert_eq!(starts, [origin(9).at, origin(2).at]);
     }
 
     #[test]

@@ -9,6 +9,7 @@ mod concurrency;
 mod copies;
 mod cut_off;
 mod faults;
+mod long_lived;
 mod merged_scans;
 mod near;
 mod numbers;

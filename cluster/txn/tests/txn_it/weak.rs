@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use txn::{Db, Hold, Isolation, ScanOptions, Transaction, TxnError};
 
 /// Begins a statement, and gives the handle with which it reads.
-fn statement(txn: &Transaction) -> Transaction {
+pub fn statement(txn: &Transaction) -> Transaction {
     txn.fix_snapshot();
     txn.begin_statement();
     txn.clone().at_snapshot(Timestamp::ZERO)

@@ -63,6 +63,25 @@ pub struct Scope {
     pub role_id: u32,
 }
 
+/// A `Scope` that its transaction may keep for a recheck. It lacks the transaction, and also the statement's host, which holds a
+/// handle of it. A recheck only reads, so it calls no routine.
+pub(super) struct DetachedScope {
+    links: Arc<Links>,
+    eval: EvalContext,
+    role_id: u32,
+}
+
+impl DetachedScope {
+    pub fn of(scope: &Scope) -> DetachedScope {
+        let eval = EvalContext { host: None, ..scope.eval.clone() };
+        DetachedScope { links: scope.links.clone(), eval, role_id: scope.role_id }
+    }
+
+    pub fn attach(&self, txn: Transaction) -> Scope {
+        Scope { links: self.links.clone(), txn, eval: self.eval.clone(), role_id: self.role_id }
+    }
+}
+
 impl Links {
     pub fn new(catalog: Arc<CatalogSnapshot>) -> Arc<Links> {
         Arc::new(Links {

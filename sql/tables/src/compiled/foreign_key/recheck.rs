@@ -4,20 +4,17 @@
 //! anything has changed there, the search runs again at the commit timestamp, and only a real child fails it.
 
 use super::changes::{Removals, Suspects};
-use super::link::{Links, Scope, Side};
+use super::link::{DetachedScope, Scope, Side};
 use super::verify::{Written, verify};
 use crate::error::SqlResult;
-use datum::EvalContext;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::{Hold, Recheck, Transaction};
 
-/// Keys that parents have given up, with a `Scope` that lacks its transaction.
+/// Keys that parents have given up.
 struct Removed {
     keys: Suspects,
-    links: Arc<Links>,
-    eval: EvalContext,
-    role_id: u32,
+    scope: DetachedScope,
 }
 
 /// Call it before the children of `removals` are searched for.
@@ -29,8 +26,7 @@ pub async fn prepare(scope: &Scope, removals: &Removals) -> SqlResult<()> {
     scope.txn.flush().await?;
 
     let keys = Suspects { link: removals.link.clone(), side: Side::Parent, keys: removals.keys.clone() };
-    let removed =
-        Removed { keys, links: scope.links.clone(), eval: scope.eval.clone(), role_id: scope.role_id };
+    let removed = Removed { keys, scope: DetachedScope::of(scope) };
     scope.txn.add_recheck(Arc::new(removed), removals.keys.end());
     Ok(())
 }
@@ -38,8 +34,7 @@ pub async fn prepare(scope: &Scope, removals: &Removals) -> SqlResult<()> {
 impl Recheck for Removed {
     fn holds(&self, txn: Transaction) -> BoxFuture<'_, bool> {
         Box::pin(async move {
-            let scope =
-                Scope { links: self.links.clone(), txn, eval: self.eval.clone(), role_id: self.role_id };
+            let scope = self.scope.attach(txn);
             verify(&scope, std::slice::from_ref(&self.keys), Written::MayHaveGone, Hold::Lock).await.is_ok()
         })
     }

@@ -8,12 +8,11 @@ mod failure;
 pub use failure::Failure;
 
 use super::keys::{KeyList, KeyValues};
-use super::link::{Link, Links, Scope, Side};
+use super::link::{DetachedScope, Link, Scope, Side};
 use crate::error::{SqlError, SqlResult};
 use crate::policy::{self, Border, Purpose};
 use crate::snapshot::{CatalogSnapshot, Object};
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
-use datum::EvalContext;
 use futures::future::BoxFuture;
 use kv::DomicileId;
 use prost::Message;
@@ -159,9 +158,7 @@ impl Task<'_> {
             tickets,
             child_id: self.link.child.codec.table.id,
             constraint_oid: self.link.key.oid,
-            links: scope.links.clone(),
-            eval: scope.eval.clone(),
-            role_id: scope.role_id,
+            scope: DetachedScope::of(scope),
         };
         scope.txn.add_recheck(Arc::new(recheck), bytes);
     }
@@ -240,17 +237,14 @@ struct ParkedRecheck {
     tickets: Vec<Ticket>,
     child_id: u32,
     constraint_oid: u32,
-    links: Arc<Links>,
-    eval: EvalContext,
-    role_id: u32,
+    scope: DetachedScope,
 }
 
 impl Recheck for ParkedRecheck {
     fn holds(&self, txn: Transaction) -> BoxFuture<'_, bool> {
         Box::pin(async move {
-            let Ok(Some(link)) = self.links.get(self.child_id, self.constraint_oid) else { return false };
-            let scope =
-                Scope { links: self.links.clone(), txn, eval: self.eval.clone(), role_id: self.role_id };
+            let scope = self.scope.attach(txn);
+            let Ok(Some(link)) = scope.links.get(self.child_id, self.constraint_oid) else { return false };
 
             for ticket in &self.tickets {
                 let task =
