@@ -122,6 +122,7 @@ class Run:
                 if options.scenario_every and step % options.scenario_every == 0:
                     generator.scenario()
                 generator.step()
+            generator.nested_transactions()
             generator.audit()
             if not options.no_dump:
                 generator.dump()

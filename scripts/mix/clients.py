@@ -69,7 +69,7 @@ class Sessions:
 
     def roll_back(self) -> None:
         for cell, client in list(self.clients.items()):
-            if ask(client, "rollback").code:
+            if ask_in_time(client, "rollback", self.servers.timeout_s).code:
                 self.clients.pop(cell).close()
 
     def close(self) -> None:

@@ -12,6 +12,7 @@ from .changes import change, columnar_copy
 from .datatypes import DEFINITIONS
 from .draw import Draw, Features, Inapplicable, need
 from .model import REGION_TYPE, Table
+from .nested import nested_removals
 from .queries import query, search, searchable
 from .reshards import beginning, move
 from .scenarios import lasting_wrappers, scenario
@@ -236,10 +237,16 @@ class Generator:
         self.unit(lines)
 
     def scenario(self) -> None:
+        self.run_scenario(lambda: scenario.draw(self.draw, self.any_table()))
+
+    def nested_transactions(self) -> None:
+        self.run_scenario(lambda: nested_removals(self.draw))
+
+    def run_scenario(self, draw_units: Callable[[], list[Unit]]) -> None:
         draw = self.draw
         draw.used = []
         with suppress(Inapplicable):
-            [definitions, *units] = scenario.draw(draw, self.any_table())
+            [definitions, *units] = draw_units()
             if self.run(definitions):
                 for unit in units:
                     self.run(unit)
@@ -254,7 +261,7 @@ class Generator:
         self.run([if_placement_allows(self.draw, f"create materialized view {self.draw.name('m')} as {rows}")])
 
     def audit(self) -> None:
-        """All rows, by the table and by each index; then Meridian's own check, columnar and restored copies, and the markers."""
+        """All rows, by the table and by each index; then Meridian's own check, columnar and restored copies, markers and leaks."""
         draw = self.draw
         self.run(["\\quiet"])
         if reshard := draw.schema.reshard:
@@ -279,6 +286,7 @@ class Generator:
         self.run(["\\columns"])
         self.run(["\\restore"])
         self.run(["\\markers"])
+        self.run(["\\freed"])
 
     def dump(self) -> None:
         """It follows the audit, because a restored dump takes the markers abroad."""

@@ -10,11 +10,12 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from itertools import count
 
 import psycopg
 
-from cluster import Client, Failure
+from cluster import Client, Failure, until
 
 from . import dumps
 from .answers import (
@@ -90,6 +91,8 @@ class Runner:
             self.faults.wait()
             self.faults.count_ranges(self.database)
             self.search_files()
+        elif command == "\\freed":
+            self.check_transactions_freed()
         elif command == "\\backup":
             self.run_job(f"backup database {self.database} into location {LOCATION} with detached,", "full")
         elif command == "\\restore":
@@ -125,6 +128,16 @@ class Runner:
         if has_ledger and (found := self.retried(imbalance)):
             raise Failure(f"the ledger does not balance\n{found}")
 
+    def check_transactions_freed(self) -> None:
+        """No session is in a transaction, and background work soon ends its own."""
+
+        def is_empty(cell: int) -> bool:
+            return self.servers.cluster.metric("meridian_txn_in_memory", cells=[cell]) == [0]
+
+        self.faults.wait()
+        for cell in REGIONS:
+            until(f"a router frees its transactions\nthat of cell {cell}", partial(is_empty, cell))
+
     def create_database(self, clauses: str) -> None:
         self.faults.wait()
         self.close()
@@ -155,7 +168,7 @@ class Runner:
 
         self.last_router = cell
         reset = f"reset all; deallocate all; {self.servers.set_timeout}"
-        if cell not in self.clients or ask(self.clients[cell], reset).code:
+        if cell not in self.clients or ask_in_time(self.clients[cell], reset, self.servers.timeout_s).code:
             try:
                 self.clients[cell] = self.servers.meridian(cell, self.database)
             except psycopg.OperationalError as error:
@@ -168,7 +181,7 @@ class Runner:
         answer = ask_in_time(client, statement, self.servers.timeout_s, copied)
         is_excused = answer.code in INTERRUPTIONS and not self.faults.is_calm_since(started)
         if is_excused or answer.code in (SERIALIZATION_FAILURE, DEADLOCK):
-            ask(client, "rollback")
+            ask_in_time(client, "rollback", self.servers.timeout_s)
             raise Interrupted(answer)
         return answer
 
@@ -242,7 +255,7 @@ class Runner:
                     text = self.statement("meridian", line)
                     answers.append(self.ask_meridian(client, text, copied) if text else Answer())
                 if client.info.transaction_status != psycopg.pq.TransactionStatus.IDLE:
-                    ask(client, "rollback")
+                    ask_in_time(client, "rollback", self.servers.timeout_s)
                 return answers, True
             except Interrupted as interrupted:
                 last = interrupted.answer

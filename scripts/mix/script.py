@@ -14,10 +14,10 @@ statement on each line. Comments say what is not the same for both servers:
     <us-east>             the marker of this region, which is new in each database
     <us-east reversed>    the same marker, spelled backwards
 
-The commands are `\database CLAUSES`, `\backup`, `\restore`, `\dump`, `\columns`, `\markers`, and those of `faults.py` and
-`clients.py`. A transaction may begin with `\at CELL`, which chooses its router, and hold `\copy TARGET (OPTIONS) from QUERY`, whose
-rows PostgreSQL computes for both. Each further `\at` in a unit begins a transaction that follows at once, before PostgreSQL has
-its turn. Such a transaction must change nothing that is compared.
+The commands are `\database CLAUSES`, `\backup`, `\restore`, `\dump`, `\columns`, `\markers`, `\freed`, and those of `faults.py`
+and `clients.py`. A transaction may begin with `\at CELL`, which chooses its router, and hold `\copy TARGET (OPTIONS) from QUERY`,
+whose rows PostgreSQL computes for both. Each further `\at` in a unit begins a transaction that follows at once, before PostgreSQL
+has its turn. Such a transaction must change nothing that is compared.
 """
 
 import re

@@ -17,9 +17,9 @@ def another_router(draw: Draw) -> str:
     return f"\\at {draw.router}"
 
 
-def session(draw: Draw) -> list[str]:
+def session(draw: Draw, level: str = "") -> list[str]:
     """The first lines of a transaction, which runs at another router than the last one."""
-    level = draw.one(LEVELS)
+    level = level or draw.one(LEVELS)
     settings = [f"default_transaction_isolation = '{level}'", *draw.random.sample(SETTINGS, draw.one([0, 1, 2]))]
     line = f"set timezone = '{draw.one(ZONES)}' {ours(''.join(f'; set {setting}' for setting in settings))}"
     return [another_router(draw), line + NO_CONFLICT * (level == "read committed")]
