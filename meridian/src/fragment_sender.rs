@@ -78,7 +78,8 @@ impl FragmentSender for Sender {
     }
 
     fn may_spill_in(&self, region: &str) -> bool {
-        self.spills.admit_inherited(&self.query, region).is_ok()
+        // Only the gateway counts files against `temp_file_limit`, so it takes over a fragment that needs some.
+        self.query.spill_bytes_max.is_none() && self.spills.admit_inherited(&self.query, region).is_ok()
     }
 
     fn slices(&self, part: &Part, cut: &Cut) -> BoxFuture<'static, Result<Vec<Slice>, BoxError>> {

@@ -311,6 +311,10 @@ impl ScanSource for Rows {
         let Some(Client { query, spills }) = &self.client else { return Ok(()) };
         Ok(spills.admit_file(query, self.txn.gateway_region())?)
     }
+
+    fn spill_bytes_max(&self) -> Option<u64> {
+        self.client.as_ref()?.query.spill_bytes_max
+    }
 }
 
 struct TableLookup(Lookup);

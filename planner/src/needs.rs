@@ -249,9 +249,8 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             and(CreateDatabase { unless_exists }, create.owner.as_deref().map(Become))
         }
         Ddl::AlterRegions { database: name, .. }
-        | Ddl::LimitConnections { database: name, .. }
+        | Ddl::AlterDatabaseOptions { database: name, .. }
         | Ddl::SetPostgresVersion { database: name, .. }
-        | Ddl::MarkTemplate { database: name, .. }
         | Ddl::RetainDatabase { database: name, .. }
         | Ddl::SchedulePurges { database: name, .. }
         | Ddl::RecordScript { database: name, .. }

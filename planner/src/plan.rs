@@ -524,6 +524,21 @@ pub enum AccessObject {
     Table(u32),
     Sequence(u32),
     Routine(u32),
+    /// By its OID. It has no descriptor.
+    ExtensionFunction(u32),
+}
+
+impl AccessObject {
+    pub fn descriptor_id(&self) -> Option<u32> {
+        match *self {
+            AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id) => Some(id),
+            AccessObject::ExtensionFunction(_) => None,
+        }
+    }
+
+    pub fn is_called(&self) -> bool {
+        matches!(self, AccessObject::Routine(_) | AccessObject::ExtensionFunction(_))
+    }
 }
 
 /// The data by which the row-security policies of a statement decide, besides the row at hand.

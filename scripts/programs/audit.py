@@ -277,11 +277,7 @@ def internal_session(demo: Demo) -> None:
 
 
 def absent_role(demo: Demo) -> None:
-    root = demo.connect()
-    warnings: list[str | None] = []
-    root.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
-    demo.run(root, "alter database app set pgaudit.role = nobody", "alter database app reset pgaudit.role")
-    check("warnings", warnings, ['role "nobody" does not exist, so pgaudit.role selects nothing'])
+    demo.run(demo.connect(), "!alter database app set pgaudit.role = nobody")
 
 
 def classes(demo: Demo) -> None:
@@ -362,13 +358,9 @@ def settings(demo: Demo) -> None:
         expect(f"a new session under {target}", demo.run(clerk, "select 1"), user="clerk", sql="select $1")
         expect(target, demo.run(root, f"alter {target} reset pgaudit.log"), settings=["pgaudit.log=DEFAULT"])
 
-    # Release 0.9 accepted these from any role.
-    clerk = demo.connect(user="clerk", password=SECRET, options="-c pgaudit.log=all")
-    warnings: list[str] = []
-    clerk.add_notice_handler(lambda notice: warnings.append(notice.message_primary or ""))
-    ignored = ["set pgaudit.log = 'all'", "select set_config('pgaudit.log', 'all', false)", "select unaudited()", "select 1"]
-    check("a session that is not audited", demo.run(clerk, *ignored), [])
-    check("its warnings", ["has no effect" in text for text in warnings], [True, True])
+    clerk = demo.connect(user="clerk", password=SECRET)
+    refused = ["!set pgaudit.log = 'all'", "!select set_config('pgaudit.log', 'all', false)", "!select unaudited()"]
+    check("a session that is not audited", demo.run(clerk, *refused, "select 1"), [])
 
     for statement in ["set pgaudit.log = none", "reset all", "select set_config('pgaudit.log', 'none', false)"]:
         demo.run(root, "set pgaudit.log = 'ddl'")

@@ -147,15 +147,14 @@ def a_restart_reaches_other_routers(a, b):
     a.execute("DROP TABLE protocol_ids")
 
 
-def ignored_clauses_warn(a, _):
+def default_storage_clauses_are_silent(a, _):
     warnings = []
-    a.add_notice_handler(lambda notice: warnings.append(notice.message_primary.split(" is ignored")[0]))
+    a.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
     with a.transaction(force_rollback=True):
-        a.execute("CREATE TABLE protocol_quiet (v text) TABLESPACE fast")
+        a.execute("CREATE TABLE protocol_quiet (v text) TABLESPACE pg_default")
         a.execute('CREATE INDEX protocol_v ON protocol_quiet (v) TABLESPACE pg_default')
-        a.execute("CREATE TABLE protocol_early WITH (fillfactor = 50) (v text)")
-        a.execute("CREATE TABLE protocol_copy WITH (fillfactor = 50) AS SELECT v FROM protocol_early")
-    check("warnings", warnings, ['tablespace "fast"', "WITH (...) before the columns"])
+        a.execute("CREATE TABLE protocol_copy WITH (fillfactor = 50) AS SELECT v FROM protocol_quiet")
+    check("warnings", warnings, [])
 
 
 def abandoned_temporary_tables_go(a, b):
@@ -199,7 +198,7 @@ def main(url, other_url):
         (a_busy_session_is_terminated, url),
         (a_session_that_terminates_itself_commits_nothing, url),
         (a_restart_reaches_other_routers, other_url),
-        (ignored_clauses_warn, url),
+        (default_storage_clauses_are_silent, url),
         (abandoned_temporary_tables_go, url),
     ):
         print(test.__name__, flush=True)

@@ -232,6 +232,7 @@ def an_interrupted_stream_frees_its_slot(scene: Scene) -> None:
     with fails("08006 .* replication timeout"):
         consumer.through(b"nothing")
 
+    beside = scene.add_database(database)
     senders = "from pg_stat_activity where backend_type = 'walsender' and state = 'active'"
     ends: list[tuple[Callable[[], object], str]] = [
         (lambda: database.run(f"select pg_cancel_backend(pid) {senders}"), "57014"),
@@ -242,6 +243,7 @@ def an_interrupted_stream_frees_its_slot(scene: Scene) -> None:
         database.wait_for("select not active from pg_replication_slots")
         consumer = Consumer(scene, database)
         consumer.start("s")
+        beside.refuses(f"drop database {database.name} with (force)", "55006", "active logical replication slot")
         end()
         with fails(sqlstate):
             consumer.through(b"nothing")

@@ -1,6 +1,6 @@
-//! Statements that copy or drop tables end although other sessions keep using these tables.
+//! Statements that copy tables end although other sessions keep using these, and a database in use is neither dropped nor renamed.
 
-use crate::backends::session;
+use crate::backends::{session, until};
 use crate::demo::Demo;
 use crate::scene::Scene;
 use crate::sql::{refused, rows, run};
@@ -43,9 +43,15 @@ async fn statements_on_busy_tables_end() {
     let scene = Scene::new(&demo, "busy", "", TABLES).await;
     run(&scene.one, "alter table t split at values (200)").await;
 
-    a_copy_commits_although_its_source_has_changed(&scene).await;
-    a_copy_reads_one_snapshot_beside_a_writer_and_a_reader(&scene).await;
-    other_writes_stay_serializable(&scene).await;
+    let copies = async {
+        a_copy_commits_although_its_source_has_changed(&scene).await;
+        a_copy_reads_one_snapshot_beside_a_writer_and_a_reader(&scene).await;
+        other_writes_stay_serializable(&scene).await;
+    };
+    // The refusals take five seconds, so they run beside the copies.
+    tokio::join!(copies, a_database_in_use_keeps_its_name(&demo));
+    a_session_that_slips_in_commits_nothing_after_a_rename(&demo).await;
+    a_database_can_refuse_connections(&demo).await;
     a_forced_drop_ends_the_sessions_of_all_routers(&demo, &scene).await;
 }
 
@@ -97,6 +103,71 @@ async fn other_writes_stay_serializable(scene: &Scene) {
     }
 }
 
+async fn a_database_in_use_keeps_its_name(demo: &Demo) {
+    let (one, two) = (session(demo, 0, "app").await.0, session(demo, 2, "app").await.0);
+    run(&one, "create database used").await;
+    let user = session(demo, 1, "used").await.0;
+    tokio::join!(
+        refused(&one, "drop database used", "55006", "being accessed by other users"),
+        refused(&two, "alter database used rename to other", "55006", "being accessed by other users"),
+    );
+
+    run(&user, "create table t (n int); begin; insert into t values (1); prepare transaction 'used'").await;
+    refused(&one, "alter database used rename to other", "55006", "prepared transactions").await;
+    run(&user, "rollback prepared 'used'").await;
+
+    let leave = async {
+        let waiting =
+            "select count(*) from pg_stat_activity where state = 'active' and query = 'drop database used'";
+        until(&two, waiting, "1").await;
+        drop(user);
+    };
+    tokio::join!(run(&one, "drop database used"), leave);
+}
+
+async fn a_session_that_slips_in_commits_nothing_after_a_rename(demo: &Demo) {
+    let (admin, admin_pid) = session(demo, 0, "app").await;
+    run(&admin, "create database shop; create database fresh").await;
+    run(&session(demo, 0, "shop").await.0, "create table t (n int)").await;
+    run(&admin, "begin; alter database shop rename to old; alter database fresh rename to shop").await;
+
+    let (idle, changer) = (session(demo, 2, "shop").await.0, session(demo, 2, "shop").await.0);
+    let (writer, writer_pid) = session(demo, 1, "shop").await;
+    run(&idle, "insert into t values (1)").await;
+    run(&writer, "begin; insert into t values (2)").await;
+    run(&changer, "begin; create table pending ()").await;
+    let watcher = session(demo, 1, "app").await.0;
+    let commit_first = async {
+        until(&watcher, &format!("select unnest(pg_blocking_pids({admin_pid}))"), &writer_pid).await;
+        run(&writer, "commit").await;
+    };
+    tokio::join!(run(&admin, "commit"), commit_first);
+
+    refused(&idle, "insert into t values (1)", "3D000", "has been renamed").await;
+    refused(&writer, "insert into t values (3)", "3D000", "has been renamed").await;
+    refused(&changer, "commit", "3D000", "has been renamed").await;
+    let old = session(demo, 1, "old").await.0;
+    assert_eq!(rows(&old, "select sum(n), to_regclass('pending') from t").await, "3|NULL");
+}
+
+async fn a_database_can_refuse_connections(demo: &Demo) {
+    let admin = session(demo, 0, "app").await.0;
+    run(&admin, "create database closed allow_connections false").await;
+    run(&admin, "create database closed_copy template closed allow_connections = off").await;
+    run(&admin, "create database open_copy template closed").await;
+    let listed = "select datallowconn from pg_database where datname ~ '^closed|^open_copy' order by datname";
+    assert_eq!(rows(&admin, listed).await, "f\nf\nt");
+
+    let url = demo.urls[1].replace("/app?", "/closed?");
+    assert!(workload::postgres::connect(&url).await.is_err());
+    run(&admin, "alter database closed with allow_connections true connection limit 9").await;
+    let inside = session(demo, 1, "closed").await.0;
+    refused(&inside, "alter database closed allow_connections false", "22023", "current database").await;
+    run(&admin, "alter database closed allow_connections false").await;
+    assert!(workload::postgres::connect(&url).await.is_err());
+    run(&inside, "create table t ()").await;
+}
+
 async fn a_forced_drop_ends_the_sessions_of_all_routers(demo: &Demo, scene: &Scene) {
     let (admin, drop) = (session(demo, 0, "app").await.0, "drop database busy with (force)");
     run(&scene.one, "begin; insert into log values (1); prepare transaction 'p'").await;
@@ -105,7 +176,11 @@ async fn a_forced_drop_ends_the_sessions_of_all_routers(demo: &Demo, scene: &Sce
     refused(&scene.one, drop, "55006", "currently open").await;
     run(&admin, "create role stranger; set role stranger").await;
     refused(&admin, drop, "42501", "must be owner").await;
-    run(&admin, "reset role").await;
+    run(&admin, "reset role; alter database busy owner to stranger; set role stranger").await;
+    refused(&admin, drop, "42501", "to terminate process").await;
+    run(&admin, "reset role; alter database busy is_template true").await;
+    refused(&admin, drop, "42809", "template").await;
+    run(&admin, "alter database busy is_template false").await;
 
     run(&scene.one, &format!("begin; {TRANSFER}")).await;
     run(&scene.two, "begin; create table pending (i int)").await;

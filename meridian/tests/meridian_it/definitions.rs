@@ -17,40 +17,74 @@ async fn a_table_is_what_its_definition_says() {
     copy_leaves_generated_columns_out(&client).await;
     defaults_know_where_they_are_evaluated(&demo).await;
     what_earlier_releases_accepted_is_accepted(&client).await;
-    safeguards_without_effect_warn(&demo).await;
+    safeguards_without_effect_are_refused(&demo, &client).await;
     truncate_is_refused_beside_an_open_cursor(&client).await;
 }
 
-async fn safeguards_without_effect_warn(demo: &Demo) {
-    let (hear, heard) = std::sync::mpsc::channel();
-    let hear = move |notice: tokio_postgres::error::DbError| drop(hear.send(notice.to_string()));
-    let url = format!("{}&options=--pgaudit.log_parameter%3Don", demo.url);
-    let client = connect_and_hear(&url, hear).await.expect("a connection");
-    run(&client, "create role audited").await;
-    assert!(heard.try_recv().expect("a warning about the startup option").contains("pgaudit"));
+async fn safeguards_without_effect_are_refused(demo: &Demo, client: &Client) {
+    let url = format!("{}&options=--meridian.consistancy%3Dexternal", demo.url);
+    assert!(workload::postgres::connect(&url).await.is_err(), "a start-up option is checked too");
+    run(client, "create role audited; create table guarded (a int); create database kept").await;
 
-    for (sql, subject) in [
-        ("create table expiring (a int) with (schema_locked = true)", "schema_locked"),
-        ("alter table expiring set (ttl_job_cron = '@daily')", "ttl options are ignored"),
-        ("vacuum full expiring", "VACUUM FULL"),
-        ("vacuum (full true) expiring", "VACUUM FULL"),
-        ("set pgaudit.log_parameter = on", "pgaudit"),
-        ("select set_config('PGAudit.roles', 'audited', false)", ".roles"),
-        ("alter role audited set pgauditlogtofile.log_directory = 'log'", "pgaudit"),
-        ("alter role audited set safeupdate.enabled = on", "safeupdate"),
-        ("create function audited() returns int set pgaudit.log_parameter = on return 1", "pgaudit"),
+    for (sql, code, subject) in [
+        ("create table t1 (a int) with (schema_locked = true)", "22023", "schema_locked"),
+        ("create table t1 (a int) with (ttl_expire_afer = '1 day')", "22023", "ttl_expire_afer"),
+        ("create table t1 with (ttl_expire_after = '1 day') (a int)", "42601", "syntax error"),
+        ("create index on guarded (a) with (fastupdate = on)", "22023", "fastupdate"),
+        ("alter table guarded set (ttl_job_cron = '@daily')", "22023", "when a row expires"),
+        ("alter table guarded set (ttl = 'on')", "22023", "when a row expires"),
+        ("alter table guarded reset (ttl_expire_afer)", "22023", "ttl_expire_afer"),
+        ("create table t1 (a int) tablespace encrypted", "42704", "encrypted"),
+        ("create index on guarded (a) tablespace encrypted", "42704", "encrypted"),
+        ("create database d1 tablespace encrypted", "42704", "encrypted"),
+        ("set default_tablespace = encrypted", "42704", "encrypted"),
+        ("set temp_tablespaces = pg_default, encrypted", "42704", "encrypted"),
+        ("set default_table_access_method = tde_heap", "42704", "tde_heap"),
+        ("drop database kept with (expird)", "42601", "expird"),
+        ("drop database kept restrict", "42601", "syntax error"),
+        ("set meridian.consistancy = 'external'", "42602", "consistancy"),
+        ("alter database app set pgaudit.logs = 'all'", "42602", "pgaudit.logs"),
+        ("alter system set pgaudit.logs = 'all'", "42602", "pgaudit.logs"),
+        ("alter database app set cron.timezone = 'CET'", "42602", "cron.timezone"),
+        ("select set_config('PGAudit.roles', 'audited', false)", "42602", "pgaudit.roles"),
+        ("alter database app set pgaudit.role = nobody", "42704", "nobody"),
+        ("set cron.launch_active_jobs = off", "55P02", "cannot be set here"),
+        ("alter role audited set meridian.advisory_locks = 'primary_region'", "55P02", "cannot be set here"),
+        ("alter database app set meridian.hba = 'host all all all reject'", "55P02", "cannot be set here"),
+        ("set pgaudit.log_parameter = on", "0A000", "never holds values"),
+        ("create function audited() returns int set pgaudit.log_parameter = on return 1", "0A000", "values"),
+        ("alter role audited set pgauditlogtofile.log_directory = 'log'", "0A000", "pgauditlogtofile"),
+        ("alter role audited set safeupdate.enabled = on", "0A000", "safeupdate"),
+        ("set local role audited; set pgaudit.log = 'all'", "42501", "pgaudit.log"),
+        ("set local role audited; set temp_file_limit = -1", "42501", "temp_file_limit"),
     ] {
-        run(&client, sql).await;
-        let notices: Vec<String> = heard.try_iter().collect();
-        assert!(
-            matches!(&notices[..], [one] if one.starts_with("WARNING") && one.contains(subject)),
-            "{sql}: {notices:?}"
-        );
+        refused(client, sql, code, subject).await;
     }
 
-    for sql in ["vacuum (full false) expiring", "reset pgaudit.log", "set app.tenant = 'pgaudit'"] {
-        run(&client, sql).await;
-        assert_eq!(heard.try_recv().ok(), None, "{sql}");
+    for sql in [
+        "set default_tablespace = ''; set default_table_access_method = heap; set temp_tablespaces = ''",
+        "set app.consistancy = 'external'; set safeupdate.enabled = off",
+        "alter role audited reset pgaudit.logs; alter database app reset meridian.consistancy",
+        "alter table guarded set (ttl = off, autovacuum_vacuum_max_threshold = 9), reset (schema_locked)",
+        "drop database kept cascade",
+    ] {
+        run(client, sql).await;
+    }
+
+    let sorted =
+        "select count(*) from (select md5(g::text) from generate_series(1, 60000) g order by 1 offset 1) s";
+    run(client, "set meridian.query_memory = '2MB'; set temp_file_limit = '64kB'").await;
+    refused(client, sorted, "53100", "temp_file_limit").await;
+    run(client, "reset temp_file_limit").await;
+    assert_eq!(rows(client, sorted).await, "59999");
+    run(client, "reset meridian.query_memory").await;
+
+    let (hear, heard) = std::sync::mpsc::channel();
+    let hear = move |notice: tokio_postgres::error::DbError| drop(hear.send(notice.to_string()));
+    let client = connect_and_hear(&demo.url, hear).await.expect("a connection");
+    for (options, warnings) in [("full", 1), ("(full true)", 1), ("(full false)", 0)] {
+        run(&client, &format!("vacuum {options} guarded")).await;
+        assert_eq!(heard.try_iter().filter(|notice| notice.contains("VACUUM FULL")).count(), warnings);
     }
 }
 
@@ -79,16 +113,7 @@ async fn truncate_is_refused_beside_an_open_cursor(client: &Client) {
 }
 
 async fn what_earlier_releases_accepted_is_accepted(client: &Client) {
-    run(client, "create table tuned (a int) with (schema_locked = true, fillfactor = 70, heap.x = 1)").await;
-    run(
-        client,
-        "create index tuned_a on tuned (a) with (fastupdate = on); alter table tuned set (ttl = 'on')",
-    )
-    .await;
-    let kept = "select reloptions from pg_class where relname in ('tuned', 'tuned_a') order by relname";
-    assert_eq!(rows(client, kept).await, "{fillfactor=70}\nNULL");
-
-    run(client, "create table parted (a int primary key) partition by list (a) with (fillfactor = 70)").await;
+    run(client, "create table parted (a int primary key) partition by list (a)").await;
     run(client, "create table beside (a int, b int, primary key (a, b)) interleave in parted").await;
 }
 

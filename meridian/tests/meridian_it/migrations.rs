@@ -1,6 +1,5 @@
 //! At READ COMMITTED, schema changes and TRUNCATE wait or succeed beside other sessions, and get no 40001.
 
-use crate::backends::session;
 use crate::demo::Demo;
 use crate::scene::Scene;
 use crate::sql::{refused, rows, run};
@@ -19,9 +18,6 @@ async fn read_committed_migrations_wait_instead_of_failing() {
     undone_changes_do_not_fail_the_commit(&scene).await;
     changes_commit_beside_other_sessions(&scene).await;
     a_new_foreign_key_keeps_its_parents(&scene).await;
-
-    run(&session(&demo, 0, "app").await.0, "drop database migrated").await;
-    refused(&scene.two, "table t", "3D000", "does not exist").await;
 }
 
 /// Runs `first` in a block, and commits it once `second` waits at another router.

@@ -20,8 +20,10 @@ async fn text_follows_its_collation_and_its_client() {
     refused(&client, "create database d locale 'xx_YY'", "42809", "invalid locale name").await;
     refused(&client, "create database d locale_provider icu", "22023", "ICU locale must be specified").await;
     refused(&client, "create database d encoding 'LATIN1'", "0A000", "only UTF8").await;
-    run(&client, "create database dumped lc_collate 'English_United States.1252' lc_ctype 'UTF-8'").await;
-    assert_eq!(rows(&client, "select datcollate from pg_database where datname = 'dumped'").await, "C");
+    refused(&client, "create database d lc_collate 'English_United States.1252'", "42809", "invalid locale")
+        .await;
+    run(&client, "create database dumped lc_collate 'C' lc_ctype 'UTF-8'").await;
+    assert_eq!(rows(&client, "select datctype from pg_database where datname = 'dumped'").await, "C");
     run(&client, "create database swedish encoding 'UTF8' locale 'sv_SE.UTF-8' template template0").await;
     run(&client, "create database turkish locale_provider icu icu_locale 'tr' template template0").await;
     let listed = "select datlocprovider, datcollate, daticulocale is null from pg_database where datname like '%ish' order by datname";

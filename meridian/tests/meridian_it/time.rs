@@ -6,7 +6,7 @@ use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
 use futures::future::join_all;
 use std::cell::Cell;
-use tokio_postgres::{Client, error::DbError};
+use tokio_postgres::Client;
 
 /// Chains of transactions that run side by side, each through all three routers in turn.
 const LANES: usize = 16;
@@ -102,20 +102,6 @@ async fn a_token_shows_its_commit_at_every_router_and_the_views_tell_of_time() {
 
     let explained = rows(writer, "explain (consistency, costs off) update t set v = 0").await;
     assert!(explained.ends_with("Bounded Staleness: only for queries that lock nothing"), "{explained}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_misspelt_setting_gives_a_warning() {
-    let demo = Demo::start();
-    let (sender, heard) = std::sync::mpsc::channel();
-    let hear = move |notice: DbError| sender.send(notice.message().to_owned()).unwrap();
-    let client = workload::postgres::connect_and_hear(&demo.url, hear).await.unwrap();
-
-    run(&client, "set meridian.consistency = 'standard'; set app.consistancy = 'external'").await;
-    run(&client, "set meridian.consistancy = 'external'").await;
-    run(&client, "alter database app set meridian.consistancy = 'external'").await;
-    let warning = "\"meridian.consistancy\" is no parameter of Meridian, and has no effect on it";
-    assert_eq!(heard.try_iter().collect::<Vec<_>>(), [warning, warning]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -455,6 +455,9 @@ pub struct CloneOptions {
     pub expires_ns: Option<u64>,
     #[prost(bool, tag = "7")]
     pub is_excluded_from_backups: bool,
+    /// ALLOW_CONNECTIONS false.
+    #[prost(bool, tag = "91")]
+    pub refuses_connections: bool,
 }
 
 /// What RESTORE has said.

@@ -155,6 +155,9 @@ pub struct DatabaseDescriptor {
     /// CONNECTION LIMIT: its sessions on one router at most.
     #[prost(int32, optional, tag = "90")]
     pub connection_limit: Option<i32>,
+    /// ALLOW_CONNECTIONS false.
+    #[prost(bool, tag = "91")]
+    pub refuses_connections: bool,
     #[prost(string, optional, tag = "440")]
     pub comment: Option<String>,
     #[prost(message, repeated, tag = "360")]

@@ -1,7 +1,8 @@
 //! The extensions of a database, as its descriptor lists them. `datum::extensions` says what they bring.
 
-use crate::descriptor::DatabaseDescriptor;
+use crate::descriptor::{DatabaseDescriptor, UsageGrants};
 use prost::Message;
+use std::collections::BTreeMap;
 
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct InstalledExtension {
@@ -19,6 +20,16 @@ pub struct InstalledExtension {
     /// Empty: none.
     #[prost(string, tag = "6")]
     pub comment: String,
+    /// By OID, the grants on those of its functions whose privileges have been changed.
+    #[prost(btree_map = "uint32, message", tag = "7")]
+    pub function_grants: BTreeMap<u32, UsageGrants>,
+}
+
+impl InstalledExtension {
+    /// The roles that have been granted something on its functions.
+    pub fn grantees(&self) -> impl Iterator<Item = u32> {
+        self.function_grants.values().flat_map(UsageGrants::grantees)
+    }
 }
 
 impl DatabaseDescriptor {
@@ -55,6 +66,7 @@ impl DatabaseDescriptor {
             .chain(self.subscriptions.iter().map(|own| own.owner))
             .chain(self.publications.iter().flat_map(|own| own.schemas.keys().copied().chain([own.owner])))
             .chain(of_privileges)
+            .chain(self.extensions.iter().flat_map(InstalledExtension::grantees))
             .chain(of_languages.flat_map(crate::descriptor::UsageGrants::grantees))
             .filter(|id| *id != crate::reserved::PG_CATALOG_OID)
     }

@@ -24,7 +24,7 @@ pub struct Grant {
     pub column_id: u32,
 }
 
-/// The grants on a type or a language. Without such a list, PUBLIC has USAGE.
+/// The grants on a type, a language or a function of an extension. Without such a list, PUBLIC has its only privilege.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct UsageGrants {
     #[prost(message, repeated, tag = "1")]

@@ -13,7 +13,7 @@ pub const ROUTINES: [&str; 6] =
     ["alter_job", "check_job", "check_target", "schedule", "schedule_in_database", "unschedule"];
 
 /// A database that stores this setting as `off` starts no job.
-const LAUNCH_SETTING: &str = "cron.launch_active_jobs";
+pub const LAUNCH_SETTING: &str = "cron.launch_active_jobs";
 
 pub fn launches_jobs(database: &DatabaseDescriptor) -> bool {
     let is_off = |own: &StoredSetting| {

@@ -7,6 +7,7 @@
 
 mod acl;
 pub mod defaults;
+mod extension_functions;
 mod membership;
 pub mod predefined;
 pub mod rows;

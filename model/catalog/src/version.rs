@@ -26,6 +26,8 @@ pub enum Feature {
     PredefinedRoles,
     RevokeFromOwner,
     DatabaseConnectionLimit,
+    /// Older routers would accept connections to such a database.
+    AllowConnections,
     ForeignKeys,
     /// Locks that are weaker than FOR UPDATE, and reads that only ask whether a row exists.
     LockStrengths,
@@ -72,6 +74,8 @@ pub enum Feature {
     TableLocks,
     /// The functions of an extension get into stored expressions only through it.
     Extensions,
+    /// Older routers would let every role call such a function.
+    ExtensionPrivileges,
     DefaultPrivileges,
 
     CompositeTypes,
@@ -164,6 +168,7 @@ impl Feature {
             Feature::PredefinedRoles => (ClusterVersion::V0_3, "predefined roles"),
             Feature::RevokeFromOwner => (ClusterVersion::V0_3, "REVOKE from an owner"),
             Feature::DatabaseConnectionLimit => (ClusterVersion::V0_3, "CONNECTION LIMIT of a database"),
+            Feature::AllowConnections => (ClusterVersion::V0_11, "ALLOW_CONNECTIONS false"),
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
             Feature::AlterColumnType => {
@@ -191,6 +196,7 @@ impl Feature {
             Feature::AdvisoryLocks => (ClusterVersion::V0_6, "advisory locks"),
             Feature::TableLocks => (ClusterVersion::V0_6, "this mode of LOCK TABLE"),
             Feature::Extensions => (ClusterVersion::V0_6, "this extension"),
+            Feature::ExtensionPrivileges => (ClusterVersion::V0_11, "privileges on functions of extensions"),
             Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
             Feature::CompositeTypes => (ClusterVersion::V0_6, "domains and composite types"),
             Feature::PartsOfTypes => (ClusterVersion::V0_7, "this comment or collation in a type"),
@@ -251,6 +257,11 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         }
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
+        used.extend(database.connection_limit.map(|_| Feature::DatabaseConnectionLimit));
+        used.extend(database.refuses_connections.then_some(Feature::AllowConnections));
+        if database.extensions.iter().any(|extension| !extension.function_grants.is_empty()) {
+            used.push(Feature::ExtensionPrivileges);
+        }
         used.extend(database.is_template.then_some(Feature::TEMPLATES));
         used.extend(database.purge_every_seconds.map(|_| Feature::PURGES));
         used.extend(database.postgres_version().is_18().then_some(Feature::POSTGRES_18));

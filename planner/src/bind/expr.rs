@@ -549,6 +549,7 @@ impl Binder<'_> {
             return self.quantify_operator(&own, all, [arg, array], at);
         }
         let (operator, mut s) = self.find_operator(op, Some(arg.ty().id), element, at)?;
+        self.note_extension_of(operator.oid);
         // The operators of rows take any composite type.
         if let Some(row) = [element, arg.ty().id].into_iter().find(|ty| ty.is_composite())
             && s.args == [TypeId::RECORD; 2]
@@ -607,6 +608,7 @@ impl Binder<'_> {
                 let what = format!("operator {op} must return type boolean, not type {}", s.result);
                 return error(PlanErrorKind::DatatypeMismatch(what), at);
             }
+            self.note_extension_of(test.oid);
             tests.push(test);
             ls.push(self.coerce(l, s.args[0].plain(), CastContext::Implicit, at)?);
             let column = Scalar::column(c.id, c.ty);

@@ -756,6 +756,7 @@ impl Binder<'_> {
                         .ok_or(error);
                 }
             };
+        self.note_extension_of(operator.oid);
         self.note_hiding_operator(operator, name, &types.map(|ty| ty.id)[usize::from(left.is_none())..], at)?;
 
         let mut args = Vec::with_capacity(2);

@@ -59,15 +59,8 @@ impl Parser<'_> {
             if self.eat_all(&["owner", "to"]) {
                 return Ok(Ddl::Owner { object: OwnedObject::Database(name), owner: self.role()? });
             }
-            if self.eat_all(&["with", "connection"]) || self.eat("connection") {
-                return Ok(Ddl::LimitConnections { database: name, limit: self.connection_limit()? });
-            }
-            if self.eat_all(&["with", "is_template"]) || self.eat("is_template") {
-                return Ok(Ddl::MarkTemplate { database: name, is_template: self.is_template_value()? });
-            }
-            if self.are(&["with", "allow_connections"]) || self.is("allow_connections") {
-                let refusal = crate::error::PlanError::not_supported("ALLOW_CONNECTIONS").at(self.at());
-                return Err(refusal.with_hint("Use CONNECTION LIMIT 0, or REVOKE CONNECT."));
+            if let Some(options) = self.altered_database_options()? {
+                return Ok(Ddl::AlterDatabaseOptions { database: name, options });
             }
             if *self.peek_at(1) == super::lexer::Tok::Punct('(') && self.eat("set") {
                 return Ok(Ddl::RetainDatabase { database: name, retention: self.retention()? });

@@ -5,7 +5,7 @@
 use super::ast::StatementKind;
 use super::collation::LocaleOptions;
 use super::ddl::backup::{BackupStatement, CloneDatabase, Lifetime, Retention};
-use super::ddl::{CreateDatabase, Ddl, RegionOptions, Session};
+use super::ddl::{CreateDatabase, DatabaseOptions, Ddl, RegionOptions, Session};
 use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -45,8 +45,7 @@ pub(super) fn statement_of(mut create: Box<CreateDatabase>, at: usize) -> Result
         lc_collate: locale.lc_collate.or_else(|| locale.locale.clone()),
         lc_ctype: locale.lc_ctype.or(locale.locale),
         icu_locale: locale.icu_locale,
-        connection_limit: create.connection_limit,
-        is_template: create.is_template,
+        options: create.options,
         postgres_version: create.postgres_version,
         with_data: create.with_data,
         retention: create.retention,
@@ -95,9 +94,8 @@ impl Parser<'_> {
             template: None,
             locale: LocaleOptions::default(),
             regions: RegionOptions::default(),
-            connection_limit: None,
+            options: DatabaseOptions::default(),
             isolation: None,
-            is_template: false,
             postgres_version: None,
             as_of: None,
             with_data: true,
@@ -114,7 +112,7 @@ impl Parser<'_> {
     }
 
     fn database_option(&mut self, create: &mut CreateDatabase) -> Result<()> {
-        if self.region_option(&mut create.regions)? {
+        if self.region_option(&mut create.regions)? || self.alterable_option(&mut create.options)? {
             return Ok(());
         }
 
@@ -126,14 +124,45 @@ impl Parser<'_> {
             create.as_of = Some(time);
         } else if self.eat("postgres_version") {
             create.postgres_version = Some(self.postgres_version()?);
-        } else if self.eat("is_template") {
-            create.is_template = self.is_template_value()?;
-        } else if self.eat("connection") {
-            create.connection_limit = Some(self.connection_limit()?);
         } else {
             self.database_option_with_value(create)?;
         }
         Ok(())
+    }
+
+    /// Reads the list of options after the name in ALTER DATABASE, if one follows.
+    pub(super) fn altered_database_options(&mut self) -> Result<Option<DatabaseOptions>> {
+        let (start, mut options) = (self.pos, DatabaseOptions::default());
+        self.eat("with");
+        while self.alterable_option(&mut options)? {}
+
+        if options == DatabaseOptions::default() {
+            self.pos = start;
+            return Ok(None);
+        }
+        Ok(Some(options))
+    }
+
+    /// Reads one of the `DatabaseOptions`, and says whether one followed.
+    fn alterable_option(&mut self, options: &mut DatabaseOptions) -> Result<bool> {
+        let at = self.at();
+        let is_repeated = if self.eat("allow_connections") {
+            options
+                .allows_connections
+                .replace(self.database_flag("allow_connections")?.unwrap_or(true))
+                .is_some()
+        } else if self.eat("connection") {
+            options.connection_limit.replace(self.connection_limit()?).is_some()
+        } else if self.eat("is_template") {
+            options.is_template.replace(self.database_flag("is_template")?.unwrap_or(false)).is_some()
+        } else {
+            return Ok(false);
+        };
+        if is_repeated {
+            Err(syntax_error("conflicting or redundant options".to_owned(), at))
+        } else {
+            Ok(true)
+        }
     }
 
     /// Reads `name [=] value`.
@@ -146,13 +175,13 @@ impl Parser<'_> {
             return Ok(());
         }
 
-        self.ignore_database_option(&option, &value);
         match option.as_str() {
             "owner" => create.owner = Some(value),
             "encoding" => create.encoding = Some(value),
             "isolation" => create.isolation = Some(value),
             "template" => create.template = Some(value),
-            "allow_connections" | "tablespace" | "strategy" => {}
+            "tablespace" if value != "default" => super::tablespace::check(&value)?,
+            "tablespace" | "strategy" => {}
             _ => return Err(syntax_error(format!("option \"{option}\" not recognized"), at)),
         }
         Ok(())
@@ -203,16 +232,27 @@ impl Parser<'_> {
     /// Reads what follows DROP DATABASE.
     pub(super) fn drop_database(&mut self) -> Result<Ddl> {
         let (if_exists, name) = (self.eat_if_exists(), self.name()?);
-        self.eat("with");
+        let (mut force, mut if_expired) = (false, false);
+        if self.eat("with") || self.is_punct('(') {
+            for (at, option) in self.paren_list(|p| Ok((p.at(), p.label()?)))? {
+                match option.as_str() {
+                    "force" => force = true,
+                    "expired" => if_expired = true,
+                    _ => {
+                        let text = format!("unrecognized DROP DATABASE option \"{option}\"");
+                        return Err(syntax_error(text, at).with_hint("The options are FORCE and EXPIRED."));
+                    }
+                }
+            }
+        }
 
-        let options = if self.is_punct('(') { self.paren_list(Self::label)? } else { Vec::new() };
-        let has = |wanted: &str| options.iter().any(|option| option == wanted);
-        self.skip_to_end();
-        Ok(Ddl::DropDatabase { name, if_exists, force: has("force"), if_expired: has("expired") })
+        // CockroachDB's CASCADE says what happens anyway. Its RESTRICT, which keeps a database with tables, is a syntax error.
+        self.eat("cascade");
+        Ok(Ddl::DropDatabase { name, if_exists, force, if_expired })
     }
 
-    /// Reads the value after the word IS_TEMPLATE.
-    pub(super) fn is_template_value(&mut self) -> Result<bool> {
+    /// Reads the Boolean value of an option; `None` for DEFAULT.
+    fn database_flag(&mut self, option: &str) -> Result<Option<bool>> {
         self.eat_op("=");
         let at = self.at();
         let value = match self.next() {
@@ -222,9 +262,10 @@ impl Parser<'_> {
             _ => return Err(self.unexpected_at(self.pos - 1)),
         };
         match value.as_str() {
-            "true" | "on" | "1" => Ok(true),
-            "false" | "off" | "0" | "default" => Ok(false),
-            _ => Err(syntax_error("is_template requires a Boolean value".to_owned(), at)),
+            "true" | "on" | "1" => Ok(Some(true)),
+            "false" | "off" | "0" => Ok(Some(false)),
+            "default" => Ok(None),
+            _ => Err(syntax_error(format!("{option} requires a Boolean value"), at)),
         }
     }
 }

@@ -153,6 +153,14 @@ pub struct Analyze {
     pub tables: Vec<(ObjectName, Vec<String>)>,
 }
 
+/// The options that both CREATE and ALTER DATABASE take, as far as a statement gives them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DatabaseOptions {
+    pub allows_connections: Option<bool>,
+    pub connection_limit: Option<i64>,
+    pub is_template: Option<bool>,
+}
+
 #[derive(Clone, Debug)]
 pub struct CreateDatabase {
     pub name: String,
@@ -162,9 +170,8 @@ pub struct CreateDatabase {
     pub template: Option<String>,
     pub locale: LocaleOptions,
     pub regions: RegionOptions,
-    pub connection_limit: Option<i64>,
+    pub options: DatabaseOptions,
     pub isolation: Option<String>,
-    pub is_template: bool,
     pub postgres_version: Option<datum::PostgresVersion>,
     /// AS OF SYSTEM TIME and WITH NO DATA, which concern the template.
     pub as_of: Option<Expr>,
@@ -186,15 +193,10 @@ pub enum Ddl {
         database: String,
         version: datum::PostgresVersion,
     },
-    /// ALTER DATABASE ... CONNECTION LIMIT.
-    LimitConnections {
+    /// ALTER DATABASE ... ALLOW_CONNECTIONS, CONNECTION LIMIT and IS_TEMPLATE.
+    AlterDatabaseOptions {
         database: String,
-        limit: i64,
-    },
-    /// ALTER DATABASE ... IS_TEMPLATE.
-    MarkTemplate {
-        database: String,
-        is_template: bool,
+        options: DatabaseOptions,
     },
     Purge(PurgeDatabase),
     /// ALTER DATABASE ... SET PURGE EVERY, or without an interval RESET PURGE.

@@ -17,7 +17,7 @@ mod dml;
 mod expr;
 mod foreign_key;
 mod grant;
-mod ignored;
+pub mod tablespace;
 mod index;
 pub mod layout;
 pub mod lexer;

@@ -67,11 +67,6 @@ impl Parser<'_> {
             }
         }))
     }
-    pub(super) fn skip_to_end(&mut self) {
-        while !matches!(self.peek(), Tok::End | Tok::Punct(';')) {
-            self.pos += 1;
-        }
-    }
     pub(super) fn cascade(&mut self) -> bool {
         if self.eat("cascade") {
             return true;

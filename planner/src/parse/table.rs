@@ -47,7 +47,6 @@ impl Parser<'_> {
             }
             Persistence::Unsaid | Persistence::Unlogged => name,
         };
-        self.ignore_early_parameters()?;
         if ["using", "with", "without", "on", "tablespace", "as"].into_iter().any(|word| self.is(word)) {
             return self.create_table_as(name, if_not_exists, vec![]);
         }

@@ -43,7 +43,12 @@ pub async fn create(
     statement: &CloneDatabase,
     as_of: Option<Timestamp>,
 ) -> SqlResult<Vec<SqlError>> {
-    schema::cluster_version(&cx.db).await?.require(Feature::TEMPLATES)?;
+    let version = schema::cluster_version(&cx.db).await?;
+    version.require(Feature::TEMPLATES)?;
+    let refuses_connections = statement.options.allows_connections == Some(false);
+    if refuses_connections {
+        version.require(Feature::AllowConnections)?;
+    }
     if records::is_taken(&cx.db, &statement.name).await? {
         return name_taken(statement);
     }
@@ -59,8 +64,14 @@ pub async fn create(
     let options = CloneOptions {
         source_id,
         owner: owner.map_or(session.role_id, |(id, _)| id),
-        connection_limit: statement.connection_limit.map(schema::checked_limit).transpose()?.flatten(),
-        is_template: statement.is_template,
+        connection_limit: statement
+            .options
+            .connection_limit
+            .map(schema::checked_limit)
+            .transpose()?
+            .flatten(),
+        is_template: statement.options.is_template == Some(true),
+        refuses_connections,
         is_empty: !statement.with_data,
         expires_ns,
         is_excluded_from_backups: !statement.retention.is_backed_up.unwrap_or(expires_ns.is_none()),
@@ -411,6 +422,7 @@ fn apply_options(descriptors: &mut [Descriptor], options: CloneOptions) {
                     owner: options.owner,
                     grants: schema::public_database(options.owner),
                     connection_limit: options.connection_limit,
+                    refuses_connections: options.refuses_connections,
                     is_template: options.is_template,
                     expires_ns: options.expires_ns,
                     purge_every_seconds: None,

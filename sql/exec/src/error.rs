@@ -63,7 +63,7 @@ impl ExecError {
             if let Some(io) = error.downcast_ref::<std::io::Error>() {
                 return ExecError::Spill(match io.to_string() {
                     text if text.contains("max_temp_directory_size") => {
-                        format!("the files of the query exceed {SPILL_BYTES_MAX} bytes")
+                        format!("the files of the query exceed temp_file_limit or {SPILL_BYTES_MAX} bytes")
                     }
                     text => text,
                 });

@@ -39,7 +39,9 @@ impl TempFileFactory for Files {
         fs::create_dir_all(&self.directory)?;
         let manager = DiskManagerBuilder::default()
             .with_mode(DiskManagerMode::Directories(vec![self.directory.clone()]))
-            .with_max_temp_directory_size(SPILL_BYTES_MAX)
+            .with_max_temp_directory_size(
+                self.source.spill_bytes_max().unwrap_or(u64::MAX).min(SPILL_BYTES_MAX),
+            )
             .build()?;
         self.manager.get_or_init(|| Arc::new(manager)).create_tmp_file(description)
     }

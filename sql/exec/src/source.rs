@@ -77,6 +77,11 @@ pub trait ScanSource: Send + Sync {
         Ok(())
     }
 
+    /// A bound on the query's temporary files. It counts only below the fixed one.
+    fn spill_bytes_max(&self) -> Option<u64> {
+        None
+    }
+
     /// Whether the reader keeps the rows before a failing routine. The session drops the query at that failure, with its current batch.
     fn keeps_partial_rows(&self) -> bool {
         false

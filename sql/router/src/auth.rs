@@ -5,15 +5,15 @@ use crate::admission::{Limit, Limits, Slot};
 use crate::server::{Endpoints, Proxied, Registration, Services};
 use crate::session::LogIn;
 use crate::session::config::identity;
-use crate::session::config::ineffective;
+use crate::session::config::ineffective::{self, Scope};
 use crate::session::config::settings::{BackendType, Settings};
 use crate::session::config::stored_settings::StoredSettings;
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Socket, Wire, backend, scram};
-use catalog::RoleDescriptor;
 use catalog::access::hba::Method;
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
+use catalog::{DatabaseDescriptor, RoleDescriptor};
 use datum::datetime::civil::UNIX_EPOCH_MICROS;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -173,6 +173,10 @@ async fn log_in(
     if descriptor.restoring_job_id != 0 {
         return Err(schema::being_restored(descriptor).into());
     }
+    // An admin certificate is the way back in if every database refuses connections.
+    if login.client.admin_certificate.is_none() {
+        check_allows_connections(descriptor)?;
+    }
     let within = snapshot.within(database_id);
     if within.may(user_id, Need::All(Object::database(descriptor), privilege::CONNECT)).is_err() {
         return Err(SqlError::new(
@@ -192,7 +196,7 @@ async fn log_in(
         is_superuser: snapshot.may(user_id, Need::Superuser).is_ok(),
     })?;
 
-    let (mut settings, mut warnings) = settings(startup, user)?;
+    let mut settings = settings(startup, user)?;
     if backend_type == BackendType::Sender && snapshot.may(user_id, Need::Replication).is_err() {
         let text = "must be superuser or replication role to start walsender";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).into());
@@ -205,9 +209,6 @@ async fn log_in(
     settings.set_initial("max_connections", options.connections_max.to_string());
     let stored = StoredSettings::new(&within, &role, database_id, descriptor);
     stored.choose_role(&mut settings, &within, user_id);
-    if within.may(user_id, Need::Superuser).is_err() {
-        warnings.extend(stored.ignore_audit_options(&mut settings));
-    }
     identity::log_in(&mut settings, &within, user_id)?;
     stored.apply(&mut settings);
     settings.begin_isolation(&role, descriptor);
@@ -217,14 +218,22 @@ async fn log_in(
         settings.set_startup("log_min_duration_statement", &ms.to_string())?;
     }
     settings.take_changed();
-    if settings.get("client_min_messages").as_deref() != Some("error") {
-        warnings.iter().for_each(|warning| wire.error(warning));
-    }
     if let Some(cache) = services.catalog.cache() {
         snapshot = cache.provide(&[tables::snapshot::Lack::Outline(database_id)]).await?;
     }
     let (user, database) = (Arc::from(user.as_str()), Arc::from(database.as_str()));
     Ok((LogIn { user_id, user, database_id, database, settings, snapshot }, login, slot))
+}
+
+/// # Errors
+/// 55000: the database has ALLOW_CONNECTIONS false.
+pub(crate) fn check_allows_connections(database: &DatabaseDescriptor) -> SqlResult<()> {
+    if !database.refuses_connections {
+        return Ok(());
+    }
+    let text = format!("database \"{}\" is not currently accepting connections", database.name);
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_hint("Its owner can run ALTER DATABASE ... ALLOW_CONNECTIONS true from another database."))
 }
 
 /// Returns the role of a client that has given its proofs under the catalog `known`. A client can hold its proofs back for a minute, and
@@ -286,12 +295,11 @@ fn lacks_admin_certificate(user: &str) -> SqlError {
 }
 
 /// The session's settings from the start-up packet: parameters by name, and `options` as psql's PGOPTIONS.
-/// Also returns the warnings about those that have no effect.
-fn settings(startup: &Startup, user: &str) -> SqlResult<(Settings, Vec<SqlError>)> {
-    let (mut settings, mut warnings) = (Settings::new(), Vec::new());
+fn settings(startup: &Startup, user: &str) -> SqlResult<Settings> {
+    let mut settings = Settings::new();
     settings.set_initial("session_authorization", user.to_owned());
     let mut set = |name: &str, value: &str| {
-        warnings.extend(ineffective::warning(name, value));
+        ineffective::refuse(name, value, Scope::Other)?;
         settings.set_startup(name, value)
     };
 
@@ -306,7 +314,7 @@ fn settings(startup: &Startup, user: &str) -> SqlResult<(Settings, Vec<SqlError>
             _ => set(name, value)?,
         }
     }
-    Ok((settings, warnings))
+    Ok(settings)
 }
 
 /// `-c name=value`, `--name=value`; a backslash keeps a space in the value.

@@ -66,6 +66,7 @@ async fn log_in(services: &Services, startup: &Startup, wanted: &InternalLogIn) 
     let within = snapshot.within(database_id);
     match within.role_by_id(user_id).zip(within.database_by_id(database_id)) {
         Some((role, descriptor)) if settings.backend_type == BackendType::CronJob => {
+            crate::auth::check_allows_connections(descriptor)?;
             let stored = StoredSettings::new(&snapshot, role, database_id, descriptor);
             stored.choose_role(&mut settings, &within, user_id);
             identity::log_in(&mut settings, &within, user_id)?;

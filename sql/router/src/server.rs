@@ -171,6 +171,7 @@ pub struct SessionHandle {
     pub(crate) login: Option<Login>,
     /// It has been terminated for the `session_max` of its token provider.
     has_expired: AtomicBool,
+    is_of_console: AtomicBool,
     pub(crate) signals: Arc<Signals>,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,
@@ -285,6 +286,7 @@ impl Services {
             endpoints,
             login,
             has_expired: AtomicBool::new(false),
+            is_of_console: AtomicBool::new(false),
             signals: Arc::default(),
             shared: OnceLock::new(),
             driver: OnceLock::new(),
@@ -332,6 +334,7 @@ impl Services {
                 auth_method: login.map(|login| login.method.name().to_owned()),
                 identity: login.and_then(Login::identity).map(str::to_owned),
                 rule_line: login.and_then(|login| login.rule_line),
+                is_of_console: handle.is_of_console.load(Ordering::SeqCst),
                 ..shared.backend(handle.user_id)
             })
         };
@@ -568,6 +571,7 @@ async fn connection(
     logging_in: OwnedSemaphorePermit,
 ) {
     services.metrics.connections_total.inc();
+    let is_of_console = matches!(origin, Origin::OtherPort(_));
 
     let opening = tokio::time::timeout(services.options.authentication_timeout, async {
         let proxied = match (origin, &mut stream) {
@@ -590,6 +594,7 @@ async fn connection(
     let Some((wire, registration, log_in, _slot)) = opened else { return };
 
     let handle = registration.handle.clone();
+    handle.is_of_console.store(is_of_console, Ordering::SeqCst);
     let _expiry = registration.handle.login.as_ref().and_then(Login::session_max).map(|session_max| {
         AbortOnDropHandle::new(tokio::spawn(async move {
             tokio::time::sleep(session_max).await;

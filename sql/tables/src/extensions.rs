@@ -1,9 +1,12 @@
 //! The extensions of a session's database, and how their members are shown in SQL text.
 
 use crate::SessionCatalog;
+use crate::error::SqlResult;
+use catalog::descriptor::privilege::EXECUTE;
 use catalog::extension::InstalledExtension;
 use catalog::index::Method;
 use catalog::reserved::PG_CATALOG_OID;
+use catalog::rights::{Need, Object};
 use catalog::{IndexColumn, TableDescriptor};
 use datum::{TypeId, extensions};
 use planner::CatalogView;
@@ -17,6 +20,20 @@ impl SessionCatalog {
 
     pub fn extension(&self, name: &str) -> Option<&InstalledExtension> {
         self.extensions().iter().find(|extension| extension.name == name)
+    }
+
+    /// The owner and the grants of a function, if it belongs to an extension of the database.
+    pub fn extension_function(&self, oid: u32) -> Option<Object<'_>> {
+        Object::extension_function(self.snapshot.database_by_id(self.database_id)?, oid)
+    }
+
+    /// Requires EXECUTE on a function, if it belongs to an extension of the database.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn need_extension_function(&self, role_id: u32, oid: u32) -> SqlResult<()> {
+        let Some(function) = self.extension_function(oid) else { return Ok(()) };
+        Ok(self.snapshot.may(role_id, Need::All(function, EXECUTE))?)
     }
 
     pub fn schema_of_extension(&self, extension: &InstalledExtension) -> Option<String> {

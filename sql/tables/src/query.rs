@@ -70,8 +70,9 @@ impl From<QueryError> for SqlError {
                 )),
             QueryError::SharedMemoryExceeded { .. } => SqlError::new(SqlState::OUT_OF_MEMORY, e.to_string())
                 .with_hint("Run fewer large queries at once, or start the server with a larger --memory."),
-            QueryError::Spill(_) => SqlError::new(SqlState::DISK_FULL, e.to_string())
-                .with_hint(format!("Make room in the server's spill directory, or raise {MEMORY_SETTING}.")),
+            QueryError::Spill(_) => SqlError::new(SqlState::DISK_FULL, e.to_string()).with_hint(format!(
+                "Make room in the server's spill directory, or raise {MEMORY_SETTING} or temp_file_limit."
+            )),
             QueryError::Unsupported(_) => SqlError::unsupported(e.to_string()),
             QueryError::Cancelled => cancelled(),
             QueryError::Sql(e) => e,
@@ -92,6 +93,8 @@ pub struct QueryContext {
     pub cancel: CancellationToken,
     /// What its operators may hold together.
     pub memory_bytes: usize,
+    /// `temp_file_limit`.
+    pub spill_bytes_max: Option<u64>,
     /// Under EXPLAIN ANALYZE: where its operators are counted.
     pub profile: Option<Arc<Profile>>,
 }

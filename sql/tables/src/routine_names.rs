@@ -16,6 +16,11 @@ fn undefined(text: String) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_FUNCTION, text)
 }
 
+fn not_unique(named: &RoutineName) -> SqlError {
+    let text = format!("{} name \"{}\" is not unique", named.word.noun(), named.name);
+    SqlError::new(SqlState::AMBIGUOUS_FUNCTION, text)
+}
+
 impl SessionCatalog {
     /// `CatalogView::routines`.
     pub(crate) fn routines_in_sight(&self, schema: Option<&str>, name: &str) -> Vec<RoutineRef> {
@@ -127,9 +132,8 @@ impl SessionCatalog {
         // One hides those with the same inputs in later schemas.
         let first = found.first().map(|first| first.descriptor.signature());
         if found.iter().any(|other| Some(other.descriptor.signature()) != first) {
-            let text = format!("{} name \"{name}\" is not unique", word.noun());
             let hint = format!("Specify the argument list to select the {} unambiguously.", word.noun());
-            let error = SqlError::new(SqlState::AMBIGUOUS_FUNCTION, text);
+            let error = not_unique(named);
             return Err(if types.is_some() { error } else { error.with_hint(hint) });
         }
         let Some(routine) = found.into_iter().next() else {
@@ -144,6 +148,54 @@ impl SessionCatalog {
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));
         }
         Ok(routine)
+    }
+
+    /// The OID of the function that GRANT or REVOKE names, if that belongs to an extension.
+    ///
+    /// # Errors
+    /// 42725: the name needs its arguments. Those of a missing type, and of a schema that the role may not use.
+    pub fn find_extension_function(&self, named: &RoutineName) -> SqlResult<Option<u32>> {
+        let name = &named.name;
+        if !named.word.admits(RoutineKind::Function) {
+            return Ok(None);
+        }
+        self.check_database(name)?;
+        self.use_schema_of(name)?;
+        let inputs = named
+            .parameters
+            .as_ref()
+            .map(|written| self.types_of(written.iter().filter(|parameter| parameter.mode() != Mode::Out)));
+        let inputs = inputs.transpose()?;
+
+        // Each candidate has the position of its schema in the path, and the OID if it belongs to an extension.
+        let path = name.schema.clone().map_or_else(|| self.schemas(true), |schema| vec![schema]);
+        let rank =
+            |schema: Option<String>| path.iter().position(|searched| Some(searched) == schema.as_ref());
+        let mut found = Vec::new();
+        for extension in datum::extensions::all() {
+            let Some(rank) = rank(self.extension_schema(extension.name)) else { continue };
+            // `signatures` begins with the routines, in their order.
+            let all = extension.routines().zip(extension.signatures());
+            let of_name = all.filter(|((_, own), _)| *own == name.name);
+            found.extend(of_name.map(|((oid, _), (_, types))| (rank, types, Some(oid))));
+        }
+        if found.is_empty() {
+            return Ok(None);
+        }
+        for own in self.routines(name.schema.as_deref(), &name.name) {
+            let rank = rank(self.snapshot.schema_name(own.descriptor.schema_id));
+            found.extend(rank.map(|rank| (rank, own.descriptor.signature(), None)));
+        }
+
+        found.retain(|(_, types, _)| inputs.as_ref().is_none_or(|inputs| inputs == types));
+        let Some((_, first_types, oid)) = found.iter().min_by_key(|(rank, ..)| *rank) else {
+            return Ok(None);
+        };
+        if found.iter().any(|(_, types, _)| types != first_types) {
+            return Err(not_unique(named)
+                .with_hint("Specify the argument list to select the function unambiguously."));
+        }
+        Ok(*oid)
     }
 
     /// Keeps the routines with the written inputs, and returns the types of those. A list without modes may name the output

@@ -29,6 +29,7 @@ fn installed(catalog: &SessionCatalog, extension: &Extension) -> Option<Installe
         schema_id: PG_CATALOG_OID,
         owner: ROOT_ROLE_ID,
         comment: extension.comment.to_owned(),
+        function_grants: Default::default(),
     })
 }
 

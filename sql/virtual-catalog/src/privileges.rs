@@ -201,8 +201,10 @@ fn routine(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError
         other => super::definition::oid(other),
     };
     let own = planner::CatalogView::routine_by_id(catalog, oid);
-    any(text(&args[1]), privilege::EXECUTE, |one| match &own {
-        Some(own) => Some(has_any(catalog, role, rights::Object::routine(&own.descriptor), one)),
+    let guarded = own.as_ref().map(|own| rights::Object::routine(&own.descriptor));
+    let guarded = guarded.or_else(|| catalog.extension_function(oid));
+    any(text(&args[1]), privilege::EXECUTE, |one| match guarded {
+        Some(function) => Some(has_any(catalog, role, function, one)),
         // Built-in functions are for all to use.
         None => super::routines::by_oid(oid).map(|_| !one.1 || is_superuser(catalog, role)),
     })

@@ -3,7 +3,9 @@
 use super::definition::{Rows, count, oid_vector, oids, row, texts};
 use super::routines::{self, Routine};
 use super::{extensions, information_schema, names, print};
+use catalog::descriptor::privilege::EXECUTE;
 use catalog::reserved::ROOT_ROLE_ID;
+use catalog::rights::Acl;
 use datum::function::Volatility;
 use datum::functions::string_any::{quote_ident, quote_literal};
 use datum::{Datum, TypeId as T, functions};
@@ -132,7 +134,10 @@ pub fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let has_modes = all.iter().any(|p| p.mode != b'i');
         let defaults: Vec<&str> = all.iter().filter_map(|p| p.default.as_deref()).collect();
         let variadic = r.args.last().filter(|_| r.variadic).map_or(0, |t| t.element().unwrap_or(*t).0);
+        let granted =
+            catalog.extension_function(r.oid).filter(|own| Acl::of(*own) != Acl::initial(own.owner, EXECUTE));
         row!(rows, {
+            proacl: granted.map(|own| super::usage_grants::access_list(catalog, own)),
             oid: r.oid, proname: r.name, pronamespace: schema_id, proowner: ROOT_ROLE_ID,
             prolang: LANGUAGE_INTERNAL, procost: Datum::Float4(1.0),
             prorows: Datum::Float4(if r.set { 1000.0 } else { 0.0 }), provariadic: variadic, prokind: r.kind,

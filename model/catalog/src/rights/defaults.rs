@@ -161,7 +161,7 @@ pub fn apply(database_id: u32, database: &DatabaseDescriptor, new: &mut Descript
 }
 
 /// `None`: no set concerns the object.
-fn initial_grants(
+pub(super) fn initial_grants(
     database: &DatabaseDescriptor,
     kind: DefaultsFor,
     owner: u32,

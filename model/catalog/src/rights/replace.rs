@@ -13,7 +13,10 @@ pub fn replace_roles(object: &mut DescriptorKind, new: &mut dyn FnMut(u32) -> u3
                 set.replace_roles(new);
             }
             roles.push(&mut d.owner);
-            roles.extend(d.extensions.iter_mut().map(|extension| &mut extension.owner));
+            for extension in &mut d.extensions {
+                roles.push(&mut extension.owner);
+                lists.extend(extension.function_grants.values_mut().map(|list| &mut list.grants));
+            }
             roles.extend(d.collations.iter_mut().chain(d.locale.as_deref_mut()).map(|own| &mut own.owner));
             roles.extend(d.search_objects.iter_mut().map(|own| &mut own.owner));
             roles.extend(d.publications.iter_mut().map(|own| &mut own.owner));

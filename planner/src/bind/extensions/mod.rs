@@ -15,8 +15,10 @@ use super::Binder;
 use super::literals::Site;
 use crate::error::Result;
 use crate::parse::ast::TypeName;
+use crate::plan::AccessObject;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
+use catalog::descriptor::privilege::EXECUTE;
 use datum::SqlType;
 use datum::extensions::{self, Extension};
 
@@ -74,13 +76,21 @@ impl Binder<'_> {
         }
     }
 
-    /// Lets a new view depend on the extension of a function, if it has one.
-    pub(super) fn note_extension_of(&self, function_oid: u32) {
-        if self.views.binds_definition()
-            && let Some(extension) = extensions::of_routine(function_oid)
-        {
+    /// Notes a call. If the function belongs to an extension, the statement needs EXECUTE on it, and a new view depends on the extension.
+    /// An operator has the OID of its function.
+    pub(super) fn note_extension_of(&mut self, function_oid: u32) {
+        let Some(extension) = extensions::of_routine(function_oid) else { return };
+        self.need_as(None, AccessObject::ExtensionFunction(function_oid), EXECUTE);
+        if self.views.binds_definition() {
             self.views.note_extension(extension.name);
         }
+    }
+
+    /// Checks EXECUTE on the functions of extensions that were bound so far.
+    pub(super) fn check_extension_calls(&self) -> Result<()> {
+        let mut calls =
+            self.access.iter().filter(|access| matches!(access.object, AccessObject::ExtensionFunction(_)));
+        Ok(calls.try_for_each(|access| self.view.check_access(access))?)
     }
 
     /// The type, if a name means one of an extension.

@@ -245,7 +245,7 @@ impl<'a> Binder<'a> {
 
     /// Checks EXECUTE on the routines that were bound so far, for an expression that is evaluated outside of a plan.
     pub(in crate::bind) fn check_calls(&self) -> Result<()> {
-        let mut calls = self.access.iter().filter(|access| matches!(access.object, AccessObject::Routine(_)));
+        let mut calls = self.access.iter().filter(|access| access.object.is_called());
         Ok(calls.try_for_each(|access| self.view.check_access(access))?)
     }
 

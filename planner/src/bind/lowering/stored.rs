@@ -55,6 +55,10 @@ impl<'a> Binder<'a> {
             // Whoever stores the text says what else is wrong with it.
             _ => return Ok(()),
         };
+        // Jobs and writers compute keys without asking for privileges.
+        if matches!(site, Site::Row { .. }) {
+            self.check_extension_calls()?;
+        }
 
         let mut calls = std::mem::take(&mut self.lowering.calls);
         calls.sort_by_key(|(at, _)| *at);

@@ -45,8 +45,7 @@ pub struct CloneDatabase {
     pub lc_ctype: Option<String>,
     pub icu_locale: Option<String>,
     pub postgres_version: Option<datum::PostgresVersion>,
-    pub connection_limit: Option<i64>,
-    pub is_template: bool,
+    pub options: super::DatabaseOptions,
     pub with_data: bool,
     pub retention: Retention,
 }

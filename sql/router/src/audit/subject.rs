@@ -98,7 +98,7 @@ impl Subject {
             subject.reads = true;
             subject.add(format!("{schema}.{name}"), false, shows_values && audit_role.is_some());
         }
-        let has_tables = accesses.iter().any(|access| !matches!(access.object, AccessObject::Routine(_)));
+        let has_tables = accesses.iter().any(|access| !access.object.is_called());
         subject.is_of_catalog = !plan.lookups.views.is_empty() && !has_tables && !subject.shows_statistics;
 
         for used in plan.versions.iter().filter_map(|(id, _)| table(snapshot, *id)) {
@@ -142,8 +142,7 @@ impl Subject {
     }
 
     fn add_access(&mut self, access: &Access, plan: &Plan, snapshot: &CatalogSnapshot, auditors: &[u32]) {
-        let (AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id)) =
-            access.object;
+        let Some(id) = access.object.descriptor_id() else { return };
         let Some(name) = name_of(snapshot, id) else { return };
         if matches!(access.object, AccessObject::Routine(_)) {
             self.routines.push(name);

@@ -323,11 +323,8 @@ impl Session {
             let what = format!("database \"{}\" did not exist at that time", self.database);
             return Err(SqlError::new(SqlState::INVALID_CATALOG_NAME, what));
         }
-        if snapshot.database_by_id(self.database_id).is_none() {
-            return Err(SqlError::fatal(
-                SqlState::INVALID_CATALOG_NAME,
-                format!("database \"{}\" does not exist any more", self.database),
-            ));
+        if past.is_none() {
+            self.check_database(&snapshot)?;
         }
         if let (None, Some(database)) = (past, snapshot.database_by_id(self.database_id)) {
             self.shared.sequences.lock().follow(&snapshot);

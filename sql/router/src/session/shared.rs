@@ -2,10 +2,10 @@
 //! never held while something is awaited.
 
 use crate::access::Login;
-use crate::audit::options as audit;
 use crate::backends::Signal;
 use crate::server::{Endpoints, Services};
 use crate::session::config::identity;
+use crate::session::config::ineffective::{self, Scope};
 use crate::session::config::parameter::{self, Kind};
 use crate::session::config::settings::Settings;
 use crate::session::monitoring::activity::Activity;
@@ -26,7 +26,7 @@ use tables::SessionCatalog;
 use tables::activity::Encryption;
 use tables::activity::listing::{CursorRow, Listing, StatementRow};
 use tables::compiled::row_ids::RowIds;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 use tables::origin::Origin;
 use tables::rights::{Allowed, SequenceId};
 use tables::sequence::Sequences;
@@ -167,11 +167,8 @@ impl SessionShared {
     /// For the client: the name, the value, or a role that the session may not take on.
     pub fn set(&self, name: &str, values: Option<&[String]>, local: bool) -> SqlResult<()> {
         let catalog = self.catalog();
-        if audit::is_parameter(name) && !self.heeds_reserved(catalog.user_id, name)? {
-            if self.settings.lock().derived().min_messages <= 1 {
-                self.routine_notices.push(super::config::ineffective::of_reserved_audit_setting(name));
-            }
-            return Ok(());
+        if let Some(values) = values {
+            ineffective::refuse(name, &values.join(", "), Scope::Other)?;
         }
 
         let mut settings = self.settings.lock();
@@ -183,20 +180,6 @@ impl SessionShared {
             settings.set_checked(key, Some(value), local);
         }
         Ok(())
-    }
-
-    /// Whether a role's change of a parameter for superusers has an effect. Release 0.9 accepted pgaudit's settings from any role and
-    /// ignored them, as PostgreSQL does without the extension. A session that is not audited still does.
-    ///
-    /// # Errors
-    /// `InsufficientPrivilege`.
-    pub(crate) fn heeds_reserved(&self, role_id: u32, name: &str) -> Result<bool, DatumError> {
-        match self.catalog().snapshot.may_set(role_id, name) {
-            Err(_) if audit::is_parameter(name) && self.settings.lock().derived().audit.is_none() => {
-                Ok(false)
-            }
-            allowed => allowed.map(|()| true),
-        }
     }
 
     fn of_connection(&self, value: fn(Endpoints) -> Datum) -> Datum {
@@ -425,7 +408,8 @@ impl SessionInfo for SessionShared {
         }
     }
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError> {
-        self.heeds_reserved(self.catalog().user_id, name)?;
+        let catalog = self.catalog();
+        catalog.snapshot.may_set(catalog.user_id, name)?;
 
         // The text is a list already, and keeps its spelling.
         if let Some(path) = value.filter(|_| name.eq_ignore_ascii_case("search_path")) {
@@ -439,17 +423,7 @@ impl SessionInfo for SessionShared {
             true => self.ask_read_only(values.as_deref()),
             false => self.set(name, values.as_deref(), local),
         };
-        changed.map_err(|e| match e.code() {
-            SqlState::INSUFFICIENT_PRIVILEGE => DatumError::InsufficientPrivilege(e.0.message),
-            SqlState::UNDEFINED_OBJECT => DatumError::UndefinedObject(e.0.message),
-            SqlState::FEATURE_NOT_SUPPORTED => DatumError::FeatureNotSupported(e.0.message),
-            _ => DatumError::InvalidParameterValue(e.0.message),
-        })?;
-        if let Some(warning) = super::config::ineffective::warning(name, value.unwrap_or_default())
-            && self.settings.lock().derived().min_messages <= 1
-        {
-            self.routine_notices.push(warning);
-        }
+        changed.map_err(|error| DatumError::Raised(Box::new(raised(error))))?;
         Ok(self.setting(name).unwrap_or_default())
     }
     fn advisory(&self, call: datum::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {

@@ -9,7 +9,7 @@ use super::{
     triggers, wishes,
 };
 use crate::editor::{Editor, rewrite_must_rest};
-use catalog::expiry::{COLUMN, EXPIRE_AFTER, EXPRESSION, Expiry, TTL};
+use catalog::expiry::{COLUMN, EXPIRE_AFTER, Expiry};
 use catalog::rights::Dependents;
 use catalog::{ColumnDescriptor, Feature, TableDescriptor};
 use planner::parse::ddl::AlterTable;
@@ -145,9 +145,6 @@ pub async fn change_expiry(edit: &mut Editor<'_>, id: u32, change: &ParameterCha
     if new.is_some() {
         edit.snapshot().cluster_version.require(Feature::SCHEDULER)?;
         expiry::check_table(&edit.catalog, &table)?;
-    } else if old.is_none() && matches!(change, ParameterChange::Set(_)) {
-        let hint = format!("Set {EXPRESSION} or {EXPIRE_AFTER}.");
-        edit.warn(format!("the {TTL} options are ignored, because none says when a row expires"), &hint);
     }
 
     let interval = new.as_ref().and_then(|new| new.get(EXPIRE_AFTER)).map(str::to_owned);

@@ -35,7 +35,7 @@ pub async fn add(
             let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
             index.nulls_not_distinct = *nulls_not_distinct;
             index::set_timing(edit, &mut index, *timing);
-            key_layout::apply(edit, &mut index, layout)?;
+            key_layout::apply(&mut index, layout)?;
             index::add(edit, id, table, index).await
         }
         TableConstraint::Exclude { index: written, timing } => {

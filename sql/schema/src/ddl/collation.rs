@@ -162,8 +162,9 @@ pub fn of_database(
     };
     let (collate, ctype, is_icu) =
         (name(&options.lc_collate), name(&options.lc_ctype), is_icu(options, "locale")?);
-    let (ctype, _) = system_locale(edit, ctype)?;
-    let (collate, of_system) = system_locale(edit, collate)?;
+    let ctype = character_locale(edit, ctype)?;
+    let collate = if collate.is_empty() { "C".to_owned() } else { collate };
+    let of_system = locale::of_libc(&collate).ok_or_else(|| unknown_locale(&collate))?;
 
     let icu_locale = options.icu_locale.as_ref().or(options.locale.as_ref().filter(|_| is_icu));
     let locale = match icu_locale {
@@ -175,12 +176,7 @@ pub fn of_database(
         None if collate == "C" && ctype == "C" => return Ok(None),
         None => of_system,
     };
-    if !edit.snapshot().cluster_version.allows(Feature::Collations) {
-        edit.notice(
-            "the locale is ignored until the upgrade to 0.6 is finished: text compares by bytes".to_owned(),
-        );
-        return Ok(None);
-    }
+    edit.snapshot().cluster_version.require(Feature::Collations)?;
     Ok(Some(Box::new(CollationDescriptor {
         version: actual_version(&locale),
         rules: Rules { oid: DEFAULT, locale, is_icu, is_nondeterministic: false },
@@ -191,18 +187,22 @@ pub fn of_database(
     })))
 }
 
-/// The name of a database's locale, and its tag. Dumps name the locales of other systems, such as `English_United States.1252`
-/// or `UTF-8`. Release 0.5 accepts and ignores them, so they count as C.
-fn system_locale(edit: &mut Editor<'_>, name: String) -> SqlResult<(String, String)> {
-    if let Some(tag) = locale::of_libc(&name) {
-        return Ok((name, tag));
+fn unknown_locale(name: &str) -> SqlError {
+    SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("invalid locale name: \"{name}\""))
+        .with_hint("Name one such as en_US.UTF-8.")
+}
+
+/// The name of a database's LC_CTYPE. It has no effect, so the names that dumps bring from other systems, such as `UTF-8`, count as C.
+fn character_locale(edit: &mut Editor<'_>, name: String) -> SqlResult<String> {
+    if locale::of_libc(&name).is_some() {
+        return Ok(name);
     }
     if !name.is_empty() && !name.contains(['.', ' ', '-']) {
-        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("invalid locale name: \"{name}\"")));
+        return Err(unknown_locale(&name));
     }
 
     edit.warn(format!("locale \"{name}\" is unknown and counts as \"C\""), "Name one such as en_US.UTF-8.");
-    Ok(("C".to_owned(), String::new()))
+    Ok("C".to_owned())
 }
 
 fn must_be_free(edit: &Editor<'_>, new: &CollationDescriptor) -> SqlResult<()> {

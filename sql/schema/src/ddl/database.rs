@@ -8,8 +8,9 @@ use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
     descriptor::{AppliedScript, Grant, privilege},
 };
-use planner::parse::ddl::RegionOptions;
 use planner::parse::ddl::backup::{Lifetime, Retention};
+use planner::parse::ddl::{DatabaseOptions, RegionOptions};
+use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// The options of CREATE DATABASE for the text in a database, and for the version of its SQL.
@@ -104,6 +105,25 @@ pub async fn drop_if_expired(edit: &mut Editor<'_>, name: &str, if_exists: bool)
     drop_one(edit, name, if_exists).await
 }
 
+/// Refuses to drop a database for any reason other than its sessions.
+///
+/// # Errors
+/// 42809 for a template; 55006 for the session's own database, and for one whose subscription has a slot.
+pub fn check_database_drop(
+    catalog: &SessionCatalog,
+    (id, database): (u32, &DatabaseDescriptor),
+    now_ns: u64,
+) -> SqlResult<()> {
+    if database.is_template && !database.has_expired(now_ns) {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot drop a template database")
+            .with_hint("First run ALTER DATABASE ... IS_TEMPLATE false."));
+    }
+    if id == catalog.database_id {
+        return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
+    }
+    super::subscription::refuse_implicit_drop(database, |own| own.slot_name.is_some())
+}
+
 pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> SqlResult<()> {
     let Some((id, database)) = edit.snapshot().database(name).map(|(id, d)| (id, d.clone())) else {
         if if_exists {
@@ -112,14 +132,7 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
         }
         return Err(undefined(name));
     };
-    if database.is_template && !database.has_expired(edit.db.clock().now().wall_ns) {
-        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot drop a template database")
-            .with_hint("First run ALTER DATABASE ... IS_TEMPLATE false."));
-    }
-    if id == edit.session.database_id {
-        return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
-    }
-    super::subscription::refuse_implicit_drop(&database, |own| own.slot_name.is_some())?;
+    check_database_drop(&edit.catalog, (id, &*database), edit.db.clock().now().wall_ns)?;
     let inside: Vec<u32> = edit.snapshot().in_database(id).map(|e| e.id).collect();
     for object in inside {
         super::table::forget(edit, object).await?;
@@ -128,22 +141,35 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
     edit.put(id, DescriptorKind::Database(dropped)).await
 }
 
-pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
-    let (id, database) =
-        edit.snapshot().database(name).map(|(id, d)| (id, d.clone())).ok_or_else(|| undefined(name))?;
-    if edit.snapshot().database(to).is_some() {
+/// Refuses to rename a database for any reason other than its sessions.
+///
+/// # Errors
+/// 42P04; 0A000 for the session's own database; 55000 for a clone that expires.
+pub fn check_database_rename(
+    catalog: &SessionCatalog,
+    (id, database): (u32, &DatabaseDescriptor),
+    to: &str,
+) -> SqlResult<()> {
+    if catalog.snapshot.database(to).is_some() {
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, format!("database \"{to}\" already exists")));
     }
-    if id == edit.session.database_id {
+    if id == catalog.database_id {
         return Err(SqlError::unsupported("current database cannot be renamed"));
     }
 
     // A clone that takes the place of a lasting database must not vanish, or stay out of backups unnoticed.
     if database.expires_ns.is_some() {
-        let text = format!("database \"{name}\" is a clone that expires, and cannot be renamed");
+        let text = format!("database \"{}\" is a clone that expires, and cannot be renamed", database.name);
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
             .with_hint("To keep it, first run ALTER DATABASE ... SET (expires = 'never')."));
     }
+    Ok(())
+}
+
+pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
+    let (id, database) =
+        edit.snapshot().database(name).map(|(id, d)| (id, d.clone())).ok_or_else(|| undefined(name))?;
+    check_database_rename(&edit.catalog, (id, &*database), to)?;
     if database.is_excluded_from_backups {
         let hint = "ALTER DATABASE ... SET (backup = true) includes it.";
         edit.warn(format!("backups of the cluster skip database \"{to}\""), hint);
@@ -164,32 +190,21 @@ pub fn checked_limit(limit: i64) -> SqlResult<Option<i32>> {
     }
 }
 
-pub async fn limit_connections(
-    edit: &mut Editor<'_>,
-    name: &str,
-    connection_limit: Option<i32>,
-) -> SqlResult<()> {
+/// Changes the options that a statement gives.
+pub async fn set_options(edit: &mut Editor<'_>, name: &str, options: DatabaseOptions) -> SqlResult<()> {
     let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;
-    let new = DatabaseDescriptor { connection_limit, ..(**old).clone() };
-
-    if !edit.snapshot().cluster_version.allows(catalog::Feature::DatabaseConnectionLimit) {
-        edit.notice(
-            "CONNECTION LIMIT of a database is ignored; set it again when the upgrade is finished".into(),
-        );
-        return Ok(());
+    if options.allows_connections == Some(false) && id == edit.session.database_id {
+        let text = "cannot disallow connections for current database";
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
+            .with_hint("Connect to another database first."));
     }
-    edit.put(id, DescriptorKind::Database(new)).await
-}
 
-pub async fn mark_template(edit: &mut Editor<'_>, name: &str, is_template: bool) -> SqlResult<()> {
-    let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;
-    let new = DatabaseDescriptor { is_template, ..(**old).clone() };
-
-    // Earlier releases accept and ignore the option in CREATE DATABASE.
-    if is_template && !edit.snapshot().cluster_version.allows(catalog::Feature::TEMPLATES) {
-        edit.notice("IS_TEMPLATE is ignored; set it again when the upgrade is finished".into());
-        return Ok(());
-    }
+    let new = DatabaseDescriptor {
+        refuses_connections: options.allows_connections.map_or(old.refuses_connections, |allows| !allows),
+        connection_limit: options.connection_limit.map_or(Ok(old.connection_limit), checked_limit)?,
+        is_template: options.is_template.unwrap_or(old.is_template),
+        ..(**old).clone()
+    };
     edit.put(id, DescriptorKind::Database(new)).await
 }
 

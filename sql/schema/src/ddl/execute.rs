@@ -109,12 +109,9 @@ fn edits<'a>(
         Ddl::AlterDatabaseSet { database, variable, value } => tagged("ALTER DATABASE", async move {
             settings::set_of_database(edit, database, &settings::Change::new(variable, value.as_ref())).await
         }),
-        Ddl::LimitConnections { database, limit } =>
-            tagged("ALTER DATABASE", database::limit_connections(edit, database, database::checked_limit(*limit)?)),
+        Ddl::AlterDatabaseOptions { database, options } => tagged("ALTER DATABASE", database::set_options(edit, database, *options)),
         Ddl::SetPostgresVersion { database, version } =>
             tagged("ALTER DATABASE", super::postgres_version::set(edit, database, *version)),
-        Ddl::MarkTemplate { database, is_template } =>
-            tagged("ALTER DATABASE", database::mark_template(edit, database, *is_template)),
         Ddl::AlterRegions { database, change } => tagged("ALTER DATABASE", region::alter(edit, domiciles, database, change)),
         Ddl::RenameDatabase { name, to } => tagged("ALTER DATABASE", database::rename(edit, name, to)),
         Ddl::RecordScript { database, name, sha256 } =>
@@ -243,14 +240,16 @@ async fn create_database(
     let name = &create.name;
     let is_new = edit.snapshot().database(name).is_none();
     let level = create.isolation.as_deref().filter(|_| is_new).map(isolation::checked_level).transpose()?;
-    let limit =
-        create.connection_limit.filter(|_| is_new).map(database::checked_limit).transpose()?.flatten();
+    create.options.connection_limit.filter(|_| is_new).map(database::checked_limit).transpose()?;
     let locale = if is_new { collation::of_database(edit, &create.locale)? } else { None };
 
     let version = create.postgres_version.unwrap_or_else(|| super::postgres_version::of_new_database(edit));
     // Refused now, so that no domicile is made.
     if is_new && version.is_18() {
         edit.snapshot().cluster_version.require(catalog::Feature::POSTGRES_18)?;
+    }
+    if is_new && create.options.allows_connections == Some(false) {
+        edit.snapshot().cluster_version.require(catalog::Feature::AllowConnections)?;
     }
 
     let text = database::Text { encoding: create.encoding.as_deref(), locale, version };
@@ -265,11 +264,8 @@ async fn create_database(
     )
     .await?;
 
-    if limit.is_some() {
-        database::limit_connections(edit, name, limit).await?;
-    }
-    if is_new && create.is_template {
-        database::mark_template(edit, name, true).await?;
+    if is_new && create.options != Default::default() {
+        database::set_options(edit, name, create.options).await?;
     }
     if level.is_some() {
         isolation::set_of_database(edit, name, level).await?;

@@ -64,8 +64,12 @@ pub fn changed(old: Option<&Expiry>, change: &ParameterChange) -> SqlResult<Opti
         }
     }
 
-    let is_on = new.get(TTL) == Some("on") && (new.has_column() || new.get(EXPRESSION).is_some());
-    Ok(is_on.then_some(new))
+    let (is_on, has_time) = (new.get(TTL) == Some("on"), new.has_column() || new.get(EXPRESSION).is_some());
+    if is_on && !has_time && matches!(change, ParameterChange::Set(_)) {
+        return Err(invalid(format!("none of the {TTL} options says when a row expires"))
+            .with_hint(format!("Set {EXPRESSION} or {EXPIRE_AFTER} too.")));
+    }
+    Ok((is_on && has_time).then_some(new))
 }
 
 fn stored_value(name: &str, value: &str) -> SqlResult<String> {

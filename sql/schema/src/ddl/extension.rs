@@ -83,15 +83,18 @@ async fn create_required(
 
 /// Lists an extension in the database.
 async fn add(edit: &mut Editor<'_>, extension: &Extension, schema: Option<&str>) -> SqlResult<()> {
+    let schema_id = schema_for(edit, extension, schema)?;
     let installed = InstalledExtension {
-        schema_id: schema_for(edit, extension, schema)?,
+        schema_id,
         oid: edit.new_id().await?,
         name: extension.name.to_owned(),
         version: extension.version.to_owned(),
         owner: edit.session.role_id,
         comment: extension.comment.to_owned(),
+        function_grants: Default::default(),
     };
-    edit_database(edit, |database| database.extensions.push(installed)).await
+    edit_database(edit, |database| database.extensions.push(installed)).await?;
+    super::grant::extension_functions::apply_defaults(edit, extension, schema_id).await
 }
 
 fn check_version(extension: &Extension, wanted: Option<&str>) -> SqlResult<()> {

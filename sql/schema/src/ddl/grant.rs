@@ -1,5 +1,7 @@
 //! GRANT and REVOKE of privileges, over all kinds of objects.
 
+pub mod extension_functions;
+
 use super::usage_grants;
 use crate::editor::{Editor, undefined_table};
 use catalog::rights::{self, Acl, AclError, Dependents, Held, PUBLIC};
@@ -64,7 +66,9 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<u32>> {
         }
         GrantObject::Routines(names) => {
             for name in names {
-                out.push(edit.catalog.find_routine(name)?.id);
+                if edit.catalog.find_extension_function(name)?.is_none() {
+                    out.push(edit.catalog.find_routine(name)?.id);
+                }
             }
         }
         GrantObject::AllRoutinesInSchemas(word, schemas) => {
@@ -148,27 +152,15 @@ pub async fn change(
             }
             Ok(())
         }
-        GrantObject::AllRoutinesInSchemas(word, schemas) => {
+        GrantObject::AllRoutinesInSchemas(word, _) => {
             bits(privileges, privilege::EXECUTE, word.noun())?;
-            let takes_from_all = matches!(change, Change::Revoke(_)) && grantees.contains(&PUBLIC);
-            let means_functions = word.admits(catalog::routine::RoutineKind::Function);
-            if takes_from_all && means_functions { warn_of_extensions(edit, schemas) } else { Ok(()) }
+            extension_functions::change(edit, on, privileges, &grantees, change).await
+        }
+        GrantObject::Routines(_) => {
+            extension_functions::change(edit, on, privileges, &grantees, change).await
         }
         _ => Ok(()),
     }
-}
-
-/// Every role may call the functions of extensions.
-fn warn_of_extensions(edit: &mut Editor<'_>, schemas: &[String]) -> SqlResult<()> {
-    let extensions = edit.database()?.extensions.clone();
-    for schema in schemas {
-        let (id, _) = edit.schema(schema)?;
-        for extension in extensions.iter().filter(|extension| extension.schema_id == id) {
-            let text = format!("every role can still call the functions of extension \"{}\"", extension.name);
-            edit.warn(text, "Move the extension to a schema of its own, and revoke USAGE on that.");
-        }
-    }
-    Ok(())
 }
 
 /// Privileges on the whole object (column 0) or on one column.

@@ -248,7 +248,7 @@ pub async fn add_deferrable_primary_key(
     set_timing(edit, &mut index, timing);
     table.indexes.push(IndexDescriptor {
         stands_for_primary: true,
-        parameters: checked(edit, Holder::Index(Method::Btree), &layout.parameters)?,
+        parameters: checked(Holder::Index(Method::Btree), &layout.parameters)?,
         // The distribution stays with the hidden primary index, which holds the rows.
         shard_column_id: 0,
         buckets: None,
@@ -321,7 +321,7 @@ pub async fn exclusion(
         is_exclusion: true,
         predicate: predicate.map(Box::new),
         method: written.method as i32,
-        parameters: checked(edit, Holder::Index(written.method), &written.layout.parameters)?,
+        parameters: checked(Holder::Index(written.method), &written.layout.parameters)?,
         ..new_index(edit, table, name, unique, key, stored).await?
     };
     set_timing(edit, &mut index, timing);
@@ -365,7 +365,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     };
     let serves = if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
     index_keys::collate_for(edit, &table, &mut index, serves)?;
-    key_layout::apply(edit, &mut index, &create.layout)?;
+    key_layout::apply(&mut index, &create.layout)?;
     if index.is_vector() {
         key_layout::refuse(&create.layout, "a vector index")?;
         vector_index::check_keys(edit, &table, &index)?;

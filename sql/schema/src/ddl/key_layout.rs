@@ -11,7 +11,7 @@ use tables::error::{SqlError, SqlResult, SqlState};
 
 /// # Errors
 /// 42P16: the index has buckets already, from its table's distribution.
-pub fn apply(edit: &mut Editor<'_>, index: &mut IndexDescriptor, layout: &KeyLayout) -> SqlResult<()> {
+pub fn apply(index: &mut IndexDescriptor, layout: &KeyLayout) -> SqlResult<()> {
     if index.is_inverted() || index.columns.iter().any(|key| key.expression.is_some()) {
         refuse(layout, "a GIN index or an index on expressions")?;
     }
@@ -24,7 +24,7 @@ pub fn apply(edit: &mut Editor<'_>, index: &mut IndexDescriptor, layout: &KeyLay
     }
 
     if !layout.parameters.is_empty() {
-        index.parameters = checked(edit, Holder::Index(index.method()), &layout.parameters)?;
+        index.parameters = checked(Holder::Index(index.method()), &layout.parameters)?;
     }
     index.buckets = index.buckets.or(layout.buckets);
     for (at, column) in index.columns.iter_mut().enumerate() {

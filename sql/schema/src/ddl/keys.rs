@@ -62,14 +62,14 @@ pub async fn add_primary_key(
     if index::is_unfilled(edit, &table, id).await? {
         let hidden: Vec<u32> = table.primary.columns.iter().map(|c| c.column_id).collect();
         let mut primary = index::primary_key(edit, &mut table, name, columns, include).await?;
-        key_layout::apply(edit, &mut primary, layout)?;
+        key_layout::apply(&mut primary, layout)?;
         table.columns.retain(|c| !hidden.contains(&c.id));
         table.primary = primary;
         return edit.put_table(id, table).await;
     }
     let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
     let mut primary = index::primary_key(edit, &mut table, name, columns, include).await?;
-    key_layout::apply(edit, &mut primary, layout)?;
+    key_layout::apply(&mut primary, layout)?;
     let made_not_null: Vec<u32> =
         nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
     primary.state = ElementState::DeleteOnly as i32;

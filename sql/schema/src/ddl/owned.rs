@@ -78,6 +78,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
     for role in roles {
         revoke_all(edit, role).await?;
         super::usage_grants::forget_role(edit, role).await?;
+        grant::extension_functions::forget_role(edit, role).await?;
         super::row_security::forget_role(edit, role).await?;
     }
     Ok(())

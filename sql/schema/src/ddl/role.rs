@@ -234,6 +234,9 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
         let extensions = database.extensions.iter().filter(|extension| extension.owner == role);
         let sets = database.default_privileges.iter().filter(|set| set.roles().any(|named| named == role));
         let listed = extensions.map(|extension| format!("owner of extension {}", extension.name));
+        let granted = database.extensions.iter().filter(|own| own.grantees().any(|grantee| grantee == role));
+        let listed =
+            listed.chain(granted.map(|own| format!("privileges for functions of extension {}", own.name)));
         let collations = database.collations.iter().filter(|collation| collation.owner == role);
         let listed =
             listed.chain(collations.map(|collation| format!("owner of collation {}", collation.name)));

@@ -59,8 +59,8 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    /// Reports values that a session accepts, but that would do harm as a default.
-    fn check_as_default(&self, edit: &mut Editor<'_>) -> SqlResult<()> {
+    /// Refuses values that a session accepts, but that would do harm as a default.
+    fn check_as_default(&self, edit: &Editor<'_>) -> SqlResult<()> {
         let Some(value) = self.value.as_deref().filter(|value| !value.is_empty()) else { return Ok(()) };
 
         // No restore would undo an accidental DELETE of any later session.
@@ -70,8 +70,9 @@ impl<'a> Change<'a> {
                 .with_hint("Use SET LOCAL in the transaction that erases the rows."));
         }
         if self.concerns("pgaudit.role") && edit.snapshot().role(value).is_none() {
-            let text = format!("role \"{value}\" does not exist, so pgaudit.role selects nothing");
-            edit.warn(text, "Create the role, and grant it the privileges whose use is to be logged.");
+            let text = format!("role \"{value}\" does not exist, so pgaudit.role would select nothing");
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                .with_hint("Create the role first, and grant it the privileges whose use is to be logged."));
         }
         Ok(())
     }

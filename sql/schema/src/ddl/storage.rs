@@ -24,12 +24,11 @@ fn invalid(text: String) -> SqlError {
 /// # Errors
 /// For the client.
 pub fn set_parameters(
-    edit: &mut Editor<'_>,
     table: &mut TableDescriptor,
     holder: Holder,
     written: &[(String, String)],
 ) -> SqlResult<()> {
-    let parameters = checked(edit, holder, written)?;
+    let parameters = checked(holder, written)?;
     table.edit_storage(|storage| storage.parameters = parameters);
     Ok(())
 }
@@ -45,7 +44,7 @@ pub fn alter_table(
         StorageAction::Parameters(change) => {
             let holder = if table.is_partitioned() { Holder::PartitionedTable } else { Holder::Table };
             let stored = table.storage.as_ref().map_or(&[][..], |storage| &storage.parameters[..]);
-            let parameters = changed(edit, holder, stored, change)?;
+            let parameters = changed(holder, stored, change)?;
             table.edit_storage(|storage| storage.parameters = parameters);
         }
         StorageAction::ClusterOn(index) => {
@@ -115,7 +114,7 @@ fn alter_column(
     match option {
         ColumnOption::Statistics(target) => own.statistics_target = statistics_target(edit, *target)?,
         ColumnOption::Parameters(change) => {
-            own.parameters = changed(edit, Holder::Column, &own.parameters, change)?
+            own.parameters = changed(Holder::Column, &own.parameters, change)?
         }
         ColumnOption::Strategy(strategy) if strategy == "default" => own.strategy.clear(),
         ColumnOption::Strategy(strategy) if letter(&STRATEGIES, strategy).is_none() => {
@@ -205,7 +204,7 @@ pub async fn alter_index(
     for action in actions {
         match action {
             IndexAction::Parameters(change) => {
-                index.parameters = changed(edit, Holder::Index(index.method()), &index.parameters, change)?;
+                index.parameters = changed(Holder::Index(index.method()), &index.parameters, change)?;
             }
             IndexAction::Statistics { column, target } => {
                 let number = computed_key(&old, index, column)?;

@@ -1,15 +1,18 @@
 //! The storage parameters that PostgreSQL 15 knows, and the values that it allows. A dump must restore there.
 //!
-//! Other names are left out with a warning: applications name those of other databases, and earlier releases have accepted them.
+//! Other names are refused, as in PostgreSQL: they may be misspelt, or ask for a safeguard of another database.
 //!
 //! Source: PostgreSQL's manual, "Storage Parameters" of CREATE TABLE and of CREATE INDEX.
 
 use super::vector_index;
-use crate::editor::Editor;
+use catalog::expiry;
 use catalog::index::Method;
 use datum::text_format::parse_bool;
 use planner::parse::storage::ParameterChange;
 use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Parameters of vacuum that PostgreSQL 18 has added. Its dumps name them, so they are accepted, but not kept.
+const OF_18: [&str; 2] = ["autovacuum_vacuum_max_threshold", "vacuum_max_eager_freeze_failure_rate"];
 
 /// What has parameters.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,6 +35,15 @@ enum Values {
 
 fn invalid(text: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
+}
+
+fn unrecognized(name: &str) -> SqlError {
+    let hint = if name.starts_with(expiry::TTL) {
+        format!("The options of expiry are {}.", expiry::OPTIONS.join(", "))
+    } else {
+        "Correct the name, or leave the parameter out.".to_owned()
+    };
+    invalid(format!("unrecognized parameter \"{name}\"")).with_hint(hint)
 }
 
 fn values_of(holder: Holder, name: &str) -> Option<Values> {
@@ -117,20 +129,12 @@ fn check(values: Values, name: &str, value: &str) -> SqlResult<()> {
 ///
 /// # Errors
 /// 22023; 0A000 for `oids`.
-pub fn checked(
-    edit: &mut Editor<'_>,
-    holder: Holder,
-    written: &[(String, String)],
-) -> SqlResult<Vec<String>> {
-    let kept = each_checked(edit, holder, written)?;
+pub fn checked(holder: Holder, written: &[(String, String)]) -> SqlResult<Vec<String>> {
+    let kept = each_checked(holder, written)?;
     vector_index::check_parameters(&kept).map(|()| kept)
 }
 
-fn each_checked(
-    edit: &mut Editor<'_>,
-    holder: Holder,
-    written: &[(String, String)],
-) -> SqlResult<Vec<String>> {
+fn each_checked(holder: Holder, written: &[(String, String)]) -> SqlResult<Vec<String>> {
     let is_table = matches!(holder, Holder::Table | Holder::PartitionedTable);
     let mut kept = Vec::new();
     for (at, (name, value)) in written.iter().enumerate() {
@@ -148,10 +152,10 @@ fn each_checked(
 
         let of_toast = name.strip_prefix("toast.").filter(|_| is_table);
         let (holder, short_name) = of_toast.map_or((holder, name.as_str()), |short| (Holder::Toast, short));
-        let Some(values) = values_of(holder, short_name) else {
-            edit.warn(format!("unrecognized parameter \"{name}\" is ignored"), "Leave it out.");
+        if is_table && OF_18.contains(&short_name) {
             continue;
-        };
+        }
+        let values = values_of(holder, short_name).ok_or_else(|| unrecognized(name))?;
         check(values, short_name, value)?;
         kept.extend((holder != Holder::Toast).then(|| format!("{name}={value}")));
     }
@@ -162,17 +166,16 @@ fn each_checked(
 ///
 /// # Errors
 /// As `checked`.
-pub fn changed(
-    edit: &mut Editor<'_>,
-    holder: Holder,
-    stored: &[String],
-    change: &ParameterChange,
-) -> SqlResult<Vec<String>> {
+pub fn changed(holder: Holder, stored: &[String], change: &ParameterChange) -> SqlResult<Vec<String>> {
     let (named, new): (Vec<&String>, Vec<String>) = match change {
         ParameterChange::Set(written) => {
-            (written.iter().map(|(name, _)| name).collect(), each_checked(edit, holder, written)?)
+            (written.iter().map(|(name, _)| name).collect(), each_checked(holder, written)?)
         }
-        ParameterChange::Reset(names) => (names.iter().collect(), Vec::new()),
+        // PostgreSQL resets any name, but after a misspelt option of expiry the deletions would go on.
+        ParameterChange::Reset(names) => match names.iter().find(|name| name.starts_with(expiry::TTL)) {
+            Some(misspelt) => return Err(unrecognized(misspelt)),
+            None => (names.iter().collect(), Vec::new()),
+        },
     };
     let stays = |old: &&String| named.iter().all(|name| old.split('=').next() != Some(name.as_str()));
     let kept: Vec<String> = stored.iter().filter(stays).cloned().chain(new).collect();

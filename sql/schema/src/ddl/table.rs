@@ -51,7 +51,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     };
     let holder = if create.partitioning.by.is_some() { Holder::PartitionedTable } else { Holder::Table };
     let (of_expiry, parameters) = super::expiry::partition(&create.storage_parameters);
-    super::storage::set_parameters(edit, &mut table, holder, &parameters)?;
+    super::storage::set_parameters(&mut table, holder, &parameters)?;
     edit.schema.created.insert(id);
     let parents = Inherited::of(edit, create, &mut table)?;
     let mut copied = Vec::new();
@@ -120,7 +120,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             None => table.primary = hidden_primary(edit, &mut table)?,
         },
     }
-    key_layout::apply(edit, &mut table.primary, &create.layout.primary)?;
+    key_layout::apply(&mut table.primary, &create.layout.primary)?;
     index_keys::advise_order(edit, &table);
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
@@ -133,7 +133,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
                 let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
                 index.nulls_not_distinct = *nulls_not_distinct;
                 index::set_timing(edit, &mut index, *timing);
-                key_layout::apply(edit, &mut index, layout)?;
+                key_layout::apply(&mut index, layout)?;
                 table.indexes.push(index);
             }
             TableConstraint::Exclude { index: written, timing } => {

@@ -134,12 +134,13 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
             bare(old) == bare(new)
         }
         (Kind::Database(old), Some(Kind::Database(new))) => {
+            // The name counts: a transaction that has found the database by its old name must end before the change.
             let bare = |d: &DatabaseDescriptor| DatabaseDescriptor {
-                name: String::new(),
                 owner: 0,
                 grants: Vec::new(),
                 scripts: Vec::new(),
                 connection_limit: None,
+                refuses_connections: false,
                 is_template: false,
                 expires_ns: None,
                 purge_every_seconds: None,

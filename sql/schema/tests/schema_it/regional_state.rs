@@ -108,9 +108,12 @@ fn advisory_locks_move_only_while_nobody_has_one() {
 fn every_session_shows_where_its_database_stores_advisory_locks() {
     in_peace(ONE_REGION, async |world| {
         let (changer, other) = (world.connect(0, "changer").await, world.connect(1, "other").await);
+        for scope in ["", "ALTER ROLE root"] {
+            let change = format!("{scope} SET meridian.advisory_locks = 'primary_region'");
+            assert_eq!(changer.refusal(&change).await, "55P02");
+        }
         for (change, shown) in [
-            ("SET meridian.advisory_locks = 'moon'", "cluster"),
-            ("ALTER ROLE root SET meridian.advisory_locks = 'primary_region'", "cluster"),
+            ("RESET meridian.advisory_locks", "cluster"),
             ("ALTER DATABASE app SET meridian.advisory_locks = 'Primary_Region'", "primary_region"),
             ("ALTER DATABASE app SET meridian.advisory_locks FROM CURRENT", "primary_region"),
             ("ALTER DATABASE app RESET meridian.advisory_locks", "cluster"),

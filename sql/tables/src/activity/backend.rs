@@ -73,4 +73,7 @@ pub struct Backend {
     /// The line of `meridian.hba` that has admitted it.
     #[prost(uint32, optional, tag = 1902)]
     pub rule_line: Option<u32>,
+    /// The console has opened it for a browser. Routers before 0.11 do not report this.
+    #[prost(bool, tag = 1910)]
+    pub is_of_console: bool,
 }

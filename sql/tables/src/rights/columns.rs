@@ -20,10 +20,12 @@ impl SessionCatalog {
 
     /// Requires what the binder has noted.
     pub(crate) fn need_access(&self, access: &Access) -> SqlResult<()> {
-        let (AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id)) =
-            access.object;
-        self.check_superseded_view(id)?;
         let role = access.role.unwrap_or(self.user_id);
+        let id = match access.object {
+            AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id) => id,
+            AccessObject::ExtensionFunction(oid) => return self.need_extension_function(role, oid),
+        };
+        self.check_superseded_view(id)?;
         let listed = access.columns.iter().fold(0, |all, (privilege, _)| all | privilege);
         self.need_as(role, id, access.privileges & !listed)?;
 

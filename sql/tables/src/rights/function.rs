@@ -10,7 +10,7 @@ use planner::callee::Callee;
 use std::sync::Arc;
 
 /// PostgreSQL reserves more parameters, which have no effect here.
-pub const SUPERUSER_PARAMETERS: [&str; 29] = [
+pub const SUPERUSER_PARAMETERS: [&str; 30] = [
     "auto_explain.log_analyze",
     "auto_explain.log_buffers",
     "auto_explain.log_format",
@@ -40,6 +40,7 @@ pub const SUPERUSER_PARAMETERS: [&str; 29] = [
     "plpgsql.variable_conflict",
     "session_preload_libraries",
     "session_replication_role",
+    "temp_file_limit",
 ];
 
 impl CatalogSnapshot {

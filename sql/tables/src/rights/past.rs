@@ -40,6 +40,24 @@ impl CatalogSnapshot {
                 self.set_acl(entry.id, now);
             }
             self.take_row_security(entry.id, present);
+            self.take_function_grants(entry, present);
+        }
+    }
+
+    /// The descriptor of a database lists the grants on the functions of its extensions.
+    fn take_function_grants(&mut self, entry: &Entry, present: &CatalogSnapshot) {
+        let Some((old, now)) = self.database_by_id(entry.id).zip(present.database_by_id(entry.id)) else {
+            return;
+        };
+        let mut new = (**old).clone();
+        for extension in &mut new.extensions {
+            if let Some(now) = now.extension(&extension.name) {
+                extension.function_grants.clone_from(&now.function_grants);
+            }
+        }
+        if new != **old {
+            let descriptor = Descriptor::new(entry.id, DescriptorKind::Database(new));
+            self.put(Descriptor { version: entry.version, ..descriptor });
         }
     }
 

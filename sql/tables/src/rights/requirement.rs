@@ -128,8 +128,6 @@ impl<'a> Asking<'a> {
             R::OverReplicator(name, action) => self.over_role(name, action, |_, role| role.replication),
             R::StoreParameter(name) => Ok(catalog.snapshot.may_store(catalog.user_id, name)?),
             R::StoreInCluster => self.cover(ROOT_ROLE_ID, Need::Superuser),
-            // The session decides, since the answer depends on whether it is audited.
-            R::SetParameter(name) if name.starts_with("pgaudit.") => Ok(()),
             R::SetParameter(name) => Ok(catalog.snapshot.may_set(catalog.user_id, name)?),
         }
     }

@@ -118,9 +118,7 @@ impl Session {
 
 /// The objects that a plan names, and the tables that its foreign keys reach.
 pub(crate) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
-    let accessed = plan.access.iter().map(|access| match access.object {
-        AccessObject::Table(id) | AccessObject::Sequence(id) | AccessObject::Routine(id) => id,
-    });
+    let accessed = plan.access.iter().filter_map(|access| access.object.descriptor_id());
     let mut uses: Vec<_> = plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
     uses.extend(read_parents(plan, snapshot).map(Use::read_children));
     if !plan.read_only {

@@ -74,9 +74,7 @@ pub(crate) fn of_routine(
     for StoredSetting { name, value, .. } in clauses {
         if SUPERUSER_PARAMETERS.iter().any(|reserved| reserved.eq_ignore_ascii_case(name)) {
             let setter = role.unwrap_or_else(|| id(&shared.settings.lock(), CURRENT_USER_ID));
-            if !shared.heeds_reserved(setter, name)? {
-                continue;
-            }
+            shared.catalog().snapshot.may_set(setter, name)?;
         }
         if !is_parameter(name) {
             values.push((name.to_ascii_lowercase(), value.clone()));

@@ -1,63 +1,87 @@
-//! Warns about settings that are accepted but do not do what their name suggests.
+//! Refuses the settings that would not do what their name says.
 //!
 //! Any name with a dot may be set, because applications keep their own values so. A misspelt parameter of Meridian would thus pass
 //! unnoticed, and the parameter of a security extension would make a safeguard seem to be on.
+//!
+//! Only a client's new value is checked. One that an earlier release has stored locks nobody out, and RESET removes it.
 
-use super::parameter;
-use tables::{SqlError, SqlState};
+use super::parameter::{self, Parameter};
+use catalog::pg_cron;
+use tables::error::{SqlError, SqlResult, SqlState};
 
+/// The prefixes under which only known parameters may be set.
+const RESERVED_PREFIXES: [&str; 7] = ["cron", "hnsw", "ivfflat", "meridian", "pg_trgm", "pgaudit", "plpgsql"];
 /// PostgreSQL extensions that audit or restrict sessions, and that settings alone configure.
 const SAFEGUARD_EXTENSIONS: [&str; 6] =
     ["auth_delay", "credcheck", "passwordcheck", "pgauditlogtofile", "safeupdate", "sepgsql"];
 
-/// Returns the warning for setting `name` to `value`, if it deserves one.
-pub(crate) fn warning(name: &str, value: &str) -> Option<SqlError> {
-    if parameter::find(name).is_some_and(parameter::Parameter::is_of_database) {
-        let text = format!("\"{name}\" has no effect on a session, role or function");
-        return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Use ALTER DATABASE ... SET."));
-    }
+/// The object for which a parameter is set.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Database,
+    /// A session, a role or a routine.
+    Other,
+}
 
-    if catalog::access::AccessSetting::named(name).is_some() {
-        let text = format!("\"{name}\" has no effect on a session, role, database or function");
-        return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Use ALTER SYSTEM SET."));
+/// # Errors
+/// 55P02: the parameter has another scope. 42602: it is unknown under a reserved prefix. 42704, 0A000: the value asks for something
+/// that Meridian does not have.
+pub(crate) fn refuse(name: &str, value: &str, scope: Scope) -> SqlResult<()> {
+    let name = name.to_ascii_lowercase();
+    let misplaced = |hint: &str| {
+        let text = format!("parameter \"{name}\" cannot be set here");
+        Err(SqlError::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, text).with_hint(hint))
+    };
+    let known = parameter::find(&name);
+    if name == pg_cron::LAUNCH_SETTING || known.is_some_and(Parameter::is_of_database) {
+        return if scope == Scope::Database { Ok(()) } else { misplaced("Use ALTER DATABASE ... SET.") };
+    }
+    if catalog::access::AccessSetting::named(&name).is_some() {
+        return misplaced("Use ALTER SYSTEM SET.");
+    }
+    if known.is_some() {
+        return refuse_value(&name, value);
     }
 
     let prefix = name.split_once('.').map_or("", |(prefix, _)| prefix);
-    let is_own = prefix.eq_ignore_ascii_case("meridian") || prefix.eq_ignore_ascii_case("pgaudit");
-    if is_own && parameter::find(name).is_none() {
-        let text = format!("\"{name}\" is no parameter of Meridian, and has no effect on it");
-        return Some(
-            SqlError::warning(SqlState::UNDEFINED_OBJECT, text).with_hint("SHOW ALL lists the parameters."),
-        );
+    if RESERVED_PREFIXES.contains(&prefix) {
+        let text = format!("invalid configuration parameter name \"{name}\"");
+        return Err(SqlError::new(SqlState::INVALID_NAME, text)
+            .with_detail(format!("\"{prefix}\" is a reserved prefix."))
+            .with_hint("SHOW ALL lists the parameters."));
     }
-
-    if name.eq_ignore_ascii_case("pgaudit.log_parameter") && parameter::parse_bool(value) == Some(true) {
-        let text = "\"pgaudit.log_parameter\" has no effect, because the audit log never holds values";
-        return Some(SqlError::warning(SqlState::WARNING, text).with_hint("Remove the setting."));
-    }
-
-    if name.eq_ignore_ascii_case("temp_file_limit") && !matches!(value, "" | "-1") {
+    if SAFEGUARD_EXTENSIONS.contains(&prefix)
+        && !value.is_empty()
+        && parameter::parse_bool(value) != Some(false)
+    {
+        let hint = match prefix {
+            "pgauditlogtofile" => "The audit log goes to standard error. Collect it from there.",
+            _ => "Remove the setting, and do not rely on this safeguard.",
+        };
         let text =
-            "\"temp_file_limit\" has no effect, because the temporary files of a query have a fixed limit";
-        return Some(
-            SqlError::warning(SqlState::WARNING, text)
-                .with_hint("Use statement_timeout to stop large queries."),
-        );
+            format!("\"{name}\" is not supported, because Meridian does not have the extension {prefix}");
+        return Err(SqlError::unsupported(text).with_hint(hint));
     }
-
-    let is_named = |extension: &&str| prefix.eq_ignore_ascii_case(extension);
-    let extension = SAFEGUARD_EXTENSIONS.into_iter().find(is_named).filter(|_| !value.is_empty())?;
-    let hint = match extension.starts_with("pgaudit") {
-        true => "The audit log goes to standard error. Collect it from there.",
-        false => "Remove the setting, and do not rely on this safeguard.",
-    };
-    let text = format!("\"{name}\" has no effect, because Meridian does not have the extension {extension}");
-    Some(SqlError::warning(SqlState::WARNING, text).with_hint(hint))
+    Ok(())
 }
 
-/// The warning for an ordinary role that changes a setting of pgaudit in a session that is not audited.
-pub(crate) fn of_reserved_audit_setting(name: &str) -> SqlError {
-    let text = format!("\"{name}\" has no effect, because only a superuser can set it");
-    SqlError::warning(SqlState::WARNING, text)
-        .with_hint("Let a superuser store it with ALTER ROLE or ALTER DATABASE.")
+/// The same for the value of a known parameter.
+fn refuse_value(name: &str, value: &str) -> SqlResult<()> {
+    match name {
+        "pgaudit.log_parameter" if parameter::parse_bool(value) == Some(true) => {
+            let text = "\"pgaudit.log_parameter\" is not supported, because the audit log never holds values";
+            Err(SqlError::unsupported(text).with_hint("Remove the setting."))
+        }
+        "default_table_access_method" if value != "heap" => {
+            let text = format!("access method \"{value}\" does not exist");
+            Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                .with_hint("Remove the setting, or give pg_dump and pg_restore --no-table-access-method."))
+        }
+        "default_tablespace" | "temp_tablespaces" => {
+            let names = parameter::split_idents(value);
+            let mut named = names.iter().filter(|name| !name.is_empty());
+            Ok(named.try_for_each(|name| planner::parse::tablespace::check(name))?)
+        }
+        _ => Ok(()),
+    }
 }

@@ -41,7 +41,7 @@ pub enum Kind {
     Fixed,
     /// May be set to its value only: the other is not supported.
     Only,
-    /// An option of the database, which only ALTER DATABASE changes. Sessions, roles and routines may set any value, without effect.
+    /// An option of the database, which only ALTER DATABASE changes. A value that release 0.10 has stored for a role or a routine has no effect.
     Database {
         choices: &'static [&'static str],
         read: fn(&DatabaseDescriptor) -> &'static str,
@@ -285,7 +285,7 @@ parameters! {
     "tcp_keepalives_interval" = "0", SECONDS, false, "Time between TCP keep-alives; 0 means 15 s.";
     "tcp_user_timeout" = "0", MS, false, "Time for the client to acknowledge sent data; 0 leaves it to the kernel.";
     "temp_buffers" = "8MB", BLOCKS, false, "Accepted; of no effect.";
-    "temp_file_limit" = "-1", Kind::Int { min: -1, max: i32::MAX as i64, unit: Unit::Kib }, false, "Accepted; of no effect.";
+    "temp_file_limit" = "-1", Kind::Int { min: -1, max: i32::MAX as i64, unit: Unit::Kib }, false, "Limits the temporary files of one query; -1 leaves the fixed limit of 10 GiB.";
     "temp_tablespaces" = "", Kind::Text, false, "Accepted; of no effect.";
     "transaction_deferrable" = "off", Kind::Bool, false, "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures.";
     "transaction_isolation" = "serializable", Kind::Isolation, false, "Sets the current transaction's isolation level.";

@@ -37,6 +37,8 @@ pub struct Derived {
     /// The label of the request, while deletions and updates are marked as an erasure.
     pub erasure: Option<Arc<str>>,
     pub query_memory_bytes: usize,
+    /// `None`: only the fixed limit applies to temporary files.
+    pub spill_bytes_max: Option<u64>,
     pub region_round_trip_ms: u32,
     pub vector_candidates_min: u32,
     pub vector_entries_max: u32,
@@ -172,15 +174,6 @@ impl Settings {
     pub fn set_initial(&mut self, name: &str, value: String) {
         Arc::make_mut(&mut self.reset).insert(name.to_ascii_lowercase(), value);
         self.refresh(name);
-    }
-    /// Removes a start-up option, and says whether there was one.
-    pub(crate) fn remove_initial(&mut self, key: &str) -> bool {
-        let is_set = self.reset.contains_key(key);
-        if is_set {
-            Arc::make_mut(&mut self.reset).remove(key);
-            self.refresh(key);
-        }
-        is_set
     }
     /// Takes on the version of the session's database, at log-in and after ALTER DATABASE.
     pub(crate) fn follow_version(&mut self, version: datum::PostgresVersion) {
@@ -517,6 +510,7 @@ impl Settings {
             },
             erasure: Some(get(catalog::erasure::SETTING)).filter(|label| !label.is_empty()).map(Arc::from),
             query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
+            spill_bytes_max: u64::try_from(int("temp_file_limit")).ok().map(|kib| kib * 1024),
             region_round_trip_ms: count("meridian.region_round_trip"),
             vector_candidates_min: count("hnsw.ef_search"),
             vector_entries_max: count("hnsw.max_scan_tuples"),

@@ -1,5 +1,6 @@
 //! The settings of roles, databases and routines. A session checks a value before it is stored, and begins with those that concern it.
 
+use super::ineffective::{self, Scope};
 use super::parameter;
 use super::settings::{self, Settings};
 use crate::audit::options as audit;
@@ -36,22 +37,6 @@ impl<'a> StoredSettings<'a> {
         self
     }
 
-    /// Removes an ordinary role's start-up options for pgaudit, and returns warnings of them. If the stored settings audit the session,
-    /// the options stay for `identity::log_in` to refuse.
-    pub fn ignore_audit_options(&self, settings: &mut Settings) -> Vec<SqlError> {
-        let stored = |name: &str| {
-            let found = self.0.iter().find(|setting| setting.name.eq_ignore_ascii_case(name));
-            found.map(|setting| setting.value.clone()).unwrap_or_default()
-        };
-        if audit::Options::new(stored, || None).is_some() {
-            return Vec::new();
-        }
-
-        let names = parameter::PARAMETERS.iter().map(|known| known.name);
-        let ignored = names.filter(|name| audit::is_parameter(name) && settings.remove_initial(name));
-        ignored.map(super::ineffective::of_reserved_audit_setting).collect()
-    }
-
     /// Takes on the stored `role`, unless the client names one or the user may not become it. Call it before `identity::log_in`.
     pub fn choose_role(&self, settings: &mut Settings, snapshot: &CatalogSnapshot, user_id: u32) {
         let may_become = |name: &str| {
@@ -80,32 +65,23 @@ impl<'a> StoredSettings<'a> {
     }
 }
 
-/// The kind of object that stores a setting.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope {
-    Database,
-    RoleOrRoutine,
-}
-
 impl Session {
     /// A statement that stores parameters, with their names and values as SHOW prints them.
     ///
     /// # Errors
     /// As SET.
-    pub(crate) fn with_checked_setting(&mut self, ddl: &Ddl) -> SqlResult<Ddl> {
+    pub(crate) fn with_checked_setting(&self, ddl: &Ddl) -> SqlResult<Ddl> {
         let mut checked = ddl.clone();
         match &mut checked {
             Ddl::AlterRoleSet { name: None, variable, value, .. }
             | Ddl::AlterDatabaseSet { variable, value, .. } => {
                 self.check_setting(variable, value, Scope::Database)?;
             }
-            Ddl::AlterRoleSet { variable, value, .. } => {
-                self.check_setting(variable, value, Scope::RoleOrRoutine)?
-            }
+            Ddl::AlterRoleSet { variable, value, .. } => self.check_setting(variable, value, Scope::Other)?,
             Ddl::Routine(statement) => {
                 for (variable, value) in statement.options_mut().into_iter().flat_map(|own| &mut own.settings)
                 {
-                    self.check_setting(variable, value, Scope::RoleOrRoutine)?;
+                    self.check_setting(variable, value, Scope::Other)?;
                 }
             }
             _ => {}
@@ -114,7 +90,7 @@ impl Session {
     }
 
     fn check_setting(
-        &mut self,
+        &self,
         variable: &mut String,
         value: &mut Option<SetValue>,
         scope: Scope,
@@ -147,10 +123,8 @@ impl Session {
             let version = self.shared.catalog().snapshot.cluster_version;
             version.require(catalog::Feature::Of0_10("a stored temp_file_limit"))?;
         }
-        if !is_database_option
-            && let Some(warning) = super::ineffective::warning(variable, text.as_deref().unwrap_or_default())
-        {
-            self.notice(warning);
+        if let Some(text) = &text {
+            ineffective::refuse(variable, text, scope)?;
         }
         *value = Some(text.map_or(SetValue::Default, |text| SetValue::Values(vec![text])));
         Ok(())

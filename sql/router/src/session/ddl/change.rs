@@ -1,9 +1,7 @@
 //! An attempt at a statement that changes the schema.
 
 use super::editing::Editing;
-use super::force_drop::evict_sessions;
 use super::materialize;
-use super::postgres_version::refuse_other_sessions;
 use crate::session::Session;
 use crate::session::cursors::in_use::check_truncate;
 use crate::session::execution::run::{Bound, Mode};
@@ -80,7 +78,7 @@ impl Session {
         } else if matches!(ddl, Ddl::Truncate { .. }) {
             self.shared.settings.lock().has_unmarked_changes = true;
         }
-        let _eviction = Box::pin(evict_sessions(&self.services, catalog, ddl)).await?;
+        let _eviction = Box::pin(self.vacate_database(catalog, ddl)).await?;
 
         let emptied = if matches!(ddl, Ddl::Truncate { .. }) {
             Box::pin(self.use_truncated(catalog, ddl, mode)).await?
@@ -135,13 +133,6 @@ impl Session {
                 Ok("ALTER SYSTEM".to_owned())
             }
             Ddl::Access(change) => Box::pin(self.change_access(catalog, (ddl, text), change)).await,
-            Ddl::SetPostgresVersion { database, version } => {
-                catalog.allow_change(ddl)?;
-                self.stand_alone("ALTER DATABASE ... POSTGRES_VERSION")?;
-                let pid = self.shared.pid;
-                Box::pin(refuse_other_sessions(&self.services, catalog, pid, database, *version)).await?;
-                Ok(Box::pin(self.ddl(catalog, text, ddl)).await?.0)
-            }
             Ddl::CreateSchemaWith { name, owner, elements } => {
                 let schema = (name.as_str(), owner.as_deref());
                 Box::pin(self.create_schema_with(wire, catalog, schema, elements, text)).await

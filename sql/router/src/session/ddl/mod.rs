@@ -2,8 +2,7 @@
 
 mod access;
 pub(super) mod copies;
-mod force_drop;
-mod postgres_version;
+mod database_sessions;
 mod editing;
 mod truncate;
 mod pg_cron;

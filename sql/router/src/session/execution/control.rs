@@ -4,7 +4,6 @@ use super::run::{Bound, Mode, failed_block};
 use crate::session::Session;
 use crate::session::admin::{check, split};
 use crate::session::config::identity;
-use crate::session::config::ineffective;
 use crate::session::config::parameter;
 use crate::session::plans::prepared::{Named, Prepared, Verb};
 use crate::session::transactions::isolation;
@@ -477,9 +476,6 @@ impl Session {
         }
         self.shared.set(name, values.as_deref(), local)?;
         self.check_consistency_in_time(name)?;
-        if let Some(warning) = ineffective::warning(name, &values.unwrap_or_default().join(", ")) {
-            self.notice(warning);
-        }
         self.settled();
         Ok(())
     }

@@ -243,6 +243,7 @@ impl Session {
         ctx: &EvalContext,
         token: &CancellationToken,
     ) -> QueryContext {
+        let spill_bytes_max = self.shared.settings.lock().derived().spill_bytes_max;
         QueryContext {
             params: bound.params.clone(),
             inherited_reads: self.inherited_reads(bound),
@@ -250,6 +251,7 @@ impl Session {
             catalog: catalog.clone(),
             cancel: token.clone(),
             memory_bytes: self.query_memory_bytes(),
+            spill_bytes_max,
             profile: self.profile.upgrade(),
         }
     }

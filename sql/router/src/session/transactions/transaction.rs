@@ -184,7 +184,13 @@ impl Session {
             prepared = self.prepare_commit() => prepared,
             cause = shield.interrupted() => Err(cause),
         };
-        let prepared = prepared.and_then(|change| Ok(self.budget.upheld().map(|()| change)?));
+        let mut prepared = prepared.and_then(|change| Ok(self.budget.upheld().map(|()| change)?));
+        // A rename of the database does not wait for a transaction that has only changed the schema.
+        if self.txn.schema.has_changes()
+            && let Some(newest) = self.services.catalog.current()
+        {
+            prepared = prepared.and_then(|change| self.check_database(&newest).map(|()| change));
+        }
         shield.exempt();
         let change = match prepared {
             Ok(change) => change,

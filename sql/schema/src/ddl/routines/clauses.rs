@@ -104,6 +104,6 @@ fn require_execute(edit: &Editor<'_>, function: &Support) -> SqlResult<()> {
         Some(routine) => {
             Ok(edit.catalog.may(Need::All(Object::routine(&routine.descriptor), EXECUTE)).map(drop)?)
         }
-        None => Ok(()),
+        None => edit.catalog.need_extension_function(edit.session.role_id, function.oid),
     }
 }

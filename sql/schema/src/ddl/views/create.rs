@@ -47,7 +47,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
             (edit.new_id().await?, new(edit, schema_id, name, columns, definition)?)
         }
     };
-    crate::ddl::storage::set_parameters(edit, &mut view, Holder::Table, &create.storage_parameters)?;
+    crate::ddl::storage::set_parameters(&mut view, Holder::Table, &create.storage_parameters)?;
     edit.put_table(id, view).await?;
     check_options(edit, id)?;
 
