@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
     status = "JobStatus",
     derive = "PartialEq",
     category = "meridian",
-    doc = "One backup, made once. Deleting this resource neither stops the job nor deletes files: CANCEL JOB and a schedule's retention do that.",
+    doc = "One backup, made once. Deleting this resource neither stops the job nor deletes files: CANCEL JOB and DROP BACKUP SERIES do that. No schedule's retention deletes it.",
     printcolumn(name = "Database", type_ = "string", json_path = ".spec.databaseRef"),
     printcolumn(
         name = "State",

@@ -279,6 +279,10 @@ def hold_ends(trial: Trial) -> None:
 
 def retention(trial: Trial) -> None:
     """Old files go, and the oldest moment that stays is whole."""
+    # The manual backups of earlier cases would stay.
+    for (series,) in trial.cluster.ask(f"select series from meridian_catalog.backup_series where database = '{DATABASE}'"):
+        Job(trial.cluster, f"drop backup series '{series}' in location {LOCATION}").succeed()
+
     with trial.schedule("full = '@every 15 s'", f"retention = '{RETENTION_S} s'") as first:
         with trial.bank.open():
             store = trial.sites[-1].store

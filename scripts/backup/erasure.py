@@ -17,6 +17,7 @@ HOME, ABROAD = REGIONS
 DATABASE, LOCATION = "people", "ledger"
 # The new value of an update abroad. It must be in no other region's bucket.
 PSEUDONYM = "pseudonym-7f3a9c1e5b8d2f46"
+CONFINED_STATUS = "from meridian_catalog.backup_status where database = 'confined'"
 
 SCHEMA = f"""
 create table customers (id int primary key, email text unique) locality regional by row;
@@ -198,13 +199,15 @@ def with_restricted_keys(cluster: Cluster) -> None:
         insert into numbered (meridian_region, id, who) values ('{HOME}', 1, 'Dan')""",
         "confined",
     )
-    backup = Job(cluster, f"backup database confined into location {LOCATION}")
-    backup.succeed()
+    cluster.ask(f"create backup schedule brief for database confined into location {LOCATION} with continuous = false")
+    until("the schedule has made a backup", lambda: cluster.value(f"select last_full is not null {CONFINED_STATUS}"))
 
     cluster.ask(f"update random set meridian_region = '{ABROAD}' where id = {moved}", "confined")
     cluster.ask(f"insert into numbered (meridian_region, id, who) values ('{ABROAD}', 1, 'Ann')", "confined")
     erasure = "delete from random where who = 'Ann'; delete from numbered where who = 'Ann'"
     cluster.ask(f"set meridian.erasure = 'request 3'; {erasure}", "confined")
+    in_a_week = "select older_backups_until between now() + '6 days' and now() + '9 days' from meridian_catalog.erasures"
+    expect(cluster, "confined", {in_a_week: [(True,)]})
 
     job = Job(cluster, f"restore database confined from location {LOCATION}", "new_db_name = 'confined_again'")
     reports(job, "2 repeated, 1 matched no row")
@@ -230,17 +233,36 @@ def until_jobs_end(cluster: Cluster) -> None:
     until("the jobs end", lambda: not cluster.value("select count(*) from meridian_catalog.backup_jobs where finished is null"))
 
 
+def full_backups(cluster: Cluster) -> list[Any]:
+    return [at for _, _, kind, at, _ in cluster.ask(f"show backups in location {LOCATION}") if kind == "full"]
+
+
 def with_short_retention(cluster: Cluster, sites: list[Site]) -> None:
-    """The ledger's files go with the last older backup, and the request stays in the view."""
-    options = "full = '@every 5 s', log_every = '1 s', retention = '8 s'"
-    cluster.ask(f"create backup schedule brief for database confined into location {LOCATION} with {options}")
+    """The ledger's files go with the last older backup, and the request stays in the view. A manual backup does not expire."""
+    manual = Job(cluster, f"backup database confined into location {LOCATION}").succeed().moment
+    assert manual
+    options = "full = '@every 3 s', log_every = '1 s', retention = '8 s'"
+    cluster.ask(f"create or replace backup schedule brief for database confined into location {LOCATION} with {options}")
     until("a ledger file is written", lambda: any(name.endswith(".ledger") for site in sites for name in site.store.names()))
+    until("the schedule makes another backup", lambda: full_backups(cluster)[-1] > manual)
+    scheduled = full_backups(cluster)[-1]
     until("the ledger expires", lambda: not any(name.endswith(".ledger") for site in sites for name in site.store.names()))
 
     shown = "select request, backed_up, older_backups_until from meridian_catalog.erasures"
     until("no backup is older than the request", lambda: cluster.ask(shown, "confined") == [("request 3", True, None)])
+
+    until("that backup expires", lambda: scheduled not in full_backups(cluster))
+    until_when = "select first_restorable, oldest_backup_until = 'infinity' from meridian_catalog.backup_series"
+    expect(cluster, "confined", {until_when: [(manual, True)]})
     cluster.ask("drop backup schedule brief")
     until_jobs_end(cluster)
+    Job(cluster, f"verify backup database confined in location {LOCATION} as of system time '{manual}'").succeed()
+
+    series = cluster.value(f"select series {CONFINED_STATUS}")
+    Job(cluster, f"drop backup series '{series}' in location {LOCATION} before now()").succeed()
+    if (left := full_backups(cluster)) != [cluster.value(f"select first_restorable {CONFINED_STATUS}")] or manual in left:
+        raise Failure(f"only the newest full backup must stay, and these do: {left}")
+    Job(cluster, f"verify backup database confined in location {LOCATION}").succeed()
 
 
 def drop_series(cluster: Cluster, sites: list[Site]) -> None:
@@ -265,8 +287,11 @@ def check_erasures(cluster: Cluster, home: Path) -> None:
     cluster.ask(f"create backup schedule erasing for database {DATABASE} into location {LOCATION} with log_every = '1 s'")
     second = time.time()
     until("the log passes the erasures", lambda: all(log_passes(cluster, region, second) for region in REGIONS))
-    safe = "backed_up, older_backups_until between now() + '6 days' and now() + '9 days'"
-    until("the view shows that they are safe", lambda: set(requests(cluster, safe)) == {(True, True)})
+    safe = "backed_up, older_backups_until = 'infinity'"
+    until(
+        "the view shows that they are safe, and that the manual backup stays",
+        lambda: set(requests(cluster, safe)) == {(True, True)},
+    )
     cluster.ask("drop backup schedule erasing")
     until_jobs_end(cluster)
 

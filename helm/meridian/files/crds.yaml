@@ -2501,7 +2501,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "One backup, made once. Deleting this resource neither stops the job nor deletes files: CANCEL JOB and a schedule's retention do that."
+        description: "One backup, made once. Deleting this resource neither stops the job nor deletes files: CANCEL JOB and DROP BACKUP SERIES do that. No schedule's retention deletes it."
         properties:
           spec:
             description: One backup.

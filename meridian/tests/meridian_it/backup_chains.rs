@@ -104,6 +104,7 @@ async fn no_backup_builds_on_unreadable_ones_and_an_unused_series_can_be_dropped
     for (sql, code, text) in [
         (drop_series.as_str(), "55006", "schedule \"s\""),
         (&through_alias, "55006", "schedule \"s\""),
+        (&format!("{drop_series} before"), "42601", ""),
         (&format!("set role clerk; {drop_series}"), "42501", ""),
         (&format!("set role clerk; {EVENTS}"), "42501", ""),
         (&format!("{EVENTS} with min_rows = 'many'"), "22023", "min_rows"),

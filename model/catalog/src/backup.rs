@@ -222,6 +222,9 @@ pub struct Status {
     /// The series that this status has reported on before. No retention applies to them, so they stay until they are dropped.
     #[prost(string, repeated, tag = "23")]
     pub former_series: Vec<String>,
+    /// The time of the oldest backup that retention keeps because it is not the schedule's own, or because such a backup builds on it.
+    #[prost(message, optional, tag = "24")]
+    pub oldest_unexpiring: Option<Timestamp>,
 }
 
 /// A failure to read the newest chain of backups.
@@ -304,8 +307,13 @@ impl Status {
         }
     }
 
+    /// Records that retention does not delete the backup of `at`.
+    pub fn note_unexpiring(&mut self, at: Timestamp) {
+        self.oldest_unexpiring = Some(self.oldest_unexpiring.map_or(at, |oldest| oldest.min(at)));
+    }
+
     /// Estimates when the last backup goes that may hold rows from before `at`. `None`: there is none. `Timestamp::MAX`: it stays
-    /// until somebody drops its series.
+    /// until somebody drops it.
     pub fn older_rows_until(&self, at: Timestamp, schedule: Option<&Schedule>) -> Option<Timestamp> {
         if self.former_series.is_empty() {
             self.series_holds_until(at, schedule)
@@ -320,7 +328,8 @@ impl Status {
         if self.first_restorable.is_zero() || self.first_restorable >= at {
             return None;
         }
-        let Some(schedule) = schedule.filter(|schedule| !schedule.is_paused) else {
+        let expires = self.oldest_unexpiring.is_none_or(|oldest| oldest >= at);
+        let Some(schedule) = schedule.filter(|schedule| expires && !schedule.is_paused) else {
             return Some(Timestamp::MAX);
         };
 
@@ -432,6 +441,9 @@ pub struct Work {
     /// DROP BACKUP SERIES accepts a series that another cluster may still be writing.
     #[prost(bool, tag = "19")]
     pub is_forced: bool,
+    /// DROP BACKUP SERIES keeps the backups that are needed for this time and later ones.
+    #[prost(message, optional, tag = "20")]
+    pub drops_before: Option<Timestamp>,
     /// Set for `Clone`, whose new name is in `restore`.
     #[prost(message, optional, tag = "32")]
     pub cloning: Option<CloneOptions>,
@@ -573,6 +585,11 @@ mod tests {
         let until = |at| status.older_rows_until(t(at), Some(&schedule));
         assert_eq!([until(100), until(150), until(350)], [None, Some(t(1_210)), Some(t(1_410))]);
         assert_eq!(status.older_rows_until(t(150), None), Some(Timestamp::MAX));
+
+        let mut with_manual = status.clone();
+        with_manual.note_unexpiring(t(200));
+        let until = |at| with_manual.older_rows_until(t(at), Some(&schedule));
+        assert_eq!([until(200), until(201)], [Some(t(1_210)), Some(Timestamp::MAX)]);
 
         (301..900).for_each(|full| status.note_full_backup(t(full)));
         assert_eq!((status.full_backups.len(), status.full_backups[0]), (STATUS_LIST_MAX, t(100)));

@@ -121,6 +121,11 @@ pub enum Feature {
 
     ReplicatedLocks,
 
+    /// Data files of backups in format 3. Older routers could not restore them.
+    BackupPatches,
+    /// An older router that adopts the job would delete the whole series.
+    DropOlderBackups,
+
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
 
@@ -225,6 +230,8 @@ impl Feature {
                 (ClusterVersion::V0_8, "PREPARE TRANSACTION after a schema change or with locks")
             }
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
+            Feature::BackupPatches => (ClusterVersion::V0_11, "patches in backups"),
+            Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
             Feature::ExpressionsOf0_8 => (ClusterVersion::V0_8, "this expression in a definition"),

@@ -74,6 +74,14 @@ impl Parser<'_> {
             (self.create_backup_object(IfTaken::Fail)?, None)
         } else if self.eat_all(&["create", "or", "replace", "backup"]) {
             (self.create_backup_object(IfTaken::Replace)?, None)
+        } else if self.eat_all(&["drop", "backup", "series"]) {
+            let (if_exists, series, location) =
+                (self.eat_if_exists(), self.string()?, self.backup_location("in")?);
+            let before = if self.eat("before") { Some(self.expr()?) } else { None };
+            (
+                BackupStatement::DropSeries { series, location, options: self.backup_options()?, if_exists },
+                before,
+            )
         } else if self.eat_all(&["drop", "backup"]) {
             (self.drop_backup_object()?, None)
         } else {
@@ -128,11 +136,6 @@ impl Parser<'_> {
         if self.eat("schedule") {
             let if_exists = self.eat_if_exists();
             return Ok(BackupStatement::DropSchedule { name: self.name()?, if_exists });
-        }
-        if self.eat("series") {
-            let (if_exists, series) = (self.eat_if_exists(), self.string()?);
-            let (location, options) = (self.backup_location("in")?, self.backup_options()?);
-            return Ok(BackupStatement::DropSeries { series, location, options, if_exists });
         }
 
         self.expect("location")?;

@@ -57,6 +57,11 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
         let note = |status: &mut Status| {
             records::turn_to(status, &work.series);
             note_success(status, &sites, work.kind(), work.moment);
+            if work.schedule.is_empty() {
+                // The next retention finds out exactly which backups an incremental one builds on.
+                let is_full = work.kind() == WorkKind::Full;
+                status.note_unexpiring(if is_full { work.moment } else { status.first_restorable });
+            }
         };
         records::update_status(&cx.db, &work.location, &work.database, note).await?;
     }
@@ -114,7 +119,11 @@ async fn incremental(
         return Ok(Err("the earlier ones are damaged".to_owned()));
     }
     let base = match Chain::newest(sites, &work.series, work.moment).await? {
-        Ok(base) if base.at == work.moment => return Ok(Ok(Taken::default())),
+        Ok(base) if base.at == work.moment => {
+            let would_expire = work.schedule.is_empty() && base.about.is_manual() == Some(false);
+            let why = || "only a schedule's backups, which expire, have that time".to_owned();
+            return Ok(if would_expire { Err(why()) } else { Ok(Taken::default()) });
+        }
         Ok(base) => base,
         Err(why) => return Ok(Err(why)),
     };

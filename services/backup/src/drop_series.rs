@@ -1,15 +1,16 @@
-//! The job of DROP BACKUP SERIES.
+//! The job of DROP BACKUP SERIES, which deletes a whole series or its backups BEFORE a time.
 //!
 //! Each site deletes its roots before its layers, so an interrupted job leaves no root that lacks a file, and may be repeated.
 //! This job is filed before it reads the open jobs, and a backup reads them after it is filed. At least one therefore sees the other.
 
 use crate::context::Context;
 use crate::moment::{self, HOUR_S};
-use crate::order::{Expected, Found, Task};
+use crate::order::{Answer, Expected, Expire, Found, Survey, Task, Wanted};
 use crate::records;
 use crate::sites::{Asker, Sites};
-use catalog::backup::{BackupIndex, Status, Work, WorkKind};
+use catalog::backup::{BackupIndex, Schedule, Status, Work, WorkKind};
 use catalog::job::ServiceKind;
+use kv::Timestamp;
 use schema::ServiceWorker;
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -25,7 +26,14 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
 
     // A job that was paused checks again, because the series may have come into use meanwhile.
     let locations = locations_sharing(&sites).await?;
-    require_unused(cx, &work.series, &locations, &statuses).await?;
+    let schedules = schedules_writing(cx, &work.series, &locations, &statuses).await?;
+    if let Some(Schedule { name, .. }) = schedules.first().filter(|_| work.drops_before.is_none()) {
+        let series = &work.series;
+        return Err(in_use(format!(
+            "backup schedule \"{name}\" writes series {series}; drop the schedule first"
+        )));
+    }
+    require_no_job(cx, &work.series, &locations).await?;
 
     // A worker that takes over may find no root any more, and then assumes that the series was this cluster's.
     let mut origin = records::origin(&cx.db).await?;
@@ -49,12 +57,55 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, mut work: Work) -> SqlRes
         records::save(worker, &work).await?;
     }
 
-    forget_statuses(cx, &work.series, &locations).await?;
-    let answers = sites.ask_all(&work.series, Task::DeleteSeries(expected)).await?;
+    let answers = match work.drops_before {
+        Some(before) => Box::pin(drop_older(&sites, &work.series, before, &schedules, &locations)).await?,
+        None => {
+            forget_statuses(cx, &work.series, &locations).await?;
+            sites.ask_all(&work.series, Task::DeleteSeries(expected)).await?
+        }
+    };
     // A series from before the first erasure has copied no entry, but has kept those of other series from expiring.
     Box::pin(crate::ledger::expire_files(&sites, origin)).await?;
     work.detail = format!("{} files were deleted", answers.iter().map(|answer| answer.files).sum::<u64>());
     records::save(worker, &work).await
+}
+
+/// Deletes the backups that no time from `before` on needs, whoever has made them. The newest full backup stays.
+async fn drop_older(
+    sites: &Sites<'_>,
+    series: &str,
+    before: Timestamp,
+    schedules: &[Schedule],
+    locations: &BTreeSet<String>,
+) -> SqlResult<Vec<Answer>> {
+    let db = &sites.cx.db;
+    let Some(full) = sites.newest_common(series, Wanted::OfFull, Timestamp::MAX).await? else {
+        return Ok(Vec::new());
+    };
+    let mut statuses = records::all_statuses(db).await?;
+    statuses.retain(|status| status.series == series && locations.contains(&status.location));
+
+    // Only a running schedule knows which layers its log is writing, so its next retention deletes the layers.
+    let keep_from = before.min(full);
+    let sweep_before =
+        if schedules.iter().all(|schedule| schedule.is_paused) { keep_from } else { Timestamp::ZERO };
+    let mut asked = Expire { keep_from, sweep_before, ..Default::default() };
+    statuses.iter().for_each(|status| asked.spare_copies(&status.standby_copies));
+    let answers = sites.ask_all(series, Task::Expire(asked)).await?;
+
+    let survey = Task::Survey(Survey { wanted: Wanted::Any as i32, up_to: Timestamp::MAX });
+    let found = sites.ask_all(series, survey).await?.into_iter().flat_map(|answer| answer.found);
+    let first = found.map(|own| own.first).filter(|at| !at.is_zero()).min().unwrap_or_default();
+    let note = |status: &mut Status| {
+        if status.series == series && !status.first_restorable.is_zero() {
+            status.first_restorable = status.first_restorable.max(first);
+            status.oldest_unexpiring = status.oldest_unexpiring.map(|oldest| oldest.max(first));
+        }
+    };
+    for status in &statuses {
+        records::update_status(db, &status.location, &status.database, note).await?;
+    }
+    Ok(answers)
 }
 
 /// # Errors
@@ -86,24 +137,23 @@ async fn locations_sharing(sites: &Sites<'_>) -> SqlResult<BTreeSet<String>> {
     Ok(all.into_iter().map(|site| site.location).collect())
 }
 
-async fn require_unused(
+async fn schedules_writing(
     cx: &Context,
     series: &str,
     locations: &BTreeSet<String>,
     statuses: &[Status],
-) -> SqlResult<()> {
-    for schedule in records::all_schedules(&cx.db).await? {
+) -> SqlResult<Vec<Schedule>> {
+    let mut schedules = records::all_schedules(&cx.db).await?;
+    schedules.retain(|schedule| {
         let is_its_status =
             |own: &&Status| own.location == schedule.location && own.database == schedule.database;
         let writes_it = statuses.iter().find(is_its_status).is_some_and(|status| status.series == series);
-        if writes_it && locations.contains(&schedule.location) {
-            let name = schedule.name;
-            return Err(in_use(format!(
-                "backup schedule \"{name}\" writes series {series}; drop the schedule first"
-            )));
-        }
-    }
+        writes_it && locations.contains(&schedule.location)
+    });
+    Ok(schedules)
+}
 
+async fn require_no_job(cx: &Context, series: &str, locations: &BTreeSet<String>) -> SqlResult<()> {
     for job in cx.jobs.open(ServiceKind::Backup).await? {
         // A job without a series has yet to choose one.
         let work = records::work_of(&job)?;

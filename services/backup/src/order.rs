@@ -31,6 +31,9 @@ pub struct About {
     /// The cluster has an erasure ledger, and the backup has copied its share of it.
     #[prost(bool, tag = "7")]
     pub has_erasures: bool,
+    /// The schedule that has made the backup, or empty for a BACKUP statement. Releases before 0.11 recorded neither.
+    #[prost(string, optional, tag = "8")]
+    pub schedule: Option<String>,
 }
 
 /// A commit that has destroyed data. It is stored in roots, and holds only names from the catalog, a time and a count.
@@ -69,6 +72,11 @@ impl About {
 
     pub fn with_events(root: &Root) -> SqlResult<About> {
         About::decode(root.about.clone()).map_err(|error| malformed("the root of a backup", error))
+    }
+
+    /// Whether a BACKUP statement has made the backup. `None`: an earlier release has not recorded that.
+    pub fn is_manual(&self) -> Option<bool> {
+        self.schedule.as_ref().map(String::is_empty)
     }
 
     /// Whether this site stores any of the backup's domiciles.
@@ -281,6 +289,9 @@ pub struct Step {
     pub previous: Option<Window>,
     #[prost(message, required, tag = "9")]
     pub expected: Expected,
+    /// The version gate allows `Feature::BackupPatches`.
+    #[prost(bool, tag = "10")]
+    pub writes_patches: bool,
 }
 
 impl Step {
@@ -333,6 +344,38 @@ pub struct Expire {
     /// No root names them yet, and they stay all the same.
     #[prost(fixed64, repeated, tag = "4")]
     pub spared_layer_ids: Vec<u64>,
+    /// The schedule whose backups expire. `None`: all do.
+    #[prost(message, optional, tag = "5")]
+    pub owner: Option<Owner>,
+}
+
+impl Expire {
+    /// Keeps the copies of rows on standby. A finished one may wait for days, so it is spared by its layers and delays no other sweep.
+    pub fn spare_copies(&mut self, copies: &[StandbyCopy]) {
+        for copy in copies {
+            if copy.is_under_way() {
+                self.sweep_before = self.sweep_before.min(copy.at);
+            }
+            self.spared_layer_ids.extend(layers_of(copy).iter().map(|layer| layer.id));
+        }
+    }
+}
+
+/// Identifies the backups of one schedule. Its name counts, so a schedule that is dropped and created again keeps them.
+#[derive(Clone, PartialEq, Message)]
+pub struct Owner {
+    #[prost(string, tag = "1")]
+    pub schedule: String,
+    #[prost(message, required, tag = "2")]
+    pub created: Timestamp,
+}
+
+impl Owner {
+    /// Whether this schedule has made the backup of `at`. A backup of an earlier release does not say. It expires as that release has
+    /// promised if the schedule already existed, and stays otherwise.
+    pub fn owns(&self, about: &About, at: Timestamp) -> bool {
+        about.schedule.as_ref().map_or(at >= self.created, |name| *name == self.schedule)
+    }
 }
 
 /// Reads the first rows that a span of the system domicile has in a backup.
@@ -426,6 +469,9 @@ pub struct Answer {
     pub deletions: Vec<Deletion>,
     #[prost(message, optional, boxed, tag = "12")]
     pub erasures: Option<Box<Erasures>>,
+    /// After `Expire`, this site's `Status::oldest_unexpiring`.
+    #[prost(message, optional, tag = "13")]
+    pub oldest_unexpiring: Option<Timestamp>,
 }
 
 /// What a survey has found in one series. A time is zero where there is none.

@@ -119,9 +119,12 @@ impl Service {
                 return listing::show_events(cx, location, &filter).await;
             }
             S::DropSeries { series, location, options, if_exists } => {
-                schema::cluster_version(&cx.db).await?.require(Feature::Of0_10("DROP BACKUP SERIES"))?;
+                let whole = Feature::Of0_10("DROP BACKUP SERIES");
+                let feature = if as_of.is_some() { Feature::DropOlderBackups } else { whole };
+                schema::cluster_version(&cx.db).await?.require(feature)?;
                 let (work, waiting) = Given::new(options)?.drop_series(series, location)?;
-                self.start(session, (Work { if_exists: *if_exists, ..work }, waiting), None).await?
+                let work = Work { if_exists: *if_exists, drops_before: as_of, ..work };
+                self.start(session, (work, waiting), None).await?
             }
             S::CreateLocation { name, site, url, options, if_taken } => {
                 let options = options.iter().cloned().collect();

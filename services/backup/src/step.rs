@@ -11,6 +11,7 @@ use crate::order::{About, Commit, Step, Task};
 use crate::placement::site_for_past;
 use crate::records::{self, Subject};
 use crate::sites::Sites;
+use catalog::Feature;
 use kv::{DomicileDescriptor, DomicileId, key};
 use layers::{Kind, Window};
 use std::collections::BTreeMap;
@@ -36,16 +37,19 @@ pub async fn plan(
 ) -> SqlResult<Option<Step>> {
     let (cx, Subject { origin, database_id, epoch }) = (sites.cx, subject);
     let has_erasures = crate::ledger::is_in_use(&cx.db).await?;
+    let job = sites.worker.job();
     let about = About {
         origin,
         database_id,
         epoch,
         has_erasures,
         database: database.to_owned(),
+        schedule: Some(records::work_of(&job)?.schedule),
         ..Default::default()
     };
+    let writes_patches = schema::cluster_version(&cx.db).await?.allows(Feature::BackupPatches);
     let mut step =
-        Step { kind: kind as i32, window, about, job_id: sites.worker.job().id, ..Default::default() };
+        Step { kind: kind as i32, window, about, job_id: job.id, writes_patches, ..Default::default() };
 
     let history = match cx.histories.read(&cx.db, database_id, step.start(), window.to).await {
         Err(error) if error.is_collected() => return Ok(None),

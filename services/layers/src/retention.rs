@@ -22,14 +22,15 @@ pub struct Retention {
     /// A wide piece of the log replaces the pieces within it once it ends before this. The delay is for restores of other clusters,
     /// which may be reading the small pieces.
     pub replace_before: Timestamp,
-    /// The chains that running restores and checks read, and those that running backups build on.
-    pub in_use: Vec<RootName>,
+    /// The roots that others have written. They stay restorable, and replace nothing, since their owners may delete them at any time.
+    pub foreign: BTreeSet<RootName>,
 }
 
 impl Timeline {
     /// The roots that may be deleted, the newest first.
     pub fn expired(&self, retention: &Retention) -> Vec<RootName> {
-        let replaced = self.replaced(retention.replace_before);
+        let replaced =
+            self.without(|name| retention.foreign.contains(name)).replaced(retention.replace_before);
         let left = self.without(|name| replaced.contains(name));
         let periods = left.periods();
         let Some(newest) = periods.last() else { return Vec::new() };
@@ -39,9 +40,26 @@ impl Timeline {
         let first = kept.map_or(newest.last, |period| period.first.max(retention.keep_from));
         let Some(chain) = left.chain(first) else { return Vec::new() };
 
-        let needed: BTreeSet<&RootName> = chain.iter().chain(&retention.in_use).collect();
+        let mut needed = left.with_bases(&retention.foreign);
+        needed.extend(chain);
         let is_spare = |name: &RootName| name.window.to <= first || replaced.contains(name);
         self.names().iter().rev().copied().filter(|name| is_spare(name) && !needed.contains(name)).collect()
+    }
+
+    /// Returns `roots` together with the roots that they build on.
+    pub fn with_bases(&self, roots: &BTreeSet<RootName>) -> BTreeSet<RootName> {
+        let (periods, mut needed, mut reached) = (self.periods(), roots.clone(), BTreeSet::new());
+        for window in self.names().iter().filter(|name| roots.contains(name)).map(|name| name.window) {
+            // Most roots continue one of the others, and need no search.
+            if !window.is_copy() && !reached.contains(&window.from) {
+                let period = periods.iter().find(|period| period.last >= window.from);
+                let start = period.map(|period| period.first.max(window.from)).filter(|at| *at <= window.to);
+                let Some(chain) = start.and_then(|at| self.chain(at)) else { continue };
+                needed.extend(chain);
+            }
+            reached.insert(window.to);
+        }
+        needed
     }
 
     /// The pieces of the log that lie within another.

@@ -7,11 +7,11 @@ use super::following::Following;
 use crate::chain::Chain;
 use crate::damage;
 use crate::moment::{self, HOUR_S, MINUTE_S, SECOND_NS};
-use crate::order::{Expire, Task, Wanted, layers_of};
+use crate::order::{Expire, Owner, Task, Wanted};
 use crate::records;
 use crate::sites::{Asker, Sites};
 use crate::step;
-use catalog::backup::{Schedule, StandbyCopy, Status, VerifyLevel, Work, WorkKind};
+use catalog::backup::{Schedule, Status, VerifyLevel, Work, WorkKind};
 use catalog::job::ServiceKind;
 use kv::Timestamp;
 use layers::{Kind, Window};
@@ -102,6 +102,7 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
         replace_before: moment::seconds_before(now, schedule.upkeep_period_s()),
         sweep_before: sweep_before(schedule, &status, now),
         spared_layer_ids: Vec::new(),
+        owner: Some(Owner { schedule: schedule.name.clone(), created: schedule.created }),
     };
 
     // A backup that begins from here on sees this mark, and one that has begun is among the open jobs or the copies.
@@ -116,8 +117,19 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
     if later.series != series || records::schedule(&cx.db, &schedule.name).await?.as_ref() != Some(schedule) {
         return Ok(());
     }
-    spare_copies(&mut asked, &later.standby_copies);
-    sites.ask_all(series, Task::Expire(asked)).await?;
+    asked.spare_copies(&later.standby_copies);
+    let answers = sites.ask_all(series, Task::Expire(asked)).await?;
+
+    let oldest = answers.iter().filter_map(|answer| answer.oldest_unexpiring).min();
+    let note = |status: &mut Status| {
+        // A manual backup that has ended meanwhile may be missing from the answers.
+        if (status.last_backup, status.oldest_unexpiring) == (later.last_backup, later.oldest_unexpiring) {
+            status.oldest_unexpiring = oldest;
+        } else if let Some(at) = oldest {
+            status.note_unexpiring(at);
+        }
+    };
+    following.update_of(series, note).await?;
     Box::pin(crate::ledger::expire(&sites, series)).await
 }
 
@@ -150,6 +162,10 @@ fn spare(asked: &mut Expire, schedule: &Schedule, series: &str, work: &Work) {
     let Some(at) = at.filter(|_| may_be_own) else { return };
 
     match work.kind() {
+        // Its base must outlast the retention, and no root shows yet which one that is.
+        WorkKind::Incremental if work.schedule != schedule.name => {
+            (asked.keep_from, asked.sweep_before) = (Timestamp::ZERO, asked.sweep_before.min(at))
+        }
         WorkKind::Full | WorkKind::Incremental => asked.sweep_before = asked.sweep_before.min(at),
         WorkKind::Restore | WorkKind::Verify | WorkKind::Explain => {
             (asked.keep_from, asked.replace_before) = (asked.keep_from.min(at), Timestamp::ZERO)
@@ -158,19 +174,10 @@ fn spare(asked: &mut Expire, schedule: &Schedule, series: &str, work: &Work) {
     }
 }
 
-/// A copy that is done may wait for days, so it is spared by its layers and holds no other sweep back.
-fn spare_copies(asked: &mut Expire, copies: &[StandbyCopy]) {
-    for copy in copies {
-        if copy.is_under_way() {
-            asked.sweep_before = asked.sweep_before.min(copy.at);
-        }
-        asked.spared_layer_ids.extend(layers_of(copy).iter().map(|layer| layer.id));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use catalog::backup::StandbyCopy;
     use layers::LayerRef;
     use prost::Message;
 
@@ -184,14 +191,14 @@ mod tests {
             StandbyCopy { job_id: 3, ..Default::default() },
         ];
         let mut asked = Expire { sweep_before: t(70), ..Default::default() };
-        spare_copies(&mut asked, &copies);
+        asked.spare_copies(&copies);
         assert_eq!((asked.sweep_before, asked.spared_layer_ids), (t(20), vec![42]));
     }
 
     #[test]
     fn open_jobs_keep_their_files_and_their_moments() {
         let t = |seconds: u64| Timestamp::new(seconds * SECOND_NS, 0);
-        let schedule = Schedule { location: "main".into(), ..Default::default() };
+        let schedule = Schedule { name: "nightly".into(), location: "main".into(), ..Default::default() };
         let after = |kind: WorkKind, series: &str| {
             let mut asked =
                 Expire { keep_from: t(50), replace_before: t(60), sweep_before: t(70), ..Default::default() };
@@ -208,6 +215,7 @@ mod tests {
 
         assert_eq!(after(WorkKind::Full, "own"), (t(50), t(60), t(10)));
         assert_eq!(after(WorkKind::Full, ""), (t(50), t(60), t(10)));
+        assert_eq!(after(WorkKind::Incremental, "own"), (Timestamp::ZERO, t(60), t(10)));
         assert_eq!(after(WorkKind::Restore, "own"), (t(10), Timestamp::ZERO, t(70)));
         assert_eq!(after(WorkKind::Restore, "other"), (t(50), t(60), t(70)));
     }

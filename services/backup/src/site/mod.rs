@@ -4,6 +4,7 @@
 //! survey    which moments a bucket can restore
 //! ledger    copies, reads and deletes the entries of the erasure ledger
 //! write     layers and roots
+//! expire    deletes the backups that are no longer needed
 //! stored    the backups that lead to one moment: their catalog, and the check of their files
 //! counters  chooses the values of restored sequences
 //! origin    reads a domicile's rows from a backup, or from the source of a clone
@@ -17,6 +18,7 @@
 mod survey;
 mod ledger;
 mod write;
+mod expire;
 mod stored;
 mod counters;
 mod origin;
@@ -31,9 +33,8 @@ pub use ledger::{ENTRIES_MAX, REFERENCES_MAX, too_many};
 
 use crate::context::Context;
 use crate::failure::of_bucket;
-use crate::order::{Answer, Expected, Expire, Order, Task};
+use crate::order::{Answer, Expected, Order, Task};
 use futures::future::BoxFuture;
-use layers::{Retention, Series};
 use schema::Report;
 use tables::error::{SqlError, SqlResult};
 
@@ -50,9 +51,7 @@ pub fn work<'a>(cx: &'a Context, order: &'a Order, report: &'a Report) -> BoxFut
             Task::Write(step) => Box::pin(write::write(cx, order, step, report)),
             Task::CopyStandby(asked) => Box::pin(write::copy_standby(cx, order, asked, report)),
             Task::Commit(commit) => Box::pin(write::commit(cx, order, commit, report)),
-            Task::Expire(asked) => {
-                Box::pin(async move { expire(&cx.series(&order.site, &order.series).await?, asked).await })
-            }
+            Task::Expire(asked) => Box::pin(expire::expire(cx, order, asked)),
             Task::ReadCatalog(asked) => Box::pin(stored::read_catalog(cx, order, asked)),
             Task::Verify(asked) => Box::pin(stored::verify(cx, order, *asked, report)),
             Task::Measure(part) => Box::pin(stored::measure(cx, order, part)),
@@ -77,17 +76,4 @@ async fn delete_series(cx: &Context, order: &Order, expected: &Expected) -> SqlR
     cx.require_folder(&order.site, expected).await?;
     let files = cx.series(&order.site, &order.series).await?.delete_all().await.map_err(of_bucket)?;
     Ok(Answer { files, ..Default::default() })
-}
-
-/// Deletes the roots that no kept moment needs, and then the files that no root names. A site's roots name only its own files.
-async fn expire(series: &Series, asked: &Expire) -> SqlResult<Answer> {
-    let retention =
-        Retention { keep_from: asked.keep_from, replace_before: asked.replace_before, in_use: Vec::new() };
-    let expired = series.timeline().await.map_err(of_bucket)?.expired(&retention);
-    series.delete_roots(&expired).await.map_err(of_bucket)?;
-
-    let mut needed = layers::needed(series, asked.sweep_before).await.map_err(of_bucket)?;
-    needed.layer_ids.extend(&asked.spared_layer_ids);
-    let swept = layers::sweep(series, &needed).await.map_err(of_bucket)?;
-    Ok(Answer { files: expired.len() as u64 + swept, ..Default::default() })
 }

@@ -14,7 +14,7 @@ use crate::events::DeletionCounter;
 use crate::failure::{not_now, of_bucket};
 use crate::history::{History, counters_span};
 use crate::life::{Life, Lives, Return};
-use crate::order::{Answer, Commit, CopyStandby, Order, Step, layers_of};
+use crate::order::{About, Answer, Commit, CopyStandby, Order, Step, layers_of};
 use crate::placement::{is_displaced, site_name};
 use crate::records;
 use catalog::backup::Site;
@@ -155,6 +155,11 @@ pub async fn commit(cx: &Context, order: &Order, commit: &Commit, report: &Repor
 
     let root = Root::new(step.name(), layers, step.about.encode_to_vec().into());
     let standing = writing.series.commit(&root).await.map_err(of_bucket)?;
+    if step.about.is_manual() == Some(true) && About::of(&standing)?.is_manual() == Some(false) {
+        return Err(not_now(
+            "a schedule has a backup of exactly this time, which will expire; choose another time",
+        ));
+    }
     Ok(Answer { bytes: standing.layers.iter().map(|layer| layer.stored_bytes).sum(), ..Default::default() })
 }
 

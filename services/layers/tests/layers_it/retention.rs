@@ -4,6 +4,7 @@ use crate::world::{World, at, scan, seeds, whole};
 use kv::Bytes;
 use layers::{Kind, Retention, Root, RootName, Timeline, Window, needed, sweep};
 use runtime::{Entropy, SeededEntropy};
+use std::collections::BTreeSet;
 
 fn full(to: u64) -> RootName {
     RootName { window: Window::copy(at(to)), kind: Kind::Full }
@@ -29,17 +30,21 @@ fn of_any_roots_periods_agree_with_chains_and_kept_moments_survive() {
         let timeline = Timeline::new((0..entropy.below(16)).map(random_root).collect());
 
         let (keep_from, replace_before) = (at(entropy.below(36)), at(entropy.below(36)));
-        let in_use = timeline.chain(at(entropy.below(36))).unwrap_or_default();
-        let expired = timeline.expired(&Retention { keep_from, replace_before, in_use: in_use.clone() });
+        let foreign: BTreeSet<RootName> =
+            timeline.names().iter().copied().filter(|_| entropy.below(6) < seed % 3).collect();
+        let expired = timeline.expired(&Retention { keep_from, replace_before, foreign: foreign.clone() });
         let left = timeline.without(|name| expired.contains(name));
-        assert!(in_use.iter().all(|name| left.names().contains(name)), "seed {seed}");
+        assert!(foreign.iter().all(|name| left.names().contains(name)), "seed {seed}");
         assert_eq!(left.newest(), timeline.newest(), "seed {seed}");
 
         let periods = timeline.periods();
         for moment in (0..36).flat_map(|wall_ns| [at(wall_ns), at(wall_ns).next()]) {
             let is_covered = periods.iter().any(|period| (period.first..=period.last).contains(&moment));
             assert_eq!(timeline.chain(moment).is_some(), is_covered, "seed {seed}, moment {moment}");
-            if is_covered && moment >= keep_from {
+            let is_foreign = foreign.iter().any(|RootName { window, .. }| {
+                window.to == moment || (window.has_history && window.contains(moment))
+            });
+            if is_covered && (moment >= keep_from || is_foreign) {
                 assert!(left.chain(moment).is_some(), "seed {seed}, moment {moment}");
             }
         }
@@ -54,7 +59,7 @@ fn old_chains_and_replaced_pieces_of_the_log_expire() {
         timeline.expired(&Retention {
             keep_from: at(keep_from),
             replace_before: at(replace_before),
-            in_use: vec![],
+            foreign: BTreeSet::new(),
         })
     };
 
@@ -62,6 +67,15 @@ fn old_chains_and_replaced_pieces_of_the_log_expire() {
     assert_eq!(expired(20, 40), [full(10)]);
     assert_eq!(expired(19, 41), [log(35, 40), log(30, 35)]);
     assert_eq!(expired(99, 99), [log(35, 40), log(30, 35), full(10)]);
+}
+
+#[test]
+fn a_foreign_backup_keeps_only_what_it_builds_on() {
+    let names = vec![full(5), full(10), log(10, 20), incremental(15, 25), log(20, 30), full(30), full(40)];
+    let foreign = BTreeSet::from([full(5), incremental(15, 25)]);
+    let expired =
+        Timeline::new(names).expired(&Retention { keep_from: at(40), replace_before: at(40), foreign });
+    assert_eq!(expired, [log(20, 30), full(30)]);
 }
 
 #[tokio::test]
