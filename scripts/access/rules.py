@@ -78,24 +78,37 @@ def lock_out(scene: Scene) -> None:
 
 
 def restore(scene: Scene) -> None:
-    """Rules survive the death of all cells. RESTORE CLUSTER brings them only on request, and says so."""
+    """Rules survive the death of all cells. RESTORE CLUSTER brings them and the audit settings back, unless it is told not to."""
     rules = "host all ana all scram-sha-256"
     scene.set_rules(rules)
     location = f"create backup location vault at 'file://{scene.home}/vault'"
     scene.run(location)
+    scene.run("alter system set pgaudit.log = 'role'")
+    scene.run("alter system set pgaudit.log_relation = on")
     scene.run("backup cluster into location vault")
+    scene.run("alter system reset pgaudit.log")
+    scene.run("alter system reset pgaudit.log_relation")
 
     with Cluster(scene.home / "second", base_port=SECOND_BASE_PORT) as second:
         second.ask(location)
-        said = str(second.ask("restore cluster from location vault with skip_existing", "postgres"))
-        if "login_rules" not in said or second.value(STORED):
-            raise Failure(f"a restore without the option must leave the rules out, and say so\n{said}")
+        second.ask("alter system set pgaudit.log_relation = off")
+        restore_cluster = "restore cluster from location vault with skip_existing"
+        said = str(second.ask(f"{restore_cluster}, login_rules = false", "postgres"))
+        if "login_rules is off" not in said or second.value(STORED):
+            raise Failure(f"a restore with login_rules = false must leave the rules out, and say so\n{said}")
+        for remark in [
+            'own audit settings: "pgaudit.log_relation"',
+            'role "root" already exists, and keeps its present password',
+        ]:
+            expect(f"the restore says: {remark}", remark in said, True)
         second.ask("alter system set meridian.ident = 'unused a b'")
-        second.ask("restore cluster from location vault with skip_existing, login_rules", "postgres")
+        second.ask(restore_cluster, "postgres")
 
         second.kill_all()
         second.start()
         expect("the rules are restored", second.value(STORED), ROOT_RULE + rules)
+        audit = "select current_setting('pgaudit.log'), current_setting('pgaudit.log_relation')"
+        expect("so are the audit settings that the cluster has not set", second.ask(audit), [("role", "off")])
         options: dict[str, Any] = {"port": second.sql_port(2), "sslmode": "disable"}
         expect("they admit", scene.value_as("ana", **options), "ana")
         scene.refuses("they refuse", "no pg_hba.conf entry", "bob", **options)

@@ -219,7 +219,7 @@ impl<'a> Given<'a> {
             Scope::Database(_) => self.destination(&mut restore)?,
             Scope::Cluster => {
                 restore.skips_existing = self.is_set("skip_existing")?;
-                restore.restores_login_rules = self.is_set("login_rules")?;
+                restore.restores_login_rules = self.flag("login_rules")?.unwrap_or(true);
             }
         }
         let series = self.text("series", NAME_BYTES_MAX)?;

@@ -18,7 +18,7 @@ use crate::failure::{invalid, name_taken, not_now};
 use crate::history::database_of;
 use crate::layout::{self, has_higher_goal, lower, moved};
 use crate::order::{Answer, Check, Erasures, Order, Part, Task};
-use crate::roles::{Roles, roles_in};
+use crate::roles::{Roles, audit_settings, roles_in};
 use crate::selection::{self, omitted_regions, region_here};
 use crate::sites::{Asker, Sites};
 use crate::source::{Source, with_remedy};
@@ -54,13 +54,6 @@ pub async fn run(cx: &Context, worker: &ServiceWorker, work: Work) -> SqlResult<
 
     let age = Duration::from_nanos(cx.now().wall_ns.saturating_sub(worker.job().created.wall_ns));
     worker.waiting("the backup of its new rows", Box::pin(restore.have_copied(Some(age)))).await?;
-
-    // Before the databases open, so that no client reaches them without the rules.
-    if restore.work.restore.restores_login_rules
-        && let Some(rules) = restore.roles().await?.other_login_rules()
-    {
-        restore.catalog.provide_login_rules(rules).await?;
-    }
 
     let ids = restore.database_ids();
     let settings = restore.role_settings();
@@ -107,9 +100,6 @@ impl<'a> Restore<'a> {
         if work.moment.is_zero() {
             let version = schema::cluster_version(&cx.db).await?;
             work.restore.has_rules_of_0_10 = version.allows(Feature::Of0_10("the rules of a restore"));
-            if work.restore.restores_login_rules {
-                version.require(Feature::Of0_10("the option login_rules"))?;
-            }
         }
 
         let mut source = Box::pin(Source::choose(sites, &work)).await?;
@@ -139,7 +129,7 @@ impl<'a> Restore<'a> {
     pub async fn build(&mut self) -> SqlResult<()> {
         let planned = Box::pin(self.plan()).await?;
         if self.work.database.is_empty() {
-            self.catalog.provide_roles(&self.roles().await?.backup).await?;
+            Box::pin(self.restore_roles()).await?;
         }
         for destination in planned {
             Box::pin(self.make(destination)).await?;
@@ -175,6 +165,14 @@ impl<'a> Restore<'a> {
         }
         self.work.detail = self.work.remarks.join("; ");
         Ok(())
+    }
+
+    /// The login rules and the audit settings come first, so that no restored role logs in without them, even if the job fails.
+    async fn restore_roles(&self) -> SqlResult<()> {
+        let roles = self.roles().await?;
+        let rules = roles.other_login_rules().filter(|_| self.work.restore.restores_login_rules);
+        self.catalog.provide_cluster_settings(rules, &audit_settings(&roles.backup)).await?;
+        self.catalog.provide_roles(&roles.backup).await.map(drop)
     }
 
     async fn find_erased(&mut self, destination: &Destination) -> SqlResult<()> {
@@ -341,7 +339,8 @@ impl<'a> Restore<'a> {
                 }
                 None if self.work.database.is_empty() => {
                     let of_rules = roles.remark_on_login_rules(&self.work.restore);
-                    of_rules.into_iter().chain(roles.remarks_for_cluster()).collect()
+                    let of_audit = roles.remark_on_audit_settings();
+                    of_rules.into_iter().chain(of_audit).chain(roles.remarks_for_cluster()).collect()
                 }
                 None => Vec::new(),
             };

@@ -6,6 +6,7 @@ use crate::remarks::listing;
 use crate::transplant::{Lineage, Owners, Selection};
 use catalog::access::AccessConfig;
 use catalog::backup::RestoreOptions;
+use catalog::descriptor::StoredSetting;
 use catalog::{Descriptor, DescriptorKind, RoleDescriptor, reserved, rights};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -102,16 +103,19 @@ impl Roles {
             for group in &rights::memberships(&Members(&self.backup), *old_id) {
                 let here = if rights::predefined::contains(*group) { Some(group) } else { ids.get(group) };
                 if here.is_none_or(|id| !groups.contains(id)) {
-                    let name = self.backup.get(group).map_or("a predefined role", |own| own.name.as_str());
-                    lacking.push(format!("membership in {name}"));
+                    lacking.push(self.backup.get(group).map_or("a predefined role", |own| own.name.as_str()));
                 }
             }
             let settings =
                 old.settings.iter().filter(|own| own.database_id == 0 && !role.settings.contains(own));
-            lacking.extend(settings.map(|own| format!("setting {}", own.name)));
-            lacking
-                .extend((attributes(old) != attributes(role)).then(|| "password and attributes".to_owned()));
-            remarks.extend(listing(&format!("role \"{}\" exists, and does not get its", role.name), lacking));
+
+            let exists = format!("role \"{}\" already exists", role.name);
+            if attributes(old) != attributes(role) {
+                remarks.push(format!("{exists}, and keeps its present password and attributes"));
+            }
+            remarks.extend(listing(&format!("{exists}, and is not made a member of"), lacking));
+            let names = settings.map(|own| &own.name);
+            remarks.extend(listing(&format!("{exists}, and these settings of it are not restored"), names));
         }
         remarks
     }
@@ -121,15 +125,23 @@ impl Roles {
         login_rules(&self.backup).filter(|old| Some(*old) != login_rules(&self.present))
     }
 
-    /// Says why the login rules of the backup are left out, if they are. They name addresses, so they come only on request.
+    /// Says whether the login rules of the backup are restored. They name addresses, which may differ in this cluster.
     pub fn remark_on_login_rules(&self, options: &RestoreOptions) -> Option<String> {
         self.other_login_rules()?;
-        let why = match login_rules(&self.present).and_then(|own| own.hba.as_ref()) {
-            Some(_) => "this cluster has its own",
-            None if options.restores_login_rules => return None,
-            None => "every role logs in with its password; the option login_rules restores them",
+        let outcome = match login_rules(&self.present).and_then(|own| own.hba.as_ref()) {
+            Some(_) => "are not restored, because this cluster has its own",
+            None if options.restores_login_rules => "apply to all new connections",
+            None => "are not restored, because login_rules is off, so every role logs in with its password",
         };
-        Some(format!("the login rules and token providers of the backup are not restored: {why}"))
+        Some(format!("the login rules and token providers of the backup {outcome}"))
+    }
+
+    /// Names the audit settings of the backup that this cluster has set differently.
+    pub fn remark_on_audit_settings(&self) -> Option<String> {
+        let present = audit_settings(&self.present);
+        let mut differing = audit_settings(&self.backup);
+        differing.retain(|old| present.iter().any(|own| own.name == old.name && own.value != old.value));
+        listing("this cluster keeps its own audit settings", differing.iter().map(|old| &old.name))
     }
 
     /// Remarks on the roles that have other names now, and on the names that belong to other roles now.
@@ -151,6 +163,12 @@ impl Roles {
 
 fn login_rules(roles: &RolesById) -> Option<&AccessConfig> {
     roles.get(&reserved::ROOT_ROLE_ID)?.access.as_deref()
+}
+
+/// The settings of ALTER SYSTEM, all of which belong to the audit log.
+pub fn audit_settings(roles: &RolesById) -> Vec<StoredSetting> {
+    let of_root = roles.get(&reserved::ROOT_ROLE_ID).into_iter().flat_map(|root| &root.settings);
+    of_root.filter(|setting| setting.database_id == StoredSetting::WHOLE_CLUSTER).cloned().collect()
 }
 
 struct Members<'r>(&'r RolesById);

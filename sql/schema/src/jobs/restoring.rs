@@ -308,28 +308,34 @@ impl Restoring {
             let role_ids = Vec::from_iter(settings.iter().map(|(id, _)| *id).collect::<BTreeSet<u32>>());
             step.open(&role_ids).await?;
             for (id, setting) in settings {
-                let is_same =
-                    |own: &StoredSetting| own.database_id == setting.database_id && own.name == setting.name;
-                if let Some(DescriptorKind::Role(role)) = step.descriptors.0.get_mut(id)
-                    && !role.settings.iter().any(is_same)
-                {
-                    role.settings.push(setting.clone());
+                if let Some(DescriptorKind::Role(role)) = step.descriptors.0.get_mut(id) {
+                    add_setting(role, setting);
                 }
             }
             self.commit(&step, &step.changes()).await
         }))
     }
 
-    /// Stores the login rules of a backup with everything that they refer to, unless the cluster has a `meridian.hba` of its own.
+    /// Stores the login rules of a backup with everything that they refer to, unless the cluster has a `meridian.hba` of its own, and
+    /// those of the backup's audit settings that the cluster has not set.
     ///
     /// # Errors
-    /// The system domicile cannot be written, or the job has been taken over.
-    pub fn provide_login_rules<'a>(&'a self, config: &'a AccessConfig) -> BoxFuture<'a, SqlResult<()>> {
+    /// The system domicile cannot be written, the job has been taken over, or the version gate refuses them.
+    pub fn provide_cluster_settings<'a>(
+        &'a self,
+        rules: Option<&'a AccessConfig>,
+        audit: &'a [StoredSetting],
+    ) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(step::run(&self.cx, &self.job, &[reserved::ROOT_ROLE_ID], move |mut step| async move {
-            if let Some(DescriptorKind::Role(root)) = step.descriptors.0.get_mut(&reserved::ROOT_ROLE_ID)
-                && root.access.as_ref().is_none_or(|own| own.hba.is_none())
-            {
-                root.access = Some(Box::new(config.clone()));
+            let version = rows::stored_cluster_version(&step.txn).await?;
+            if let Some(DescriptorKind::Role(root)) = step.descriptors.0.get_mut(&reserved::ROOT_ROLE_ID) {
+                if let Some(rules) =
+                    rules.filter(|_| root.access.as_ref().is_none_or(|own| own.hba.is_none()))
+                {
+                    root.access = Some(Box::new(rules.clone()));
+                }
+                audit.iter().for_each(|setting| add_setting(root, setting));
+                version.admit(reserved::ROOT_ROLE_ID, DescriptorKind::Role(root.clone()))?;
             }
             self.commit(&step, &step.changes()).await
         }))
@@ -390,6 +396,13 @@ async fn matching_roles(
         Some((*id, own?))
     };
     Ok(roles.iter().filter_map(here).collect())
+}
+
+/// Gives a role a setting, unless it has its own value for that.
+fn add_setting(role: &mut RoleDescriptor, setting: &StoredSetting) {
+    if !role.settings.iter().any(|own| own.database_id == setting.database_id && own.name == setting.name) {
+        role.settings.push(setting.clone());
+    }
 }
 
 /// Its settings for single databases come when those open.
