@@ -230,20 +230,26 @@ async fn the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_restores_either_side_of_a_large_truncate() {
+async fn the_log_restores_either_side_of_a_large_truncate_and_does_not_repeat_a_large_value() {
     let (demo, home) = (Demo::start(), tempfile::tempdir().unwrap());
     let admin = session(&demo, 0, "app").await.0;
     run(&admin, "create database shop").await;
     run(&admin, &format!("create backup location vault at 'file://{}'", home.path().display())).await;
     let shop = session(&demo, 0, "shop").await.0;
     run(&shop, "create table t (id int primary key, v int unique)").await;
+    run(&shop, "create table docs (id int primary key, views int, body bytea, likes int)").await;
+    let body = "(select string_agg(sha256(i::text::bytea), '' order by i) from generate_series(1, 10000) i)";
+    run(&shop, &format!("insert into docs values (1, 0, {body}, 0)")).await;
     run(&admin, &format!("create backup schedule s for database shop into location vault with {QUICK_LOG}"))
         .await;
     until_status(&admin, "last_full is not null").await;
 
+    let count_up = "do $$ begin for i in 1..20 loop update docs set views = views + 1, likes = likes + 2; commit; end loop; end $$";
+    run(&shop, count_up).await;
     run(&shop, "insert into t select i, i from generate_series(1, 1001) i").await;
     run(&shop, "insert into t values (0, 0); truncate t; insert into t values (1, 2)").await;
     run(&shop, "insert into t values (2, 1)").await;
+    run(&shop, count_up).await;
     let after = now(&shop).await;
     until_status(&admin, &format!("last_restorable > '{after}'")).await;
     run(&admin, "drop backup schedule s").await;
@@ -251,11 +257,16 @@ async fn the_log_restores_either_side_of_a_large_truncate() {
     let events = table(&admin, EVENTS).await;
     let listed: Vec<String> = events.iter().map(|row| row[2..5].join("|")).collect();
     assert_eq!(listed, ["truncate|public.t|NULL"]);
-    for (name, moment, count) in [("early", &events[0][5], "1001"), ("late", &after, "2")] {
+    for (name, moment, wanted) in [("early", &events[0][5], "1001|20|40|t"), ("late", &after, "2|40|80|t")] {
         let options = format!("as of system time '{moment}' with new_db_name = '{name}'");
         job(&admin, &format!("restore database shop from location vault {options}")).await;
-        assert_eq!(rows(&session(&demo, 0, name).await.0, "select count(*) from t").await, count);
+        let restored = format!("select (select count(*) from t), views, likes, body = {body} from docs");
+        assert_eq!(rows(&session(&demo, 0, name).await.0, &restored).await, wanted);
     }
+
+    // Each file may have the body of 320,000 bytes once.
+    let sizes: Vec<u64> = data_files(home.path()).iter().map(|file| file.metadata().unwrap().len()).collect();
+    assert!(sizes.iter().all(|bytes| *bytes < 2 * 320_000), "{sizes:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

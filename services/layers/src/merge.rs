@@ -5,7 +5,7 @@
 //! reaches beyond the page is kept for the next one while the cache has room, and is otherwise fetched again.
 
 use crate::data::Index;
-use crate::entries::Entry;
+use crate::entries::{self, Entries, Entry};
 use crate::error::{Flaw, Result};
 use crate::repository::REQUESTS_MAX;
 use crate::stack::{self, Source, Stack, Stretch};
@@ -212,12 +212,13 @@ impl Cutter {
     /// Appends what counts of one block to `packed`, and returns the entries beyond the span.
     fn cut(&self, entries: &Bytes, packed: &mut Vec<u8>) -> Result<Bytes, Flaw> {
         let (start, end) = (&self.span.start[..], &self.span.end[..]);
-        let (mut rest, mut newest) = (&entries[..], None::<Entry<'_>>);
+        let (mut rest, mut newest) = (Entries::new(entries), None::<Entry<'_>>);
         loop {
-            let offset = entries.len() - rest.len();
-            let next = Entry::take(&mut rest)?.filter(|entry| entry.key < end);
+            let offset = entries.len() - rest.unread_bytes();
+            let next = rest.take()?.filter(|entry| entry.key < end);
             if let Some(done) = newest.take_if(|newest| next.is_none_or(|next| next.key != newest.key)) {
-                done.append_to(packed);
+                let value = done.whole_value()?;
+                Entry { value: value.as_deref(), base: None, ..done }.append_to(packed);
             }
 
             let Some(entry) = next else { return Ok(entries.slice(offset..)) };
@@ -238,10 +239,7 @@ struct Fold {
 impl Fold {
     /// Keeps the newest version of each key, also if it is a deletion. If these are too many, the page ends earlier.
     fn thinned(self) -> Fold {
-        let (mut entries, mut rest) = (Vec::new(), &self.packed[..]);
-        while let Some(entry) = Entry::take(&mut rest).expect("they were packed here") {
-            entries.push(entry);
-        }
+        let mut entries = entries::unpack(&self.packed);
         // This sort finds the runs that the files have given, and only merges them.
         entries.sort_by(|a, b| a.key.cmp(b.key).then(b.at.cmp(&a.at)));
         entries.dedup_by(|older, newest| older.key == newest.key);
@@ -262,10 +260,8 @@ impl Fold {
         let Fold { packed, end, .. } = self.thinned();
         let packed = Bytes::from(packed);
 
-        let (mut rows, mut rest) = (Vec::new(), &packed[..]);
-        while let Some(entry) = Entry::take(&mut rest).expect("they were packed here") {
-            rows.extend(entry.value.map(|value| (packed.slice_ref(entry.key), packed.slice_ref(value))));
-        }
+        let row = |entry: Entry<'_>| Some((packed.slice_ref(entry.key), packed.slice_ref(entry.value?)));
+        let rows = entries::unpack(&packed).into_iter().filter_map(row).collect();
         Page { rows, end }
     }
 }

@@ -193,7 +193,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("jsonwebtoken::", &["sql/router/src/access"]),
     ("ppp::", &["sql/router/src/access/proxy.rs"]),
     ("object_store::", &["services/connectors/src"]),
-    ("zstd::", &["services/layers/src/object.rs"]),
+    ("zstd::", &["services/layers/src/object.rs", "services/layers/src/patch.rs"]),
     ("wasmtime::", &["wasm-policies/host"]),
     ("kube::", &["crds", "operator", "e2e-kind"]),
     ("opentelemetry", &["meridian/src", "meridian/tests"]),

@@ -175,10 +175,11 @@ impl<'a> Writing<'a> {
         let (site, series) = (&order.site, cx.series(&order.site, &order.series).await?);
         let history = cx.histories.read(&cx.db, step.about.database_id, step.start(), step.window.to).await?;
         let format = if history.has_super_regions() { Format::WithSuperRegions } else { Format::Original };
+        let series = series.with_format(format);
         Ok(Writing {
             cx,
             site,
-            series: series.with_format(format),
+            series: if step.writes_patches { series.with_patches() } else { series },
             step,
             report,
             takes_turns: false,

@@ -4,7 +4,7 @@ use crate::world::{DOMICILE, KEY, World, at, scan, version, whole};
 use layers::{Depth, Period, check};
 
 #[tokio::test]
-async fn format_1_is_read() {
+async fn formats_1_and_3_are_read() {
     let history = [
         version(1, 5, Some("one")),
         version(2, 7, Some("two")),
@@ -13,9 +13,15 @@ async fn format_1_is_read() {
         version(2, 14, None),
         version(1, 18, Some("eins")),
     ];
-    for (fixture, key_file) in
-        [(include_str!("format-1-plain.txt"), ""), (include_str!("format-1-encrypted.txt"), KEY)]
-    {
+    let mut patched = history.clone();
+    patched[3].value = Some(format!("uno {}", "document ".repeat(20)).into());
+    patched[5].value = Some(format!("eins {}", "document ".repeat(20)).into());
+
+    for (fixture, key_file, history) in [
+        (include_str!("format-1-plain.txt"), "", &history),
+        (include_str!("format-1-encrypted.txt"), KEY, &history),
+        (include_str!("format-3-plain.txt"), "", &patched),
+    ] {
         let world = World::new(1, key_file);
         for (path, stored) in fixture.lines().map(|line| line.split_once(' ').unwrap()) {
             world.bucket.objects().insert(path.to_string(), hex::decode(stored).unwrap().into());
@@ -33,7 +39,7 @@ async fn format_1_is_read() {
         for moment in 10..=20 {
             assert_eq!(
                 world.restore(&layers, &[whole()], moment).await,
-                Ok(scan(&history, &[whole()], moment))
+                Ok(scan(history, &[whole()], moment))
             );
         }
     }

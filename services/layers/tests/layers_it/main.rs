@@ -2,6 +2,7 @@
 
 mod world;
 mod merge;
+mod patches;
 mod damage;
 mod retention;
 mod locations;
