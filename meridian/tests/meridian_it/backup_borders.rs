@@ -127,7 +127,7 @@ async fn a_restore_keeps_the_border_and_the_rows_of_a_member_without_cells() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_and_a_restore_go_on_without_the_home_region() {
+async fn the_log_a_restore_and_a_clone_go_on_without_the_home_region() {
     let (demo, west) = (Demo::start(), tempfile::tempdir().unwrap());
     confined_shop(&demo, &format!("{THREE} survive region failure")).await;
     let (admin, shop) = (session(&demo, 1, "app").await.0, session(&demo, 1, "shop").await.0);
@@ -142,6 +142,8 @@ async fn the_log_and_a_restore_go_on_without_the_home_region() {
 
     reports(&admin, &restore("", "new_db_name = 'again'"), &["succeeded", "\"eu-west\""]).await;
     until(&session(&demo, 2, "again").await.0, COUNTS, "3|2").await;
+    run(&admin, "create database copy template shop").await;
+    until(&session(&demo, 2, "copy").await.0, COUNTS, "3|2").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

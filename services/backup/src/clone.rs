@@ -213,8 +213,8 @@ impl CloneJob<'_> {
         let selected = transplant::select(&descriptors, &destination, &self.work.restore)?;
         self.protect_source(selected.database()).await?;
 
-        let live = self.cx.domiciles.premises().await?;
         let database = layout::moved(selected.database(), &destination.name, &self.work.restore);
+        let live = self.cx.live_cells(&database, Vec::new()).await?;
         let first_ranges = layout::first_ranges(&database, &live, live.voters);
         destination.domiciles = self.catalog.make_domiciles(&first_ranges).await?;
         destination.first_id = self.catalog.take_ids(selected.ids_needed()).await?;

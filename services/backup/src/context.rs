@@ -3,11 +3,12 @@
 use crate::failure::of_bucket;
 use crate::history::Histories;
 use crate::order::Expected;
+use catalog::DatabaseDescriptor;
 use catalog::backup::Site;
 use kv::Timestamp;
 use layers::{Connector, Location, Repository, Series};
 use parking_lot::Mutex;
-use schema::{DomicileMaker, ServiceJobs};
+use schema::{DomicileMaker, Premises, ServiceJobs};
 use std::sync::{Arc, OnceLock, Weak};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -59,6 +60,24 @@ impl Context {
         }
         let epoch = schema::epoch::current(&self.db).await?;
         Ok(*self.epoch.get_or_init(|| epoch))
+    }
+
+    /// Returns the cells for a new database. The `doubtful` regions and the members of its super regions must also answer, since their
+    /// loss may be too recent for the heartbeats.
+    pub async fn live_cells(
+        &self,
+        database: &DatabaseDescriptor,
+        mut doubtful: Vec<String>,
+    ) -> SqlResult<Premises> {
+        let mut live = self.domiciles.premises().await?;
+        doubtful.extend(database.super_regions.iter().flat_map(|own| own.regions.clone()));
+        doubtful.retain(|region| live.regions.contains(region));
+        if !doubtful.is_empty() {
+            let missing = self.domiciles.missing_regions(&doubtful).await;
+            live.regions.retain(|region| !missing.contains(region));
+            live.zones.retain(|(region, _), _| !missing.contains(region));
+        }
+        Ok(live)
     }
 
     /// # Errors

@@ -445,19 +445,8 @@ impl<'a> Restore<'a> {
         Ok(destination)
     }
 
-    /// The cells for a database in its new regions. An omitted region or a member of a super region must also answer, since its loss
-    /// may be too recent for the heartbeats.
     async fn live_cells(&self, database: &DatabaseDescriptor) -> SqlResult<Premises> {
-        let (maker, mut doubtful) = (&self.sites.cx.domiciles, omitted_regions(&self.work.restore));
-        let mut live = maker.premises().await?;
-        doubtful.extend(database.super_regions.iter().flat_map(|own| own.regions.clone()));
-        doubtful.retain(|region| live.regions.contains(region));
-        if !doubtful.is_empty() {
-            let missing = maker.missing_regions(&doubtful).await;
-            live.regions.retain(|region| !missing.contains(region));
-            live.zones.retain(|(region, _), _| !missing.contains(region));
-        }
-        Ok(live)
+        self.sites.cx.live_cells(database, omitted_regions(&self.work.restore)).await
     }
 
     /// The regions that a new database can have: those with cells, and absent members that are not omitted.

@@ -205,7 +205,7 @@ impl<'a> Filling<'a> {
         }
         cuts.retain(|cut| *cut >= position.next);
 
-        let mut rows = self.origin.read(split_at(spans, &position.next).1);
+        let mut rows = self.origin.read_watched(split_at(spans, &position.next).1, report.hindered.clone());
         let (mut writing, mut kept) = (VecDeque::new(), Instant::now());
         let throttle = report.throttle(db);
         loop {

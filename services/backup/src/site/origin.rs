@@ -11,7 +11,7 @@ use kv::{Bytes, DomicileId, Key, Span, Timestamp, key};
 use layers::{Rows, Stack};
 use std::collections::BTreeMap;
 use tables::error::SqlResult;
-use txn::{ChangesReader, Db, ReaderOptions};
+use txn::{ChangesReader, Db, Hindered, ReaderOptions};
 
 /// Small tables are gathered to so many bytes, since each block becomes a table of each store.
 const BATCH_BYTES_MIN: usize = 2 << 20;
@@ -55,12 +55,18 @@ impl Origin {
     }
 
     pub fn read(&self, spans: Vec<Span>) -> Reader<'_> {
+        self.read_watched(spans, Hindered::default())
+    }
+
+    /// As `read`. A clone's reader shows in `hindered` which range or transaction of the source it waits for.
+    pub fn read_watched(&self, spans: Vec<Span>, hindered: Hindered) -> Reader<'_> {
         match &self.medium {
             Medium::Backup { stored, stack } => {
                 Reader::Backup(stored, Box::new(stack.rows(spans, self.moment)))
             }
             Medium::Database(db) => {
-                let options = ReaderOptions { newest_only: true, joins_spans: true, ..Default::default() };
+                let options =
+                    ReaderOptions { newest_only: true, joins_spans: true, hindered, ..Default::default() };
                 let reader = ChangesReader::new(db.clone(), spans, Timestamp::ZERO, self.moment, options);
                 Reader::Database(Box::new(reader))
             }

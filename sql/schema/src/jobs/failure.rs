@@ -63,6 +63,11 @@ pub fn of_service(error: &SqlError) -> String {
     error.0.message.clone()
 }
 
+/// The message that the row of this job may hold.
+pub fn to_record(job: &Job, error: &SqlError) -> String {
+    if job.service().is_some() { of_service(error) } else { without_values(error) }
+}
+
 /// What a policy or an expression says of a stored row may name values. So it becomes the detail, which is never recorded.
 pub fn about_row(text: String, said: impl Into<SqlError>) -> SqlError {
     let said: SqlError = said.into();

@@ -92,9 +92,7 @@ pub fn goes_forward(job: &Job) -> bool {
 pub fn fail(job: &mut Job, error: &SqlError) {
     if goes_forward(job) {
         job.set_state(JobState::Reverting);
-        let text =
-            if job.service().is_some() { failure::of_service(error) } else { failure::without_values(error) };
-        (job.error, job.error_code) = (text, error.code().to_string());
+        (job.error, job.error_code) = (failure::to_record(job, error), error.code().to_string());
         job.is_error_checked = true;
     }
 }

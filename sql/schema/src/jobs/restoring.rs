@@ -4,9 +4,11 @@
 //! Each change is a step of the job, so a worker that has lost the job changes nothing. Each may be repeated.
 
 use super::context::Context;
+use super::progress::{Progress, waiting};
 use super::service_jobs::ServiceJobs;
 use super::service_worker::ServiceWorker;
 use super::step::{self, Step};
+use super::worker::{LOCK_HOLDER, OLD_USERS};
 use crate::change::DescriptorChange;
 use crate::cuts::NewCuts;
 use crate::lease::Waiter;
@@ -23,6 +25,7 @@ use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, re
 use datum::catalog_types::OBJECT_IDS_END;
 use futures::future::{BoxFuture, try_join_all};
 use kv::{Bytes, DomicileDescriptor, DomicileId};
+use parking_lot::Mutex;
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,11 +43,13 @@ pub fn being_restored(database: &DatabaseDescriptor) -> SqlError {
 pub struct Restoring {
     cx: Arc<Context>,
     job: Job,
+    progress: Arc<Mutex<Progress>>,
 }
 
 impl Restoring {
     pub fn new(jobs: &ServiceJobs, worker: &ServiceWorker) -> Restoring {
-        Restoring { cx: jobs.0.clone(), job: Job { state: worker.state as i32, ..worker.job() } }
+        let job = Job { state: worker.state as i32, ..worker.job() };
+        Restoring { cx: jobs.0.clone(), job, progress: worker.progress.clone() }
     }
 
     /// The first of `count` consecutive ids. It is even.
@@ -82,7 +87,8 @@ impl Restoring {
                     Ok::<_, SqlError>((old, new.0))
                 });
             }
-            Ok(try_join_all(made).await?.into_iter().collect())
+            let made = waiting(&self.progress, "the cells that create its first ranges", try_join_all(made));
+            Ok(made.await?.into_iter().collect())
         })
     }
 
@@ -181,7 +187,8 @@ impl Restoring {
 
     async fn split(&self, changes: &[DescriptorChange]) {
         let cuts = NewCuts::of(changes, &Default::default(), |_| false);
-        if let Err(error) = cuts.split(&self.cx.db).await {
+        let split = waiting(&self.progress, "the splits of its new ranges", cuts.split(&self.cx.db));
+        if let Err(error) = split.await {
             tracing::warn!(job = self.job.id, %error, "restored tables are cut only as they grow");
         }
     }
@@ -227,9 +234,7 @@ impl Restoring {
                 }
 
                 // The writers of a parent must know a new foreign key from its first moment.
-                step.secure(&changes).await?;
-                Box::pin(self.cx.publisher.publish(&step.txn, &changes, Manner::Switch, &Waiter::default()))
-                    .await
+                self.commit_as(Manner::Switch, &step, &changes).await
             })
             .await?;
             self.split(created).await;
@@ -359,8 +364,19 @@ impl Restoring {
     }
 
     async fn commit(&self, step: &Step<'_>, changes: &[DescriptorChange]) -> SqlResult<()> {
-        step.secure(changes).await?;
-        Box::pin(self.cx.publisher.publish(&step.txn, changes, Manner::Announce, &Waiter::default())).await
+        self.commit_as(Manner::Announce, step, changes).await
+    }
+
+    async fn commit_as(
+        &self,
+        manner: Manner,
+        step: &Step<'_>,
+        changes: &[DescriptorChange],
+    ) -> SqlResult<()> {
+        waiting(&self.progress, LOCK_HOLDER, step.secure(changes)).await?;
+        let waiter = Waiter::default();
+        let published = Box::pin(self.cx.publisher.publish(&step.txn, changes, manner, &waiter));
+        waiting(&self.progress, OLD_USERS, published).await
     }
 }
 

@@ -227,6 +227,7 @@ impl Run {
             return Ok(());
         }
 
+        self.worker.progress.lock().note_retry(failure::to_record(job, &error));
         if self.setbacks > SETBACKS_MAX {
             claim.update(|job| self.worker.report(job)).await?;
             return Err(error);
@@ -259,7 +260,7 @@ impl Run {
 }
 
 async fn pause(worker: &Worker) -> SqlResult<()> {
-    worker.progress.lock().trouble.clear();
+    worker.progress.lock().clear_errors();
     errand::recall(&worker.cx, worker.job.id).await?;
 
     let paused = worker.claim.update(|job| {

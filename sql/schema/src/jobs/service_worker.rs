@@ -9,7 +9,7 @@
 //! and the messages of errors lie in all regions, so they hold nothing of any row.
 
 use super::claim::{self, Claim, Claimable};
-use super::progress::{Count, Meter, Progress};
+use super::progress::{self, Count, Meter, Progress};
 use super::throttle::Throttle;
 use super::{errand_row, failure, record};
 use catalog::job::{Errand, Job, JobDetails, JobState};
@@ -22,7 +22,7 @@ use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use txn::history::{self, Hold};
-use txn::{Db, Transaction};
+use txn::{Db, Hindered, Transaction};
 
 /// The pauses between two looks at an errand.
 const LOOK_FIRST: Duration = Duration::from_millis(50);
@@ -70,6 +70,8 @@ pub trait JobService: Send + Sync {
 pub struct Report {
     pub(super) meter: Meter,
     note: Arc<Mutex<String>>,
+    /// For a reader of changes, whose waits then show in this report.
+    pub hindered: Hindered,
 }
 
 impl Report {
@@ -91,7 +93,9 @@ impl Report {
     }
 
     pub fn note(&self) -> String {
-        self.note.lock().clone()
+        self.hindered
+            .get()
+            .map_or_else(|| self.note.lock().clone(), |hindrance| format!("waits for {hindrance}"))
     }
 
     /// Returns a throttle for the work's bulk writes, whose waits show in this report.
@@ -155,15 +159,12 @@ impl ServiceWorker {
 
     /// Lets SHOW JOBS name an ordinary wait while it lasts.
     pub async fn waiting<T>(&self, what: &str, wait: impl Future<Output = T>) -> T {
-        self.progress.lock().waiting_for = what.to_owned();
-        let done = wait.await;
-        self.progress.lock().waiting_for.clear();
-        done
+        progress::waiting(&self.progress, what, wait).await
     }
 
     /// A report that counts towards the job's progress.
     pub fn new_report(&self) -> Report {
-        Report { meter: self.progress.lock().new_meter(), note: Arc::default() }
+        Report { meter: self.progress.lock().new_meter(), ..Report::default() }
     }
 
     /// Makes `txn` commit before anybody takes the job over, pauses it or takes it back, or else not at all.
@@ -289,7 +290,9 @@ impl ServiceWorker {
                     }
                 }
                 // The errand goes on meanwhile, and an error would recall it.
-                Err(error) if error.is_transient() => {}
+                Err(error) if error.is_transient() => {
+                    report.set_note(format!("tries again: {}", failure::without_values(&error)));
+                }
                 Err(error) => return Err(error),
             }
             sleep(pause).await;

@@ -2,7 +2,7 @@
 
 use super::claim::Claim;
 use super::context::Context;
-use super::progress::Progress;
+use super::progress::{self, Progress};
 use super::record;
 use super::step::{self, Descriptors, Step};
 use crate::change::DescriptorChange;
@@ -18,7 +18,7 @@ use tables::error::{SqlResult, SqlState};
 
 const NAMED_PIDS_MAX: usize = 10;
 pub const LOCK_HOLDER: &str = "a transaction that changes the same objects";
-const OLD_USERS: &str = "transactions that use an older version of what it changes";
+pub const OLD_USERS: &str = "transactions that use an older version of what it changes";
 
 /// Works on a job, or watches its worker, until it has ended or is paused.
 pub type Finish = fn(Arc<Context>, u64) -> BoxFuture<'static, SqlResult<()>>;
@@ -172,9 +172,6 @@ impl Worker {
 
     /// Lets SHOW JOBS name a wait while it lasts.
     pub async fn waiting<T>(&self, what: &str, wait: impl Future<Output = T>) -> T {
-        self.progress.lock().waiting_for = what.to_owned();
-        let done = wait.await;
-        self.progress.lock().waiting_for.clear();
-        done
+        progress::waiting(&self.progress, what, wait).await
     }
 }

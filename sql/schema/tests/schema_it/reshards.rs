@@ -262,8 +262,17 @@ fn a_fill_needs_room_and_gives_way_to_replicas_that_lag() {
         assert_eq!(changer.refusal(SPREAD).await, "53100");
         assert_eq!(shapes(world).await, (false, false));
 
+        // A job that does not check for room names the error after which it is tried again.
+        set_free_bytes(DISK_RESERVE_BYTES / 2).await;
+        until(async || writer.run("UPDATE t SET seven = seven + 1 WHERE id = 3").await.is_err()).await;
+        let build = changer.lines("CREATE INDEX CONCURRENTLY later ON t (id)");
+        tokio::join!(build, async {
+            becomes(&writer, "waiting_for", "another attempt after an error: store full").await;
+            set_free_bytes(u64::MAX).await;
+        });
+        changer.lines("DROP INDEX later").await;
+
         // The disk fills after the start.
-        set_free_bytes(u64::MAX).await;
         writer.lines("BEGIN; DELETE FROM t WHERE id = 1").await;
         changer.lines(&format!("{SPREAD} DETACHED")).await;
         set_free_bytes(nearly_full).await;
