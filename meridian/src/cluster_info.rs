@@ -4,9 +4,9 @@ use crate::range_holders::{RangeHolders, Told};
 use crate::traffic::Counted;
 use async_trait::async_trait;
 use backup::records;
-use catalog::backup::Work;
+use catalog::backup::{Schedule, Work, WorkKind};
 use catalog::copies::CopySurvey;
-use catalog::job::{Job, JobState, ServiceKind};
+use catalog::job::{Job, JobDetails, JobState, ServiceKind};
 use catalog::layout::Fulfilment;
 use catalog::subscription::{Subscription, SubscriptionStatus};
 use catalog::{WatchedWrites, reserved};
@@ -38,6 +38,31 @@ pub struct ClusterTables {
     pub local: Option<LocalCells>,
     pub traffic: Counted,
     pub groups: tokio::sync::Mutex<control::groups::Groups>,
+}
+
+fn job_kind(job: &Job) -> &'static str {
+    let is_schedule = || records::work_of(job).is_ok_and(|work| work.kind() == WorkKind::Schedule);
+    match job.service_kind() {
+        Some(ServiceKind::Backup) if is_schedule() => "backup schedule",
+        Some(ServiceKind::Backup) => "backup",
+        Some(ServiceKind::Subscription) => "subscription",
+        Some(ServiceKind::Scheduler) => "scheduler",
+        Some(ServiceKind::Purge) => "purge",
+        None if matches!(job.details, Some(JobDetails::MoveReplicas(_))) => "replica move",
+        None => "schema change",
+    }
+}
+
+/// Returns all backup schedules. PAUSE JOB stops a schedule just as its option does, so both count as paused.
+async fn schedules(db: &Db) -> tables::error::SqlResult<Vec<Schedule>> {
+    let mut schedules = records::all_schedules(db).await?;
+    let keys: Vec<_> = schedules.iter().map(|schedule| reserved::job_key(schedule.job_id)).collect();
+    let reads: Vec<_> = keys.into_iter().map(|key| schema::claim::read_row::<Job>(db, key)).collect();
+    for (schedule, job) in schedules.iter_mut().zip(futures::future::try_join_all(reads).await?) {
+        schedule.is_paused |=
+            job.is_some_and(|job| matches!(job.state(), JobState::Paused | JobState::PauseRequested));
+    }
+    Ok(schedules)
 }
 
 fn query_error(error: ControlError) -> QueryError {
@@ -213,6 +238,7 @@ impl ClusterInfo for ClusterTables {
         let jobs: Vec<Job> = registry::jobs(&self.db).await.map_err(query_error)?;
         let row = |j: Job| JobRow {
             id: j.id,
+            kind: job_kind(&j),
             owner_role: j.owner_role,
             rows_done: j.rows_done,
             rows_per_second: j.rows_per_second(),
@@ -243,8 +269,7 @@ impl ClusterInfo for ClusterTables {
     }
     async fn backups(&self) -> Result<BackupRows, QueryError> {
         let db = &self.db;
-        let read =
-            tokio::try_join!(records::all_sites(db), records::all_schedules(db), records::all_statuses(db));
+        let read = tokio::try_join!(records::all_sites(db), schedules(db), records::all_statuses(db));
         let (sites, schedules, statuses) = read.map_err(QueryError::Sql)?;
         Ok(BackupRows { sites, schedules, statuses })
     }
@@ -269,7 +294,7 @@ impl ClusterInfo for ClusterTables {
         let requests = backup::ledger::requests(db, database).await.map_err(QueryError::Sql)?;
         let statuses =
             backup::ledger::statuses_of(db, database_id, database).await.map_err(QueryError::Sql)?;
-        let schedules = records::all_schedules(db).await.map_err(QueryError::Sql)?;
+        let schedules = schedules(db).await.map_err(QueryError::Sql)?;
         Ok((requests, BackupRows { schedules, statuses, ..Default::default() }))
     }
     async fn slots(&self) -> Result<SlotRows, QueryError> {

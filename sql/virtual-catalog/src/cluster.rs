@@ -274,6 +274,7 @@ pub struct JobRow {
     pub rows_per_second: Option<f64>,
     pub seconds_left: Option<u64>,
     pub waiting_for: Option<String>,
+    pub kind: &'static str,
 }
 
 /// What went from one region to another, or stayed, since the processes began.
@@ -338,7 +339,7 @@ pub(super) fn jobs(rows: &mut Rows<'_>, jobs: Vec<JobRow>) {
             id: bigint(j.id), description: j.description, state: j.state, progress: Datum::Float8(j.progress),
             created: Datum::Timestamptz(j.created_micros), finished: j.finished_micros.map(Datum::Timestamptz),
             error: j.error, rows_done: bigint(j.rows_done), rows_per_second: j.rows_per_second.map(Datum::Float8),
-            seconds_left: j.seconds_left.map(bigint), waiting_for: j.waiting_for,
+            seconds_left: j.seconds_left.map(bigint), waiting_for: j.waiting_for, kind: j.kind,
         });
     }
 }

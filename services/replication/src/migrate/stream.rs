@@ -285,7 +285,7 @@ impl Watch {
         let state = row.text(0)?;
         let reason = row.get(1).map_or_else(|| format!("it is {state}"), str::to_owned);
         match state {
-            "failed" | "disabled" => {
+            "failed" | "paused" | "disabled" => {
                 return Err(Error::SubscriptionStopped { server: subscriber.name(), reason });
             }
             "copying" => {

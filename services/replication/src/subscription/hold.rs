@@ -8,7 +8,7 @@
 //! A hold expires, so an interrupted client never stalls a subscription.
 
 use super::records::{Records, transact};
-use super::status::{DISABLED, FAILED, status};
+use super::status::{DISABLED, FAILED, PAUSED, status};
 use crate::pgoutput::Lsn;
 use catalog::DatabaseDescriptor;
 use catalog::subscription::{Subscription, TableStatus};
@@ -67,6 +67,7 @@ impl Hold<'_> {
         let status = status(self.db, self.database, self.subscription).await?;
         match status.state {
             DISABLED => return Err(self.refusal("is disabled")),
+            PAUSED => return Err(self.refusal("is paused").with_hint("Run RESUME JOB for its job.")),
             FAILED => return Err(self.refusal(&format!("has failed: {}", status.error.unwrap_or_default()))),
             _ if !status.tables.iter().all(TableStatus::is_copied) => {
                 return Err(self.refusal("is still copying tables"));

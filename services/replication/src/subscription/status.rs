@@ -11,6 +11,7 @@ use txn::Db;
 
 pub const DISABLED: &str = "disabled";
 pub const FAILED: &str = "failed";
+pub const PAUSED: &str = "paused";
 const RETRYING: &str = "retrying";
 
 /// The region whose routers run the worker: the chosen one while the database has it, or else the primary one. `None`: any.
@@ -75,18 +76,20 @@ fn trouble(errors: &Errors, job: Option<&Job>) -> Option<(&'static str, String)>
         return errors.last.clone().map(|error| (FAILED, error));
     }
 
-    let what = match job {
+    let id = errors.job_id;
+    match job {
         Some(job) if matches!(job.state(), JobState::Pending | JobState::Running) => {
             let of_job = Some(&job.error).filter(|error| !error.is_empty());
-            return of_job.or(errors.last.as_ref()).map(|error| (RETRYING, error.clone()));
+            of_job.or(errors.last.as_ref()).map(|error| (RETRYING, error.clone()))
         }
         Some(job) if job.state() == JobState::Paused && !job.waiting_for.is_empty() => {
-            return Some((FAILED, format!("job {} is paused, and waits for {}", job.id, job.waiting_for)));
+            Some((PAUSED, format!("job {id} is paused, and waits for {}", job.waiting_for)))
         }
-        Some(job) if job.state() == JobState::Paused => "is paused",
-        _ => "has stopped",
-    };
-    Some((FAILED, format!("job {} {what}. Run ALTER SUBSCRIPTION ... ENABLE to continue.", errors.job_id)))
+        Some(job) if matches!(job.state(), JobState::Paused | JobState::PauseRequested) => {
+            Some((PAUSED, format!("job {id} is paused. Run RESUME JOB {id} to continue.")))
+        }
+        _ => Some((FAILED, format!("job {id} has stopped. Run ALTER SUBSCRIPTION ... ENABLE to continue."))),
+    }
 }
 
 fn table_status(table: &TableState) -> TableStatus {
