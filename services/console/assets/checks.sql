@@ -89,20 +89,42 @@ SELECT 'warning' AS level,
 FROM meridian_catalog.clocks WHERE error_ms IS NOT NULL AND trouble IS NOT NULL
 
 -- check: Backups
-SELECT CASE WHEN coalesce(error, verify_error) IS NULL THEN 'ok' ELSE 'warning' END AS level,
-       CASE WHEN error IS NOT NULL THEN format('The backup of %s to "%s" fails: %s.', subject, location, error)
-            WHEN verify_error IS NOT NULL THEN format('The backup of %s in "%s" failed its verification: %s.', subject, location, verify_error)
-            ELSE format('You can restore %s from "%s" up to %s UTC.', subject, location,
-                        to_char(last_restorable AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS')) END AS finding
-FROM (SELECT *, coalesce('database "' || database || '"', 'the cluster') AS subject FROM meridian_catalog.backup_status) b
-WHERE last_restorable IS NOT NULL OR error IS NOT NULL
+WITH backups AS MATERIALIZED (
+  SELECT b.*, s.paused, coalesce('database "' || b.database || '"', 'the cluster') AS subject,
+         -- Without a log, RESTORE accepts only the exact time of a backup.
+         coalesce('The newest restore point is ' || to_char(b.last_restorable AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS.US"+00."'),
+                  'There is no restore point.') AS newest,
+         -- Both limits are those of the operator's condition BackupCurrent.
+         s.continuous AND b.last_restorable < now() - (s.log_every_seconds + 50) * interval '1 s' AS is_lagging,
+         least(s.due_since, s.next_full, s.next_incremental) < now() - interval '3 hours' AS is_overdue
+  FROM meridian_catalog.backup_status b LEFT JOIN meridian_catalog.backup_schedules s ON s.name = b.schedule
+), judged AS (
+  SELECT *,
+         CASE WHEN paused THEN format('have stopped, because schedule "%s" is paused', schedule)
+              WHEN error IS NOT NULL THEN 'fail: ' || error
+              WHEN verify_error IS NOT NULL THEN 'failed their verification: ' || verify_error
+              WHEN is_lagging THEN 'lag behind' || coalesce(', held back by ' || held_back_by, '')
+              WHEN is_overdue THEN 'are more than three hours overdue'
+              -- A schedule made the newest restore point, the database still exists, and no other schedule covers it.
+              WHEN schedule IS NULL
+                   AND (last_restorable > last_backup
+                        OR (series, last_backup) IN (SELECT series, moment FROM meridian_catalog.backup_jobs WHERE schedule IS NOT NULL))
+                   AND (database IS NULL OR database IN (SELECT datname::text FROM pg_catalog.pg_database))
+                   AND NOT EXISTS (SELECT FROM backups o WHERE NOT o.paused AND (o.database IS NULL OR o.database = b.database))
+              THEN 'have stopped, because their schedule was dropped' END AS trouble
+  FROM backups b
+)
+SELECT CASE WHEN trouble IS NOT NULL THEN 'warning' WHEN schedule IS NULL THEN 'note' ELSE 'ok' END AS level,
+       format('Backups of %s to "%s" %s. %s', subject, location,
+              coalesce(trouble, CASE WHEN schedule IS NULL THEN 'have no schedule' ELSE 'are on schedule' END), newest) AS finding
+FROM judged WHERE last_restorable IS NOT NULL OR trouble IS NOT NULL
 UNION ALL
 SELECT 'note', 'No backup can be restored yet.'
-FROM meridian_catalog.backup_status HAVING count(last_restorable) = 0 AND pg_has_role('pg_read_all_stats', 'USAGE')
+FROM backups HAVING count(last_restorable) = 0 AND pg_has_role('pg_read_all_stats', 'USAGE')
 
 -- check: Replication
-SELECT 'warning' AS level, format('Subscription "%s" %s.', name, CASE state WHEN 'failed' THEN 'has failed' ELSE 'is retrying' END) AS finding
-FROM meridian_catalog.subscriptions WHERE state IN ('failed', 'retrying')
+SELECT 'warning' AS level, format('Subscription "%s" %s.', name, CASE state WHEN 'failed' THEN 'has failed' ELSE 'is ' || state END) AS finding
+FROM meridian_catalog.subscriptions WHERE state IN ('failed', 'paused', 'retrying')
 UNION ALL
 SELECT 'warning', format('Replication slot "%s" is lost.', name) FROM meridian_catalog.replication_slots WHERE lost IS NOT NULL
 

@@ -1,6 +1,6 @@
 // Logs in, draws the frame around the pages, and follows the address.
 
-import { changeDatabase, logIn, logInEvents, logOut, query, reportOf, rowsOf, session } from './lib/api.js';
+import { changeDatabase, forgetSecrets, logIn, logInEvents, logOut, query, reportOf, rowsOf, session } from './lib/api.js';
 import { CELLS, SILENT, ZONES, inSilentRegions } from './lib/cells.js';
 import { Slot, changes, html, replace } from './lib/dom.js';
 import { and, groupBy } from './lib/format.js';
@@ -147,7 +147,14 @@ function databaseChooser(signal, current) {
  */
 function topBar(signal, { user, database, region, version }, links) {
   const leave = async () => {
-    await logOut().catch(() => undefined);
+    try {
+      await logOut();
+    } catch (error) {
+      const advice = 'Try again. If you leave anyway, your sessions and an open transaction stay at the router until they expire.';
+      const question = [message(reportOf(error), 'error'), html('p', {}, advice)];
+      if (!(await ask('You are not logged out', question, 'Leave anyway', 'Close'))) return;
+      forgetSecrets();
+    }
     sessionStorage.clear();
     location.reload();
   };

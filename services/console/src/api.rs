@@ -6,15 +6,14 @@
 //! | `/api/database` | `database`, `password_key` | the same, for a log-in that replaces this one |
 //! | `/api/session` | | who is logged in, and where |
 //! | `/api/query`, `/api/run` | a statement of a panel, or of the editor | its outcome, also if it has failed |
-//! | `/api/export` | `sql`, `flavour` | see `export` |
+//! | `/api/export` | a statement of the editor | see `export` |
 //! | `/api/cancel`, `/api/log-out` | | |
 
 use crate::connection::{Credentials, REQUEST_BYTES_MAX, SqlPort};
-use crate::export::{self, Flavour};
 use crate::guard::{self, Scheme, Site};
 use crate::log_ins::{Issued, LogIn, LogIns, PasswordKey};
 use crate::outcome::Report;
-use crate::{assets, statements};
+use crate::{assets, export, statements};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, StreamBody, combinators::UnsyncBoxBody};
 use hyper::body::{Frame, Incoming};
@@ -62,12 +61,6 @@ enum LogInBy {
 struct DatabaseChange {
     database: String,
     password_key: PasswordKey,
-}
-
-#[derive(Deserialize)]
-struct ExportOrder {
-    sql: String,
-    flavour: Flavour,
 }
 
 /// The console of one router.
@@ -181,9 +174,9 @@ impl Console {
                 Ok(with_json(&statements::run_in_editor(editor, statement).await))
             }
             "/api/export" => {
-                let order: ExportOrder = parse(body)?;
+                let statement = parse(body)?;
                 let editor = statements::take_editor(&log_in).await.map_err(Refusal::busy)?;
-                Ok(with_chunks(export::start(editor, order.sql, order.flavour)))
+                Ok(with_chunks(export::start(editor, statement)))
             }
             "/api/cancel" => {
                 log_in.editor_handle.cancel().await;

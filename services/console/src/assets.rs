@@ -14,6 +14,7 @@ const FILES: &[(&str, &[u8])] = files![
     "lib/cells.js",
     "lib/chart.js",
     "lib/code.js",
+    "lib/csv.js",
     "lib/dom.js",
     "lib/editor-session.js",
     "lib/format.js",

@@ -1,6 +1,6 @@
 //! A PostgreSQL client on a stream in memory: it logs in by SCRAM, sends one statement at a time, and reads its rows as text.
 //!
-//! `tokio-postgres` gives text only for a simple query, which has neither parameters nor a limit of rows. So this uses its lower half.
+//! `tokio-postgres` gives text only for a simple query, which has no parameters. So this uses its lower half.
 
 use crate::outcome::{Column, Outcome, Report, Row, Transaction};
 use bytes::BytesMut;
@@ -38,9 +38,18 @@ pub struct Statement {
     pub sql: String,
     #[serde(default)]
     pub parameters: Vec<Option<String>>,
-    /// Ends a query once it has given the rows that can be shown.
     #[serde(default)]
-    pub stops_early: bool,
+    pub access: Access,
+}
+
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Access {
+    /// Whatever the session permits.
+    #[default]
+    ReadWrite,
+    /// The router refuses writes, and the statement is rolled back.
+    ReadOnly,
 }
 
 /// What others may do with a session while it runs a statement.
@@ -133,22 +142,33 @@ impl Connection {
         }
     }
 
-    /// Sends a statement, whose answer `next_row` then reads. With `rows_max` other than 0 it stops after so many rows.
+    /// Sends a statement, whose answer `next_row` then reads.
     ///
     /// # Errors
     /// The statement has a NUL character, or the session has ended.
-    pub async fn send(&mut self, statement: &Statement, rows_max: usize) -> Result<(), Box<Report>> {
-        if let Err(error) = write_statement(statement, rows_max, &mut self.output) {
+    pub async fn send(&mut self, statement: &Statement) -> Result<(), Box<Report>> {
+        if let Err(error) = write_statement(statement, &mut self.output) {
             self.output.clear();
             return Err(Report::error("22021", format!("the statement cannot be sent: {error}")));
         }
         self.flush().await.map_err(|error| lost(&error))
     }
 
+    /// Runs one of the console's own statements, and ignores its rows.
+    pub async fn command(&mut self, sql: &str) -> Outcome {
+        let statement = Statement { sql: sql.to_owned(), parameters: Vec::new(), access: Access::ReadWrite };
+        if let Err(error) = self.send(&statement).await {
+            return Outcome::failed(error);
+        }
+
+        let mut outcome = Outcome::default();
+        while self.next_row(&mut outcome).await.is_some() {}
+        outcome
+    }
+
     /// The next row, or `None` when the statement has ended. All else that comes goes into `outcome`, the session's end too.
     pub async fn next_row(&mut self, outcome: &mut Outcome) -> Option<Row> {
         let read = self.read_row(outcome).await;
-        outcome.transaction = self.transaction;
         read.unwrap_or_else(|error| {
             outcome.error.get_or_insert_with(|| lost(&error));
             None
@@ -228,17 +248,13 @@ fn write_startup(credentials: &Credentials, settings: &[(&str, &str)], out: &mut
     frontend::startup_message(parameters, out)
 }
 
-fn write_statement(statement: &Statement, rows_max: usize, out: &mut BytesMut) -> io::Result<()> {
+fn write_statement(statement: &Statement, out: &mut BytesMut) -> io::Result<()> {
     let (no_types, all_text) = (None::<u32>, None::<i16>);
     frontend::parse("", &statement.sql, no_types, out)?;
     frontend::bind("", "", all_text, &statement.parameters, write_parameter, all_text, out)
         .map_err(|_| io::Error::other("it has too many parameters"))?;
     frontend::describe(b'P', "", out)?;
-    frontend::execute("", i32::try_from(rows_max).unwrap_or(i32::MAX), out)?;
-    if rows_max > 0 {
-        // An open transaction would keep the rest of the query.
-        frontend::close(b'P', "", out)?;
-    }
+    frontend::execute("", 0, out)?;
     frontend::sync(out);
     Ok(())
 }

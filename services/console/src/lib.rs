@@ -3,9 +3,10 @@
 //! ```text
 //! outcome     what a statement has answered, as the pages get it
 //! connection  a PostgreSQL client on a stream in memory
+//! execution   runs one statement, read-only if the page asks for that
 //! log_ins     who is logged in, with the sessions of each
 //! statements  runs those of panels, within a deadline, and those of the editor
-//! export      all rows of a query as CSV
+//! export      streams all rows of a statement
 //! assets      the files of the pages, which lie in the binary
 //! checks      the queries that say what is wrong; `meridian status` runs them too
 //! guard       which requests are answered, and the headers of every answer
@@ -17,6 +18,7 @@
 
 mod outcome;
 mod connection;
+mod execution;
 mod log_ins;
 mod statements;
 mod export;

@@ -11,9 +11,9 @@ pub type Row = Vec<Option<String>>;
 pub struct Outcome {
     pub columns: Vec<Column>,
     pub rows: Vec<Row>,
-    /// The statement has, or had, more rows than these.
+    /// The statement returned more rows than these.
     pub is_cut: bool,
-    /// Such as `UPDATE 3`. Absent after an error, and if the statement was stopped at its first rows.
+    /// Such as `UPDATE 3`. Absent after an error.
     pub tag: Option<String>,
     pub notices: Vec<Report>,
     pub error: Option<Box<Report>>,
@@ -38,13 +38,6 @@ impl Outcome {
 pub struct Column {
     pub name: String,
     pub type_oid: u32,
-}
-
-impl Column {
-    /// Whether it is an integer, an OID, a real or a numeric.
-    pub fn is_number(&self) -> bool {
-        matches!(self.type_oid, 20 | 21 | 23 | 26 | 700 | 701 | 1700)
-    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

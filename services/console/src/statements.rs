@@ -3,6 +3,7 @@
 //! Each runs in a task of its own, which reads the answer to its end. So a request that is given up leaves its session usable.
 
 use crate::connection::{Connection, Statement};
+use crate::execution::Execution;
 use crate::log_ins::{Editor, LogIn};
 use crate::outcome::{Outcome, Report, Transaction};
 use std::pin::pin;
@@ -21,25 +22,18 @@ const EDITOR_ROWS_MAX: usize = 1_000;
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 const VALUE_OVERHEAD_BYTES: usize = 24;
 
-/// Keeps the first rows, and reads past the others.
+/// Runs the statement to its end, and keeps only its first rows.
 async fn run(connection: &mut Connection, statement: &Statement, rows_max: usize) -> Outcome {
-    let started = Instant::now();
-    // One row more tells whether there are more.
-    let asked = if statement.stops_early { rows_max + 1 } else { 0 };
-    if let Err(error) = connection.send(statement, asked).await {
-        return Outcome { transaction: connection.transaction, ..Outcome::failed(error) };
-    }
-
-    let (mut outcome, mut bytes) = (Outcome::default(), 0);
-    while let Some(row) = connection.next_row(&mut outcome).await {
+    let (mut execution, mut bytes) = (Execution::start(connection, statement).await, 0);
+    while let Some(row) = execution.next_row().await {
+        let outcome = &mut execution.outcome;
         bytes += row.len() * VALUE_OVERHEAD_BYTES + row.iter().flatten().map(String::len).sum::<usize>();
         outcome.is_cut |= outcome.rows.len() == rows_max || bytes > ANSWER_BYTES_MAX;
         if !outcome.is_cut {
             outcome.rows.push(row);
         }
     }
-    outcome.milliseconds = started.elapsed().as_secs_f64() * 1e3;
-    outcome
+    execution.finish().await
 }
 
 /// The statement is cancelled at the deadline, or when the caller goes.
@@ -82,11 +76,10 @@ async fn serve_panel(log_in: Arc<LogIn>, statement: Statement, mut answer: onesh
         tracing::debug!(pid = handle.pid, code = %error.code, "a statement that no panel waits for has failed");
     }
 
-    if connection.transaction != Transaction::Idle {
-        let rollback = Statement { sql: "ROLLBACK".to_owned(), parameters: Vec::new(), stops_early: false };
-        if let Some(error) = run(&mut connection, &rollback, 0).await.error {
-            tracing::warn!(pid = handle.pid, code = %error.code, "the session of a console's panel did not roll back");
-        }
+    if connection.transaction != Transaction::Idle
+        && let Some(error) = connection.command("ROLLBACK").await.error
+    {
+        tracing::warn!(pid = handle.pid, code = %error.code, "the session of a console's panel did not roll back");
     }
     log_in.panels.lock().push(connection);
 }

@@ -8,6 +8,8 @@ import { MARKUP, shows } from './fixture.js';
 /** @import { Visitor } from './browser.js' */
 /** @import { Fixture } from './fixture.js' */
 
+const CLOSED = 'SELECT sum(closed) FROM accounts';
+
 /** @param {Fixture} fixture */
 export function editorCases(fixture) {
   test('is a session with values as text, completion, history, plans, the past and exports', (context) =>
@@ -32,6 +34,18 @@ async function values(visitor, sql) {
 async function exported({ page }, button) {
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: button }).click()]);
   return readFile(await download.path(), 'utf8');
+}
+
+/**
+ * Answers the question whether a statement may write.
+ * @param {Visitor} visitor
+ * @param {string} button
+ */
+async function answer(visitor, button) {
+  const dialog = visitor.page.getByRole('dialog');
+  await shows(dialog, 'Cannot execute UPDATE in a read-only transaction');
+  await dialog.getByRole('button', { name: button, exact: true }).click();
+  await visitor.settled();
 }
 
 /** @type {Record<string, (visitor: Visitor, fixture: Fixture) => Promise<void>>} */
@@ -74,17 +88,27 @@ const STEPS = {
     await shows(page.getByRole('textbox', { name: 'SQL' }), 'SELECT pg_sleep(600)');
   },
 
-  async 'a completed name keeps the quotes within it'(visitor) {
+  async 'a completed name keeps the quotes within it, and a reserved word gets quotes'(visitor) {
     const { page } = visitor;
     const loaded = page.waitForResponse((response) => response.request().postData()?.includes('array_agg(a.attname') ?? false);
-    await visitor.run('CREATE TABLE "five ""inch" (id int PRIMARY KEY)');
+    await visitor.run('CREATE TABLE "five ""inch" (id int PRIMARY KEY); CREATE TABLE logins ("user" text PRIMARY KEY)');
     await (await loaded).finished();
 
     await visitor.write('SELECT * FROM ');
     await page.keyboard.type('"five');
     await page.getByRole('option', { name: 'inch' }).click();
     await shows(page.getByRole('textbox', { name: 'SQL' }), 'SELECT * FROM "five ""inch"');
-    await visitor.run('DROP TABLE "five ""inch"');
+
+    for (const qualifier of ['', 'l.']) {
+      await visitor.write('SELECT 1 FROM logins l WHERE ');
+      await page.keyboard.type(`${qualifier}us`);
+      // The column comes before the keyword.
+      const options = page.getByRole('option', { name: 'user', exact: true });
+      await options.nth(1).waitFor();
+      await options.first().click();
+      await shows(page.getByRole('textbox', { name: 'SQL' }), `WHERE ${qualifier}"user"`);
+    }
+    await visitor.run('DROP TABLE "five ""inch", logins');
   },
 
   async 'a plan shows where rows cross a border'(visitor) {
@@ -105,13 +129,73 @@ const STEPS = {
     await shows(await visitor.run(query), 'the first 1,000 rows');
     assert.equal(await exported(visitor, 'Export CSV'), `${await demo.sql(`COPY (${query}) TO STDOUT (FORMAT csv, HEADER)`)}\n`);
     await visitor.settled();
-    assert.equal((await exported(visitor, 'CSV for spreadsheets')).split('\n')[1], `-1,"'=1,""",`);
+    assert.equal((await exported(visitor, 'Rerun for spreadsheets')).split('\n')[1], `-1,"'=1,""",`);
     await visitor.settled();
 
-    await visitor.run('SELECT 10 / n FROM counters');
+    await visitor.run('SELECT 10 / (n + 2000 - g) FROM counters, generate_series(1, 2000) g');
     await demo.sql('UPDATE counters SET n = 0');
     await visitor.page.getByRole('button', { name: 'Export CSV' }).click();
     await shows(visitor.page.getByRole('dialog', { name: 'No file was saved' }), 'Division by zero');
     await visitor.page.keyboard.press('Escape');
+  },
+
+  async 'a statement runs to its end, although only its first rows are shown'(visitor, { demo }) {
+    await demo.sql(`CREATE TABLE accounts AS SELECT id, 0 AS closed FROM generate_series(1, 1500) id; ALTER TABLE accounts ADD PRIMARY KEY (id);
+      CREATE FUNCTION close_account(int) RETURNS int LANGUAGE sql AS 'UPDATE accounts SET closed = closed + 1 WHERE id = $1 RETURNING closed'`);
+
+    await shows(await visitor.run('SELECT 1 / (2000 - n) FROM generate_series(1, 3000) n'), 'Division by zero');
+    await shows(await visitor.run('SELECT close_account(id) FROM accounts'), 'SELECT 1500, the first 1,000 rows');
+    assert.equal(await demo.sql(CLOSED), '1500');
+  },
+
+  async 'an export and a plan repeat a write only if the user agrees'(visitor, { demo }) {
+    await visitor.page.getByRole('button', { name: 'Export CSV' }).click();
+    await answer(visitor, 'Do not run it');
+    await visitor.run('SELECT close_account(1)');
+    assert.equal(await exported(visitor, 'Export CSV'), 'close_account\n2\n');
+    assert.equal(await demo.sql(CLOSED), '1501');
+
+    for (const [button, closed] of [
+      ['Do not run it', '1501'],
+      ['Run it', '1502'],
+    ]) {
+      await visitor.page.getByRole('button', { name: 'Explain analyze' }).click();
+      await answer(visitor, button);
+      assert.equal(await demo.sql(CLOSED), closed);
+    }
+
+    // A read-only transaction may write a temporary table.
+    await visitor.run('CREATE TEMPORARY TABLE scratch (n int)');
+    await visitor.run('INSERT INTO scratch VALUES (1)', 'Explain analyze');
+    assert.deepEqual(await values(visitor, 'SELECT count(*) FROM scratch'), ['0']);
+  },
+
+  async 'inside a transaction they see its writes, and a refusal does not fail it'(visitor, { demo }) {
+    await visitor.run('BEGIN ISOLATION LEVEL REPEATABLE READ; UPDATE accounts SET closed = 7');
+    await visitor.run('SELECT closed FROM accounts');
+    assert.equal(await exported(visitor, 'Export CSV'), `closed\n${'7\n'.repeat(1500)}`);
+    await visitor.settled();
+
+    await visitor.run('SELECT CASE id WHEN 1200 THEN close_account(id) END FROM accounts');
+    for (const button of ['Export CSV', 'Explain analyze']) {
+      await visitor.page.getByRole('button', { name: button }).click();
+      await answer(visitor, 'Do not run it');
+    }
+    await shows(await visitor.run('SELECT close_account(1); COMMIT'), /COMMIT.*COMMIT/s);
+    assert.equal(await demo.sql(CLOSED), String(7 * 1500 + 2));
+  },
+
+  async 'an export reads at the time of the rows on the screen'(visitor, { demo }) {
+    await visitor.page.getByLabel('As of').fill('-1ms');
+    const result = await visitor.run('SELECT closed FROM accounts WHERE id BETWEEN 2 AND 1100');
+    await shows(result, /as of \d{4}-\d\d-\d\d [\d:.]+\+00/);
+    await demo.sql('UPDATE accounts SET closed = 9 WHERE id = 2');
+    assert.equal(await exported(visitor, 'Export CSV'), `closed\n${'7\n'.repeat(1099)}`);
+    await visitor.settled();
+
+    await visitor.page.getByLabel('As of').fill('soon');
+    await shows(await visitor.run('SELECT 1'), 'is no timestamp, interval or number');
+    await visitor.page.getByLabel('As of').fill('');
+    await visitor.run('DROP TABLE accounts, scratch; DROP FUNCTION close_account');
   },
 };

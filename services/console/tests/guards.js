@@ -49,6 +49,18 @@ export function guardCases(fixture) {
     await page.context().close();
   });
 
+  test('a log-out that does not reach the router says so, and can be repeated', async () => {
+    const visitor = await fixture.visitor();
+    const { page } = visitor;
+    await visitor.logIn('pair', PASSWORD);
+    await page.route('**/api/log-out', (route) => route.abort(), { times: 1 });
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await page.getByRole('dialog', { name: 'You are not logged out' }).getByRole('button', { name: 'Close' }).click();
+
+    await visitor.leave();
+    await fixture.until(`SELECT count(*) FROM pg_stat_activity WHERE usename = 'pair'`, '0');
+  });
+
   test('a call needs the console as its origin, the cookie and the token', async () => {
     const key = await keyOf(await logIn('watcher'));
     const status = async (/** @type {Record<string, string>} */ headers) => (await call('query', { sql: 'SELECT 1' }, headers)).status;

@@ -138,6 +138,53 @@ const STEPS = {
     await visitor.page.unroute('**/api/query');
   },
 
+  async 'backups without a log are instants, and RESTORE accepts each time that the pages name'(visitor, { demo }) {
+    await demo.sql(`CREATE DATABASE small;
+      BACKUP DATABASE small INTO LOCATION local;
+      BACKUP DATABASE small INTO LOCATION local WITH incremental`);
+    const small = (/** @type {string} */ panel) => visitor.panel(panel).getByRole('article').filter({ hasText: 'Database "small"' });
+
+    await visitor.open('Backups');
+    const points = small('Restore points in "local"');
+    await shows(points, /Incremental backupexactly .*Full backupexactly /);
+    assert.deepEqual([await points.locator('.instant').count(), await points.locator('.period').count()], [2, 0]);
+    const [newest, oldest] = await points.locator('code').allInnerTexts();
+    assert.deepEqual(await small('Backups').locator('code').allInnerTexts(), [oldest, newest]);
+
+    await visitor.open('Map');
+    const finding = visitor.panel('Health').locator('li').filter({ hasText: 'Backups of database small' });
+    const named = /^note: .* have no schedule\. The newest restore point is (.*\+00)\./.exec((await finding.textContent()) ?? '')?.[1];
+    assert.equal(await demo.sql(`SELECT '${named}'::timestamptz`), newest);
+    await demo.sql(`RESTORE DATABASE small FROM LOCATION local AS OF SYSTEM TIME '${oldest}' WITH new_db_name = 'oldest';
+      RESTORE DATABASE small FROM LOCATION local AS OF SYSTEM TIME '${named}' WITH new_db_name = 'newest';
+      DROP DATABASE small; DROP DATABASE oldest; DROP DATABASE newest`);
+  },
+
+  async 'a schedule that fails, lags or is overdue gets no tick'(visitor) {
+    // These states take hours to arise, so the catalog's views are replaced by rows.
+    const names = `(VALUES ('failing'), ('lagging'), ('overdue'), ('sound')) v (name)`;
+    const status = `(SELECT name AS database, 'far' AS location, name AS schedule, name AS series, now() - interval '1 hour' AS last_restorable,
+      now() AS last_backup, NULL AS held_back_by, NULL AS verify_error, CASE name WHEN 'failing' THEN 'no bucket' END AS error FROM ${names})`;
+    const schedules = `(SELECT name, false AS paused, name = 'lagging' AS continuous, 10 AS log_every_seconds, NULL::timestamptz AS due_since,
+      now() - CASE name WHEN 'overdue' THEN interval '4 hours' ELSE '-1 hour' END AS next_full, now() AS next_incremental FROM ${names})`;
+    await visitor.page.route('**/api/query', (route) => {
+      const { sql, ...rest } = route.request().postDataJSON();
+      const replaced = sql.replace('meridian_catalog.backup_status', status).replace('meridian_catalog.backup_schedules', schedules);
+      return route.continue({ postData: JSON.stringify({ ...rest, sql: replaced }) });
+    });
+
+    await visitor.open('Editor');
+    await visitor.open('Map');
+    const findings = await visitor.panel('Health').locator('li').filter({ hasText: 'Backups of' }).allTextContents();
+    assert.deepEqual(findings.map((text) => text.split('.')[0]).sort(), [
+      'ok: Backups of database sound to far are on schedule',
+      'warning: Backups of database failing to far fail: no bucket',
+      'warning: Backups of database lagging to far lag behind',
+      'warning: Backups of database overdue to far are more than three hours overdue',
+    ]);
+    await visitor.page.unroute('**/api/query');
+  },
+
   async 'a reshard shows its stage and both keys'(visitor, { demo }) {
     await demo.sql('CREATE TABLE rides (id int PRIMARY KEY); ALTER TABLE rides SET SHARD BY spread(id) REST BEFORE SWITCH');
     await visitor.open('Jobs');
@@ -156,6 +203,21 @@ const STEPS = {
 
     await visitor.open('Replication');
     await shows(visitor.panel('Publications').getByRole('row'), `${MARKUP}all regions`);
+
+    // The Jobs page also knows the subscriptions of other databases.
+    const job = await demo.sql(`SELECT id FROM meridian_catalog.jobs WHERE kind = 'subscription'`);
+    const state = '\\connect mirror\nSELECT state FROM meridian_catalog.subscriptions';
+    await fixture.until(state, 'streaming');
+    await visitor.open('Jobs');
+    await page.getByRole('button', { name: `Cancel job ${job}` }).click();
+    await shows(page.getByRole('dialog'), 'The rows that it has applied stay');
+    await page.keyboard.press('Escape');
+    await page.getByRole('button', { name: `Pause job ${job}` }).click();
+    await fixture.until(`SELECT state FROM meridian_catalog.jobs WHERE id = ${job}`, 'paused');
+    assert.equal(await demo.sql(state), 'paused');
+    await page.getByRole('button', { name: `Resume job ${job}` }).click();
+
+    await visitor.open('Replication');
     await visitor.changeDatabase('mirror');
     await shows(visitor.panel('Subscriptions').getByRole('row'), /^feedstreaming.*1 of 1 table5 rows/);
     await shows(visitor.panel('Replication slots').getByRole('row'), /^feedappstreamingeu-westpgoutput/);

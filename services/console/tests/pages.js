@@ -85,6 +85,7 @@ const CHECKS = {
   },
   async Backups(visitor, { seesOthers }) {
     await shows(visitor.panel('Backups'), seesOthers ? 'The cluster, in location "local"' : 'There is no backup, or your role');
+    if (seesOthers) await shows(visitor.panel('Restore points in "local"'), /Continuous logany time from|Must be superuser/);
     await shows(visitor.panel('Recent runs'), seesOthers ? 'Full backup' : 'There is no run');
   },
   async Replication(visitor, { seesCluster }) {
@@ -158,6 +159,8 @@ export function pageCases(fixture) {
       await visitor.open('Jobs');
       await press(page.getByRole('button', { name: `Pause job ${job}` }));
       await visitor.open('Map');
+      await shows(visitor.panel('Health'), /warning: Backups of the cluster to local have stopped, because schedule demo is paused/);
+      assert.equal(await demo.sql('SELECT paused, next_full FROM meridian_catalog.backup_schedules'), 't|');
       await press(
         page
           .getByRole('listitem')
@@ -166,14 +169,15 @@ export function pageCases(fixture) {
       );
       await press(page.getByRole('button', { name: `Resume job ${job}` }));
       await press(page.getByRole('button', { name: `Cancel job ${job}` }));
+      await shows(page.getByRole('dialog'), 'This drops the backup schedule');
       await press(page.getByRole('dialog').getByRole('button', { name: `Cancel job ${job}` }));
-      await fixture.until(
-        `SELECT state IN ('cancel-requested', 'reverting', 'cancelled') FROM meridian_catalog.jobs WHERE id = ${job}`,
-        't',
-      );
+      await fixture.until(`SELECT state FROM meridian_catalog.jobs WHERE id = ${job}`, 'cancelled');
 
       await press(page.getByRole('button', { name: 'SQL of Reshards' }));
       await shows(visitor.panel('Reshards'), /FROM meridian_catalog.reshards.*0 rows/s);
+
+      await visitor.open('Map');
+      await shows(visitor.panel('Health'), /warning: Backups of the cluster to local have stopped, because their schedule was dropped/);
     }));
 
   test('meridian status says the same in a terminal', async () => {

@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { csvHeading, csvRows } from '../assets/lib/csv.js';
 import { bytes, elements } from '../assets/lib/format.js';
 import { ofExplain, ofOutline } from '../assets/lib/plan.js';
-import { isQuery, split } from '../assets/lib/script.js';
+import { split } from '../assets/lib/script.js';
 
 /** @import { Home } from '../assets/lib/homes.js' */
 
@@ -31,9 +32,20 @@ test('a script is cut only at the semicolons that end statements', () => {
   assert.deepEqual(split('/* only */ -- comments'), []);
 });
 
-test('only a query that names no write is stopped early or run again', () => {
-  const script = `(select 'delete'); table t; with d as (delete from t returning *) table d; select 1 into u; insert into t values (1)`;
-  assert.deepEqual(split(script).map(isQuery), [true, true, false, false, false]);
+test('an exact export changes no value and tells NULL from empty, and a spreadsheet gets no formula', () => {
+  const columns = [
+    { name: '=n', type_oid: 20 },
+    { name: 't', type_oid: 25 },
+  ];
+  const rows = [
+    ['-1', ' =1+1'],
+    [null, ''],
+    ['2', 'a "b",\nc'],
+    ['3', '\\.'],
+  ];
+  const csv = (/** @type {'exact' | 'spreadsheet'} */ flavour) => csvHeading(columns, flavour) + csvRows({ columns, rows }, flavour);
+  assert.equal(csv('exact'), '=n,t\n-1, =1+1\n,""\n2,"a ""b"",\nc"\n3,"\\."\n');
+  assert.equal(csv('spreadsheet'), `\ufeff"'=n","t"\n-1,"' =1+1"\n,""\n2,"a ""b"",\nc"\n3,"\\."\n`);
 });
 
 test('arrays and sizes are read as PostgreSQL means them', () => {

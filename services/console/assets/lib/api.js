@@ -10,6 +10,7 @@
  * @property {number | null} [position]
  */
 /** @typedef {'idle' | 'open' | 'failed'} Transaction */
+/** @typedef {'read-write' | 'read-only'} Access With `read-only`, the router refuses writes and the statement is rolled back. */
 /**
  * @typedef {object} Outcome
  * @property {{ name: string, type_oid: number }[]} columns
@@ -36,8 +37,6 @@
 const TOKEN = 'token';
 /** Decrypts the password that the server keeps for a change of database. */
 const PASSWORD_KEY = 'password key';
-/** The outcome of an export ends with its length in so many hexadecimal digits. */
-const LENGTH_DIGITS = 8;
 
 /** Sends `ended` when the server no longer knows the log-in. */
 export const logInEvents = new EventTarget();
@@ -88,7 +87,7 @@ async function keepSecrets(response) {
   localStorage.setItem(TOKEN, token);
 }
 
-function forgetSecrets() {
+export function forgetSecrets() {
   [PASSWORD_KEY, TOKEN].forEach((name) => localStorage.removeItem(name));
 }
 
@@ -103,12 +102,10 @@ export function changeDatabase(database) {
   return navigator.locks.request(TOKEN, async () => keepSecrets(await post('database', body)));
 }
 
+/** If the request fails, the browser stays logged in, because the sessions may still be open. */
 export async function logOut() {
-  try {
-    await post('log-out');
-  } finally {
-    forgetSecrets();
-  }
+  await post('log-out');
+  forgetSecrets();
 }
 
 /** @returns {Promise<Session | null>} Null: nobody is logged in. */
@@ -136,11 +133,11 @@ export async function query(sql, parameters = [], signal) {
 /**
  * Runs a statement in the editor's session.
  * @param {string} sql
- * @param {boolean} stopsEarly Whether it ends once it has given the rows that can be shown.
+ * @param {Access} access
  * @returns {Promise<Outcome>}
  */
-export async function run(sql, stopsEarly = false) {
-  return (await post('run', { sql, stops_early: stopsEarly })).json();
+export async function run(sql, access = 'read-write') {
+  return (await post('run', { sql, access })).json();
 }
 
 /**
@@ -163,18 +160,30 @@ export async function cancel() {
 }
 
 /**
- * Runs a query in the editor's session. The file is whole only if the outcome has no error.
+ * Runs a statement in the editor's session, and passes on all of its rows in batches. They are complete only if the outcome has no error.
  * @param {string} sql
- * @param {'exact' | 'spreadsheet'} flavour
- * @returns {Promise<{ file: Blob, outcome: Outcome }>}
+ * @param {Access} access
+ * @param {(batch: Pick<Outcome, 'columns' | 'rows'>) => void} take
+ * @returns {Promise<Outcome>}
  */
-export async function exportRows(sql, flavour) {
-  const all = await (await post('export', { sql, flavour })).blob();
-  const digits = await all.slice(-LENGTH_DIGITS).text();
-  if (!/^[0-9a-f]{8}$/.test(digits)) throw new Error('the export broke off');
+export async function streamRows(sql, access, take) {
+  const reader = (await post('export', { sql, access })).body?.pipeThrough(new TextDecoderStream()).getReader();
+  /** @type {Outcome['columns'] | undefined} */
+  let columns;
+  let unfinishedLine = '';
 
-  const end = all.size - LENGTH_DIGITS - parseInt(digits, 16);
-  return { file: all.slice(0, end, 'text/csv'), outcome: JSON.parse(await all.slice(end, -LENGTH_DIGITS).text()) };
+  for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader?.read()) {
+    const lines = chunk.value.split('\n');
+    lines[0] = unfinishedLine + lines[0];
+    unfinishedLine = lines.pop() ?? '';
+
+    const values = lines.map((line) => JSON.parse(line));
+    columns ??= values.shift();
+    if (columns) take({ columns, rows: values.filter(Array.isArray) });
+    const outcome = values.find((value) => !Array.isArray(value));
+    if (outcome) return outcome;
+  }
+  throw new Error('the export broke off');
 }
 
 /**

@@ -31,18 +31,24 @@ const HIGHLIGHTS = cm.HighlightStyle.define([
   { tag: cm.tags.comment, color: 'var(--muted)', fontStyle: 'italic' },
 ]);
 
-/** @param {Row[]} relations With `nspname`, `relname` and `columns`. */
+/** @param {Row[]} relations With `nspname`, `relname` and `columns`, and each again with `quoted_`, as SQL must spell it. */
 function language(relations) {
-  const named = (/** @type {string} */ label, /** @type {string} */ type) => ({ label, type, apply: identifier(label) });
+  const columnsOf = (/** @type {Row} */ row) => {
+    const quoted = elements(row.quoted_columns);
+    return elements(row.columns).map((label, at) => ({ label, type: 'property', apply: quoted[at] }));
+  };
   // CodeMirror takes a dot in a key for a level of its own.
   const key = (/** @type {string} */ name) => name.replaceAll('.', '\\.');
-  const table = (/** @type {Row} */ { relname, columns }) => [
-    key(relname),
-    { self: named(relname, 'type'), children: elements(columns).map((column) => named(column, 'property')) },
+  const table = (/** @type {Row} */ row) => [
+    key(row.relname),
+    { self: { label: row.relname, type: 'type', apply: row.quoted_relname }, children: columnsOf(row) },
   ];
   const schemas = Array.from(
     groupBy(relations, (row) => row.nspname),
-    ([name, rows]) => [key(name), { self: named(name, 'namespace'), children: Object.fromEntries(rows.map(table)) }],
+    ([name, rows]) => [
+      key(name),
+      { self: { label: name, type: 'namespace', apply: rows[0].quoted_nspname }, children: Object.fromEntries(rows.map(table)) },
+    ],
   );
 
   const support = cm.sql({ dialect: cm.PostgreSQL });
@@ -59,10 +65,10 @@ function language(relations) {
     const word = context.matchBefore(/[\w.]*/);
     if (!word || word.text.includes('.') || (!word.text && !context.explicit)) return null;
     const words = new Set(context.state.doc.toString().toLowerCase().split(/\W+/));
-    const columns = relations.filter((row) => words.has(row.relname.toLowerCase())).flatMap((row) => elements(row.columns));
+    const columns = relations.filter((row) => words.has(row.relname.toLowerCase())).flatMap(columnsOf);
     return {
       from: word.from,
-      options: [...new Set(columns)].map((column) => ({ ...named(column, 'property'), boost: 1 })),
+      options: [...new Map(columns.map((column) => [column.label, { ...column, boost: 1 }])).values()],
       validFor: /^\w*$/,
     };
   };

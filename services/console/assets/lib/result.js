@@ -1,5 +1,6 @@
 // What a statement of the editor has answered. Values are shown as the router has sent them.
 
+import { NUMBER_TYPES } from './csv.js';
 import { html, replace } from './dom.js';
 import { count, milliseconds, number } from './format.js';
 import { drawPlan, ofExplain } from './plan.js';
@@ -9,8 +10,6 @@ import { facts, message } from './widgets.js';
 /** @import { Children } from './dom.js' */
 /** @import { Place } from './plan.js' */
 
-/** Integers, OIDs, reals and numerics stand on the right. */
-const NUMBER_TYPES = new Set([20, 21, 23, 26, 700, 701, 1700]);
 const FIRST_ROWS = 200;
 
 /**

@@ -20,8 +20,6 @@ const TOKEN = new RegExp(
   ].join('|'),
   'y',
 );
-const READS = new Set(['select', 'values', 'table', 'with', 'show']);
-const WRITES = new Set(['insert', 'update', 'delete', 'merge', 'into']);
 
 /**
  * Comments nest. Gives -1 for one that is not closed.
@@ -97,20 +95,12 @@ export function split(script) {
   return statements;
 }
 
-/**
- * Whether it is a query that names no write, and so may be stopped at its first rows, or run again for an export.
- * @param {Statement} statement
- */
-export function isQuery({ words }) {
-  return READS.has(words[0]) && !words.some((word) => WRITES.has(word));
-}
-
 /** @param {string} text */
 export function literal(text) {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
-/** @param {string} name */
+/** @param {string} name Is always quoted, because only the router knows which words are reserved. */
 export function identifier(name) {
-  return /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
+  return `"${name.replaceAll('"', '""')}"`;
 }

@@ -1,20 +1,23 @@
 // The editor. It keeps its text and its results while other pages are open, and its history only as long as the browser's tab.
 
-import { exportRows, query, reportOf, rowsOf, run } from '../lib/api.js';
+import { query, reportOf, rowsOf, run, streamRows } from '../lib/api.js';
+import { csvHeading, csvRows } from '../lib/csv.js';
 import { html, replace } from '../lib/dom.js';
 import { EditorSession } from '../lib/editor-session.js';
 import { HOMES, homesByName } from '../lib/homes.js';
 import { planPicture, resultBox, valuesTable } from '../lib/result.js';
-import { isQuery, split } from '../lib/script.js';
+import { split } from '../lib/script.js';
 import { ask, badge, download, empty, message } from '../lib/widgets.js';
 
-/** @import { Outcome, Session } from '../lib/api.js' */
+/** @import { Access, Outcome, Session } from '../lib/api.js' */
 /** @import { CodeField } from '../lib/code.js' */
-/** @import { Statement } from '../lib/script.js' */
+/** @import { Flavour } from '../lib/csv.js' */
 /** @import { Visit } from '../main.js' */
 
 const NAMES = `
-SELECT n.nspname, c.relname, array_agg(a.attname::text ORDER BY a.attnum) AS columns
+SELECT n.nspname, c.relname, array_agg(a.attname::text ORDER BY a.attnum) AS columns,
+       quote_ident(n.nspname) AS quoted_nspname, quote_ident(c.relname) AS quoted_relname,
+       array_agg(quote_ident(a.attname) ORDER BY a.attnum) AS quoted_columns
 FROM pg_catalog.pg_class c
 JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
@@ -27,6 +30,8 @@ const KEPT_CHARS_MAX = 32_000;
 const RESULTS_MAX = 20;
 /** Browsers write the tab's storage to disk, so a text with this word is not kept there. */
 const SECRET = /\bpassword\b/i;
+/** The SQLSTATEs of a statement that writes, and of one that needs a transaction of its own. */
+const NOT_READ_ONLY = ['25006', '25001'];
 
 /** @type {Promise<Editor> | undefined} */
 let only;
@@ -160,15 +165,18 @@ class Editor {
 
   /** As psql with ON_ERROR_STOP: each statement alone, until one fails. */
   #run() {
-    const [{ text, offset }, asOf] = [this.field.chosen, this.#asOf.value.trim()];
+    const { text, offset } = this.field.chosen;
+    let asOf = this.#asOf.value.trim();
     const statements = split(text);
     if (statements.length === 0) return;
 
     this.#sql.occupy(async () => {
       this.#begin(text);
       for (const statement of statements) {
-        const outcome = await this.#sql.execute(asOf, () => run(statement.sql, isQuery(statement)));
-        this.#results.append(this.#resultOf(statement, outcome, asOf));
+        const outcome = await this.#sql.execute(asOf, () => run(statement.sql));
+        // The whole script reads at one time.
+        asOf = outcome.asOf;
+        this.#results.append(this.#resultOf(statement.sql, outcome));
         if (this.#results.childElementCount > RESULTS_MAX) this.#results.firstElementChild?.remove();
 
         const position = outcome.error?.position;
@@ -180,37 +188,73 @@ class Editor {
   }
 
   /**
-   * @param {Statement} statement
-   * @param {Outcome} outcome
-   * @param {string} asOf
+   * @param {string} sql
+   * @param {Outcome & { asOf: string }} outcome
    */
-  #resultOf(statement, outcome, asOf) {
-    const exporter = (/** @type {'exact' | 'spreadsheet'} */ flavour, /** @type {string} */ label, /** @type {string} */ title) =>
-      html('button', { class: 'small', title, click: () => this.#export(statement, flavour, asOf) }, label);
-    const exporters = isQuery(statement) && [
-      exporter('exact', 'Export CSV', 'Runs the query again, and saves all of its rows as COPY would write them'),
-      exporter('spreadsheet', 'CSV for spreadsheets', "The same, with ' before each text that a spreadsheet would take for a formula"),
+  #resultOf(sql, outcome) {
+    const { columns, is_cut: isCut, tag, asOf } = outcome;
+    const exporter = (/** @type {Flavour} */ flavour, /** @type {string} */ label, /** @type {string} */ title) =>
+      html('button', { class: 'small', title, click: () => this.#export(sql, outcome, flavour) }, label);
+    const source = isCut ? 'Runs the query again, read-only, and saves all of its rows' : 'Saves these rows';
+    // By the router's tag. Repeating another command, such as FETCH, would give other rows.
+    const isExportable = columns.length > 0 && (!isCut || /^(SELECT|SHOW)\b/.test(tag ?? ''));
+    const exporters = isExportable && [
+      exporter('exact', isCut ? 'Rerun and export CSV' : 'Export CSV', `${source} as COPY would write them`),
+      exporter(
+        'spreadsheet',
+        isCut ? 'Rerun for spreadsheets' : 'CSV for spreadsheets',
+        "The same, with ' before each text that a spreadsheet would take for a formula",
+      ),
     ];
-    return resultBox(statement.sql, outcome, valuesTable(outcome), [asOf && badge(`as of ${asOf}`, 'busy'), ...(exporters || [])]);
+    return resultBox(sql, outcome, valuesTable(outcome), [asOf && badge(`as of ${asOf}`, 'busy'), ...(exporters || [])]);
   }
 
   /**
-   * @param {Statement} statement
-   * @param {'exact' | 'spreadsheet'} flavour
-   * @param {string} asOf
+   * Runs the statement again only if the page lacks some of its rows.
+   * @param {string} sql
+   * @param {Outcome & { asOf: string }} shown
+   * @param {Flavour} flavour
    */
-  #export({ sql }, flavour, asOf) {
-    this.#sql.occupy(async () => {
-      let file = new Blob();
-      const { error } = await this.#sql.execute(asOf, async () => {
-        const exported = await exportRows(sql, flavour);
-        file = exported.file;
-        return exported.outcome;
-      });
-      if (error) return void ask('No file was saved', message(error, 'error'));
+  #export(sql, shown, flavour) {
+    const save = (/** @type {Outcome} */ { columns }, /** @type {BlobPart[]} */ parts) =>
+      download(new Blob([csvHeading(columns, flavour), ...parts], { type: 'text/csv' }), 'rows.csv');
+    if (!shown.is_cut) return save(shown, [csvRows(shown, flavour)]);
 
-      download(file, 'rows.csv');
+    this.#sql.occupy(async () => {
+      /** @type {Blob[]} The browser can move these to disk, unlike strings. */
+      let parts = [];
+      const outcome = await this.#readOrAsk(
+        shown.asOf,
+        'Run it again',
+        'To get all rows, the export runs the statement again.',
+        (access) => {
+          parts = [];
+          return streamRows(sql, access, (batch) => parts.push(new Blob([csvRows(batch, flavour)])));
+        },
+      );
+      if (outcome?.error) ask('No file was saved', message(outcome.error, 'error'));
+      else if (outcome) save(outcome, parts);
     });
+  }
+
+  /**
+   * Runs a statement read-only. If the router refuses that, the user decides whether it may write.
+   * @param {string} asOf
+   * @param {string} verb The button that agrees.
+   * @param {string} reason Why the statement runs.
+   * @param {(access: Access) => Promise<Outcome>} send
+   * @returns {Promise<Outcome | undefined>} Nothing if the user declines.
+   */
+  async #readOrAsk(asOf, verb, reason, send) {
+    const outcome = await this.#sql.execute(asOf, () => send('read-only'));
+    if (asOf || !outcome.error || !NOT_READ_ONLY.includes(outcome.error.code)) return outcome;
+
+    const question = [
+      html('p', {}, `${reason} It cannot run in a read-only transaction:`),
+      message({ ...outcome.error, hint: null }, 'warning'),
+      html('p', {}, 'If you go on, anything that it writes stays, unless you have begun a transaction and roll it back.'),
+    ];
+    return (await ask(`${verb}?`, question, verb, 'Do not run it')) ? this.#sql.execute('', () => send('read-write')) : undefined;
   }
 
   /** @param {'plan' | 'analyze'} depth */
@@ -221,12 +265,15 @@ class Editor {
     if (!statement) return;
 
     this.#sql.occupy(async () => {
-      const warning = html('p', {}, 'EXPLAIN ANALYZE runs the statement. What it writes stays, unless you have begun a transaction.');
-      if (depth === 'analyze' && !isQuery(statement) && !(await ask('Run it?', warning, 'Run it', 'Do not run it'))) return;
+      const sql = `EXPLAIN (DISTSQL, FORMAT JSON${depth === 'analyze' ? ', ANALYZE' : ''}) ${statement.sql}`;
+      const explained =
+        depth === 'analyze'
+          ? this.#readOrAsk(asOf, 'Run it', 'EXPLAIN ANALYZE runs the statement.', (access) => run(sql, access))
+          : this.#sql.execute(asOf, () => run(sql));
+      const [outcome, tables] = await Promise.all([explained, query(HOMES.sql).then(rowsOf, () => [])]);
+      if (!outcome) return;
 
       this.#begin(statement.sql);
-      const sql = `EXPLAIN (DISTSQL, FORMAT JSON${depth === 'analyze' ? ', ANALYZE' : ''}) ${statement.sql}`;
-      const [outcome, tables] = await Promise.all([this.#sql.execute(asOf, () => run(sql)), query(HOMES.sql).then(rowsOf, () => [])]);
       const readsPast = Boolean(asOf) || statement.words.join(' ').includes('as of system time');
       const picture = !outcome.error && planPicture(outcome, { homes: homesByName(tables), gateway: this.#session.region, readsPast });
       this.#results.append(resultBox(sql, outcome, picture, null));

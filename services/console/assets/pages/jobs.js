@@ -11,7 +11,7 @@ import { actionButton, badge } from '../lib/widgets.js';
 /** @import { Visit } from '../main.js' */
 
 const JOBS = `
-SELECT id, description, state, progress, rows_done, rows_per_second, seconds_left, waiting_for, error,
+SELECT id, kind, description, state, progress, rows_done, rows_per_second, seconds_left, waiting_for, error,
        extract(epoch FROM now() - created) AS age
 FROM meridian_catalog.jobs ORDER BY finished IS NOT NULL, created DESC LIMIT 500`;
 
@@ -19,10 +19,22 @@ const RESHARDS = `
 SELECT table_id, schema_name, table_name, old_key, new_key, in_force, stage, state, progress, seconds_left, waiting_for, error
 FROM meridian_catalog.reshards WHERE database = current_database() ORDER BY reshard_id DESC, table_name`;
 
-const SCHEDULES = `
-SELECT job_id FROM meridian_catalog.backup_schedules`;
-
 const JOBS_SHOWN = 12;
+/** @type {Record<string, string>} The effect of CANCEL JOB, by the job's kind. */
+const CANCEL_EFFECTS = {
+  'schema change': 'The change is rolled back, unless it is too late for that.',
+  'replica move': 'This does not undo the change of super regions. The job goes on until the replicas have moved.',
+  backup: 'An unfinished backup, restore or clone is discarded. Backups that the job has already deleted do not come back.',
+  'backup schedule':
+    'This drops the backup schedule, so it takes no more backups. The existing ones stay. To stop it only for a while, use Pause.',
+  subscription:
+    'The subscription stops and counts as failed, until ALTER SUBSCRIPTION ... ENABLE. The rows that it has applied stay, and its source ' +
+    'keeps the log for it. To stop it only for a while, use Pause.',
+  scheduler: 'Running cron jobs and passes of row expiry are interrupted, and a new scheduler starts. To stop them, use Pause.',
+  purge: 'The purge stops without an attestation. Data that it has already removed does not come back.',
+};
+/** These jobs have no end, and so no progress. */
+const STANDING_KINDS = ['backup schedule', 'subscription', 'scheduler'];
 
 /** @param {Visit} visit */
 export function jobsPage({ signal }) {
@@ -53,11 +65,8 @@ function jobsPanel(signal) {
     title: 'Jobs',
     lead: 'Schema changes, backups and other background work of the last seven days.',
     tools: grid.search,
-    queries: { jobs: { sql: JOBS, everyMs: 2000 }, schedules: { sql: SCHEDULES, isOptional: true, everyMs: 30_000 } },
-    draw({ jobs, schedules }) {
-      const standing = new Set(schedules.map((row) => row.job_id));
-      return grid.show(jobs.map((job) => ({ ...job, is_standing: standing.has(job.id) ? 't' : 'f' })));
-    },
+    queries: { jobs: { sql: JOBS, everyMs: 2000 } },
+    draw: ({ jobs }) => grid.show(jobs),
   });
   return view.element;
 }
@@ -68,10 +77,10 @@ function troubleOf({ error, waiting_for: waitsFor }) {
 }
 
 /** @param {Row} job */
-function progressOf({ state, progress: share, rows_done: rows, rows_per_second: rate, seconds_left: left, is_standing: isStanding }) {
-  if (isStanding === 't') return html('small', {}, 'a schedule, which has no end');
+function progressOf({ kind, state, progress: share, rows_done: rows, rows_per_second: rate, seconds_left: left }) {
   const done = rows !== '0' && count(rows, 'row');
   if (['succeeded', 'failed', 'cancelled'].includes(state)) return html('small', {}, done);
+  if (STANDING_KINDS.includes(kind)) return html('small', {}, `a ${kind}, which has no end`);
 
   const figures = [done, rate && `${number(rate)}/s`, left && `${seconds(left)} left`].filter(Boolean).join(' · ');
   return [progress(share), html('small', {}, figures)];
@@ -81,10 +90,10 @@ function progressOf({ state, progress: share, rows_done: rows, rows_per_second: 
  * @param {Row} job
  * @param {() => void} done
  */
-function actions({ id, state, is_standing: isStanding }, done) {
+function actions({ id, kind, state }, done) {
   const [subject, job] = [`job ${id}`, BigInt(id)];
   const [runs, rests] = [state === 'pending' || state === 'running', state === 'paused' || state === 'pause-requested'];
-  const consequence = isStanding === 't' ? 'This job makes the backups of a schedule.' : 'Its work so far is rolled back.';
+  const consequence = CANCEL_EFFECTS[kind] ?? 'The job stops, and cannot be resumed.';
   return html(
     'div',
     { class: 'buttons' },
