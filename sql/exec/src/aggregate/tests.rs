@@ -48,6 +48,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         needs_backends: false,
         lookups: Default::default(),
         access: Vec::new(),
+        policy_inputs: Default::default(),
         versions: Vec::new(),
         road: Road::Router,
         failure: None,
