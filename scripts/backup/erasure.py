@@ -253,7 +253,7 @@ def with_short_retention(cluster: Cluster, sites: list[Site]) -> None:
 
     until("that backup expires", lambda: scheduled not in full_backups(cluster))
     until_when = "select first_restorable, oldest_backup_until = 'infinity' from meridian_catalog.backup_series"
-    expect(cluster, "confined", {until_when: [(manual, True)]})
+    expect(cluster, "confined", {f"{until_when} where database = 'confined'": [(manual, True)]})
     cluster.ask("drop backup schedule brief")
     until_jobs_end(cluster)
     Job(cluster, f"verify backup database confined in location {LOCATION} as of system time '{manual}'").succeed()
