@@ -102,7 +102,9 @@ impl Coordinator {
         start_ts: Timestamp,
         state: State,
     ) -> Arc<Coordinator> {
-        services.counts.coordinators.fetch_add(1, Ordering::Relaxed);
+        if !state.tasks.is_leaf() {
+            services.counts.coordinators.fetch_add(1, Ordering::Relaxed);
+        }
         Arc::new(Coordinator {
             id,
             start_ts,
@@ -307,7 +309,9 @@ impl Gate<'_> {
 /// A transaction whose last handle is dropped without an end is rolled back in the background.
 impl Drop for Coordinator {
     fn drop(&mut self) {
-        self.services.counts.coordinators.fetch_sub(1, Ordering::Relaxed);
+        if !self.state.get_mut().tasks.is_leaf() {
+            self.services.counts.coordinators.fetch_sub(1, Ordering::Relaxed);
+        }
         if let Some(ended) = self.abandon() {
             tracing::debug!(txn = %self.id, name = %self.options.name, "dropped without an end: rolling back");
             self.services.resolver.submit_or_leave(ended);

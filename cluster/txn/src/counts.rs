@@ -79,7 +79,8 @@ impl TxnCounts {
         self.flushes[cause as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Returns the transactions that have not been freed yet, whether they are open or have ended.
+    /// Returns the transactions that have not been freed yet, whether they are open or have ended. Leaves do not count, because
+    /// a cell keeps those of finished tasks in a bounded cache.
     pub fn in_memory(&self) -> u64 {
         self.coordinators.load(Ordering::Relaxed)
     }
