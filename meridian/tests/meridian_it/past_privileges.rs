@@ -3,6 +3,7 @@
 use crate::backends::session;
 use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
+use futures::TryStreamExt;
 use tokio_postgres::Client;
 
 const OBJECTS: &str = "
@@ -87,7 +88,6 @@ impl Scene {
         for rest in [
             format!("as of system time '{then}'; {query}"),
             format!("as of system time '{then}'; declare c cursor for {query}; fetch c"),
-            format!("as of system time '{then}'; copy ({query}) to stdout"),
             format!(
                 "as of system time '{then}'; do $$ declare r record; begin for r in {query} loop end loop; end $$"
             ),
@@ -96,6 +96,18 @@ impl Scene {
             refused(&self.reader, &format!("begin {rest}"), code, text).await;
             run(&self.reader, "rollback").await;
         }
+
+        // A function's query is refused only after the copy has begun.
+        run(&self.reader, &format!("begin as of system time '{then}'")).await;
+        let copy = format!("copy ({query}) to stdout");
+        let copied = match self.reader.copy_out(&copy).await {
+            Ok(stream) => stream.try_collect::<Vec<_>>().await,
+            Err(error) => Err(error),
+        };
+        let error = copied.expect_err(&copy);
+        let said = error.as_db_error().expect("the server has refused");
+        assert!(said.code().code() == code && said.message().contains(text), "{copy}: {said:?}");
+        run(&self.reader, "rollback").await;
     }
 
     async fn follower_reads_give(&self, query: &str, expected: &str) {
