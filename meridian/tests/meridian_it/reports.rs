@@ -263,6 +263,10 @@ async fn stray_files_are_found(client: &Client, dir: &Path, url: &str) {
 
 /// The replicas go to the new primary region. Their rows stay in the files of the old one.
 async fn what_a_move_leaves_behind_is_shown(client: &Client) {
+    // The schedule has no site in the new primary region, so it would refuse the move.
+    run(client, "drop backup schedule nightly").await;
+    crate::backends::until(client, "select count(*) from meridian_catalog.backup_schedules", "0").await;
+
     run(client, r#"alter database vault set primary region "us-east""#).await;
     let is_deleted = |finding: &Finding| matches!(finding, Finding::Leaving { find, .. } if find.place == Place::EngineFiles);
     let report = report_that(client, |report| report.summary.findings.iter().all(is_deleted)).await;
