@@ -186,6 +186,11 @@ def assess_names_first_causes(scene: Scene) -> None:
         move.fails(command, *flags, says="the target already has tables.*public.earlier")
     move.target.run("drop table earlier")
     move.fails("assess", "--pg-dump", str(scene.work / "missing"), says="--schema")
+    spy = scene.work / "spy"
+    spy.write_text(f'#!/bin/sh\nenv >{spy}.seen\necho "$@" >>{spy}.seen\nexec pg_dump "$@"\n')
+    spy.chmod(0o755)
+    move.run("assess", *flags, "--pg-dump", str(spy), says="Nothing blocks")
+    equal("pg_dump gets a password", move.source.password in spy.with_suffix(".seen").read_text(), False)
     move.fails("assess", "--skip-table", "cache", says="names no table")
     move.fails("cutover", says="migrate start")
 

@@ -269,6 +269,10 @@ impl Connection {
         }
     }
 
+    pub(crate) fn parameters(&self) -> &HashMap<String, String> {
+        &self.parameters
+    }
+
     pub(crate) fn into_socket(self) -> Socket {
         self.socket
     }

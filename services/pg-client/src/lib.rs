@@ -16,6 +16,7 @@ mod tls;
 mod log_in;
 mod dial;
 mod connection;
+mod replay;
 pub mod typed;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ mod tests;
 pub use config::{Config, TEXT_FORMATS};
 pub use connection::{Connection, Outcome, Statement, TransactionStatus};
 pub use error::{Error, Result, ServerError};
+pub use replay::relay;
 pub use row::Row;
 pub use socket::Transport;
 

@@ -5,15 +5,10 @@
 
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::error::{Result, ServerError};
-use crate::socket::Transport;
-use bytes::{Buf, BufMut, BytesMut};
+use crate::error::Result;
+use crate::replay::Replay;
 use futures::future::BoxFuture;
 use std::future::poll_fn;
-use std::io;
-use std::pin::Pin;
-use std::task::{Context, Poll};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::config::SslMode;
 use tokio_postgres::{AsyncMessage, Client, NoTls};
 
@@ -36,78 +31,4 @@ pub fn connect(config: &Config, listener: Listener) -> BoxFuture<'_, Result<Clie
         });
         Ok(client)
     })
-}
-
-/// A logged-in stream that drops one more start-up packet, and answers it itself.
-struct Replay {
-    stream: Box<dyn Transport>,
-    answers: BytesMut,
-    /// The first read shows that the whole start-up packet has been written.
-    has_read: bool,
-}
-
-impl Replay {
-    fn new(mut connection: Connection) -> Replay {
-        let mut answers = BytesMut::new();
-        let mut put = |tag: u8, body: &[u8]| {
-            answers.put_u8(tag);
-            answers.put_u32(body.len() as u32 + 4);
-            answers.put_slice(body);
-        };
-        // AuthenticationOk, the notices of the log-in, and ReadyForQuery.
-        put(b'R', &[0; 4]);
-        for notice in connection.take_notices() {
-            put(b'N', notice_body(&notice).as_bytes());
-        }
-        put(b'Z', b"I");
-
-        let (stream, unread) = connection.into_socket().into_parts();
-        answers.put(unread);
-        Replay { stream, answers, has_read: false }
-    }
-}
-
-fn notice_body(notice: &ServerError) -> String {
-    let required = [('S', &notice.severity), ('C', &notice.code), ('M', &notice.message)];
-    let optional = [('D', &notice.detail), ('H', &notice.hint)];
-    let present = optional.into_iter().filter_map(|(tag, text)| Some((tag, text.as_ref()?)));
-    required.into_iter().chain(present).map(|(tag, text)| format!("{tag}{text}\0")).collect::<String>() + "\0"
-}
-
-impl AsyncRead for Replay {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        self.has_read = true;
-        if self.answers.is_empty() {
-            return Pin::new(&mut self.stream).poll_read(context, buffer);
-        }
-        let length = self.answers.len().min(buffer.remaining());
-        buffer.put_slice(&self.answers[..length]);
-        self.answers.advance(length);
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for Replay {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        match self.has_read {
-            true => Pin::new(&mut self.stream).poll_write(context, bytes),
-            false => Poll::Ready(Ok(bytes.len())),
-        }
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
-    }
 }

@@ -10,10 +10,18 @@
 //! the copy. Other indexes are cheaper to build afterwards, and foreign keys hold only once all tables have arrived.
 
 use super::error::{Error, Result};
-use crate::client::Config;
+use super::server::Side;
+use crate::client::{Config, Connection, relay};
 use planner::parse::lexer::{Tok, Token, tokenize};
 use std::collections::HashSet;
+use std::ffi::OsStr;
+use std::fs::Permissions;
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::process::Output;
+use tokio::net::UnixListener;
 use tokio::process::Command;
 
 /// The origin of the schema.
@@ -99,6 +107,7 @@ async fn run_pg_dump(program: &Path, source: &Config) -> Result<Vec<u8>> {
             program.display()
         ))
     };
+    let session = Connection::connect(source).await.map_err(|error| Side::Source.failed(error))?;
     let mut command = Command::new(program);
     command.args([
         "--schema-only",
@@ -107,19 +116,28 @@ async fn run_pg_dump(program: &Path, source: &Config) -> Result<Vec<u8>> {
         "--no-subscriptions",
         "--no-tablespaces",
     ]);
-    command.arg(format!("--dbname={source}")).kill_on_drop(true);
-    // Other users can read the arguments of a process, but not its environment.
-    command.envs(source.get("password").map(|password| ("PGPASSWORD", password)));
-    // libpq, from version 16 on, then keeps the client's rule for unverified servers.
-    if !source.verifies_server() {
-        command.env("PGREQUIREAUTH", "scram-sha-256,none");
-    }
 
-    let output = command.output().await.map_err(|error| failed(&error.to_string()))?;
+    let output = run_in_session(command, session).await.map_err(|error| failed(&error.to_string()))?;
     if !output.status.success() {
         return Err(failed(String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("pg_dump: ")));
     }
     Ok(output.stdout)
+}
+
+/// Lends `session` to a libpq program through a private socket. Before version 16, libpq gives a password to any server that asks.
+async fn run_in_session(mut command: Command, session: Connection) -> io::Result<Output> {
+    let folder = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir()?;
+    let listener = UnixListener::bind(folder.path().join(".s.PGSQL.5432"))?;
+    let may_hold_password =
+        |name: &OsStr| ["PG", "MERIDIAN_"].iter().any(|start| name.as_bytes().starts_with(start.as_bytes()));
+    command.env_clear().envs(std::env::vars_os().filter(|(name, _)| !may_hold_password(name)));
+    command.env("PGHOST", folder.path()).env("PGPORT", "5432").env("PGUSER", "relayed").kill_on_drop(true);
+
+    // The program reports a relay that has failed as a lost connection.
+    let relaying = tokio::spawn(async move { relay(session, listener.accept().await?.0).await });
+    let output = command.output().await;
+    relaying.abort();
+    output
 }
 
 fn not_a_schema(reason: &str) -> Error {
