@@ -235,6 +235,8 @@ is "the version is not raised by itself" "$from|$to" "$(on router "select * from
 for statement in "${gated[@]}"; do
   refuses "refused before the finish: $statement" "until the upgrade to version .* is finished" on router "$statement"
 done
+refuses "older backups cannot be dropped before the finish" "until the upgrade to version .* is finished" \
+  on router "drop backup series 'none' in location none before '2027-01-01'"
 for statement in "${released[@]}"; do
   on router "$statement" && ok "allowed before the finish: $statement" || fail "$statement"
 done
