@@ -1,7 +1,7 @@
 //! The way in: transactions, and single requests without one.
 
 use crate::{
-    ScanOptions, ScanPage, Transaction, TxnError, TxnErrorKind, TxnOptions,
+    ScanOptions, ScanPage, Transaction, TxnError, TxnOptions, WorkError,
     coordinator::{Coordinator, Services},
     sequence::Sequences,
     state::State,
@@ -139,32 +139,42 @@ impl Db {
     /// # Errors
     /// What `work` or the commit says, unless it asks for a restart; the last such after 40 attempts. `Ambiguous` is never
     /// tried again.
-    pub async fn run<T, F, Fut>(&self, options: TxnOptions, work: F) -> Result<T, TxnError>
+    pub fn run<T, F, Fut>(&self, options: TxnOptions, work: F) -> impl Future<Output = Result<T, TxnError>>
     where
         F: Fn(Transaction) -> Fut,
         Fut: Future<Output = Result<T, TxnError>>,
     {
-        let mut options = options;
+        self.transact(options, work)
+    }
+
+    /// As [`Db::run`], for work with an error type of its own. Every error rolls the transaction back.
+    ///
+    /// # Errors
+    /// As `run`.
+    pub async fn transact<T, E, F, Fut>(&self, mut options: TxnOptions, work: F) -> Result<T, E>
+    where
+        E: WorkError,
+        F: Fn(Transaction) -> Fut,
+        Fut: Future<Output = Result<T, E>>,
+    {
         let mut attempt = 0;
         loop {
             let txn = self.begin(options.clone());
-            let result = match work(txn.clone()).await {
-                Ok(value) => txn.commit().await.map(|_| value),
-                Err(error) => Err(error),
+            let (restart_at, error) = match work(txn.clone()).await {
+                Ok(value) => match txn.commit().await {
+                    Ok(_) => return Ok(value),
+                    Err(error) => (error.restart_at(), error.into()),
+                },
+                Err(error) => (error.restart_at(), error),
             };
-            match result {
-                Err(error) if error.kind() == TxnErrorKind::Restart && attempt < RUN_ATTEMPTS_MAX => {
-                    txn.rollback().await;
-                    options.not_before.forward(error.retry_at());
-                    self.backoff(attempt).await;
-                    attempt += 1;
-                }
-                Err(error) => {
-                    txn.rollback().await;
-                    return Err(error);
-                }
-                Ok(value) => return Ok(value),
-            }
+            txn.rollback().await;
+
+            let Some(restart_at) = restart_at.filter(|_| attempt < RUN_ATTEMPTS_MAX) else {
+                return Err(error);
+            };
+            options.not_before.forward(restart_at);
+            self.backoff(attempt).await;
+            attempt += 1;
         }
     }
 

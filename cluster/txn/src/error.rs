@@ -143,6 +143,18 @@ impl TxnError {
     }
 }
 
+/// The error type of the work that `Db::transact` runs.
+pub trait WorkError: From<TxnError> {
+    /// The timestamp at which a new attempt should read at least. `None` if the work must not run again.
+    fn restart_at(&self) -> Option<Timestamp>;
+}
+
+impl WorkError for TxnError {
+    fn restart_at(&self) -> Option<Timestamp> {
+        (self.kind() == TxnErrorKind::Restart).then(|| self.retry_at())
+    }
+}
+
 fn txn_id(bytes: &[u8]) -> TxnId {
     TxnId::from_slice(bytes).unwrap_or_default()
 }

@@ -123,7 +123,7 @@ pub use dated::DATED_WITHIN_NS;
 pub use db::{Db, DbOptions};
 pub use deadline::Deadline;
 pub use draw::{Counter, Taken};
-pub use error::{TxnError, TxnErrorKind};
+pub use error::{TxnError, TxnErrorKind, WorkError};
 pub use flush::BlockLimits;
 pub use lock::LockRequest;
 pub use nested::Watch;

@@ -180,7 +180,7 @@ pub(crate) struct BatchLimits {
     pub lock_timeout_ms: Option<u64>,
 }
 
-/// What a read of keys does if a range refuses to return all their values at once.
+/// The response to a range that refuses to return the values of all keys at once.
 #[derive(Clone, Copy)]
 pub(crate) enum TooLarge {
     /// It asks for fewer keys at a time, and collects the values.

@@ -4,7 +4,7 @@
 //! so a turn runs at most once. A turn whose launcher dies after that commit is lost.
 
 use super::cron_run::{self, CronJob, CronTables};
-use super::records::{self, decode, transact};
+use super::records::{self, decode};
 use super::session::Session;
 use catalog::cron::Cron;
 use catalog::scheduler::{SchedulerIndex, Turn};
@@ -129,19 +129,21 @@ impl Launcher<'_> {
             schedule: job.schedule.clone(),
             last: now,
         };
-        let (turn, is_claimed) = transact(&services.db, |txn| async move {
-            let stored: Option<Turn> = txn.get(first.key()).await?.map(decode).transpose()?;
-            let (turn, is_claimed) = match stored.filter(is_current) {
-                None => (first.clone(), false),
-                Some(stored) => match due_turn(cron, stored.last, now) {
-                    Some(last) => (Turn { last, ..stored }, true),
-                    None => return Ok((stored, false)),
-                },
-            };
-            txn.put(turn.key(), turn.encode_to_vec()).await?;
-            Ok((turn, is_claimed))
-        })
-        .await?;
+        let (turn, is_claimed) = services
+            .db
+            .transact(Default::default(), |txn| async move {
+                let stored: Option<Turn> = txn.get(first.key()).await?.map(decode).transpose()?;
+                let (turn, is_claimed) = match stored.filter(is_current) {
+                    None => (first.clone(), false),
+                    Some(stored) => match due_turn(cron, stored.last, now) {
+                        Some(last) => (Turn { last, ..stored }, true),
+                        None => return Ok((stored, false)),
+                    },
+                };
+                txn.put(turn.key(), turn.encode_to_vec()).await?;
+                SqlResult::Ok((turn, is_claimed))
+            })
+            .await?;
         self.turns.insert(job.id, turn);
         Ok(is_claimed)
     }

@@ -4,7 +4,7 @@
 
 use super::cron_launcher;
 use super::pass::{self, Outcome};
-use super::records::{self, decode, transact};
+use super::records::{self, decode};
 use catalog::job::{ServiceJob, ServiceKind};
 use catalog::reserved::{self, ROOT_ROLE_ID};
 use catalog::scheduler::{ExpiringTable, Passes, SchedulerIndex, Turn};
@@ -108,12 +108,12 @@ impl Scheduler {
         let details =
             ServiceJob { is_standing: true, state: Bytes::new(), kind: ServiceKind::Scheduler as i32 };
         let job = &self.jobs.new_job(details, "scheduler", ROOT_ROLE_ID).await?;
-        transact(db, |txn| async move {
+        db.transact(Default::default(), |txn| async move {
             if txn.get(key.clone()).await? == *seen {
                 txn.put(key.clone(), job.id.encode_to_vec()).await?;
                 self.jobs.file(&txn, job).await?;
             }
-            Ok(())
+            SqlResult::Ok(())
         })
         .await?;
         self.jobs.wake();

@@ -1,11 +1,10 @@
 //! Reads and writes the scheduler's rows (`catalog::scheduler`).
 
 use catalog::scheduler::SchedulerIndex;
-use futures::FutureExt;
 use kv::{Bytes, Key};
 use prost::Message;
-use tables::error::{SqlError, SqlResult, came_of};
-use txn::{Db, ScanOptions, Transaction, TxnOptions};
+use tables::error::{SqlError, SqlResult};
+use txn::{Db, ScanOptions};
 
 const PAGE_ROWS: u64 = 1000;
 
@@ -30,14 +29,6 @@ pub async fn all<M: Message + Default>(db: &Db, index: SchedulerIndex) -> SqlRes
     Ok(rows)
 }
 
-/// Commits `work`, and repeats it after conflicts.
-pub async fn transact<T, F>(db: &Db, work: impl Fn(Transaction) -> F) -> SqlResult<T>
-where
-    F: Future<Output = SqlResult<T>>,
-{
-    db.run(TxnOptions::default(), |txn| work(txn).map(came_of)).await?
-}
-
 pub async fn delete(db: &Db, key: &Key) -> SqlResult<()> {
-    transact(db, |txn| async move { txn.delete(key.clone()).await.map_err(SqlError::from) }).await
+    Ok(db.run(Default::default(), |txn| async move { txn.delete(key.clone()).await }).await?)
 }

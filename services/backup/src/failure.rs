@@ -79,12 +79,6 @@ mod tests {
     }
 
     #[test]
-    fn work_that_met_an_unavailable_range_is_rolled_back_instead_of_committed() {
-        let cause = txn::TxnError::from(kv::KvError::unavailable("no answer"));
-        assert!(tables::error::came_of::<()>(Err(cause.into())).is_err());
-    }
-
-    #[test]
     fn a_failed_check_names_no_value() {
         let said = |code| without_values("the check", 7, SqlError::new(code, "SECRET")).0.message;
         assert!(!said(SqlState::INVALID_PARAMETER_VALUE).contains("SECRET"));

@@ -9,7 +9,7 @@ use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
 use futures::future::BoxFuture;
 use kv::{DomicileId, Key, Span, Timestamp, encoding, key};
 use prost::Message;
-use tables::error::{SqlError, SqlResult, SqlState, came_of};
+use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
 
 /// The contents of a series: one database of this cluster, or all of them, during one epoch.
@@ -142,18 +142,12 @@ pub(crate) async fn scan_in<M: Message + Default>(txn: &Transaction, span: Span)
     Ok(all)
 }
 
-/// Runs `work` in a transaction, again if that must restart. `work` refuses before it writes, since a refusal commits too.
+/// Runs `work` in a transaction, again if that must restart.
 pub(crate) fn transact<'a, T: Send + 'a>(
     db: &'a Db,
     work: impl Fn(Transaction) -> BoxFuture<'a, SqlResult<T>> + Send + Sync + 'a,
 ) -> BoxFuture<'a, SqlResult<T>> {
-    Box::pin(async move {
-        let attempt = |txn: Transaction| {
-            let done = work(txn);
-            async move { came_of(done.await) }
-        };
-        db.run(TxnOptions::default(), attempt).await?
-    })
+    Box::pin(db.transact(TxnOptions::default(), work))
 }
 
 pub(crate) async fn delete(db: &Db, key: Key) -> SqlResult<()> {

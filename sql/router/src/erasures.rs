@@ -24,7 +24,7 @@ pub struct Erasure {
     pub table_id: Option<u32>,
 }
 
-/// What one router has heard of erasures.
+/// One router's knowledge of recent erasures.
 pub struct Erasures {
     /// The router may have missed announcements before this time.
     listening_since: Mutex<Timestamp>,

@@ -17,7 +17,7 @@ use kv::{DomicileId, Key};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use tables::sequence;
 use txn::{Db, Transaction, Verdict};
 
@@ -68,9 +68,8 @@ pub fn advance<'a>(
             pause_jobs_in_doubt(db).await?;
             slots::invalidate_after_repair(db).await?;
         }
-        let work =
-            |txn: Transaction| async move { came_of(advance_catalog(&txn, epoch, at_risk, stored).await) };
-        let descriptors = db.run(Default::default(), work).await??;
+        let work = |txn: Transaction| async move { advance_catalog(&txn, epoch, at_risk, stored).await };
+        let descriptors = db.transact(Default::default(), work).await?;
 
         let mut by_domicile = BTreeMap::<DomicileId, Sequences>::new();
         for Descriptor { id, kind, .. } in descriptors {
@@ -179,11 +178,9 @@ async fn advance_domicile(
     sequences: Sequences,
 ) -> Result<(), DomicileId> {
     let sequences = &sequences;
-    let work =
-        |txn: Transaction| async move { came_of(advance_sequences(&txn, epoch, domicile, sequences).await) };
-    let error = match tokio::time::timeout(DOMICILE_TIMEOUT, db.run(Default::default(), work)).await {
-        Ok(Ok(Ok(()))) => return Ok(()),
-        Ok(Ok(Err(error))) => error.to_string(),
+    let work = |txn: Transaction| async move { advance_sequences(&txn, epoch, domicile, sequences).await };
+    let error = match tokio::time::timeout(DOMICILE_TIMEOUT, db.transact(Default::default(), work)).await {
+        Ok(Ok(())) => return Ok(()),
         Ok(Err(error)) => error.to_string(),
         Err(error) => error.to_string(),
     };

@@ -8,7 +8,7 @@ use catalog::names::Name;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
 use futures::future::BoxFuture;
 use kv::{DomicileId, Span};
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use txn::{Db, Transaction};
 
 /// The database that every PostgreSQL has. Here it is a second name for the domicile of the first one.
@@ -68,11 +68,8 @@ pub fn seed<'a>(db: &'a Db, options: &'a SeedOptions) -> BoxFuture<'a, SqlResult
             descriptors.push(Descriptor::new(id, DescriptorKind::Database(maintenance)));
             descriptors.push(Descriptor::new(id + 1, DescriptorKind::Schema(public_schema(id, owner))));
         }
-        let seeded = db.run(Default::default(), |txn| {
-            let descriptors = &descriptors;
-            async move { came_of(put_first(&txn, descriptors).await) }
-        });
-        seeded.await?
+        let descriptors = &descriptors;
+        db.transact(Default::default(), |txn| async move { put_first(&txn, descriptors).await }).await
     })
 }
 

@@ -12,7 +12,7 @@ use catalog::names::{self, Name};
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, reserved};
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use txn::{Db, Transaction};
 
 /// Bytes of a duplicate name that are kept in front of its number.
@@ -23,10 +23,7 @@ const STEM_BYTES_MAX: usize = 52;
 /// # Errors
 /// The system domicile cannot be read, or a newer release wrote the version.
 pub fn cluster_version(db: &Db) -> BoxFuture<'_, SqlResult<ClusterVersion>> {
-    Box::pin(async move {
-        db.run(Default::default(), |txn| async move { came_of(rows::stored_cluster_version(&txn).await) })
-            .await?
-    })
+    Box::pin(db.transact(Default::default(), |txn| async move { rows::stored_cluster_version(&txn).await }))
 }
 
 /// Raises the version to that of this binary, and waits until every router uses it. The caller makes sure that no older binary can

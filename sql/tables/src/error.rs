@@ -288,7 +288,7 @@ pub struct SqlErrorFields {
     pub cause: Option<RetryCause>,
     /// The statement was planned by an outdated catalog. A statement within another one may run again by itself.
     pub is_stale: bool,
-    /// What the transaction said, for `Transaction::restart_statement` and `came_of`.
+    /// The transaction's own error, where callers act on its fields.
     pub txn: Option<txn::TxnError>,
 }
 
@@ -753,14 +753,12 @@ impl From<planner::PlanError> for SqlError {
     }
 }
 
-/// For what `txn::Db::run` runs: an error of the transaction itself is for `run`, which may begin again; the rest is what came of it.
-///
-/// # Errors
-/// That of the transaction.
-pub fn came_of<T>(done: SqlResult<T>) -> Result<SqlResult<T>, txn::TxnError> {
-    match done.as_ref().err().and_then(|error| error.0.txn.clone()) {
-        Some(error) => Err(error),
-        None => Ok(done),
+impl txn::WorkError for SqlError {
+    fn restart_at(&self) -> Option<kv::Timestamp> {
+        match self.retry() {
+            Retry::Restart(at) => Some(at),
+            Retry::Never | Retry::NewCatalog | Retry::WithLocks => None,
+        }
     }
 }
 

@@ -117,6 +117,30 @@ async fn transfers_keep_the_total_when_messages_and_answers_are_lost() {
 }
 
 #[tokio::test]
+async fn work_that_fails_with_an_error_of_its_own_commits_nothing() {
+    struct Refused;
+    impl From<TxnError> for Refused {
+        fn from(error: TxnError) -> Refused {
+            panic!("{error}")
+        }
+    }
+    impl txn::WorkError for Refused {
+        fn restart_at(&self) -> Option<kv::Timestamp> {
+            None
+        }
+    }
+
+    let cluster = Cluster::new(&[16]);
+    let db = cluster.db();
+    let write_and_refuse = |txn: Transaction| async move {
+        txn.put(row(16, 1), bytes(1)).await?;
+        Err::<(), _>(Refused)
+    };
+    assert!(db.transact(TxnOptions::default(), write_and_refuse).await.is_err());
+    assert_eq!(db.get(row(16, 1)).await.unwrap(), None);
+}
+
+#[tokio::test]
 async fn a_counter_counts_each_commit_once_although_answers_are_lost() {
     let cluster = Cluster::new(&[16]);
     let (done, unknown) = (Arc::new(AtomicI64::new(0)), Arc::new(AtomicI64::new(0)));

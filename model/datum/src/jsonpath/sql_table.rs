@@ -72,7 +72,7 @@ impl Pattern {
     }
 }
 
-/// What all paths of one call are evaluated with.
+/// The inputs that all paths of one call share.
 struct Call {
     ctx: EvalContext,
     raises_on_error: bool,

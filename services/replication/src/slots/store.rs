@@ -7,7 +7,7 @@ use catalog::slot::Slot;
 use kv::Timestamp;
 use prost::Message;
 use schema::claim::{decode, read_row};
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use txn::history::Hold;
 use txn::{Db, Transaction};
 
@@ -63,8 +63,8 @@ pub async fn update(
     name: &str,
     change: &(dyn Fn(&mut Stored) -> SqlResult<()> + Sync),
 ) -> SqlResult<()> {
-    let work = |txn: Transaction| async move { came_of(update_in(&txn, name, change).await) };
-    db.run(Default::default(), work).await?
+    let work = |txn: Transaction| async move { update_in(&txn, name, change).await };
+    db.transact(Default::default(), work).await
 }
 
 async fn update_in(

@@ -7,7 +7,7 @@
 //! ```
 //! A hold expires, so an interrupted client never stalls a subscription.
 
-use super::records::{Records, transact};
+use super::records::Records;
 use super::status::{DISABLED, FAILED, PAUSED, status};
 use crate::pgoutput::Lsn;
 use catalog::DatabaseDescriptor;
@@ -37,7 +37,7 @@ impl Hold<'_> {
     /// Returns the time as AS OF SYSTEM TIME takes it.
     pub async fn advance_to(&self, lsn: Lsn) -> SqlResult<String> {
         let (reached, progress) = (self.reach(lsn).await, self.records().progress);
-        transact(self.db, |txn| async move { progress.clear_limit(&txn).await }).await?;
+        self.db.transact(Default::default(), |txn| async move { progress.clear_limit(&txn).await }).await?;
         reached
     }
 
@@ -77,7 +77,11 @@ impl Hold<'_> {
 
         let (progress, expires) =
             (self.records().progress, self.db.clock().now().to_timestamp().add_ns(duration_ns));
-        transact(self.db, |txn| async move { progress.set_limit(&txn, lsn, expires).await.map(drop) }).await
+        self.db
+            .transact(Default::default(), |txn| async move {
+                progress.set_limit(&txn, lsn, expires).await.map(drop)
+            })
+            .await
     }
 
     fn records(&self) -> Records {

@@ -2,7 +2,7 @@
 //!
 //! The job ends by itself when the descriptor names another one, so a statement that is rolled back has nothing to undo.
 
-use super::records::{self, Errors, Records, decode, transact};
+use super::records::{self, Errors, Records, decode};
 use super::state::Phase;
 use super::status::region_of;
 use super::worker::{self, Assignment};
@@ -152,7 +152,8 @@ impl Workers {
             return Ok(None);
         };
         let (records, own) = (Records::of(&database, &subscription), &subscription);
-        let source = transact(db, |txn| async move { records.config(&txn, own).await }).await?;
+        let source =
+            db.transact(Default::default(), |txn| async move { records.config(&txn, own).await }).await?;
 
         // This comes after the password's read, which could otherwise belong to a newer connection string.
         let is_current = subscription.job_id == job_id && records.read(db).await?.1.job_id == job_id;

@@ -8,8 +8,8 @@ use catalog::subscription::Subscription;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
 use kv::{Bytes, DomicileId, Key, Timestamp, encoding, key};
 use prost::Message;
-use tables::error::{SqlError, SqlResult, SqlState, came_of};
-use txn::{Db, Transaction, TxnOptions};
+use tables::error::{SqlError, SqlResult, SqlState};
+use txn::{Db, Transaction};
 
 const PASSWORD_INDEX: u32 = 1;
 const ERRORS_INDEX: u32 = 2;
@@ -83,7 +83,7 @@ impl Records {
         job_id: u64,
         change: &(dyn Fn(&mut Errors) + Sync),
     ) -> SqlResult<bool> {
-        transact(db, |txn| async move {
+        db.transact(Default::default(), |txn| async move {
             let mut errors = self.errors(&txn).await?;
             if errors.job_id != job_id {
                 return Ok(false);
@@ -97,7 +97,7 @@ impl Records {
 
     /// Reads the committed progress and errors, and returns the time of the read too.
     pub async fn read(self, db: &Db) -> SqlResult<(State, Errors, Timestamp)> {
-        transact(db, |txn| async move {
+        db.transact(Default::default(), |txn| async move {
             let errors = self.errors(&txn).await?;
             Ok((self.progress.read(&txn).await?, errors, txn.read_ts()))
         })
@@ -118,14 +118,6 @@ pub fn parse_connection(text: &str) -> SqlResult<Config> {
 pub fn decode<M: Message + Default>(bytes: Bytes) -> SqlResult<M> {
     M::decode(bytes)
         .map_err(|error| SqlError::internal(format!("a record of a subscription is malformed: {error}")))
-}
-
-/// Commits `work`, and repeats it after conflicts. It must not write before it fails for another reason.
-pub async fn transact<T, F>(db: &Db, work: impl Fn(Transaction) -> F) -> SqlResult<T>
-where
-    F: Future<Output = SqlResult<T>>,
-{
-    db.run(TxnOptions::default(), |txn| futures::FutureExt::map(work(txn), came_of)).await?
 }
 
 /// Reads a subscription and its database as they are committed now.

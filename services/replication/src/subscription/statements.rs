@@ -6,7 +6,7 @@
 use super::hold::Hold;
 use super::job;
 use super::options::{Given, edit_publications, parse_lsn};
-use super::records::{Records, committed, parse_connection, transact};
+use super::records::{Records, committed, parse_connection};
 use super::source::Source;
 use super::state::Phase;
 use super::status::status;
@@ -319,7 +319,10 @@ impl Execution<'_> {
     /// Connects with the committed password, so the statement must stand alone.
     async fn connect(&mut self, subscription: &Subscription) -> SqlResult<Source> {
         let records = Records::of(self.database, subscription);
-        let config = transact(self.db, |txn| async move { records.config(&txn, subscription).await }).await?;
+        let config = self
+            .db
+            .transact(Default::default(), |txn| async move { records.config(&txn, subscription).await })
+            .await?;
 
         // After a concurrent ALTER, the password could be for another host, or the slot could be meant to stay.
         let newest = committed(self.db, self.catalog.database_id, subscription.oid).await?;

@@ -13,7 +13,7 @@ use catalog::reserved::TABLE_ROSTER;
 use kv::{Bytes, DomicileId, Key, Span, encoding, key, mvcc::LockStrength, request::WaitPolicy};
 use prost::Message;
 use std::collections::BTreeSet;
-use tables::error::{SqlError, SqlResult, came_of};
+use tables::error::{SqlError, SqlResult};
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnErrorKind, Values};
 
 const INDEX_LOCKS: u32 = 360;
@@ -135,7 +135,7 @@ pub async fn change(
         }
         Ok(changed)
     };
-    db.run(Default::default(), |txn| async move { came_of(change(txn).await) }).await?
+    db.transact(Default::default(), change).await
 }
 
 /// As `change` of one lock, but without a read: it commits only if the row is as `expected`. `None`: nothing was written.

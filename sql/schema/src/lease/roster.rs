@@ -6,7 +6,7 @@
 use catalog::reserved::{TABLE_ROSTER, TABLE_ROUTER_MAIL};
 use kv::{Bytes, DomicileId, Key, Timestamp, encoding, key, request::WaitPolicy};
 use prost::Message;
-use tables::error::{SqlError, SqlResult, came_of};
+use tables::error::{SqlError, SqlResult};
 use txn::{Db, Transaction};
 
 /// One process of a router.
@@ -88,7 +88,7 @@ pub async fn note_prepared(db: &Db) -> SqlResult<()> {
         }
         Ok(())
     };
-    db.run(Default::default(), |txn| async move { came_of(note(txn).await) }).await?
+    db.transact(Default::default(), note).await
 }
 
 pub async fn has(txn: &Transaction, member: Member) -> SqlResult<bool> {
@@ -108,7 +108,7 @@ pub async fn join(db: &Db, member: Member, expiration: Timestamp) -> SqlResult<(
         txn.put(key(), roster.encode_to_vec()).await?;
         Ok(txn.put(member.lease_key(), LeaseRow { expiration }.encode_to_vec()).await?)
     };
-    db.run(Default::default(), |txn| async move { came_of(add(txn).await) }).await?
+    db.transact(Default::default(), add).await
 }
 
 /// Says whether the member was still on the roster. Then it has missed nothing, even if its lease had ended.
@@ -138,7 +138,7 @@ pub async fn remove(db: &Db, member: Member, limit: Timestamp) -> SqlResult<bool
         txn.delete(member.lease_key()).await?;
         Ok(true)
     };
-    db.run(Default::default(), |txn| async move { came_of(remove(txn).await) }).await?
+    db.transact(Default::default(), remove).await
 }
 
 /// As `remove`, once the lease has ended by every clock.

@@ -13,7 +13,7 @@ use futures::future::BoxFuture;
 use kv::request::WaitPolicy;
 use kv::{Bytes, DomicileId, Key, key};
 use std::time::Duration;
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use tokio::time::timeout;
 use txn::{Db, ScanOptions, Transaction, TxnOptions};
 
@@ -122,8 +122,8 @@ impl Rewriter<'_> {
 
     async fn commit(&self, keys: &[Key], wait: WaitPolicy) -> SqlResult<()> {
         let options = TxnOptions { name: "purge".to_owned(), ..Default::default() };
-        let write = |txn: Transaction| async move { came_of(self.write(&txn, keys, wait).await) };
-        self.db.run(options, write).await?
+        let write = |txn: Transaction| async move { self.write(&txn, keys, wait).await };
+        self.db.transact(options, write).await
     }
 
     async fn write(&self, txn: &Transaction, keys: &[Key], wait: WaitPolicy) -> SqlResult<()> {

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use kv::{Bytes, Span};
 use prost::Message;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult, SqlState, came_of};
+use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Db, Transaction};
 
 /// Records of earlier purges that a database keeps, besides that of its newest complete purge.
@@ -129,10 +129,8 @@ impl Purges {
         };
 
         let (filed, purge) = (&job, &purge);
-        let write = |txn: Transaction| async move {
-            came_of(self.replace_newest(&txn, previous, purge, filed).await)
-        };
-        self.db.run(Default::default(), write).await??;
+        let write = |txn: Transaction| async move { self.replace_newest(&txn, previous, purge, filed).await };
+        self.db.transact(Default::default(), write).await?;
         self.jobs.wake();
         Ok(job.id)
     }

@@ -17,7 +17,7 @@ use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult, came_of};
+use tables::error::{SqlError, SqlResult};
 use tokio::time::{Instant, sleep};
 use txn::{Db, Transaction};
 
@@ -524,8 +524,8 @@ impl Run<'_> {
         }
 
         let (worker, purge) = (self.worker, &self.purge);
-        let write = |txn: Transaction| async move { came_of(write_record(&txn, worker, purge).await) };
-        self.service.db.run(Default::default(), write).await??;
+        let write = |txn: Transaction| async move { write_record(&txn, worker, purge).await };
+        self.service.db.transact(Default::default(), write).await?;
         self.saved = self.purge.clone();
         Ok(())
     }

@@ -5,7 +5,7 @@ use crate::change::DescriptorChange;
 use catalog::{Descriptor, names};
 use kv::Key;
 use std::collections::BTreeSet;
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use tables::snapshot::Mention;
 use txn::{Db, Transaction};
 
@@ -42,7 +42,7 @@ pub(super) async fn write(txn: &Transaction, change: &DescriptorChange) -> SqlRe
 /// # Errors
 /// The system domicile cannot be written; it is safe to call again.
 pub async fn complete(db: &Db) -> SqlResult<()> {
-    let stored = db.run(Default::default(), |txn| async move { came_of(read_all(&txn).await) }).await??;
+    let stored = db.transact(Default::default(), |txn| async move { read_all(&txn).await }).await?;
     let mut rows = Vec::new();
     for descriptor in &stored {
         rows.extend(keys_of(descriptor).into_iter().map(|key| (key, descriptor.id)));

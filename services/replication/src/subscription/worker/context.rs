@@ -2,7 +2,6 @@
 
 use crate::client::Config;
 use crate::pgoutput::Lsn;
-use crate::subscription::records::transact;
 use crate::subscription::state::{Control, Fence, Progress, State, Store};
 use catalog::subscription::Subscription;
 use kv::DomicileId;
@@ -37,7 +36,10 @@ impl Context {
     ) -> SqlResult<Context> {
         let store = Store { domicile: assignment.domicile, oid: assignment.subscription.oid };
         let job_id = assignment.subscription.job_id;
-        let fence = transact(&services.db, |txn| async move { store.take_over(&txn, job_id).await }).await?;
+        let fence = services
+            .db
+            .transact(Default::default(), |txn| async move { store.take_over(&txn, job_id).await })
+            .await?;
         Ok(Context {
             services: services.clone(),
             assignment: assignment.clone(),
@@ -47,20 +49,29 @@ impl Context {
     }
 
     pub async fn state(&self) -> SqlResult<State> {
-        transact(&self.services.db, |txn| async move { self.fence.store.read(&txn).await }).await
+        self.services
+            .db
+            .transact(Default::default(), |txn| async move { self.fence.store.read(&txn).await })
+            .await
     }
 
     pub async fn control(&self) -> SqlResult<Control> {
-        transact(&self.services.db, |txn| async move { self.fence.check(&txn).await }).await
+        self.services.db.transact(Default::default(), |txn| async move { self.fence.check(&txn).await }).await
     }
 
     /// Commits progress that comes without rows.
     pub async fn record(&self, progress: &Progress) -> SqlResult<()> {
-        transact(&self.services.db, |txn| async move { self.fence.record(&txn, progress).await }).await
+        self.services
+            .db
+            .transact(Default::default(), |txn| async move { self.fence.record(&txn, progress).await })
+            .await
     }
 
     pub async fn follow_slot(&self, confirmed: Lsn) -> SqlResult<()> {
-        transact(&self.services.db, |txn| async move { self.fence.follow_slot(&txn, confirmed).await }).await
+        self.services
+            .db
+            .transact(Default::default(), |txn| async move { self.fence.follow_slot(&txn, confirmed).await })
+            .await
     }
 
     pub fn name(&self) -> &str {

@@ -15,7 +15,7 @@ use kv::{Bytes, Key, Span, Timestamp};
 use planner::TableRef;
 use std::sync::Arc;
 use tables::compiled::stored::{bound_insert, contains_nulls, enums};
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use txn::{Db, Transaction, TxnError};
 
 /// Rows that one transaction locks and writes.
@@ -36,8 +36,8 @@ impl PageWork for Fill {
     fn page(self: Arc<Self>, db: Db, _: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
             // The version only rises, so it need not be read together with the rows.
-            let read = |txn| async move { came_of(stored_cluster_version(&txn).await) };
-            let cluster_version = db.run(Default::default(), read).await??;
+            let read = |txn| async move { stored_cluster_version(&txn).await };
+            let cluster_version = db.transact(Default::default(), read).await?;
 
             for lot in rows.chunks(WRITTEN_TOGETHER) {
                 let (me, keys) =

@@ -24,7 +24,7 @@ use tables::compiled::foreign_key::{self, Changes, Deferred, Links, Scope};
 use tables::compiled::generate::compute_by;
 use tables::compiled::stored::{bound_insert, enums};
 use tables::compiled::table::TableCodec;
-use tables::error::{SqlError, SqlResult, SqlState, came_of};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
 use tables::policy::{PolicyModule, Purpose};
 use tables::snapshot::CatalogSnapshot;
@@ -103,11 +103,11 @@ impl PageWork for Pass {
             let keys: Vec<Key> = elsewhere.into_iter().filter(|_| self.moves).map(|row| row.key).collect();
             for lot in keys.chunks(MOVED_TOGETHER) {
                 let (me, keys) = (self.clone(), Arc::new(lot.to_vec()));
-                let moved = db.run(Default::default(), move |txn| {
+                let moved = db.transact(Default::default(), move |txn| {
                     let (me, keys) = (me.clone(), keys.clone());
-                    async move { came_of(me.move_rows(&txn, &keys).await) }
+                    async move { me.move_rows(&txn, &keys).await }
                 });
-                moved.await??;
+                moved.await?;
             }
             match refusal {
                 Some(refusal) if self.moves => {

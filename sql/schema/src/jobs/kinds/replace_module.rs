@@ -42,7 +42,7 @@ use std::sync::Arc;
 use tables::compiled::eval::Env;
 use tables::compiled::generate::compute_by;
 use tables::compiled::stored::{bound_insert, enums};
-use tables::error::{SqlError, SqlResult, SqlState, came_of};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
 use tables::policy::PolicyModule;
 use tables::snapshot::CatalogSnapshot;
@@ -205,8 +205,8 @@ async fn forget_code(cx: &Context, replace: &ReplaceModule) -> SqlResult<()> {
 }
 
 pub(super) async fn forget_unused_code(cx: &Context, version: &PolicyVersion) -> SqlResult<()> {
-    let delete = |txn| async move { came_of(delete_unused(cx, &txn, &version.sha256).await) };
-    cx.db.run(Default::default(), delete).await?
+    let delete = |txn| async move { delete_unused(cx, &txn, &version.sha256).await };
+    cx.db.transact(Default::default(), delete).await
 }
 
 async fn delete_unused(cx: &Context, txn: &Transaction, sha256: &[u8]) -> SqlResult<()> {
