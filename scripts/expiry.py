@@ -291,12 +291,14 @@ def foreign_code(cluster: Cluster) -> None:
         create table t (id varchar primary key, ends timestamp); create table child (id varchar references t);
         create function compare() returns trigger language plpgsql as 'begin perform old.id = old.id; return old; end';
         create trigger compare before delete on t for each row execute function compare();
-        grant all on schema public, cron to guest; grant all on all tables in schema public, cron to guest; set role guest;
+        grant all on schema public, cron to guest; grant all on all tables in schema public, cron to guest;
+        create schema "$extensions" authorization guest; set role guest;
         create function same(varchar, varchar) returns boolean language plpgsql as $$ begin
             insert into public.calls values (current_user);
             return true;
         end $$;
         create operator = (leftarg = varchar, rightarg = varchar, function = same);
+        create operator "$extensions".= (leftarg = varchar, rightarg = varchar, function = same);
         create type day as enum ('2020-01-01');
         create function note() returns trigger language plpgsql as $$ begin
             insert into public.calls values (current_user);

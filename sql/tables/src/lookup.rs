@@ -81,7 +81,7 @@ impl SessionCatalog {
 
     /// The search path without the schemas that the role may not use.
     fn usable_path(&self) -> impl Iterator<Item = &str> {
-        self.search_path.iter().map(String::as_str).filter(|s| self.use_schema(s).is_ok())
+        self.named_schemas().filter(|s| self.use_schema(s).is_ok())
     }
 
     /// The id of the table of a statistics object, and the object's OID.

@@ -178,6 +178,11 @@ impl SessionCatalog {
         Ok(self.snapshot.may(role_id, Need::All(self.snapshot.guarded(id).ok_or_else(gone)?, privileges))?)
     }
 
+    /// The search path without `ALL_EXTENSIONS`, since any role with CREATE on the database can give a schema that name.
+    pub(crate) fn named_schemas(&self) -> impl Iterator<Item = &str> {
+        self.search_path.iter().map(String::as_str).filter(|name| *name != ALL_EXTENSIONS)
+    }
+
     /// The schemas of the search path that exist and that the role may use; with pg_catalog in front unless the path names it.
     pub fn schemas(&self, implicit: bool) -> Vec<String> {
         let mut out: Vec<String> = Vec::with_capacity(self.search_path.len() + 2);
@@ -187,7 +192,7 @@ impl SessionCatalog {
         if implicit && !self.search_path.iter().any(|s| s == "pg_catalog") {
             out.push("pg_catalog".to_owned());
         }
-        for name in self.search_path.iter().map(|name| self.real_schema(name)) {
+        for name in self.named_schemas().map(|name| self.real_schema(name)) {
             if self.schema_exists(name) && self.use_schema(name).is_ok() && !out.iter().any(|s| s == name) {
                 out.push(name.to_owned());
             }
@@ -337,7 +342,7 @@ impl CatalogView for SessionCatalog {
     }
     fn unfiltered_search_path(&self) -> Vec<String> {
         let built_in = Some("pg_catalog").filter(|own| !self.search_path.iter().any(|name| name == own));
-        let named = self.search_path.iter().map(|name| self.real_schema(name));
+        let named = self.named_schemas().map(|name| self.real_schema(name));
         self.implicit_temporary().into_iter().chain(built_in).chain(named).map(str::to_owned).collect()
     }
     fn role_name(&self, role_id: u32) -> Option<String> {
