@@ -32,6 +32,10 @@ SET LOCAL ROLE ep_web; SELECT as_caller()
 SET LOCAL ROLE ep_web; SELECT as_owner()
 SET LOCAL ROLE ep_web; DO $$ DECLARE s text := gen_salt('bf'); BEGIN END $$
 SET LOCAL ROLE ep_web; CREATE TABLE own (v text); INSERT INTO own VALUES ('a'); CREATE INDEX ON own (digest(v, 'md5'))
+CREATE FUNCTION hashed(v text) RETURNS bytea LANGUAGE sql IMMUTABLE RETURN digest(v, 'md5')
+CREATE FUNCTION hashed_by_owner(v text) RETURNS bytea LANGUAGE sql IMMUTABLE SECURITY DEFINER RETURN digest(v, 'md5')
+SET LOCAL ROLE ep_web; CREATE TABLE own (v text); INSERT INTO own VALUES ('a'); CREATE INDEX ON own (hashed(v))
+SET LOCAL ROLE ep_web; CREATE TABLE own (v text); INSERT INTO own VALUES ('a'); CREATE INDEX ON own (hashed_by_owner(v)); DROP TABLE own
 SET LOCAL ROLE ep_web; CREATE TABLE own (v text, h bytea GENERATED ALWAYS AS (digest(v, 'md5')) STORED); INSERT INTO own VALUES ('a')
 SET LOCAL ROLE ep_web; CREATE TABLE own (v text DEFAULT gen_salt('bf')); INSERT INTO own DEFAULT VALUES
 SET LOCAL ROLE ep_web; CREATE TABLE own (v text); INSERT INTO own VALUES ('a'); ALTER TABLE own ADD s text DEFAULT gen_salt('bf')

@@ -89,6 +89,7 @@ pub fn lower(
     };
     let mut inner = Copying::new(view, &path, enclosing);
     (inner.definer_id, inner.set_path) = (definer.map(|_| routine.owner), set_path(routine));
+    inner.runs_as = routine.is_security_definer.then_some(routine.owner);
 
     let (mut simple, mut literals) = (None, Vec::new());
     let body = match routine.language() {

@@ -1,6 +1,6 @@
 //! The catalog as the body of an inlined or pure routine sees it. It has no relations, so a body that names one does not bind.
 
-use crate::plan::Access;
+use crate::plan::{Access, AccessObject};
 use crate::view::{CatalogView, Enclosing, Relation, RoutineRef, TableRef};
 use catalog::RoleDescriptor;
 use catalog::collation::Rules;
@@ -19,8 +19,12 @@ pub struct Copying<'a> {
     pub enclosing: Enclosing,
     /// The copies are made for whoever writes the table, so the rights of the role at hand do not count.
     pub is_for_table: bool,
+    /// The calls of extensions' functions that were not checked for that reason.
+    pub unchecked: RefCell<Vec<Access>>,
     /// The owner of a SECURITY DEFINER routine, whose privileges on schemas count instead of the caller's.
     pub definer_id: Option<u32>,
+    /// The role that needs EXECUTE on the functions of extensions, if not the caller. Unlike `definer_id`, it is set for a table too.
+    pub runs_as: Option<u32>,
     /// The schemas of the routine's SET clause.
     pub set_path: Option<Vec<String>>,
     copies: RefCell<RoutineCopies>,
@@ -33,7 +37,9 @@ impl<'a> Copying<'a> {
             search_path,
             enclosing,
             is_for_table: false,
+            unchecked: RefCell::default(),
             definer_id: None,
+            runs_as: None,
             set_path: None,
             copies: RefCell::default(),
         }
@@ -215,7 +221,16 @@ impl CatalogView for Copying<'_> {
     }
 
     fn check_access(&self, access: &Access) -> Result<(), DatumError> {
-        if self.is_for_table { Ok(()) } else { self.inner.check_access(access) }
+        if !matches!(access.object, AccessObject::ExtensionFunction(_)) {
+            return if self.is_for_table { Ok(()) } else { self.inner.check_access(access) };
+        }
+
+        let access = Access { role: access.role.or(self.runs_as), ..access.clone() };
+        if !self.is_for_table {
+            return self.inner.check_access(&access);
+        }
+        self.unchecked.borrow_mut().push(access);
+        Ok(())
     }
 }
 

@@ -97,7 +97,8 @@ impl<'a> Binder<'a> {
 pub struct Copier<'a> {
     view: &'a dyn CatalogView,
     copies: RoutineCopies,
-    called_ids: Vec<u32>,
+    /// The privileges that the calls need, at any depth.
+    calls: Vec<Access>,
     unresolved_ids: Vec<u32>,
     /// Stored values may depend on these routines of the earlier copies, so they never become unresolved.
     resolved_ids: Vec<u32>,
@@ -134,7 +135,7 @@ impl<'a> Copier<'a> {
                 stored_version: view.postgres_version().stored(),
                 ..Default::default()
             },
-            called_ids: Vec::new(),
+            calls: Vec::new(),
             unresolved_ids: Vec::new(),
             resolved_ids: resolved.map(|copy| copy.id).collect(),
             is_extended: false,
@@ -170,15 +171,15 @@ impl<'a> Copier<'a> {
         self.is_extended |= binder.lowering.is_extended;
         marked(sql).for_each(|id| drop(copying.routine_by_id(id)));
         self.copies.merge(&copying.copies());
-        self.called_ids.extend(
-            copying
-                .enclosing
-                .used
-                .take()
-                .iter()
-                .filter(|used| used.descriptor.kind() == RoutineKind::Function)
-                .map(|used| used.id),
-        );
+        let mut used = copying.enclosing.used.take();
+        used.retain(|routine| routine.descriptor.kind() == RoutineKind::Function);
+        self.calls.extend(used.iter().map(|routine| Access {
+            object: AccessObject::Routine(routine.id),
+            privileges: EXECUTE,
+            role: None,
+            columns: Default::default(),
+        }));
+        self.calls.extend(copying.unchecked.take());
         binder.lowering.unresolved_ids
     }
 
@@ -216,13 +217,7 @@ impl<'a> Copier<'a> {
     /// # Errors
     /// The role may not execute one of the routines.
     pub fn check_rights(&self) -> Result<()> {
-        let access = |id: &u32| Access {
-            object: AccessObject::Routine(*id),
-            privileges: EXECUTE,
-            role: None,
-            columns: Default::default(),
-        };
-        Ok(self.called_ids.iter().try_for_each(|id| self.view.check_access(&access(id)))?)
+        Ok(self.calls.iter().try_for_each(|access| self.view.check_access(access))?)
     }
 
     /// `None`: no routine is called.
