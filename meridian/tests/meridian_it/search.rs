@@ -190,6 +190,7 @@ async fn a_configuration_changes_for_all_sessions_unless_an_index_needs_it() {
     let long = "select ts_lexize('english_stem', repeat('Éss', 40000) || 'ing') = array[repeat('éss', 40000) || 'ing']";
     assert_eq!(rows(&client, long).await, "t");
     refused(&client, "select * from ts_stat(current_user)", "0A000", "string constant").await;
+    refused(&client, "select * from ts_stat('execute p')", "0A000", "other than a query").await;
     run(&client, "create role guest; set role guest").await;
     refused(&client, change, "42501", "must be owner of text search configuration own").await;
     refused(

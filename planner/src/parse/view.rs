@@ -82,7 +82,7 @@ impl ViewOption {
 pub fn parse_query(sql: &str) -> Result<Query> {
     match super::parse(sql)?.pop().map(|statement| statement.kind) {
         Some(StatementKind::Query(query)) => Ok(*query),
-        _ => Err(PlanError::internal("the definition of a view is not a query")),
+        _ => Err(PlanError::not_supported("a statement other than a query in this place")),
     }
 }
 
