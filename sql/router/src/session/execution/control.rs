@@ -195,10 +195,15 @@ impl Session {
             }
             Command::Set { name, value, local } => {
                 if *local && self.txn.block == Block::None {
-                    self.notice(SqlError::warning(
+                    let (code, text) = (
                         SqlState::NO_ACTIVE_SQL_TRANSACTION,
                         "SET LOCAL can only be used in transaction blocks",
-                    ));
+                    );
+                    // The deletions that follow would be unmarked, and a restore would bring their rows back.
+                    if name.eq_ignore_ascii_case(catalog::erasure::SETTING) {
+                        return Err(SqlError::new(code, text).with_hint("Run BEGIN first."));
+                    }
+                    self.notice(SqlError::warning(code, text));
                     return tag("SET");
                 }
                 let values = match value {
