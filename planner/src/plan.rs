@@ -546,7 +546,7 @@ impl AccessObject {
 pub struct PolicyInputs {
     /// The relations that their subqueries read, and the routines that they call.
     pub ids: std::collections::BTreeSet<u32>,
-    /// A policy calls a routine that runs in the session, and so may read any table.
+    /// A policy reads the clock, or calls a routine that runs in the session and so may read any table.
     pub are_unknown: bool,
 }
 

@@ -12,8 +12,10 @@ use std::sync::{Arc, OnceLock, Weak};
 pub enum Reads {
     /// Also the settings by which values are read and printed. Where results are stored in keys, these are fixed.
     Arguments,
-    /// The role, a setting, the time of the transaction.
+    /// The role or a setting.
     Session,
+    /// The time at which the transaction or the statement began.
+    StartTime,
     /// Random numbers or the clock.
     Chance,
 }

@@ -7,7 +7,7 @@ use futures::TryStreamExt;
 use tokio_postgres::Client;
 
 const OBJECTS: &str = "
-    create role analyst; create role team; create role heir; create role outsider; create role stranger;
+    create role analyst; create role team; create role heir; create role outsider; create role stranger; create role sleeper;
     create table users (id int primary key, email text, ssn text); insert into users values (1, 'ada@example.org', '123');
     create table by_column as table users; grant select (id) on by_column to analyst;
     create table of_team as table users; grant select on of_team to team;
@@ -34,6 +34,19 @@ const OBJECTS: &str = "
     alter table opened enable row level security; alter table loosened enable row level security;
     alter table by_role enable row level security; alter table steady enable row level security;
 
+    create table parted_members (who name) partition by list (who); create table all_members partition of parted_members default;
+    insert into parted_members values ('analyst');
+    create table by_partition as table docs; create table by_clock as table docs; create table by_hidden_clock as table docs;
+    create policy p on by_partition using (current_user in (select who from parted_members));
+    create policy p on by_clock using (now() > '2020-01-01');
+    create function is_due() returns boolean language plpgsql as 'begin return current_date > ''2020-01-01''; end';
+    create policy p on by_hidden_clock using (is_due());
+    alter table by_partition enable row level security; alter table by_clock enable row level security;
+    alter table by_hidden_clock enable row level security;
+    create view by_privilege as select case when has_table_privilege('users', 'select') then email else 'hidden' end from given;
+    create function run_text(statement text) returns void language plpgsql as 'begin execute statement; end';
+    grant select on parted_members, by_partition, by_clock, by_hidden_clock, by_privilege to public;
+
     create table people (id int primary key, name text); insert into people values (7, 'Ada'), (8, 'Bob');
     create table visits (person int references people on delete cascade) partition by list (person);
     create table all_visits partition of visits default; insert into visits values (7);
@@ -41,7 +54,7 @@ const OBJECTS: &str = "
     create table bills (payer text); insert into bills values ('Ada');
     create materialized view names as select name from people;
     grant select on narrowed, members, docs, by_function, opened, loosened, by_role, steady, people to public;
-    revoke connect on database history from public; grant connect on database history to analyst, team, heir, outsider";
+    revoke connect on database history from public; grant connect on database history to analyst, team, heir, outsider, sleeper";
 
 /// A superuser, and a session at another router that takes other roles.
 pub struct Scene {
@@ -124,10 +137,17 @@ impl Scene {
         assert_eq!(rows(&self.reader, &self.past("select body from docs")).await, "secret");
         self.follower_reads_give("select body from by_function", "secret").await;
 
-        self.change("delete from members", "analyst").await;
-        for query in ["select body from docs", "select body from by_function"] {
-            self.is_refused(query, "42501", "row-level security").await;
-            self.follower_reads_give(query, "").await;
+        self.change("delete from members; delete from parted_members", "analyst").await;
+        for (table, present) in [
+            ("docs", ""),
+            ("by_function", ""),
+            ("by_partition", ""),
+            ("by_clock", "secret"),
+            ("by_hidden_clock", "secret"),
+        ] {
+            let query = format!("select body from {table}");
+            self.is_refused(&query, "42501", "row-level security").await;
+            self.follower_reads_give(&query, present).await;
         }
     }
 
@@ -135,7 +155,7 @@ impl Scene {
         let changes = "update users set email = 'masked'; grant select on users, by_column, late_view to analyst;
             grant usage on schema closed to analyst; grant execute on function late_function to analyst; grant team to analyst;
             alter table opened disable row level security; alter policy p on loosened using (true);
-            grant connect on database history to stranger; create role newcomer in role outsider";
+            grant connect on database history to stranger; create role newcomer in role outsider; alter role sleeper login";
         self.change(changes, "analyst").await;
         for source in [
             "users",
@@ -153,16 +173,30 @@ impl Scene {
         assert_eq!(rows(&self.reader, &self.past("select id from by_column")).await, "1");
         self.follower_reads_give("select email from users", "masked").await;
 
+        run(&self.reader, "prepare recent as select * from users as of system time '-1us'").await;
+        for inner in ["execute recent", "explain analyze select * from users as of system time ''-1us''"] {
+            refused(
+                &self.reader,
+                &self.past(&format!("select * from run_text('{inner}')")),
+                "0A000",
+                "a routine",
+            )
+            .await;
+        }
+
         run(&self.reader, "set role team").await;
         self.is_refused("select * from of_team", "42501", "at that time").await;
         self.change("alter table given owner to heir", "heir").await;
         self.is_refused("select * from given", "42501", "at that time").await;
-        for user in ["stranger", "newcomer"] {
+        for user in ["stranger", "newcomer", "sleeper"] {
             self.change("select", user).await;
+            refused(&self.reader, &self.past("select * from pg_db_role_setting"), "42501", "at that time")
+                .await;
             self.is_refused("select * from people", "42501", "at that time").await;
         }
 
-        self.change("select", "outsider").await;
+        self.change("grant select on users to outsider", "outsider").await;
+        assert_eq!(rows(&self.reader, &self.past("select * from by_privilege")).await, "hidden");
         assert_eq!(rows(&self.reader, &self.past("select body from steady")).await, "secret");
         self.change("revoke select on steady from public", "outsider").await;
         self.is_refused("select body from steady", "42501", "permission denied for table steady").await;
@@ -200,6 +234,12 @@ impl Scene {
         self.follower_reads_give("select name from people", "Bob").await;
         let in_block = "begin as of system time follower_read_timestamp(); select name from people; commit";
         assert_eq!(rows(&self.reader, in_block).await, "Bob");
+        let reset = format!(
+            "begin as of system time follower_read_timestamp(); {}; select * from people",
+            self.past("set transaction")
+        );
+        refused(&self.reader, &reset, "55000", "erased rows").await;
+        run(&self.reader, "rollback").await;
         for source in ["people", "visits", "all_visits"] {
             self.is_refused(&format!("select * from {source}"), "55000", "erased rows").await;
         }

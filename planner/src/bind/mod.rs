@@ -6,6 +6,7 @@ mod arbiter;
 pub(crate) mod arrays;
 mod assign;
 mod call;
+mod clock;
 pub mod collate;
 mod column_rights;
 mod composites;

@@ -143,6 +143,17 @@ fn any(
 /// # Errors
 /// Unknown names of objects, roles and privileges.
 pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
+    let answer = answer_by(catalog, name, args)?;
+    let is_held = name != "row_security_active" && matches!(answer, Ok(Datum::Bool(true)));
+    let Some(history) = catalog.snapshot.history().filter(|_| is_held) else { return Some(answer) };
+
+    // In the past a privilege counts only if it was held then too. Policies and views decide by these answers.
+    let then =
+        SessionCatalog { snapshot: history.then.within(catalog.database_id).into(), ..catalog.clone() };
+    Some(Ok(Datum::Bool(matches!(answer_by(&then, name, args), Some(Ok(Datum::Bool(true)))))))
+}
+
+fn answer_by(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
     Some(match name {
         "has_sequence_privilege" => sequence(catalog, args),
         "has_table_privilege" => relation(catalog, args, table_privileges(catalog)),

@@ -1,14 +1,14 @@
 //! Whether the expressions of a body can run within the evaluator, and what they read then.
 
+use crate::bind::clock::reads_start_time;
 use crate::checked::Rules;
 use crate::pure::{OF_CHANCE, OF_SESSION, Reads};
 use crate::routine::Impure;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
-use datum::datetime::has_clock_word;
+use datum::Function;
 use datum::function::Volatility;
 use datum::search::reads_default_configuration;
-use datum::{Datum, Function, SqlType};
 
 /// What has been found in a body so far.
 #[derive(Clone, Copy)]
@@ -46,13 +46,11 @@ impl Purity {
             Scalar::Call { function, .. } if self.is_extended && reads_default_configuration(function) => {
                 Reads::Arguments
             }
+            _ if reads_start_time(scalar) => Reads::StartTime,
             Scalar::Call { function, .. } => reads_of(function)?,
             Scalar::Pure { routine, .. } => {
                 self.calls_wasm |= routine.calls_wasm;
                 routine.reads
-            }
-            Scalar::Cast { arg, ty, .. } | Scalar::CastViaText { arg, ty } if reads_clock(arg, *ty) => {
-                Reads::Session
             }
             Scalar::Checked { rules, .. } => self.add_rules(rules).map(|()| Reads::Arguments)?,
             _ => Reads::Arguments,
@@ -76,25 +74,16 @@ impl Purity {
     pub fn volatility(self, declared: Volatility) -> Volatility {
         match self.reads {
             Reads::Arguments => declared.min(Volatility::Stable),
-            Reads::Session => Volatility::Stable,
+            Reads::Session | Reads::StartTime => Volatility::Stable,
             Reads::Chance => Volatility::Volatile,
         }
     }
-}
-
-/// Whether a cast makes a date, a time or a range of a constant such as `'today'`.
-fn reads_clock(text: &Scalar, ty: SqlType) -> bool {
-    matches!(ty.id.innermost().category(), 'D' | 'R')
-        && matches!(text.ty().id.category(), 'S' | 'X')
-        && text.any(&mut |part| part.as_const().and_then(Datum::as_str).is_some_and(has_clock_word))
 }
 
 fn reads_of(function: &Function) -> Result<Reads, Impure> {
     match function.name {
         name if OF_CHANCE.contains(&name) => Ok(Reads::Chance),
         name if OF_SESSION.contains(&name) => Ok(Reads::Session),
-        // With one argument it counts from today.
-        "age" if function.args.len() == 1 => Ok(Reads::Session),
         "age" => Ok(Reads::Arguments),
         name if datum::functions::asks_session(function) => {
             Err(format!("It calls {name}, which needs the session.").into())

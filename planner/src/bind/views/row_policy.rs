@@ -2,6 +2,7 @@
 
 use super::definition;
 use crate::bind::Binder;
+use crate::bind::clock::changes_with_time;
 use crate::bind::query::filter;
 use crate::bind::scope::ScopeColumn;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -9,6 +10,7 @@ use crate::eval::calls::suspends;
 use crate::parse::ast::{Expr, SetExpr, TableExpr};
 use crate::parse::ddl::ObjectName;
 use crate::parse::view::parse_query;
+use crate::partitions::below;
 use crate::plan::Rel;
 use crate::rules::{for_each_rel_mut, node_scalars_mut};
 use crate::scalar::Scalar;
@@ -41,10 +43,11 @@ pub(super) fn as_view(oid: u32, expression: &ViewDefinition, role: Option<u32>) 
     TableRef { id: oid, version: 0, descriptor: Arc::new(descriptor) }
 }
 
-fn needs_session(mut query: Rel) -> bool {
+fn has_unknown_inputs(mut query: Rel) -> bool {
     let mut is_found = false;
     for_each_rel_mut(&mut query, &mut |node| {
-        is_found |= node_scalars_mut(node).into_iter().any(|scalar| suspends(scalar));
+        is_found |=
+            node_scalars_mut(node).into_iter().any(|scalar| suspends(scalar) || changes_with_time(scalar));
     });
     is_found
 }
@@ -75,13 +78,16 @@ impl Binder<'_> {
         });
         for (id, version) in std::mem::replace(&mut self.versions, outer_versions) {
             self.uses(id, version);
-            self.policy_inputs.ids.insert(id);
+            let partitions = self.view.table_by_id(id).map(|table| below(&table, self.view));
+            self.policy_inputs
+                .ids
+                .extend(partitions.iter().flatten().map(|partition| partition.id).chain([id]));
         }
 
         let condition = condition?;
         let ctes = self.ctes[outer_ctes..].iter().filter_map(|cte| cte.rel.clone());
         self.policy_inputs.are_unknown |=
-            ctes.chain([filter(Rel::one_row(), condition.clone())]).any(needs_session);
+            ctes.chain([filter(Rel::one_row(), condition.clone())]).any(has_unknown_inputs);
         Ok(condition)
     }
 

@@ -38,13 +38,41 @@ impl SessionCatalog {
         self.need_as(self.user_and_reader()?.1, id, SELECT)
     }
 
+    /// Requires that the reader could have had a session at that time. It guards the system tables too, which hold settings and code.
+    ///
+    /// # Errors
+    /// 42501.
+    pub(super) fn need_past_session(&self) -> SqlResult<()> {
+        let Some(history) = self.snapshot.history() else { return Ok(()) };
+        let (user, reader) = self.user_and_reader()?;
+        let (then, now) = (&history.then.within(self.database_id), &*self.snapshot);
+
+        let may_log_in = |catalog: &CatalogSnapshot| catalog.role_by_id(user).is_some_and(|role| role.login);
+        let could_connect = || {
+            let database = then.database_by_id(self.database_id);
+            database.is_some_and(|own| then.may(user, Need::All(Object::database(own), CONNECT)).is_ok())
+                && (may_log_in(then) || !may_log_in(now))
+        };
+        let is_superuser = |role: u32| now.may(role, Need::Superuser).is_ok();
+        if is_superuser(reader)
+            || then.role_by_id(reader).is_some()
+                && (is_superuser(user) || then.may(user, Need::Become(reader)).is_ok() && could_connect())
+        {
+            return Ok(());
+        }
+        Err(denied(
+            &format!("database {}", self.database),
+            "The role did not exist, could not log in or connect, or could not be taken by this user.",
+        ))
+    }
+
     /// Checks an access to the object `id` that the privileges of the present allow.
     ///
     /// # Errors
     /// 42501.
     pub(super) fn need_past_access(&self, access: &Access, id: u32) -> SqlResult<()> {
         let Some(history) = self.snapshot.history() else { return Ok(()) };
-        let (session_user, reader) = self.user_and_reader()?;
+        let (_, reader) = self.user_and_reader()?;
         // A superuser could take any role of that time.
         if self.snapshot.may(reader, Need::Superuser).is_ok() {
             return Ok(());
@@ -55,14 +83,16 @@ impl SessionCatalog {
         };
         let then = history.then.within(self.database_id);
         let role = access.role.unwrap_or(self.user_id);
-        let past = PastAccess { catalog: self, history, then, access, entry, session_user, reader, role };
-        let Some(reason) = past.obstacle(object) else { return Ok(()) };
-
-        let text = format!("permission denied for {} {} at that time", object.kind, object.name);
-        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
-            .with_detail(reason)
-            .with_hint("Read a later time, or ask a role that owned the object then."))
+        let past = PastAccess { catalog: self, history, then, access, entry, reader, role };
+        past.obstacle(object)
+            .map_or(Ok(()), |reason| Err(denied(&format!("{} {}", object.kind, object.name), reason)))
     }
+}
+
+fn denied(object: &str, reason: &str) -> SqlError {
+    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for {object} at that time"))
+        .with_detail(reason)
+        .with_hint("Read a later time, or ask a role that owned the object then.")
 }
 
 struct PastAccess<'a> {
@@ -72,7 +102,6 @@ struct PastAccess<'a> {
     access: &'a Access,
     /// The object as it was then.
     entry: &'a Entry,
-    session_user: u32,
     /// The role that gets the result: the current one, or the session's within a SECURITY DEFINER function.
     reader: u32,
     /// The role whose privileges count, which may be the owner of a view or a function.
@@ -82,9 +111,6 @@ struct PastAccess<'a> {
 impl PastAccess<'_> {
     /// Returns the reason to refuse. `object` has the owner and grants of the present.
     fn obstacle(&self, object: Object<'_>) -> Option<&'static str> {
-        if !self.could_log_in() {
-            return Some("The role did not exist, could not connect, or could not be taken by this user.");
-        }
         if !self.had_privileges() {
             return Some("The role did not have the privilege yet.");
         }
@@ -109,17 +135,6 @@ impl PastAccess<'_> {
             return Some("The statement reads a column that has been dropped since.");
         }
         self.is_redefined(object.owner).then_some("Its definition or its owner has changed since.")
-    }
-
-    fn could_log_in(&self) -> bool {
-        let (then, user) = (&self.then, self.session_user);
-        let could_connect = || {
-            let database = then.database_by_id(self.catalog.database_id);
-            database.is_some_and(|own| then.may(user, Need::All(Object::database(own), CONNECT)).is_ok())
-        };
-        then.role_by_id(self.reader).is_some()
-            && (self.catalog.snapshot.may(user, Need::Superuser).is_ok()
-                || then.may(user, Need::Become(self.reader)).is_ok() && could_connect())
     }
 
     fn had_privileges(&self) -> bool {

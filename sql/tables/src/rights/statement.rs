@@ -26,7 +26,9 @@ impl SessionCatalog {
     /// # Errors
     /// 42501.
     pub fn may_run(&self, plan: &Plan) -> SqlResult<()> {
-        Asking::new(self).ask_all(planner::needs::of_plan(plan)).map(drop)
+        Asking::new(self).ask_all(planner::needs::of_plan(plan))?;
+        // A refused transaction can still be ended.
+        if matches!(plan.kind, planner::PlanKind::Session(_)) { Ok(()) } else { self.need_past_session() }
     }
 
     /// Allows a schema change. The catalog must be the one that the change then edits.

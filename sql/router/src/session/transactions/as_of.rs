@@ -181,6 +181,10 @@ impl Session {
             StatementKind::Explain { statement, .. } => statement.as_ref(),
             _ => &prepared.statement,
         };
+        // This covers EXECUTE and EXPLAIN, which would be checked by the catalog of their own time and read at that of their caller.
+        if self.frames.is_nested() {
+            statement.refuse_as_of("a statement of a routine")?;
+        }
         statement.as_of.as_ref().map(|expr| self.read_time(expr)).transpose()
     }
 
@@ -225,8 +229,8 @@ impl Session {
     }
 
     /// Has the transaction read at `at`, which the router has chosen for `time`.
-    fn read_at(&mut self, time: ReadTime, at: Timestamp) {
-        self.txn.as_of = Some(at);
+    pub(super) fn read_at(&mut self, time: ReadTime, at: Timestamp) {
+        (self.txn.as_of, self.txn.past) = (Some(at), Default::default());
         if !matches!(time, ReadTime::At(_)) {
             // It lies after the announced erasures, and later ones are concurrent.
             let now = self.shared.clock.now().to_timestamp();

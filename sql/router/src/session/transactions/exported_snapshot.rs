@@ -120,7 +120,7 @@ impl Session {
         }
 
         self.txn.read_only_before_import = Some(self.txn.read_only);
-        self.txn.as_of = Some(at);
+        self.read_at(super::as_of::ReadTime::At(at), at);
         self.set_read_only(true)
     }
 }

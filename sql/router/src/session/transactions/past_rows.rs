@@ -107,7 +107,9 @@ impl Session {
                 .with_hint("Read the present, or write AS OF SYSTEM TIME follower_read_timestamp() in the query itself.")
         };
         if plan.policy_inputs.are_unknown {
-            return Err(refuse("A policy calls a function that may read tables.".to_owned()));
+            return Err(refuse(
+                "A policy depends on the clock, or calls a function that may read tables.".to_owned(),
+            ));
         }
         let ids = plan.policy_inputs.ids.difference(&self.txn.past.unchanged).copied();
         let tables = stored_tables(ids, snapshot);
@@ -161,6 +163,8 @@ impl Session {
                     erasure.at > exposure.after && named.is_none_or(|(ids, id)| ids.contains(&id))
                 };
                 if let Some((table, _)) = exposed.iter().find(|(_, exposure)| is_shown(exposure)) {
+                    // A router that has just started has missed the announcement. Its next follower read chooses a later time.
+                    erasures.note_announced(self.database_id, erasure.at);
                     let name = &table.descriptor.name;
                     let text =
                         format!("\"{name}\" cannot be read at that time, because it may show erased rows");
