@@ -4,7 +4,8 @@ use crate::context::Context;
 use crate::failure::of_bucket;
 use crate::order::{About, Answer, Expire, Order, Owner};
 use futures::future::join_all;
-use layers::{Retention, RootName, Series, Timeline};
+use kv::Timestamp;
+use layers::{Kind, Retention, RootName, Series, Timeline};
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult};
 
@@ -16,7 +17,7 @@ pub async fn expire(cx: &Context, order: &Order, asked: &Expire) -> SqlResult<An
     let timeline = series.timeline().await.map_err(of_bucket)?;
     let foreign = match &asked.owner {
         Some(owner) => foreign_roots(&series, &timeline, owner).await?,
-        None => BTreeSet::new(),
+        None => backups_from(&timeline, asked.keep_from),
     };
     let oldest_unexpiring = timeline.with_bases(&foreign).iter().map(|name| name.window.to).min();
 
@@ -28,6 +29,11 @@ pub async fn expire(cx: &Context, order: &Order, asked: &Expire) -> SqlResult<An
     needed.layer_ids.extend(&asked.spared_layer_ids);
     let swept = layers::sweep(&series, &needed).await.map_err(of_bucket)?;
     Ok(Answer { files: expired.len() as u64 + swept, oldest_unexpiring, ..Default::default() })
+}
+
+/// Returns the full and incremental backups from `time` on. The log may restore their times as well, but only until it expires.
+fn backups_from(timeline: &Timeline, time: Timestamp) -> BTreeSet<RootName> {
+    timeline.names().iter().copied().filter(|name| name.kind != Kind::Log && name.window.to >= time).collect()
 }
 
 /// Returns the roots that are not known to be the schedule's. An unreadable one may be a manual backup whose key is missing for a while.
@@ -60,7 +66,19 @@ fn with_remedy(error: layers::Error) -> SqlError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kv::Timestamp;
+    use layers::Window;
+
+    #[test]
+    fn dropping_the_backups_before_one_keeps_that_one_although_the_log_covers_it() {
+        let at = |wall_ns| Timestamp::new(wall_ns, 0);
+        let timeline = Timeline::new(vec![
+            RootName { window: Window::copy(at(10)), kind: Kind::Full },
+            RootName { window: Window::newest(at(10), at(20)), kind: Kind::Incremental },
+            RootName { window: Window::history(at(10), at(40)), kind: Kind::Log },
+        ]);
+        let foreign = backups_from(&timeline, at(20));
+        assert_eq!(timeline.expired(&Retention { keep_from: at(20), foreign, ..Default::default() }), []);
+    }
 
     #[test]
     fn a_schedule_owns_its_name_and_the_unnamed_backups_since_its_creation() {
