@@ -53,6 +53,13 @@ async fn triggers_jobs_backups_and_columnar_replicas_get_whole_rows() {
     run(client, "update seen set body = upper(body)").await;
     assert_intact(client, &format!("seen as of system time '{past}'")).await;
 
+    run(client, "select set_config('app.terms', repeat('t''', 3000), false)").await;
+    run(client, "alter table seen add terms text default current_setting('app.terms')").await;
+    assert_eq!(
+        rows(client, "select count(*) from seen where terms = current_setting('app.terms')").await,
+        "100"
+    );
+
     // This row is larger than the blocks that jobs and restores make of other rows.
     run(client, "create table huge as select 1 as id, repeat('x', 9000000) as body").await;
     run(client, "alter table huge add primary key (id)").await;

@@ -6,6 +6,7 @@ use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
+use datum::functions::string_any::quote_literal;
 use datum::{Datum, TypeId, functions::session::NEXT_IDENTITY};
 use kv::Bytes;
 use planner::Scalar;
@@ -39,7 +40,7 @@ impl Filling {
         let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
         Ok(if calls_nextval(&default) || matches!(Calls::of(&default), Calls::Sequence | Calls::Waiting) {
             Filling::Numbered
-        } else if planner::rules::is_volatile(&default) || is_large(edit, def, &default) {
+        } else if planner::rules::is_volatile(&default) || large_constant(edit, def, &default).is_some() {
             Filling::PerRow
         } else {
             Filling::Constant
@@ -47,12 +48,25 @@ impl Filling {
     }
 }
 
-/// Whether a constant default is a large value (`IndexCodec::check_size`). If it fails, `missing_value` reports that.
-fn is_large(edit: &Editor<'_>, def: &ColumnDef, default: &Scalar) -> bool {
-    let evaluate = || planner::eval(default, &[], &[], &[], &edit.session.eval);
-    def.ty.id.width() < 0
-        && datum::budget::for_row(evaluate)
-            .is_ok_and(|value| encode(&value).len() >= kv::large::VALUE_BYTES_MIN)
+/// The value of a default that is the same for all rows, if it is large (`IndexCodec::check_size`). `missing_value` reports a failure.
+fn large_constant(edit: &Editor<'_>, def: &ColumnDef, default: &Scalar) -> Option<Datum> {
+    if def.ty.id.width() >= 0 || planner::rules::is_volatile(default) {
+        return None;
+    }
+    let value = datum::budget::for_row(|| planner::eval(default, &[], &[], &[], &edit.session.eval)).ok()?;
+    (encode(&value).len() >= kv::large::VALUE_BYTES_MIN).then_some(value)
+}
+
+/// Lets the rewrite of a draft fill its last column. A large constant is computed here, because the rewrite has no session.
+fn fill_draft(edit: &Editor<'_>, table: &mut TableDescriptor, def: &ColumnDef) -> SqlResult<()> {
+    let column = table.columns.last().expect("the column was just added").clone();
+    let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
+    let Some(value) = large_constant(edit, def, &default) else {
+        return draft::fill_column(edit, table, column.id);
+    };
+
+    let sql = quote_literal(&datum::text_format::output(&value, def.ty.id, &edit.session.eval));
+    draft::add_step(edit, table, &[], vec![Assignment { column, sql }])
 }
 
 fn encode(value: &Datum) -> Bytes {
@@ -126,7 +140,11 @@ pub async fn add(
     let column_id = table.take_column_id();
     create_table::add_column(edit, id, &mut table, (column_id, def), ElementState::Public).await?;
     if table.is_draft() {
-        draft::fill_column(edit, &mut table, column_id)?;
+        if filling == Filling::PerRow {
+            fill_draft(edit, &mut table, def)?;
+        } else {
+            draft::fill_column(edit, &mut table, column_id)?;
+        }
         return edit.put_table(id, table).await;
     }
 
