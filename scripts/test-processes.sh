@@ -77,6 +77,15 @@ start_cells
 is "balances equal the history" "t" "$(sql "$url" "$sums")"
 
 # --- the router
+sql "$url" "create database live"
+sql "${url/\/app/\/live}" "select pg_sleep(60)" 2>/dev/null &
+has_session() { [ "$(sql "$cell_url" "select count(*) from pg_stat_activity where datname = 'live'")" = 1 ]; }
+until_true "a session uses a database" 20 has_session
+kill -STOP "$(pid router)"
+(sleep 3 && kill -CONT "$(pid router)") &
+refuses "a stalled router's sessions keep their database" "There is 1 other session" sql "$cell_url" "drop database live"
+sql "$cell_url" "drop database live with (force)"
+
 # hold TEXT: a session that has changed a row and not committed; $to is its input, $session its process.
 hold() {
   coproc client { psql "$url" -X -A -t -q 2>&1; }

@@ -77,7 +77,7 @@ pub use jobs::{
 };
 pub use lease::{
     Entered, Lease, Locker, PreparedChange, PreparedDetails, REPORT_EVERY, Routers, StatementWaits, Use,
-    User, Uses, Waiter, Want,
+    User, Uses, Waiter, Want, find_other_router,
 };
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};

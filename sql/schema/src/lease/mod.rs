@@ -47,6 +47,7 @@ pub use locker::{Locker, Want};
 pub(crate) use message::{Fence, Question};
 pub use message::{Use, User};
 pub use prepared::{PreparedChange, PreparedDetails};
+pub use roster::find_other_router;
 pub use uses::{Entered, Uses};
 pub(crate) use waiter::{LOOKS_PER_TIMEOUT, Wait};
 pub use waiter::{REPORT_EVERY, StatementWaits, Waiter};

@@ -141,6 +141,22 @@ pub async fn remove(db: &Db, member: Member, limit: Timestamp) -> SqlResult<bool
     db.transact(Default::default(), remove).await
 }
 
+/// Returns the id of a router that still has its lease, and is not among `known_ids`.
+///
+/// # Errors
+/// The system domicile cannot be read.
+pub async fn find_other_router(db: &Db, known_ids: &[u64]) -> SqlResult<Option<u64>> {
+    for member in read(db).await? {
+        if member != PREPARED
+            && !known_ids.contains(&member.router_id)
+            && !remove_if_lapsed(db, member).await?
+        {
+            return Ok(Some(member.router_id));
+        }
+    }
+    Ok(None)
+}
+
 /// As `remove`, once the lease has ended by every clock.
 pub async fn remove_if_lapsed(db: &Db, member: Member) -> SqlResult<bool> {
     let clock = db.clock();

@@ -1,10 +1,10 @@
 //! The statements that need a database without other sessions: DROP, RENAME, and a change of POSTGRES_VERSION.
 //!
-//! They ask all routers for their sessions. That search misses a session which begins after it, or whose router does not answer.
+//! They ask all routers for their sessions. That search misses a session which begins after it, or whose router has lost its lease.
 //! Such a session commits nothing after a drop or a rename: the change waits for its transaction (`schema::publish`), and its next
 //! statement ends it (`Session::check_database`).
 
-use crate::backends::{Backend, Signal, ask};
+use crate::backends::{Backend, Signal, Survey, ask};
 use crate::server::Services;
 use crate::session::Session;
 use crate::session::config::settings::BackendType;
@@ -23,6 +23,8 @@ use txn::Progress;
 
 /// How long a statement waits for sessions that are leaving, as in PostgreSQL.
 const LEAVING_WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long it waits for a router that does not answer. A dead one loses its lease in less time.
+const SILENCE_WAIT_MAX: Duration = Duration::from_secs(15);
 /// The pause between two searches for sessions.
 const SEARCH_EVERY: Duration = Duration::from_millis(200);
 
@@ -126,14 +128,15 @@ impl Session {
 
 impl Sessions {
     async fn search(&self) -> Vec<Backend> {
+        self.among(&ask::survey(&self.services).await)
+    }
+
+    fn among(&self, survey: &Survey) -> Vec<Backend> {
         let own = (self.services.options.router_id, self.own_pid);
-        let survey = ask::survey(&self.services).await;
-        let mut found = Vec::new();
-        for backend in survey.backends() {
-            if backend.database_id == self.database_id && (backend.router_id, backend.pid) != own {
-                found.push(backend.clone());
-            }
-        }
+        let mut found = survey.backends().to_vec();
+        found.retain(|backend| {
+            backend.database_id == self.database_id && (backend.router_id, backend.pid) != own
+        });
         found
     }
 
@@ -141,16 +144,23 @@ impl Sessions {
         SqlError::new(SqlState::OBJECT_IN_USE, format!("database \"{}\" is {how}", self.name))
     }
 
-    /// Waits until no session that `counts` is left.
+    /// Waits until all routers say that no session that `counts` is left.
     async fn await_none(&self, counts: fn(&Backend) -> bool, remedy: &str) -> SqlResult<()> {
-        let deadline = Instant::now() + LEAVING_WAIT_MAX;
+        let started = Instant::now();
         loop {
-            let detail = match self.search().await.into_iter().filter(counts).count() {
-                0 => return Ok(()),
-                1 => "There is 1 other session using the database.".to_owned(),
-                count => format!("There are {count} other sessions using the database."),
+            let survey = ask::survey(&self.services).await;
+            let (patience, detail) = match self.among(&survey).into_iter().filter(counts).count() {
+                0 => {
+                    let answered: Vec<u64> = survey.routers.iter().map(|router| router.router_id).collect();
+                    let Some(id) = schema::find_other_router(&self.services.db, &answered).await? else {
+                        return Ok(());
+                    };
+                    (SILENCE_WAIT_MAX, format!("Router {id} may have sessions, and does not answer."))
+                }
+                1 => (LEAVING_WAIT_MAX, "There is 1 other session using the database.".to_owned()),
+                count => (LEAVING_WAIT_MAX, format!("There are {count} other sessions using the database.")),
             };
-            if Instant::now() >= deadline {
+            if started.elapsed() >= patience {
                 let hint = format!("{remedy} pg_stat_activity lists the sessions.");
                 return Err(self.in_use("being accessed by other users").with_detail(detail).with_hint(hint));
             }
