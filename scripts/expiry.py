@@ -356,7 +356,11 @@ def copies(cluster: Cluster) -> None:
             raise Failure(f"{name} is not paused")
         cluster.ask(f"alter table t reset (ttl_pause); alter database {name} reset cron.launch_active_jobs", name)
     until("the copies resume", lambda: all(cluster.ask(counts, name) == [(0, True)] for name in names))
-    for name in names:
+
+    cluster.ask("alter database restored rename to renamed")
+    if cluster.value("show cron.launch_active_jobs", "renamed") != "off":
+        raise Failure("the jobs of a renamed database are not paused")
+    for name in ("renamed", "cloned"):
         cluster.ask(f"drop database {name} with (force)")
 
 

@@ -4,6 +4,7 @@ use crate::editor::Editor;
 use crate::options::DomicileMaker;
 use crate::rows::locks::{Fact, Lock};
 use catalog::names::Name;
+use catalog::pg_cron;
 use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
     descriptor::{AppliedScript, Grant, privilege},
@@ -174,8 +175,15 @@ pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()
         let hint = "ALTER DATABASE ... SET (backup = true) includes it.";
         edit.warn(format!("backups of the cluster skip database \"{to}\""), hint);
     }
-    edit.put(id, DescriptorKind::Database(DatabaseDescriptor { name: to.to_owned(), ..(*database).clone() }))
-        .await
+
+    // Its cron jobs name the old name, and would run in the database that takes it.
+    let mut renamed = DatabaseDescriptor { name: to.to_owned(), ..(*database).clone() };
+    if pg_cron::launches_jobs(&renamed) {
+        pg_cron::pause(&mut renamed);
+        let hint = "Update cron.job.database, then run ALTER DATABASE ... RESET cron.launch_active_jobs.";
+        edit.warn(format!("the cron jobs of database \"{to}\" are paused"), hint);
+    }
+    edit.put(id, DescriptorKind::Database(renamed)).await
 }
 
 /// The value of CONNECTION LIMIT; none for -1.
