@@ -187,6 +187,19 @@ def in_same_cluster(cluster: Cluster, moment: str) -> None:
     reports(Job(cluster, verify, "level = 'restore'"), "equal to the database")
 
 
+def after_swap(cluster: Cluster, moment: str) -> None:
+    """An erasure in the database that has taken the name must be repeated in the original, before that is restored."""
+    cluster.ask(f"alter database {DATABASE} rename to damaged; alter database cloned rename to {DATABASE}")
+    erasure = "set meridian.erasure = 'after the swap'; delete from notes where id = 5"
+    cluster.ask(erasure, DATABASE)
+    into_restored = ("into_db = 'restored'", "new_table_name = 'notes_later'")
+    restore(cluster, moment, *into_restored, tables="tables (notes)").fail("55000", "lacks erasures", "keep_erased")
+
+    cluster.ask(erasure, "damaged")
+    restore(cluster, moment, *into_restored, tables="tables (notes)").succeed()
+    expect(cluster, "restored", {"select from notes_later where id = 5": []})
+
+
 def with_restricted_keys(cluster: Cluster) -> None:
     """Keys are unique only within a region here. A row that has moved is erased, and its namesake in another region is not."""
     cluster.ask(f'create database confined primary region "{HOME}" regions "{ABROAD}" placement restricted')
@@ -299,6 +312,7 @@ def check_erasures(cluster: Cluster, home: Path) -> None:
     if [bool(markers.search(site, keys, {ABROAD: [PSEUDONYM]})[0]) for site in sites] != [False, True]:
         raise Failure("the new value of an update is not in its own region's bucket alone")
 
+    after_swap(cluster, moment)
     with Cluster(home / "new", REGIONS * 3, base_port=SECOND_BASE_PORT) as new:
         in_new_cluster(new, sites, moment)
         new.check_health()

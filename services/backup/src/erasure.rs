@@ -106,6 +106,7 @@ async fn read_ledger(
 ) -> SqlResult<Erasures> {
     let mut all = ledger::read_buckets(sites, source, options, database_id).await?;
     if source.about.origin == records::origin(&sites.cx.db).await? {
+        ledger::refuse_erasures_of_successor(sites.cx, source, database_id).await?;
         ledger::read_domiciles(sites, database_id, source.moment, options, &mut all).await?;
     }
     Ok(all)

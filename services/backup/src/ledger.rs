@@ -147,6 +147,37 @@ pub(crate) async fn read_domiciles(
     Ok(())
 }
 
+/// Refuses a backup of this cluster if its database has lost its name to another one, as in a swap, and people have been erased only
+/// there since. The hashes of that ledger fit no table of the backup.
+pub(crate) async fn refuse_erasures_of_successor(
+    cx: &Context,
+    source: &Source,
+    database_id: u32,
+) -> SqlResult<()> {
+    let backed_up =
+        source.descriptors.iter().find(|own| own.id == database_id).and_then(|own| own.kind.as_ref());
+    let Some(DescriptorKind::Database(DatabaseDescriptor { name, .. })) = backed_up else { return Ok(()) };
+    let successor = records::database_named(&cx.db, name, cx.now()).await?;
+    let Some((_, successor)) = successor.filter(|(id, own)| *id != database_id && is_open(own)) else {
+        return Ok(());
+    };
+
+    let mut missed = requests(&cx.db, &successor).await?;
+    missed.retain(|(at, _)| *at > source.moment);
+    let original = records::database_at(&cx.db, database_id, cx.now()).await?.filter(is_open);
+    if let Some(original) = original.filter(|_| !missed.is_empty()) {
+        let repeated = requests(&cx.db, &original).await?;
+        missed.retain(|(_, label)| repeated.iter().all(|(_, own)| own != label));
+    }
+    if missed.is_empty() {
+        return Ok(());
+    }
+    Err(not_now(format!(
+        "the backup is of an earlier database named \"{name}\", which lacks erasures of the present one; \
+         repeat those of meridian_catalog.erasures in the earlier database, under the same labels"
+    )))
+}
+
 /// Deletes the files of a cluster's ledger that no backup in these sites is older than.
 pub(crate) async fn expire_files(sites: &Sites<'_>, origin: u64) -> SqlResult<()> {
     let survey = Task::Survey(Survey { wanted: Wanted::Any as i32, up_to: Timestamp::MAX });
