@@ -101,6 +101,8 @@ def restore(scene: Scene) -> None:
             'role "root" already exists, and keeps its present password',
         ]:
             expect(f"the restore says: {remark}", remark in said, True)
+        is_logged = any('command="RESTORE"' in log.read_text() for log in second.logs())
+        expect("the audit log has the restore", is_logged, True)
         second.ask("alter system set meridian.ident = 'unused a b'")
         second.ask(restore_cluster, "postgres")
 

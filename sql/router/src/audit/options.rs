@@ -212,6 +212,13 @@ pub fn stored_change(kind: &StatementKind) -> Option<String> {
     }
 }
 
+/// Whether a statement can install the login rules and the audit settings of a backup.
+pub fn restores_cluster(kind: &StatementKind) -> bool {
+    let StatementKind::Session(command) = kind else { return false };
+    let Command::Backup { statement, .. } = &**command else { return false };
+    matches!(**statement, BackupStatement::Restore { scope: Scope::Cluster, .. })
+}
+
 /// Whether a statement can take grants away from `pgaudit.role`, and so end the auditing of an object.
 pub fn may_revoke(kind: &StatementKind) -> bool {
     let StatementKind::Ddl(ddl) = kind else { return false };

@@ -546,6 +546,7 @@ impl Session {
             || self.services.catalog.current().unwrap_or_else(|| self.shared.catalog().snapshot.clone());
         let copied = options::copied_databases(kind).map(|scope| (scope, newest()));
         let is_forced = options::stored_change(kind).is_some()
+            || options::restores_cluster(kind)
             || (options.is_some_and(|options| !options.role.is_empty()) && options::may_revoke(kind))
             || copied
                 .as_ref()
