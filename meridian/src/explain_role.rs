@@ -25,7 +25,7 @@ pub struct Options {
     /// Runs the statement, also one that writes, and adds rows and times
     #[arg(long)]
     analyze: bool,
-    /// Such as postgresql://user:password@host:5432/database?sslmode=require
+    /// Such as postgresql://user@host:5432/database?sslmode=verify-full&sslrootcert=ca.crt
     #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
     url: Option<String>,
 }

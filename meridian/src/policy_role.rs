@@ -30,7 +30,7 @@ enum What {
         /// Takes the place of the module of that name, and keeps its settings unless some are given
         #[arg(long)]
         replace: bool,
-        /// Such as postgresql://user:password@host:5432/database?sslmode=require
+        /// Such as postgresql://user@host:5432/database?sslmode=verify-full&sslrootcert=ca.crt
         #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
         url: Option<String>,
     },

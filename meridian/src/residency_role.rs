@@ -37,7 +37,7 @@ enum What {
         /// With --ca: the regions that must have signed, separated by commas
         #[arg(long, value_name = "NAME", value_delimiter = ',', requires = "ca")]
         region: Vec<String>,
-        /// Such as postgresql://user:password@host:5432/database?sslmode=require
+        /// Such as postgresql://user@host:5432/database?sslmode=verify-full&sslrootcert=ca.crt
         #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
         url: Option<String>,
     },

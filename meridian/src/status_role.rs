@@ -21,7 +21,7 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
 
 #[derive(Args)]
 pub struct Options {
-    /// Such as postgresql://user:password@host:5432/database?sslmode=require
+    /// Such as postgresql://user@host:5432/database?sslmode=verify-full&sslrootcert=ca.crt
     #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
     url: String,
     /// Asks again every five seconds, until Ctrl-C

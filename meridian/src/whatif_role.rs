@@ -15,7 +15,7 @@ pub struct Options {
     /// Fails unless every database would go on
     #[arg(long)]
     check: bool,
-    /// Such as postgresql://user:password@host:5432/database?sslmode=require
+    /// Such as postgresql://user@host:5432/database?sslmode=verify-full&sslrootcert=ca.crt
     #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
     url: Option<String>,
 }

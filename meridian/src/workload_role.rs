@@ -19,7 +19,7 @@ pub struct Options {
 enum Kind {
     /// Inserts numbered rows and fails if one that was acknowledged is missing at the end
     Ledger {
-        /// Such as postgresql://user:password@host:5432/database?sslmode=require
+        /// Such as postgresql://user@host:5432/database?sslmode=verify-full&sslrootcert=ca.crt
         #[arg(long, env = "DATABASE_URL", hide_env_values = true)]
         url: String,
         /// Connections that write at once
