@@ -33,9 +33,8 @@ class Unpacked:
 def unpack(name: str, content: bytes, keys: list[str]) -> Unpacked:
     """Raises a `Failure` unless each byte is understood: a search that passes over some proves nothing."""
     header = content[: HEADER.size]
-    if len(header) < HEADER.size or not header.startswith((b"MRDB\x01", b"MRDB\x02")):
-        # A search would have to apply the patches of format 3. They need rows of 4 KiB, which the searched databases do not have.
-        raise Failure(f"{name} is no object of format 1 or 2")
+    if len(header) < HEADER.size or not header.startswith((b"MRDB\x01", b"MRDB\x02", b"MRDB\x03")):
+        raise Failure(f"{name} is no object of format 1, 2 or 3")
     _, _, _, cipher_kind, domicile, key_id, salt = HEADER.unpack(header)
 
     key, cipher = None, None

@@ -79,7 +79,7 @@ impl<'a> ValueReader<'a> {
     }
 }
 
-pub(super) fn references_of(key: &[u8], row: Option<Bytes>) -> Vec<Reference> {
+pub(crate) fn references_of(key: &[u8], row: Option<Bytes>) -> Vec<Reference> {
     let references = row.map(|row| RowView::of(key, &row).references).unwrap_or_default();
     references.into_iter().map(|(_, reference)| reference).collect()
 }

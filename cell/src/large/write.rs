@@ -10,7 +10,6 @@ use kv::{
     large::{Field, Reference, RowView},
 };
 use std::{collections::BTreeMap, ops::Range};
-use xxhash_rust::xxh3::xxh3_128;
 
 /// The values that one batch has added, compressed and by their stored keys.
 #[derive(Default)]
@@ -39,7 +38,7 @@ impl AddedValues {
             }
 
             let value = &row.columns[at.clone()];
-            let reference = Reference { column, len: value.len() as u32, hash: xxh3_128(value) };
+            let reference = Reference::to(column, value);
             let stored_key = reference.stored_key(key);
             let existing = match self.0.get(&stored_key) {
                 Some(added) => Some(compress::expand(added)?),

@@ -6,7 +6,7 @@
 
 use super::{Ended, MvccError, read, scan::Limits};
 use crate::{
-    large::read::ValueReader,
+    large::read::{ValueReader, references_of},
     prefixes,
     seam::{Pair, Pairs, StateReader, StoreError},
     trail::Trail,
@@ -16,7 +16,7 @@ use kv::{
     changes::{Changes, ChangesReply, Undecided, Version},
     command::Keyspace,
     key,
-    large::RowView,
+    large::{self, RowView},
     mvcc::{self, LockRecord, LockStrength},
 };
 use std::collections::BTreeMap;
@@ -62,11 +62,46 @@ pub fn changes(
     let mut page = page_below(Intents::read(reader, ask, window, limits)?, reader, ask, window, limits)?;
 
     let values = ValueReader::uncounted(reader);
+    if ask.keeps_references && !ask.newest_only && !ask.with_previous {
+        for of_key in page.versions.chunk_by_mut(|a, b| a.key == b.key) {
+            fill_changed_values(values, of_key, ask.from)?;
+        }
+        return Ok(page);
+    }
+
     for Version { key, value, previous, .. } in &mut page.versions {
         values.make_whole(key, value)?;
         values.make_whole(key, previous)?;
     }
     Ok(page)
+}
+
+/// Gives each version of one key the large values that its previous version lacks. `versions` are the first ones above `from`.
+///
+/// Equal references in one state name the same stored value, so this does not rely on their hashes.
+fn fill_changed_values(
+    values: ValueReader<'_>,
+    versions: &mut [Version],
+    from: Timestamp,
+) -> Result<(), MvccError> {
+    let key = &versions[0].key;
+    let mut previous = match &versions[0].value {
+        Some(row) if large::has_references(key, row) => {
+            references_of(key, read::version_at(values.state, key, from)?.and_then(|(_, row)| row))
+        }
+        _ => Vec::new(),
+    };
+
+    for Version { key, value, .. } in versions {
+        let references = references_of(key, value.clone());
+        let changed: Vec<u32> =
+            references.iter().filter(|own| !previous.contains(own)).map(|own| own.column).collect();
+        if let Some(row) = value.as_mut().filter(|_| !changed.is_empty()) {
+            *row = values.fill(key, row.clone(), |column| changed.contains(&column))?;
+        }
+        previous = references;
+    }
+    Ok(())
 }
 
 /// As [`changes`], for a caller that looks at the intents and fills in large values itself.

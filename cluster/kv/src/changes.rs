@@ -36,6 +36,10 @@ pub struct Changes {
     /// Ids of transactions whose records say that they commit above the header's timestamp, if at all.
     #[prost(bytes = "bytes", repeated, tag = "5")]
     pub passed: Vec<Bytes>,
+    /// A version keeps its references (`large`) to the values that the key's previous version has too, even if that version is not
+    /// above `from`. It is ignored with `newest_only` or `with_previous`. Since release 0.11.
+    #[prost(bool, tag = "6")]
+    pub keeps_references: bool,
     /// The reader will soon go on from where this answer ends. The replica then notes for a while which keys it writes, and so spares
     /// those requests the scan.
     #[prost(bool, tag = "600")]

@@ -10,6 +10,7 @@
 
 use crate::{Bytes, key};
 use std::ops::Range;
+use xxhash_rust::xxh3::xxh3_128;
 
 /// A column value of this size or more is stored separately.
 pub const VALUE_BYTES_MIN: usize = 4 << 10;
@@ -31,6 +32,10 @@ pub struct Reference {
 }
 
 impl Reference {
+    pub fn to(column: u32, value: &[u8]) -> Reference {
+        Reference { column, len: value.len() as u32, hash: xxh3_128(value) }
+    }
+
     fn encode(self, out: &mut Vec<u8>) {
         out.extend(self.column.to_be_bytes());
         out.extend(self.len.to_be_bytes());

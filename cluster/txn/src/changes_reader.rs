@@ -96,6 +96,8 @@ pub struct ReaderOptions {
     pub source: ChangesSource,
     /// See `Changes::newest_only`: from timestamp zero it makes a copy.
     pub newest_only: bool,
+    /// See `Changes::keeps_references`.
+    pub keeps_references: bool,
     /// A copy also asks for the tables of a domicile in shared requests. Each gap between its spans then costs up to one page.
     pub joins_spans: bool,
     /// A `timeout_ms` of 0 stands for 20 s, and `is_background` holds for all readers but streams.
@@ -140,6 +142,7 @@ impl ChangesReader {
         if any.is_copy() {
             options.source = ChangesSource::Leaseholders;
         }
+        any.keeps_references = options.keeps_references;
         any.with_previous = options.stream.is_some() && !any.is_copy();
         any.is_followed = any.with_previous || options.source == ChangesSource::NearReplicas;
 

@@ -121,8 +121,8 @@ pub enum Feature {
 
     ReplicatedLocks,
 
-    /// Data files of backups in format 3. Older routers could not restore them.
-    BackupPatches,
+    /// `Changes::keeps_references`, and the data files of format 3 that result from it. Older routers could not restore them.
+    BackupReferences,
     /// An older router that adopts the job would delete the whole series.
     DropOlderBackups,
 
@@ -230,7 +230,7 @@ impl Feature {
                 (ClusterVersion::V0_8, "PREPARE TRANSACTION after a schema change or with locks")
             }
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
-            Feature::BackupPatches => (ClusterVersion::V0_11, "patches in backups"),
+            Feature::BackupReferences => (ClusterVersion::V0_11, "references to large values in backups"),
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),

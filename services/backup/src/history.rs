@@ -367,6 +367,16 @@ fn prolong(all: &mut BTreeMap<DomicileId, Lives>, spans: Vec<(DomicileId, Span)>
     }
 }
 
+/// Returns the spans in which clients find the rows of these objects, by domicile.
+pub fn public_spans(descriptors: &[Descriptor]) -> BTreeMap<DomicileId, BTreeSet<Span>> {
+    let stored = descriptors.iter().filter_map(|own| stored_in(own.id, own.kind.as_ref()?));
+    let mut all = BTreeMap::<DomicileId, BTreeSet<Span>>::new();
+    for (domicile, span) in stored.flat_map(|(_, _, spans)| spans) {
+        all.entry(domicile).or_default().insert(span);
+    }
+    all
+}
+
 /// The database and the schema of an object that stores something, and the spans in which clients find it.
 fn stored_in(id: u32, kind: &DescriptorKind) -> Option<(u32, u32, Vec<(DomicileId, Span)>)> {
     match kind {

@@ -289,9 +289,9 @@ pub struct Step {
     pub previous: Option<Window>,
     #[prost(message, required, tag = "9")]
     pub expected: Expected,
-    /// The version gate allows `Feature::BackupPatches`.
+    /// The version gate allows `Feature::BackupReferences`.
     #[prost(bool, tag = "10")]
-    pub writes_patches: bool,
+    pub keeps_references: bool,
 }
 
 impl Step {

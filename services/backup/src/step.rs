@@ -47,9 +47,9 @@ pub async fn plan(
         schedule: Some(records::work_of(&job)?.schedule),
         ..Default::default()
     };
-    let writes_patches = schema::cluster_version(&cx.db).await?.allows(Feature::BackupPatches);
+    let keeps_references = schema::cluster_version(&cx.db).await?.allows(Feature::BackupReferences);
     let mut step =
-        Step { kind: kind as i32, window, about, job_id: job.id, writes_patches, ..Default::default() };
+        Step { kind: kind as i32, window, about, job_id: job.id, keeps_references, ..Default::default() };
 
     let history = match cx.histories.read(&cx.db, database_id, step.start(), window.to).await {
         Err(error) if error.is_collected() => return Ok(None),

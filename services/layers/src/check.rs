@@ -1,7 +1,7 @@
 //! Checks a layer without restoring it, one file at a time.
 
 use crate::data::DataFile;
-use crate::entries::Entries;
+use crate::entries::Entry;
 use crate::error::{Flaw, Result, demand};
 use crate::manifest::Manifest;
 use crate::names::LayerRef;
@@ -15,7 +15,7 @@ use runtime::background::Class;
 pub enum Depth {
     /// Every file is there, and every byte is as it was written.
     Hashes,
-    /// Also decrypts and decompresses all, applies the patches, and checks order, window and number of the versions.
+    /// Also decrypts and decompresses all, and checks order, window and number of the versions.
     Decode,
 }
 
@@ -65,19 +65,15 @@ fn decode(file: &DataFile, stored: &[u8], layer: &LayerRef) -> Result<(), Flaw> 
     let domicile = layer.domicile_id.to_be_bytes();
     let (mut last_key, mut last_at, mut versions) = (Vec::<u8>::new(), Timestamp::ZERO, 0);
     file.open_blocks(&index.blocks, &blocks[HEADER_BYTES..], |block, entries| {
-        let mut rest = Entries::new(&entries);
+        let mut rest = &entries[..];
         let begins_rightly =
-            Entries::new(&entries).take()?.is_some_and(|entry| entry.key == &block.first[..]);
+            Entry::take(&mut &entries[..])?.is_some_and(|entry| entry.key == &block.first[..]);
         demand(begins_rightly && block.first[..] > last_key[..], "its index does not fit it")?;
 
-        while let Some(entry) = rest.take()? {
+        while let Some(entry) = Entry::take(&mut rest)? {
             demand((entry.key, entry.at) > (&last_key[..], last_at), "its versions are out of order")?;
             let belongs = entry.key.starts_with(&domicile) && layer.window.contains(entry.at);
             demand(belongs, "a version does not belong to its layer")?;
-            if entry.base.is_some() {
-                entry.whole_value()?;
-                runtime::background::offer_core();
-            }
 
             last_key.clear();
             last_key.extend_from_slice(entry.key);

@@ -5,11 +5,13 @@
 //! ```
 //! All versions that a file has of one key lie in one block. The files of a layer may overlap.
 
-use crate::entries;
+use crate::entries::Entry;
 use crate::error::{Error, Flaw, Result, demand};
 use crate::keys::Keys;
 use crate::object::{Builder, Content, Format, HEADER_BYTES, Header, OBJECT_BYTES_MAX, Opener};
+use crate::references::has_references;
 use crate::repository::Series;
+use kv::changes::Version;
 use kv::{Bytes, Key};
 use prost::Message;
 use runtime::background::Class;
@@ -76,21 +78,19 @@ impl Index {
     }
 }
 
-/// Makes a file of packed entries, of which there is at least one. If there is a patch among them, they are in order already.
-pub(crate) fn encode(series: &Series, domicile_id: u32, packed: &[u8]) -> (Bytes, FileRef) {
-    let mut versions = entries::unpack(packed);
-    versions.sort_unstable_by_key(|entry| (entry.key, entry.at));
-    versions.dedup_by_key(|entry| (entry.key, entry.at));
+/// Makes a file of `versions`, of which there is at least one.
+pub(crate) fn encode(series: &Series, domicile_id: u32, mut versions: Vec<Version>) -> (Bytes, FileRef) {
+    versions.sort_unstable_by(|a, b| a.key.cmp(&b.key).then(a.at.cmp(&b.at)));
+    versions.dedup_by(|a, b| a.at == b.at && a.key == b.key);
 
-    let has_patches = versions.iter().any(|entry| entry.base.is_some());
-    let format = if has_patches { Format::WithPatches } else { series.format };
+    let format = if versions.iter().any(has_references) { Format::WithReferences } else { series.format };
     let mut builder = Builder::new(format, Content::Data, domicile_id, &series.keys, &*series.entropy);
     let (mut index, mut block, mut block_start) = (Index::default(), Vec::new(), 0);
     for (position, version) in versions.iter().enumerate() {
-        version.append_to(&mut block);
+        Entry { key: &version.key, at: version.at, value: version.value.as_deref() }.append_to(&mut block);
         let is_full = block.len() >= series.sizes.block_bytes;
         if versions.get(position + 1).is_none_or(|next| is_full && next.key != version.key) {
-            let (first, plain_bytes) = (Key::copy_from_slice(versions[block_start].key), block.len() as u32);
+            let (first, plain_bytes) = (versions[block_start].key.clone(), block.len() as u32);
             index.blocks.push(BlockRef { first, offset: builder.frame(&block), plain_bytes });
             block.clear();
             block_start = position + 1;
@@ -99,11 +99,11 @@ pub(crate) fn encode(series: &Series, domicile_id: u32, packed: &[u8]) -> (Bytes
     let index_offset = builder.frame(&index.encode_to_vec());
     let stored = builder.finish();
 
-    // The header is a copy, because a slice would keep the whole file in memory.
+    // These are copies, because a slice would keep the whole file, or the reply that brought the key, in memory.
     let file = FileRef {
         header: Bytes::copy_from_slice(&stored[..HEADER_BYTES]),
-        first: Key::copy_from_slice(versions[0].key),
-        last: Key::copy_from_slice(versions[versions.len() - 1].key),
+        first: Key::copy_from_slice(&versions[0].key),
+        last: Key::copy_from_slice(&versions[versions.len() - 1].key),
         index_offset,
         stored_bytes: stored.len() as u64,
         plain_bytes: index.blocks.iter().map(|block| block.plain_bytes).sum(),

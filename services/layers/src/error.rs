@@ -29,6 +29,10 @@ pub enum Error {
     LaterFormat { url: String, format: u8 },
     #[error("no layers of the backup lead to {at} for {span}")]
     Gap { span: Span, at: Timestamp },
+    #[error(
+        "the backup lacks a large value that a row of table {table_id} had at {at}; take a full backup, or restore an earlier time"
+    )]
+    MissingValue { table_id: u32, at: Timestamp },
     #[error("{what}: {size} exceeds the limit of {size_max}")]
     TooLarge { what: &'static str, size: usize, size_max: usize },
     #[error("a layer cannot be written: {problem}")]
@@ -57,7 +61,10 @@ impl Error {
             | Error::WrongKey { .. }
             | Error::NotEncrypted { .. }
             | Error::LaterFormat { .. } => ErrorKind::Refused,
-            Error::Missing { .. } | Error::Damaged { .. } | Error::Gap { .. } => ErrorKind::Corrupt,
+            Error::Missing { .. }
+            | Error::Damaged { .. }
+            | Error::Gap { .. }
+            | Error::MissingValue { .. } => ErrorKind::Corrupt,
             Error::BadLocation { .. } | Error::TooLarge { .. } | Error::BadLayer { .. } => ErrorKind::Invalid,
         }
     }

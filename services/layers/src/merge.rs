@@ -3,10 +3,14 @@
 //! A merge with a cursor in each file would need memory for each layer, and a log that nobody has thinned has many thousands. So a
 //! page is a short span of keys, whose files are read a few at a time and folded into the newest version of each key. A block that
 //! reaches beyond the page is kept for the next one while the cache has room, and is otherwise fetched again.
+//!
+//! The files are read the newest first. A row with `references` thus meets its large values in the same pass, and the fold holds no
+//! value that a row might need later.
 
 use crate::data::Index;
-use crate::entries::{self, Entries, Entry};
+use crate::entries::Entry;
 use crate::error::{Flaw, Result};
+use crate::references;
 use crate::repository::REQUESTS_MAX;
 use crate::stack::{self, Source, Stack, Stretch};
 use futures::future::{BoxFuture, try_join_all};
@@ -24,8 +28,17 @@ pub struct Page {
     pub end: Key,
 }
 
+#[derive(Clone, Copy)]
+enum Purpose {
+    /// Yields the newest version of each key.
+    Restore,
+    /// Checks the references of every version, and yields nothing.
+    Check,
+}
+
 pub struct Rows {
     stack: Stack,
+    purpose: Purpose,
     at: Timestamp,
     /// What is left.
     spans: VecDeque<Span>,
@@ -59,7 +72,27 @@ impl Stack {
     /// The rows that `spans`, which do not overlap, had at `at`.
     pub fn rows(&self, spans: Vec<Span>, at: Timestamp) -> Rows {
         let spans = stack::in_order(spans).into_iter().filter(|span| span.start < span.end).collect();
-        Rows { stack: self.clone(), at, spans, open: BTreeMap::new(), cached_bytes: 0 }
+        let (purpose, open) = (Purpose::Restore, BTreeMap::new());
+        Rows { stack: self.clone(), purpose, at, spans, open, cached_bytes: 0 }
+    }
+
+    /// Checks that every version in the chains that lead to `at` finds its large values. It skips the spans that have no such chain,
+    /// and reads nothing of those whose files have no references.
+    ///
+    /// # Errors
+    /// `MissingValue`, or a file cannot be read.
+    pub fn check_references(&self, mut spans: Vec<Span>, at: Timestamp) -> BoxFuture<'_, Result<()>> {
+        let mut sources = self.all_sources();
+        sources.retain(|source| source.file.header().is_ok_and(|header| header.has_references()));
+        spans.retain(|span| {
+            let mut files = sources.iter().map(|source| &source.file.meta);
+            files.any(|file| file.first < span.end && file.last >= span.start) && self.covers(span, at)
+        });
+
+        let mut rows = Rows { purpose: Purpose::Check, ..self.rows(spans, at) };
+        Box::pin(
+            async move { rows.next().await.map(|page| assert!(page.is_none(), "a check yields no row")) },
+        )
     }
 }
 
@@ -92,6 +125,7 @@ impl Rows {
         let files = sources.iter().map(|source| (&source.file.meta.first, source.file.meta.plain_bytes));
         let end = self.page_end(&span.start, end, files.collect());
         sources.retain(|source| source.file.meta.first < end);
+        sources.reverse();
         self.open_files(&sources).await?;
 
         let blocks = sources.iter().flat_map(|source| &self.open[&source.file.path].index.blocks);
@@ -132,11 +166,11 @@ impl Rows {
 
     async fn fold(&mut self, sources: &[Source], start: &Key, end: Key) -> Result<Page> {
         let page_bytes = self.stack.sizes.page_bytes;
-        let mut fold = Fold { packed: Vec::new(), end, bytes_max: page_bytes + page_bytes / 2 };
+        let bytes_max = page_bytes + page_bytes / 2;
+        let mut fold = Fold { purpose: self.purpose, packed: Vec::new(), end, bytes_max };
 
         for some in sources.chunks(REQUESTS_MAX) {
-            // The sources are in order, and the end only falls.
-            let some = &some[..some.partition_point(|source| source.file.meta.first < fold.end)];
+            let some: Vec<&Source> = some.iter().filter(|source| source.file.meta.first < fold.end).collect();
             let span = Span::new(start.clone(), fold.end.clone());
             let reads: Vec<_> = some.iter().map(|source| self.cutter(source, &span).run()).collect();
             let cuts = try_join_all(reads).await?;
@@ -146,19 +180,20 @@ impl Rows {
             }
 
             if fold.packed.len() > 2 * fold.bytes_max {
-                fold = Class::Background.run(move || fold.thinned()).await;
+                fold = Class::Background.run(move || fold.thinned()).await?;
             }
         }
 
         if fold.packed.is_empty() {
             return Ok(Page { rows: Vec::new(), end: fold.end });
         }
-        Ok(Class::Background.run(move || fold.into_page()).await)
+        Class::Background.run(move || fold.into_page()).await
     }
 
     fn cutter(&self, source: &Source, span: &Span) -> Cutter {
         let OpenFile { index, rest, .. } = &self.open[&source.file.path];
-        Cutter { source: source.clone(), index: index.clone(), rest: rest.clone(), span: span.clone() }
+        let (source, index, rest, span) = (source.clone(), index.clone(), rest.clone(), span.clone());
+        Cutter { purpose: self.purpose, source, index, rest, span }
     }
 
     fn keep(&mut self, source: &Source, rest: Rest) {
@@ -174,6 +209,7 @@ impl Rows {
 
 /// Cuts the versions of a span out of one file, whose first key lies below the span's end.
 struct Cutter {
+    purpose: Purpose,
     source: Source,
     index: Arc<Index>,
     rest: Option<Rest>,
@@ -181,7 +217,7 @@ struct Cutter {
 }
 
 impl Cutter {
-    /// Returns the newest version that counts of each key, packed, and the rest of the last block.
+    /// Returns the versions that the fold needs, packed, and the rest of the last block.
     async fn run(self) -> Result<(Vec<u8>, Rest)> {
         let file = self.source.file.clone();
         let mut blocks = self.index.blocks_between(&self.span.start, &self.span.end);
@@ -212,18 +248,22 @@ impl Cutter {
     /// Appends what counts of one block to `packed`, and returns the entries beyond the span.
     fn cut(&self, entries: &Bytes, packed: &mut Vec<u8>) -> Result<Bytes, Flaw> {
         let (start, end) = (&self.span.start[..], &self.span.end[..]);
-        let (mut rest, mut newest) = (Entries::new(entries), None::<Entry<'_>>);
+        let (mut rest, mut of_key) = (&entries[..], Vec::<Entry<'_>>::new());
         loop {
-            let offset = entries.len() - rest.unread_bytes();
-            let next = rest.take()?.filter(|entry| entry.key < end);
-            if let Some(done) = newest.take_if(|newest| next.is_none_or(|next| next.key != newest.key)) {
-                let value = done.whole_value()?;
-                Entry { value: value.as_deref(), base: None, ..done }.append_to(packed);
+            let offset = entries.len() - rest.len();
+            let next = Entry::take(&mut rest)?.filter(|entry| entry.key < end);
+            if of_key.last().is_some_and(|last| next.is_none_or(|next| next.key != last.key)) {
+                of_key.reverse();
+                match self.purpose {
+                    Purpose::Restore => references::append_newest(&of_key, packed),
+                    Purpose::Check => of_key.iter().for_each(|entry| entry.append_to(packed)),
+                }
+                of_key.clear();
             }
 
             let Some(entry) = next else { return Ok(entries.slice(offset..)) };
             if entry.key >= start && self.source.counts.contains(entry.at) {
-                newest = Some(entry);
+                of_key.push(entry);
             }
         }
     }
@@ -231,37 +271,51 @@ impl Cutter {
 
 /// The versions below `end` that the files have given so far.
 struct Fold {
+    purpose: Purpose,
     packed: Vec<u8>,
     end: Key,
     bytes_max: usize,
 }
 
 impl Fold {
-    /// Keeps the newest version of each key, also if it is a deletion. If these are too many, the page ends earlier.
-    fn thinned(self) -> Fold {
-        let mut entries = entries::unpack(&self.packed);
+    /// Keeps one version of each key at most; a restore keeps a deletion too. If these are too many, the page ends earlier.
+    fn thinned(self) -> Result<Fold> {
+        let mut entries = unpack(&self.packed);
         // This sort finds the runs that the files have given, and only merges them.
         entries.sort_by(|a, b| a.key.cmp(b.key).then(b.at.cmp(&a.at)));
-        entries.dedup_by(|older, newest| older.key == newest.key);
+        entries.dedup_by_key(|entry| (entry.at, entry.key));
 
         let (mut packed, mut end) =
             (Vec::with_capacity(self.packed.len().min(self.bytes_max)), self.end.clone());
-        for entry in entries {
-            if !packed.is_empty() && packed.len() + entry.bytes() > self.bytes_max {
-                end = Key::copy_from_slice(entry.key);
+        for of_key in entries.chunk_by(|a, b| a.key == b.key) {
+            let kept_bytes = packed.len();
+            match self.purpose {
+                Purpose::Restore => references::append_newest(of_key, &mut packed),
+                Purpose::Check => references::check_and_append_oldest(of_key, &mut packed)?,
+            }
+            if kept_bytes > 0 && packed.len() > self.bytes_max {
+                packed.truncate(kept_bytes);
+                packed.shrink_to_fit();
+                end = Key::copy_from_slice(of_key[0].key);
                 break;
             }
-            entry.append_to(&mut packed);
         }
-        Fold { packed, end, bytes_max: self.bytes_max }
+        Ok(Fold { packed, end, ..self })
     }
 
-    fn into_page(self) -> Page {
-        let Fold { packed, end, .. } = self.thinned();
+    fn into_page(self) -> Result<Page> {
+        let Fold { packed, end, .. } = self.thinned()?;
         let packed = Bytes::from(packed);
 
-        let row = |entry: Entry<'_>| Some((packed.slice_ref(entry.key), packed.slice_ref(entry.value?)));
-        let rows = entries::unpack(&packed).into_iter().filter_map(row).collect();
-        Page { rows, end }
+        let mut rows = Vec::new();
+        for entry in unpack(&packed) {
+            references::require_whole(&entry)?;
+            rows.extend(entry.value.map(|value| (packed.slice_ref(entry.key), packed.slice_ref(value))));
+        }
+        Ok(Page { rows, end })
     }
+}
+
+fn unpack(mut packed: &[u8]) -> Vec<Entry<'_>> {
+    std::iter::from_fn(|| Entry::take(&mut packed).expect("they were packed here")).collect()
 }

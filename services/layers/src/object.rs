@@ -18,27 +18,27 @@ use runtime::Entropy;
 use zstd::bulk::{Compressor, Decompressor};
 
 const MAGIC: &[u8; 4] = b"MRDB";
-const FORMAT_MAX: u8 = Format::WithPatches as u8;
+const FORMAT_MAX: u8 = Format::WithReferences as u8;
 const CIPHER_NONE: u8 = 0;
 const CIPHER_AES_256_GCM: u8 = 1;
 pub(crate) const HEADER_BYTES: usize = 36;
 const HASH_BYTES: usize = 32;
 const ZSTD_LEVEL: i32 = 1;
-/// Plain bytes of a frame at most: all that a writer has buffered, the longest value, and its patches.
+/// Plain bytes of a frame at most: all that a writer has buffered, and then the longest value.
 const FRAME_BYTES_MAX: usize = kv::VALUE_BYTES_MAX + (16 << 20);
 /// No object that this crate writes is longer.
 pub const OBJECT_BYTES_MAX: usize = FRAME_BYTES_MAX + (16 << 20);
 /// Plain bytes of a root, a manifest or an index at most.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
-/// All formats have the same header and frames. The number only tells which releases may read an object.
+/// All formats have the same layout. The number only tells which releases may read an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     Original = 1,
     /// Release 0.9 refuses this format. It would ignore the super regions, and restore their rows in all regions.
     WithSuperRegions = 2,
-    /// Marks the data files that contain a patch, which release 0.10 cannot read.
-    WithPatches = 3,
+    /// Marks the data files in which a row refers to a large value. Release 0.10 would restore such a row without its value.
+    WithReferences = 3,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +57,10 @@ impl Header {
     pub(crate) fn of(bytes: &[u8]) -> Result<Header, Flaw> {
         let header = bytes.first_chunk::<HEADER_BYTES>().filter(|header| header.starts_with(MAGIC));
         header.map(|header| Header(*header)).ok_or(Flaw::Damaged("it does not begin as a backup file does"))
+    }
+
+    pub(crate) fn has_references(&self) -> bool {
+        self.0[4] == Format::WithReferences as u8
     }
 
     fn hash(&self, offset: u64, lengths: &[u8], payload: &[u8]) -> Digest {

@@ -83,7 +83,6 @@ impl Repository {
             entropy,
             sizes: Sizes::default(),
             format: Format::Original,
-            writes_patches: false,
         })
     }
 }
@@ -129,7 +128,6 @@ pub struct Series {
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) sizes: Sizes,
     pub(crate) format: Format,
-    pub(crate) writes_patches: bool,
 }
 
 impl Series {
@@ -147,11 +145,6 @@ impl Series {
     /// Sets the format of the objects that are written. Every format is read.
     pub fn with_format(self, format: Format) -> Series {
         Series { format, ..self }
-    }
-
-    /// Lets writers store the later versions of a large row as patches. Release 0.10 refuses the files that have one.
-    pub fn with_patches(self) -> Series {
-        Series { writes_patches: true, ..self }
     }
 
     pub(crate) fn folder(&self, folder: &str) -> String {

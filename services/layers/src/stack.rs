@@ -44,7 +44,7 @@ pub(crate) struct Source {
 /// Keys that have the same chain.
 pub(crate) struct Stretch {
     pub end: Key,
-    /// By their first keys.
+    /// The oldest first: by the links of the chain, and then by the numbers of the files.
     pub sources: Vec<Source>,
 }
 
@@ -87,7 +87,8 @@ impl Stack {
         let (mut cuts, mut bytes) = (Vec::new(), 0);
         for mut span in in_order(spans.to_vec()) {
             while span.start < span.end {
-                let stretch = self.stretch(&span, at)?;
+                let mut stretch = self.stretch(&span, at)?;
+                stretch.sources.sort_by(|a, b| a.file.meta.first.cmp(&b.file.meta.first));
                 let copied = stretch.sources.iter().filter(|source| source.counts.is_copy());
                 for file in copied.map(|source| &source.file.meta).filter(|file| file.first >= span.start) {
                     if bytes >= piece_bytes && cuts.last() != Some(&file.first) {
@@ -149,8 +150,6 @@ impl Stack {
             let within = files.filter(|file| file.meta.first < *end && file.meta.last >= span.start);
             sources.extend(within.map(|file| Source { file: file.clone(), counts: link.counts }));
         }
-
-        sources.sort_by(|a, b| a.file.meta.first.cmp(&b.file.meta.first));
         Ok(Stretch { end: end.clone(), sources })
     }
 }

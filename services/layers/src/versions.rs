@@ -1,6 +1,6 @@
 //! Reads every version of a few keys within a short time, where `merge` gives only the newest.
 
-use crate::entries::Entries;
+use crate::entries::Entry;
 use crate::error::Result;
 use crate::stack::{Source, Stack};
 use futures::future::BoxFuture;
@@ -8,15 +8,9 @@ use kv::changes::Version;
 use kv::{Bytes, Key, Span, Timestamp};
 use runtime::background::Class;
 
-/// Whether a read returns the values. Patches can expand to many times the size of their file.
-#[derive(Clone, Copy)]
-enum Values {
-    Whole,
-    Empty,
-}
-
 impl Stack {
     /// The versions that `span` got in `(from, to]`, by key and the oldest first. All are held in memory, so the time must be short.
+    /// Rows keep their `references`.
     pub fn versions(
         &self,
         mut span: Span,
@@ -30,7 +24,7 @@ impl Stack {
                 for source in stretch.sources {
                     if source.counts.to > from {
                         let within = Span::new(span.start.clone(), stretch.end.clone());
-                        versions.extend(read(source, within, from, Values::Whole).await?);
+                        versions.extend(read(source, within, from).await?);
                     }
                 }
                 span.start = stretch.end;
@@ -50,23 +44,18 @@ impl Stack {
                     &keys[start..keys.partition_point(|key| *key <= source.file.meta.last).max(start)];
                 let Some((first, last)) = within.first().zip(within.last()) else { continue };
 
-                let span = Span::new(first.clone(), kv::key::next(last));
-                let versions = read(source, span, from, Values::Empty).await?;
-                changes.extend(
-                    versions.into_iter().filter(|version| within.binary_search(&version.key).is_ok()),
-                );
+                for version in read(source, Span::new(first.clone(), kv::key::next(last)), from).await? {
+                    if within.binary_search(&version.key).is_ok() {
+                        changes.push(Version { value: version.value.map(|_| Bytes::new()), ..version });
+                    }
+                }
             }
             Ok(changes)
         })
     }
 }
 
-async fn read(
-    Source { file, counts }: Source,
-    span: Span,
-    from: Timestamp,
-    values: Values,
-) -> Result<Vec<Version>> {
+async fn read(Source { file, counts }: Source, span: Span, from: Timestamp) -> Result<Vec<Version>> {
     let index = file.clone().fetch_index().await?;
     let blocks = index.blocks_between(&span.start, &span.end);
     let stored = file.fetch_blocks(&index, blocks.clone()).await?;
@@ -74,15 +63,11 @@ async fn read(
     let decode = move || {
         let mut versions = Vec::new();
         let opened = file.open_blocks(&index.blocks[blocks], &stored, |_, entries| {
-            let mut rest = Entries::new(&entries);
-            while let Some(entry) = rest.take()? {
-                if entry.at > from && counts.contains(entry.at) && span.contains(entry.key) {
-                    let value = match values {
-                        Values::Whole => entry.whole_value()?.map(|value| Bytes::from(value.into_owned())),
-                        Values::Empty => entry.value.map(|_| Bytes::new()),
-                    };
-                    let key = Bytes::copy_from_slice(entry.key);
-                    versions.push(Version { key, at: entry.at, value, previous: None });
+            let mut rest = &entries[..];
+            while let Some(Entry { key, at, value }) = Entry::take(&mut rest)? {
+                if at > from && counts.contains(at) && span.contains(key) {
+                    let (key, value) = (Bytes::copy_from_slice(key), value.map(Bytes::copy_from_slice));
+                    versions.push(Version { key, at, value, previous: None });
                 }
             }
             Ok(())

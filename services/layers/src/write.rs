@@ -2,23 +2,23 @@
 //!
 //! Nothing is queued and nothing touches a disk. A slow bucket makes `push` slow, and so the reader of changes.
 
-use crate::buffer::Buffer;
 use crate::data;
 use crate::error::{Error, Result};
 use crate::manifest::Manifest;
 use crate::names::{LAYERS, LayerRef};
+use crate::references::has_references;
 use crate::repository::Series;
 use crate::window::Window;
 use futures::future::BoxFuture;
 use kv::changes::Version;
 use kv::{DomicileId, Key, Span};
 use runtime::background::Class;
-use std::collections::VecDeque;
 
 pub struct LayerWriter {
     series: Series,
     manifest: Manifest,
-    buffer: Buffer,
+    buffer: Vec<Version>,
+    buffered_bytes: usize,
     written_bytes: usize,
     /// A `push` has failed or was dropped, and may have lost versions.
     is_broken: bool,
@@ -31,30 +31,27 @@ impl LayerWriter {
         LayerWriter {
             series: series.clone(),
             manifest: Manifest { layer, spans: Vec::new(), files: Vec::new() },
-            buffer: Buffer::default(),
+            buffer: Vec::new(),
+            buffered_bytes: 0,
             written_bytes: 0,
             is_broken: false,
         }
     }
 
-    /// Adds versions of the layer's domicile and window. They may come in any order, and more than once. Only those that come by
-    /// key, and the oldest first, can become patches.
+    /// Adds versions of the layer's domicile and window. They may come in any order, and more than once. The exception is a
+    /// key whose rows have `references`: its versions must come the oldest first.
     ///
     /// # Errors
     /// After any error, the layer must be begun again with another writer.
     pub fn push(&mut self, versions: Vec<Version>) -> BoxFuture<'_, Result<()>> {
         let was_broken = std::mem::replace(&mut self.is_broken, true);
         Box::pin(async move {
-            versions.iter().try_for_each(|version| self.admit(version))?;
-            let mut left = VecDeque::from(versions);
-            while !left.is_empty() {
-                let (series, mut buffer) = (self.series.clone(), std::mem::take(&mut self.buffer));
-                let fill = move || {
-                    buffer.fill(&series, &mut left);
-                    (buffer, left)
-                };
-                (self.buffer, left) = Class::Background.run(fill).await;
-                if !left.is_empty() {
+            for version in versions {
+                self.admit(&version)?;
+                let value_bytes = version.value.as_ref().map_or(0, |value| value.len());
+                self.buffered_bytes += size_of::<Version>() + version.key.len() + value_bytes;
+                self.buffer.push(version);
+                if self.buffered_bytes >= self.series.sizes.file_bytes {
                     self.flush().await?;
                 }
             }
@@ -76,7 +73,7 @@ impl LayerWriter {
 
     /// Whether it is time to finish this layer and begin the next, so that a crash costs little and the manifest stays small.
     pub fn is_full(&self) -> bool {
-        self.written_bytes + self.buffer.bytes() >= self.series.sizes.layer_bytes
+        self.written_bytes + self.buffered_bytes >= self.series.sizes.layer_bytes
     }
 
     /// When it returns, the layer is durable. It is garbage until a root names it.
@@ -90,7 +87,7 @@ impl LayerWriter {
                 return Err(Error::BadLayer { problem: "a span lies in another domicile" });
             }
 
-            if self.buffer.bytes() > 0 {
+            if !self.buffer.is_empty() {
                 self.flush().await?;
             }
             self.manifest.write(&self.series).await?;
@@ -106,6 +103,8 @@ impl LayerWriter {
             "a key lies in another domicile"
         } else if !layer.window.contains(version.at) {
             "a version lies outside the window"
+        } else if !layer.window.has_history && has_references(version) {
+            "a row refers to a large value in a window without history"
         } else if is_too_long {
             "a key or a value is longer than the store allows"
         } else {
@@ -116,13 +115,14 @@ impl LayerWriter {
 
     async fn flush(&mut self) -> Result<()> {
         let (series, domicile_id) = (self.series.clone(), self.manifest.layer.domicile_id);
-        let (bytes, packed) = (self.buffer.bytes(), std::mem::take(&mut self.buffer).into_packed());
-        let (stored, file) = Class::Background.run(move || data::encode(&series, domicile_id, &packed)).await;
+        let versions = std::mem::take(&mut self.buffer);
+        let (stored, file) =
+            Class::Background.run(move || data::encode(&series, domicile_id, versions)).await;
 
         let path = self.series.path(LAYERS, &self.manifest.layer.data_file(self.manifest.files.len()));
         self.series.bucket.put(&path, stored).await?;
 
-        self.written_bytes += bytes;
+        self.written_bytes += std::mem::take(&mut self.buffered_bytes);
         self.manifest.layer.stored_bytes += file.stored_bytes;
         self.manifest.layer.versions += file.versions;
         self.manifest.files.push(file);

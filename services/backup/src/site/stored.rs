@@ -2,6 +2,7 @@
 
 use crate::context::Context;
 use crate::failure::{not_now, of_bucket, with_last_whole};
+use crate::history::public_spans;
 use crate::moment;
 use crate::order::{About, Answer, Entry, Found, Order, Part, ReadCatalog, Verify};
 use crate::placement::site_name;
@@ -218,8 +219,11 @@ pub async fn verify(cx: &Context, order: &Order, asked: Verify, report: &Report)
         answer.bytes += checked.stored_bytes;
     }
 
-    if asked.decodes {
-        stored.descriptors().await?;
+    // Other spans may have changes without the copy that they refer to, as rows on standby do. No restore reads those.
+    for (domicile, spans) in public_spans(&stored.descriptors().await?) {
+        let stack = stored.stack(domicile).await?;
+        let checked = stack.check_references(Vec::from_iter(spans), asked.moment).await;
+        stored.explained(checked).await?;
     }
     Ok(answer)
 }

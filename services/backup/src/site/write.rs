@@ -175,11 +175,10 @@ impl<'a> Writing<'a> {
         let (site, series) = (&order.site, cx.series(&order.site, &order.series).await?);
         let history = cx.histories.read(&cx.db, step.about.database_id, step.start(), step.window.to).await?;
         let format = if history.has_super_regions() { Format::WithSuperRegions } else { Format::Original };
-        let series = series.with_format(format);
         Ok(Writing {
             cx,
             site,
-            series: if step.writes_patches { series.with_patches() } else { series },
+            series: series.with_format(format),
             step,
             report,
             takes_turns: false,
@@ -471,6 +470,7 @@ impl<'a> Writing<'a> {
         let options = ReaderOptions {
             source: if is_near { ChangesSource::NearReplicas } else { ChangesSource::Leaseholders },
             newest_only: !window.has_history,
+            keeps_references: window.has_history && self.step.keeps_references,
             pages: ChangesOptions { bytes_max: PAGE_BYTES, ..Default::default() },
             hindered: hindered.clone(),
             ..Default::default()

@@ -1,6 +1,7 @@
 //! Backups are stored data: every release reads these bytes. They were made from docs/internals/backup-format.md, without this crate.
 
-use crate::world::{DOMICILE, KEY, World, at, scan, version, whole};
+use crate::references::row;
+use crate::world::{DOMICILE, KEY, World, at, row_key, scan, version, whole};
 use layers::{Depth, Period, check};
 
 #[tokio::test]
@@ -13,14 +14,15 @@ async fn formats_1_and_3_are_read() {
         version(2, 14, None),
         version(1, 18, Some("eins")),
     ];
-    let mut patched = history.clone();
-    patched[3].value = Some(format!("uno {}", "document ".repeat(20)).into());
-    patched[5].value = Some(format!("eins {}", "document ".repeat(20)).into());
+    let mut referring = history.clone();
+    for version in referring.iter_mut().filter(|version| version.key == row_key(1)) {
+        version.value = version.value.as_ref().map(|word| row(&[word, &b"document".repeat(600)]));
+    }
 
     for (fixture, key_file, history) in [
         (include_str!("format-1-plain.txt"), "", &history),
         (include_str!("format-1-encrypted.txt"), KEY, &history),
-        (include_str!("format-3-plain.txt"), "", &patched),
+        (include_str!("format-3-plain.txt"), "", &referring),
     ] {
         let world = World::new(1, key_file);
         for (path, stored) in fixture.lines().map(|line| line.split_once(' ').unwrap()) {

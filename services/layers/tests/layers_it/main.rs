@@ -2,7 +2,7 @@
 
 mod world;
 mod merge;
-mod patches;
+mod references;
 mod damage;
 mod retention;
 mod locations;

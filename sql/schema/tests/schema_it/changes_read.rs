@@ -76,6 +76,7 @@ async fn replay(
         newest_only,
         with_previous: true,
         is_followed: true,
+        keeps_references: false,
         passed: Vec::new(),
     }];
     while let Some(ask) = unread.pop() {
