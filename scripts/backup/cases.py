@@ -14,7 +14,7 @@ from random import Random
 
 from cluster import SECOND_BASE_PORT, Cluster, Failure, until
 
-from . import disaster, erased_kinds, erasure, large_values, ledger, markers, memory, slow_bucket
+from . import disaster, erased_kinds, erasure, lagging_log, large_values, ledger, markers, memory, slow_bucket
 from .bank import DATABASE, REGIONS, Bank, timestamp
 from .location import JOB_TIMEOUT_S, LOCATION, Job, Site, await_restorable, create_location, status
 from .proxy import FLAKY, Fault, Proxy
@@ -399,6 +399,11 @@ def unchanged_values(trial: Trial) -> None:
     large_values.check_stored_once(trial.cluster, trial.cluster.home.with_name("documents"))
 
 
+def short_retention(trial: Trial) -> None:
+    """A log that is further behind than the retention keeps the full backup that it builds on."""
+    lagging_log.check_base_is_kept(trial.cluster, trial.cluster.home.with_name("lagging"))
+
+
 def smaller_cluster(trial: Trial) -> None:
     """Backups are restored without a region's key, without that region, and into fewer cells."""
     disaster.restore_what_is_left(trial.cluster.home.with_name("disaster"))
@@ -427,4 +432,4 @@ SHORT: list[Case] = [any_second, no_row_abroad, damage, erased_rows]
 NEED_PROXY: list[Case] = [outage, hold_ends, cancelled, each_step]
 # The search for markers comes after the faults, and before retention deletes what they have left.
 ALL: list[Case] = [any_second, merges, rewrites, damage, *NEED_PROXY, empty_cluster, no_row_abroad, retention]
-ALL += [slow_table_restore, unchanged_values, smaller_cluster, erased_rows, erased_tables, limited_memory]
+ALL += [slow_table_restore, unchanged_values, short_retention, smaller_cluster, erased_rows, erased_tables, limited_memory]

@@ -97,8 +97,9 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
     let Some(full) = sites.newest_common(series, Wanted::OfFull, Timestamp::MAX).await? else {
         return Ok(());
     };
+    let log_base = log_base(following, &status).unwrap_or(full);
     let mut asked = Expire {
-        keep_from: moment::seconds_before(now, schedule.retention_s).min(full),
+        keep_from: moment::seconds_before(now, schedule.retention_s).min(full).min(log_base),
         replace_before: moment::seconds_before(now, schedule.upkeep_period_s()),
         sweep_before: sweep_before(schedule, &status, now),
         spared_layer_ids: Vec::new(),
@@ -131,6 +132,17 @@ async fn expire(following: &Following<'_>) -> SqlResult<()> {
     };
     following.update_of(series, note).await?;
     Box::pin(crate::ledger::expire(&sites, series)).await
+}
+
+/// Returns the time whose chain the log still builds on. The log may lag behind the newest full backup by more than the retention.
+fn log_base(following: &Following<'_>, status: &Status) -> Option<Timestamp> {
+    match following.frontier.lock().as_ref().filter(|own| own.subject.series() == status.series) {
+        Some(frontier) => frontier.chain.full_backups.values().copied().filter(|at| !at.is_zero()).min(),
+        // The log is looking for its end, which is not before the end of its consolidated segments.
+        None => {
+            Some(status.merged_until).filter(|at| following.schedule.is_continuous && following.may_hold(*at))
+        }
+    }
 }
 
 /// Updates the oldest restorable moment. For a schedule without a log, nothing else looks at the buckets between two backups.
