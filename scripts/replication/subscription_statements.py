@@ -190,9 +190,9 @@ def a_stopped_subscription_says_why(scene: Scene) -> None:
     target.run("delete from t where id = 2; alter subscription s enable")
     await_failing(0)
 
-    for verb in ("cancel", "pause"):
+    for verb, state in (("cancel", "failed"), ("pause", "paused")):
         target.run(f"{verb} job {target.value(JOB)}")
-        target.wait_for(STATE, "failed")
+        target.wait_for(STATE, state)
         target.run("alter subscription s enable")
         target.wait_for(STATE, "streaming")
         target.wait_for(OPEN_JOBS, 1)
