@@ -4,7 +4,8 @@
 use crate::parse::ast::{Expr, ExprKind};
 use crate::parse::{parse_expr, stored::column_names};
 use crate::plan::{Plan, Rel, RelKind};
-use catalog::{ColumnDescriptor, TableDescriptor};
+use catalog::exclusion::Comparison;
+use catalog::{ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use datum::TypeId;
 use datum::functions::string_any::quote_ident;
 
@@ -84,6 +85,45 @@ pub(crate) fn reads_by_residency_policy(rel: &Rel) -> bool {
 
 fn has_residency_policy(table: &TableDescriptor) -> bool {
     module_ids(table).next().is_some() && uses(table).any(|(_, used)| used.purpose == Purpose::Region)
+}
+
+/// Whether equal keys of a unique index always get the same region from the expression `region_sql`.
+pub fn determines_region(table: &TableDescriptor, index: &IndexDescriptor, region_sql: &str) -> bool {
+    let Ok(expr) = parse_expr(region_sql) else { return false };
+    let is_policy = called(region_sql).is_some();
+    let is_in_key = |column: &ColumnDescriptor| {
+        index.columns.iter().any(|key| {
+            key.column_id == column.id && key.comparison() == Comparison::Equal && key.order().is_none()
+        })
+    };
+    column_names(&expr).iter().all(|name| {
+        table.column_by_name(name).is_some_and(|column| is_in_key(column) && (is_policy || has_one_spelling(column)))
+    })
+}
+
+/// The expression that says where every stored row is. `None`: the region is not computed, or rows may have yet to move.
+pub fn settled_region_sql(table: &TableDescriptor) -> Option<&str> {
+    let column = table.column(table.primary.region_column_id)?;
+    let is_settled = table.residency_change.is_none() && (table.placed || used_by(column).is_none());
+    column.generated_sql.as_deref().filter(|_| is_settled)
+}
+
+/// Whether an expression says the same of equal values, now and later: it can tell 1.0 from 1.00, and the label of an enum may get another
+/// name.
+pub(crate) fn has_one_spelling(column: &ColumnDescriptor) -> bool {
+    let plain = [
+        TypeId::BOOL,
+        TypeId::INT2,
+        TypeId::INT4,
+        TypeId::INT8,
+        TypeId::TEXT,
+        TypeId::VARCHAR,
+        TypeId::UUID,
+        TypeId::DATE,
+        TypeId::TIMESTAMP,
+        TypeId::TIMESTAMPTZ,
+    ];
+    plain.contains(&TypeId(column.type_oid))
 }
 
 /// The policy that is looked at and not followed (MODE MONITOR).

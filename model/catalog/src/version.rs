@@ -123,6 +123,8 @@ pub enum Feature {
 
     /// `Changes::keeps_references`, and the data files of format 3 that result from it. Older routers could not restore them.
     BackupReferences,
+    /// Unique keys behind a border that contain the inputs of a computed region. Older routers would not check them while rows move.
+    DeterminingKeys,
     /// An older router that adopts the job would delete the whole series.
     DropOlderBackups,
 
@@ -231,6 +233,7 @@ impl Feature {
             }
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::BackupReferences => (ClusterVersion::V0_11, "references to large values in backups"),
+            Feature::DeterminingKeys => (ClusterVersion::V0_11, "keys that determine their region"),
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),

@@ -5,7 +5,6 @@ use super::Rules;
 use crate::plan::{ColumnConstraint, Scan};
 use crate::policy;
 use crate::scalar::Scalar;
-use catalog::ColumnDescriptor;
 use datum::{Datum, TypeId};
 use std::collections::BTreeSet;
 
@@ -17,11 +16,8 @@ impl Rules<'_, '_> {
     pub(super) fn computed_region(&mut self, s: &Scan, conditions: &[Scalar]) -> Option<ColumnConstraint> {
         let table = s.table.descriptor.clone();
         let region = table.columns.iter().position(|c| c.id == table.primary.region_column_id)?;
-        table.columns[region].generated_sql.as_ref()?;
+        policy::settled_region_sql(&table)?;
         let by_policy = policy::used_by(&table.columns[region]).is_some();
-        if table.residency_change.is_some() || by_policy && !table.placed {
-            return None;
-        }
         let generated = self.binder.generated(&s.table, &table.columns).ok()?;
         let expression = generated.into_iter().find(|g| g.column == region)?.value;
         let mut sources = BTreeSet::new();
@@ -36,7 +32,7 @@ impl Rules<'_, '_> {
         for column in sources.iter().map(|at| &table.columns[*at]) {
             let values = match self.listed(s, column, conditions)?.0 {
                 // What a policy is asked about has one spelling there.
-                _ if !by_policy && !has_one_spelling(column) => return None,
+                _ if !by_policy && !policy::has_one_spelling(column) => return None,
                 ColumnConstraint::Equal(value) => vec![value],
                 ColumnConstraint::In(values) => values,
                 ColumnConstraint::IsNull => vec![Scalar::constant(Datum::Null, TypeId(column.type_oid))],
@@ -61,22 +57,4 @@ impl Rules<'_, '_> {
         };
         Some(ColumnConstraint::In(rows.into_iter().map(of_row).collect()))
     }
-}
-
-/// Whether an expression says the same of equal values, now and later: it can tell 1.0 from 1.00, and the label of an enum may get another
-/// name.
-fn has_one_spelling(column: &ColumnDescriptor) -> bool {
-    let plain = [
-        TypeId::BOOL,
-        TypeId::INT2,
-        TypeId::INT4,
-        TypeId::INT8,
-        TypeId::TEXT,
-        TypeId::VARCHAR,
-        TypeId::UUID,
-        TypeId::DATE,
-        TypeId::TIMESTAMP,
-        TypeId::TIMESTAMPTZ,
-    ];
-    plain.contains(&TypeId(column.type_oid))
 }

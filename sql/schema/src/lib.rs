@@ -68,7 +68,7 @@ pub use earlier_literals::settle_earlier_literals;
 pub use editor::look_ahead;
 pub use estimate::rows_in as estimated_rows;
 pub use explain::{ONLY_THE_CATALOG, is_explainable};
-pub use inspect::{Finding, Inspector, check_here, check_index, check_tables, recheck_widened_keys};
+pub use inspect::{Finding, Inspector, check_here, check_index, check_tables};
 pub use jobs::claim;
 pub use jobs::kinds::fill_index::fill_closed;
 pub use jobs::restoring::{Restoring, being_restored, dropped_meanwhile};

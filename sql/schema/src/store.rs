@@ -208,11 +208,10 @@ impl CatalogStore for KvCatalogStore {
                 }
             }
             finished?;
-            let of_splits = match cut {
+            Ok(match cut {
                 Ok(()) => self.follow_groups(&cuts).await.err(),
                 Err(warning) => Some(warning),
-            };
-            Ok(crate::inspect::check_widened_keys(&self.db, schema, &changes).await.or(of_splits))
+            })
         })
     }
 

@@ -38,9 +38,6 @@ pub struct SchemaTransaction {
     pub(crate) attached: Attachments,
     /// Databases whose rows must not have copies in other regions any more when the client hears that it is done.
     pub come_home: OrdSet<u32>,
-    /// The unique indexes, by table id and index id, whose keys PLACEMENT DEFAULT has compared between regions. The commit compares
-    /// them again in the name of this role, and by this catalog version.
-    pub(crate) compared_keys: OrdMap<(u32, u32), (String, u64)>,
     /// The domiciles to which the commit moves edited sequences, by id. Until then the transaction shares their counters with others.
     pub(crate) sequence_moves: OrdMap<u32, u32>,
     /// Where ranges of the changed tables are to begin after the commit.

@@ -187,9 +187,10 @@ pub struct IndexDescriptor {
     /// The column that chooses the part.
     #[prost(uint32, tag = "13")]
     pub region_column_id: u32,
-    /// Unique within each part only: no other region is asked when a row is written.
+    /// Two parts may hold the same key: it is a row id, or the index is or was behind a border, where releases before 0.11 did not
+    /// check supplied keys. A rebuild that merges the parts must therefore compare the keys.
     #[prost(bool, tag = "14")]
-    pub unique_by_region: bool,
+    pub may_repeat_keys: bool,
     /// The column whose value stands in front of `columns` in its keys: the hidden one of SHARD BY, or the distribution column. 0: none.
     #[prost(uint32, tag = "15")]
     pub shard_column_id: u32,
@@ -277,7 +278,7 @@ impl IndexDescriptor {
     /// Whether a row's key can lie in another region, too, and must not.
     pub fn is_unique_over_regions(&self) -> bool {
         self.partitions.len() > 1
-            && !self.unique_by_region
+            && !(self.may_repeat_keys && (self.over_row_ids || self.is_leaving()))
             && !self.columns.iter().any(|c| {
                 c.column_id == self.region_column_id && c.comparison() == crate::exclusion::Comparison::Equal
             })

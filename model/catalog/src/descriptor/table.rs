@@ -245,10 +245,10 @@ impl TableDescriptor {
     pub fn index(&self, id: u32) -> Option<&IndexDescriptor> {
         self.all_indexes().find(|i| i.id == id)
     }
-    /// Whether the index that one replaces keeps its keys apart until then. An index that is unique within each region does not, if
-    /// the new one reaches further.
+    /// Whether the index that one replaces keeps its keys apart until then. An index whose parts may repeat keys does not, if
+    /// the new one merges them.
     pub fn is_kept_apart(&self, index: &IndexDescriptor) -> bool {
-        self.index(index.replaces).is_some_and(|old| !old.unique_by_region || index.unique_by_region)
+        self.index(index.replaces).is_some_and(|old| !old.may_repeat_keys || index.may_repeat_keys)
     }
     /// Whether it has no primary key: its rows have hidden ids, or it is a view.
     pub fn has_hidden_primary(&self) -> bool {

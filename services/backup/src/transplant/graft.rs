@@ -143,7 +143,7 @@ impl Grafting<'_> {
             self.refresh_copies(&mut table)?;
             follow_regions(&mut table, &self.database);
             if has_super_regions && self.database.has_inner_border() {
-                schema::settle_unique_keys(&self.database, &mut table)?;
+                schema::settle_unique_keys(catalog::ClusterVersion::CURRENT, &self.database, &mut table)?;
             }
 
             for key in std::mem::take(&mut table.foreign_keys) {

@@ -3,7 +3,7 @@
 use super::alter::{position, says_region};
 use super::defaults::{self, Dropped};
 use super::views::{self, Going};
-use super::{locality, sequence, table as create_table};
+use super::{sequence, table as create_table};
 use crate::attached::{self, Need};
 use crate::editor::Editor;
 use catalog::rights::Dependents;
@@ -24,7 +24,7 @@ pub async fn set_default(
     let at = position(&table, column)?;
     not_generated(&table, at)?;
     table.columns[at].default_sql = Some(sql.to_owned());
-    Box::pin(locality::put_settled(edit, id, table)).await
+    edit.put_table(id, table).await
 }
 
 pub async fn drop_default(
@@ -37,7 +37,7 @@ pub async fn drop_default(
     not_generated(&table, at)
         .map_err(|e| e.with_hint("Use ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION instead."))?;
     table.columns[at].default_sql = None;
-    Box::pin(locality::put_settled(edit, id, table)).await
+    edit.put_table(id, table).await
 }
 
 pub async fn drop_expression(

@@ -53,7 +53,7 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         reshard: None,
         steps: Vec::new(),
         changed_column_ids: Vec::new(),
-        hashes_row_ids: old.primary.unique_by_region
+        hashes_row_ids: old.primary.may_repeat_keys
             && !old.primary.over_row_ids
             && edit.snapshot().cluster_version.allows(Feature::Of0_9("row ids that differ between regions")),
         standby_job_id: 0,

@@ -1,7 +1,7 @@
 //! Runs one schema change in four phases: prepare, edit the descriptors, check the result, and do what it needs of stored rows.
 
 use super::{
-    alter_statement, cascades, collation, comment, database, default_privileges, enums, extension,
+    alter_statement, borders, cascades, collation, comment, database, default_privileges, enums, extension,
     foreign_key_regions, grant, index, isolation, membership, owned, owner, partitions, policy, region,
     reindex, reshard, role, routines, row_security, schema, sequence, settings, statistics_object, storage,
     table, triggers, truncate, types, views,
@@ -68,16 +68,10 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
         schema::create_temporary(edit).await?;
     }
 
-    let asks_module = match ddl {
-        Ddl::CreateTable(create) => {
-            create.residency.is_some() || create.shard_by.is_some() || !create.inherits.is_empty()
-        }
-        Ddl::AlterTable { actions, .. } => actions.iter().any(|action| {
-            matches!(action, AlterTable::SetResidency { .. } | AlterTable::RenameColumn { .. })
-        }),
-        Ddl::Reshard(_) => true,
-        _ => false,
-    };
+    let asks_module = matches!(
+        ddl,
+        Ddl::CreateTable(_) | Ddl::AlterTable { .. } | Ddl::AlterPartition(_) | Ddl::CreateIndex(_) | Ddl::Reshard(_)
+    );
     if asks_module {
         modules.provide(edit.snapshot(), Reader::Transaction(edit.txn)).await?;
     }
@@ -86,6 +80,7 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
 
 /// The rules that span objects, and that any statement may break.
 fn check(edit: &mut Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
+    borders::check(edit)?;
     foreign_key_regions::check_confinement(edit)?;
     views::check_copies(edit, ddl)?;
     policy::warn_of_denied_replicas(edit);

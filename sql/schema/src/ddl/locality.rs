@@ -3,12 +3,11 @@
 //! Another locality is another place in the keyspace: a table with rows gets a new primary index there, which is built while others
 //! write and takes the old one's place (`jobs::kinds::build_index`).
 
-use super::{draft, index};
+use super::{bordered_keys, borders, draft, index};
 use crate::attached;
 use crate::editor::Editor;
-use crate::inspect::{Widening, refuse_widened_duplicates, widened};
 use catalog::{
-    ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
+    ClusterVersion, ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
     descriptor::ElementState,
     job::{BuildIndex, JobDetails},
     super_region::quoted_list,
@@ -162,22 +161,20 @@ pub fn place(
     settle_uniqueness(database, locality, &table.columns, &table.name, index)
 }
 
-/// If a border runs between the regions, no other region is asked whether it has a key: a unique index must not need that.
+/// Marks an index whose parts may repeat keys. `bordered_keys` decides which unique keys a border allows.
 ///
 /// # Errors
-/// It does.
-pub fn settle_uniqueness(
+/// 42P16: an exclusion constraint would have to search across a border.
+fn settle_uniqueness(
     database: &DatabaseDescriptor,
     locality: &Locality,
     columns: &[ColumnDescriptor],
     table: &str,
     index: &mut IndexDescriptor,
 ) -> SqlResult<()> {
-    index.unique_by_region = false;
-    if !index.keeps_rows_apart()
-        || locality.kind != LocalityKind::ByRow as i32
-        || !index.is_unique_over_regions()
-    {
+    let is_by_row = locality.kind == LocalityKind::ByRow as i32;
+    index.may_repeat_keys &= is_by_row;
+    if !index.keeps_rows_apart() || !is_by_row || !index.is_unique_over_regions() {
         return Ok(());
     }
     let region = columns.iter().find(|c| c.id == locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
@@ -192,29 +189,12 @@ pub fn settle_uniqueness(
             .with_hint(format!("Add \"{region}\" WITH = to it.")));
     }
 
-    let in_key = |c: &&ColumnDescriptor| index.columns.iter().any(|k| k.column_id == c.id);
     // Row ids are never given by hand, and an index that leaves promises nothing.
-    let by_row_id = index.over_row_ids || index.is_leaving();
-    let made_unique = by_row_id || columns.iter().filter(in_key).any(ColumnDescriptor::makes_unique_values);
-    let Some(rule) = border.filter(|_| !made_unique) else {
-        index.unique_by_region = by_row_id || border.is_some();
-        return Ok(());
-    };
-    let expressions = index.columns.iter().filter_map(|key| key.expression.as_ref()).map(|e| e.name.as_str());
-    let names: Vec<&str> =
-        columns.iter().filter(in_key).map(|c| c.name.as_str()).chain(expressions).collect();
-    let text = format!(
-        "unique ({}) of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which {rule} forbids",
-        names.join(", ")
-    );
-    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(format!(
-        "Add \"{region}\" to the key, or use a uuid column with DEFAULT gen_random_uuid(). If it is the primary key of a table that \
-         exists, copy the rows to a new table."
-    )))
+    index.may_repeat_keys |= index.over_row_ids || index.is_leaving() || border.is_some();
+    Ok(())
 }
 
-/// Says anew how far the uniqueness of a table's indexes reaches: its database or its columns have changed.
-/// Call `verify_widened_keys` before the table is written.
+/// As `settle_uniqueness` for all indexes of a table whose database has changed.
 ///
 /// # Errors
 /// As `settle_uniqueness`.
@@ -227,55 +207,29 @@ pub fn settle_all(database: &DatabaseDescriptor, table: &mut TableDescriptor) ->
     parted.try_for_each(|index| settle_uniqueness(database, locality, columns, name, index))
 }
 
-/// Compares the keys between regions that were unique only within each region in `old`. The commit compares them again.
+/// As `settle_all`, for a table that no statement has checked against the borders of its new database.
 ///
 /// # Errors
-/// 23505; 55000: this router must not read the keys.
-pub async fn verify_widened_keys(
-    edit: &mut Editor<'_>,
+/// 42P16: a border does not allow one of its keys.
+pub fn settle_and_check(
+    version: ClusterVersion,
     database: &DatabaseDescriptor,
-    id: u32,
-    old: &TableDescriptor,
-    new: &TableDescriptor,
+    table: &mut TableDescriptor,
 ) -> SqlResult<()> {
-    if edit.is_dry_run() || widened(old, new).is_empty() {
-        return Ok(());
-    }
-
-    // The comparison must see the writes of this transaction, so it cannot run elsewhere.
-    let region = edit.txn.gateway_region();
-    if new.domiciles().into_iter().any(|domicile| database.hides(domicile, region)) {
-        let text = format!(
-            "the keys of table \"{}\" must be compared between regions, and may not come to region \"{region}\"",
-            new.name
-        );
-        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
-            .with_hint("Run the statement through a router in the super region."));
-    }
-
-    let before = edit.snapshot().database_by_id(new.database_id);
-    let cause = before.map_or(Widening::SuperRegions, |before| Widening::of(before, database));
-    let outside = edit.outside_reader();
-    let compared =
-        Box::pin(refuse_widened_duplicates(edit.db, (edit.txn, &outside), cause, id, old, new)).await?;
-
-    let client = (edit.session.catalog.user.to_string(), edit.session.catalog.snapshot.version);
-    for index_id in compared {
-        edit.schema.compared_keys.insert((id, index_id), client.clone());
-    }
-    Ok(())
+    settle_all(database, table)?;
+    refuse_unfit_keys(version, database, table, bordered_keys::final_region_sql(table))
 }
 
-/// Writes a table whose defaults have changed. Its keys may widen too, because the job of DROP REGION can remove the last border
-/// without comparing them.
-///
-/// # Errors
-/// As `settle_all` and `verify_widened_keys`.
-pub async fn put_settled(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
-    let (database, old) = (edit.database()?, Box::new(table.clone()));
-    settle_all(&database, &mut table)?;
-    verify_widened_keys(edit, &database, id, &old, &table).await?;
-    edit.put_table(id, table).await
+fn refuse_unfit_keys(
+    version: ClusterVersion,
+    database: &DatabaseDescriptor,
+    table: &TableDescriptor,
+    region_sql: Option<&str>,
+) -> SqlResult<()> {
+    match Rule::between_regions(database).zip(bordered_keys::unfit_keys(version, table, region_sql).next()) {
+        Some((rule, index)) => Err(bordered_keys::refusal(rule, table, index)),
+        None => Ok(()),
+    }
 }
 
 /// # Errors
@@ -288,19 +242,25 @@ pub fn regions_must_rest(database: &DatabaseDescriptor) -> SqlResult<()> {
         .with_hint("Wait for its job (SHOW JOBS), then try again."))
 }
 
-/// What keeps a table from being REGIONAL BY ROW, as a residency policy would make it.
+/// Checks whether a table can be REGIONAL BY ROW, with a region that `region_sql` computes.
 ///
 /// # Errors
-/// As `resolve` and `place`.
-pub fn check_by_row(database: &DatabaseDescriptor, table: &TableDescriptor) -> SqlResult<()> {
-    if table.locality.kind == LocalityKind::ByRow as i32 {
-        return Ok(());
+/// As `resolve` and `place`; 42P16 for a key that a border does not allow.
+pub fn check_by_row(
+    version: ClusterVersion,
+    database: &DatabaseDescriptor,
+    table: &TableDescriptor,
+    region_sql: &str,
+) -> SqlResult<()> {
+    let mut placed = table.clone();
+    if table.locality.kind != LocalityKind::ByRow as i32 {
+        let clause = LocalityClause::ByRow { column: None };
+        placed.locality = resolve(database, None, &mut placed, &clause, ElementState::Public)?;
+        for index in std::iter::once(&mut placed.primary).chain(&mut placed.indexes) {
+            place(database, &placed.locality, table, index)?;
+        }
     }
-    let mut table = table.clone();
-    let clause = LocalityClause::ByRow { column: None };
-    let locality = resolve(database, None, &mut table, &clause, ElementState::Public)?;
-    let mut indexes = std::iter::once(&table.primary).chain(&table.indexes).cloned();
-    indexes.try_for_each(|mut index| place(database, &locality, &table, &mut index))
+    refuse_unfit_keys(version, database, &placed, Some(region_sql))
 }
 
 /// The type of the database's regions.
@@ -363,6 +323,7 @@ pub async fn set(
         edit.put_table(id, table).await?;
         draft::begin(edit, id).await?;
         put_in(edit, id, edit.table_to_edit(id)?, locality).await?;
+        borders::check(edit)?;
         return draft::end_statement(edit, id).await;
     }
 

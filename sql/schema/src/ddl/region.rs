@@ -610,7 +610,6 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
         if table == old {
             continue;
         }
-        super::locality::verify_widened_keys(edit, database, table_id, &old, &table).await?;
         edit.put_table(table_id, table).await?;
     }
     edit.put(id, DescriptorKind::Database(database.clone())).await?;
@@ -621,7 +620,7 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
     Ok(())
 }
 
-/// As `repartition`, and says anew how far the uniqueness of each index reaches.
+/// As `repartition`, and marks the indexes that a border now divides.
 ///
 /// # Errors
 /// A constraint could not be kept.

@@ -102,12 +102,12 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
         if !index.keeps_rows_apart() || index.over_row_ids || !index.is_unique_over_regions() {
             continue;
         }
-        if is_hidden {
+        let entry = IndexEntry::new(&subject.table, index)?;
+        if index.is_searched() && is_hidden {
             finding.gap = Some(NOT_COMPARED.to_owned());
             continue;
         }
         if index.is_searched() {
-            let entry = IndexEntry::new(&subject.table, index)?;
             match Box::pin(count_conflicts(&client, &subject.table, &entry, None)).await {
                 Ok(conflicts) => finding.set_conflicts(index, conflicts),
                 Err(error) if error.code() == SqlState::INSUFFICIENT_PRIVILEGE => {
@@ -117,8 +117,10 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
             }
             continue;
         }
-        let codec = IndexCodec::new(subject.table.id, table, index)?;
-        match repeated_keys(&client, &codec).await? {
+        if !entry.over_regions {
+            continue;
+        }
+        match repeated_keys(&client, &entry.codec).await? {
             Some(repeated) => finding.duplicate += repeated,
             None => finding.gap = Some(NOT_COMPARED.to_owned()),
         }
@@ -127,7 +129,7 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
 }
 
 /// Merges the parts of a unique index and counts the keys that an earlier part has too. `None`: a policy keeps the keys at home.
-pub(super) async fn repeated_keys(reader: &Transaction, codec: &IndexCodec) -> SqlResult<Option<u64>> {
+async fn repeated_keys(reader: &Transaction, codec: &IndexCodec) -> SqlResult<Option<u64>> {
     let parts = codec.spans().map(Target::of).collect();
     let mut entries = Entries::new(codec, parts, reader.gateway_region(), false, true)
         .with_columns(&ColumnIds::default().into());

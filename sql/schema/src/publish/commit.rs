@@ -37,15 +37,6 @@ pub struct Committed {
 }
 
 impl Prepared {
-    /// Runs `work` while nobody else uses the changed objects. `None`: the change has no fence.
-    pub(crate) async fn while_fenced<T>(
-        &self,
-        txn: &Transaction,
-        work: impl Future<Output = T>,
-    ) -> Option<T> {
-        Some(self.fence.as_ref()?.keep_during(txn, work).await)
-    }
-
     /// # Errors
     /// As `Transaction::commit_unless`.
     pub async fn commit(

@@ -20,6 +20,7 @@ pub mod modify;
 pub mod pipeline;
 pub mod operators;
 mod postings;
+mod protected_keys;
 pub mod program;
 pub mod rewrite;
 mod skip_locked;

@@ -407,6 +407,7 @@ impl Write {
                     let full = self.spread(cx, &row);
                     self.check(cx, checks, &row, &full).await?;
                     self.check_views(cx, &row, &full).await?;
+                    self.codec.check_new_keys(&full, known_unique, &cx.eval)?;
                     self.codec
                         .insert_deferring(&cx.txn, &full, known_unique, Some(&mut progress.changes.unsettled))
                         .await?;
@@ -505,6 +506,7 @@ impl Write {
             self.check(cx, checks, checked, &new_full).await?;
         }
         self.check_views(cx, &new, &new_full).await?;
+        self.codec.check_changed_keys(&old_full, &new_full, &cx.eval)?;
 
         let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
         cx.check_unchanged(&self.codec, &old_full, "updated")?;
@@ -663,6 +665,7 @@ impl Write {
                 self.judge(cx, CheckedRow::Proposed, row).await?;
             }
             self.check(cx, checks, row, full).await?;
+            self.codec.check_new_keys(full, known_unique, &cx.eval)?;
         }
         let keys = rows.iter().map(|row| self.arbiter_keys(conflict, row, known_unique));
         let keys = keys.collect::<SqlResult<Vec<_>>>()?;
@@ -724,6 +727,7 @@ impl Write {
                     self.check(cx, checks, &new, &new_full).await?;
                 }
                 self.check_views(cx, &new, &new_full).await?;
+                self.codec.check_changed_keys(&existing, &new_full, &cx.eval)?;
                 let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
                 cx.check_unchanged(&self.codec, &existing, "updated")?;
                 if let Some(erasure) = &cx.erasure {

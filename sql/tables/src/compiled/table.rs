@@ -1,6 +1,7 @@
 //! A table at one version, ready to read and write: the codecs of its indexes, and its constraints' errors.
 
 use super::eval::{Env, eval};
+use super::protected_keys::KeyPolicy;
 use super::rewrite::mirror::Mirror;
 use super::rewrite::resharding::OtherShape;
 use super::row_entries::{Computation, Parts, RowEntries};
@@ -17,6 +18,7 @@ use kv::{Bytes, DomicileId, Key};
 use planner::TableRef;
 use planner::bind::{Style, index::shown_key};
 use planner::plan::Check;
+use planner::policy::{determines_region, settled_region_sql};
 use std::sync::Arc;
 
 /// One index of a table.
@@ -38,8 +40,9 @@ pub struct IndexEntry {
     pub is_filling: bool,
     /// Another has taken its place and keeps its keys apart: it is kept right for readers at the version before.
     pub is_replaced: bool,
-    /// Its keys are unique over all regions, in each of which it has a part.
+    /// It has a part in each region, and a new key must be absent from the other parts too.
     pub over_regions: bool,
+    pub(super) key_policy: Option<Box<KeyPolicy>>,
     /// Each row has exactly one entry.
     pub is_total: bool,
     /// It is unique, but entries of this transaction may wait behind their key (`unsettled`).
@@ -54,6 +57,9 @@ impl IndexEntry {
         let d = &table.descriptor;
         let holds_rows = index.id == d.primary.id || d.new_primary.as_ref().is_some_and(|p| p.id == index.id);
         let unique = index.unique && !index.is_searched();
+        let is_local =
+            || index.may_repeat_keys && settled_region_sql(d).is_some_and(|sql| determines_region(d, index, sql));
+        let over_regions = (unique || holds_rows) && index.is_unique_over_regions() && !is_local();
         Ok(IndexEntry {
             id: index.id,
             name: index.name.clone(),
@@ -67,7 +73,8 @@ impl IndexEntry {
             is_replaced: index.element_state() == ElementState::WriteOnly
                 && !index.is_named()
                 && (holds_rows || index.primary_id != 0),
-            over_regions: (unique || holds_rows) && index.is_unique_over_regions(),
+            over_regions,
+            key_policy: over_regions.then(|| KeyPolicy::of(d, index)).flatten(),
             is_filling: index.element_state() == ElementState::WriteOnly
                 && (unique || holds_rows)
                 && index.is_named()

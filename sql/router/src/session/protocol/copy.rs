@@ -580,6 +580,7 @@ impl CopyJob<'_> {
 
         let full = if self.is_in_place { &*row } else { &spread[..] };
         self.codec.check_row(&self.plan.checks, row, full, Env { ctx: self.ctx, params: &[], slots: &[] })?;
+        self.codec.check_new_keys(full, &self.known_unique, self.ctx)?;
         let unsettled = Some(&mut self.changes.unsettled);
         if let Err(e) = self.codec.insert_deferring(&self.txn, full, &self.known_unique, unsettled).await {
             // The conflict is of some buffered row, not of this line.

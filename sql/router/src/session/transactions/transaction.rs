@@ -381,10 +381,7 @@ impl Session {
         };
         let waiter = self.waiter().at_most(self.txn.change_lock_timeout);
         let (publisher, edits) = (Publisher::new(lease.clone()), &mut self.txn.schema);
-        let prepared =
-            publisher.prepare(&txn, &changes, edits.deferred_locks(), edits.manner(), &waiter).await?;
-        schema::recheck_widened_keys(publisher.db(), &txn, edits, &changes, &prepared).await?;
-        Ok(Some(prepared))
+        Ok(Some(publisher.prepare(&txn, &changes, edits.deferred_locks(), edits.manner(), &waiter).await?))
     }
 
     /// Writes the counters of the sequences that the transaction has restarted.

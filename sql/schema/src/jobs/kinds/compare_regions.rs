@@ -1,7 +1,8 @@
 //! Compares the parts of a filled index whose keys must differ between regions.
 //!
-//! No border runs between the regions of such an index, but they may all be members of one super region. A worker outside of it
-//! must not read the keys, so a cell inside compares them as a remote task, and only a SQLSTATE comes back.
+//! The regions may all be members of one super region. A worker outside of it must not read the keys, so a cell inside compares them
+//! as a remote task, and only a SQLSTATE comes back. If a border runs between the regions, the keys are random ones that no policy
+//! protects (`ddl::bordered_keys`). The worker then reads them, and reports none.
 
 use crate::jobs::context::Context;
 use catalog::TableDescriptor;
@@ -55,6 +56,10 @@ pub fn compare<'a>(
         let spans_regions = table.descriptor.index(index.id).is_some_and(|own| own.is_unique_over_regions());
         if !(index.over_regions || index.is_searched && spans_regions) {
             return Ok(None);
+        }
+
+        if table.descriptor.index(index.id).is_some_and(|own| own.may_repeat_keys && !index.is_searched) {
+            return Ok(compare_here(&cx.db, table, index).await?.map(|_| Duplicate { key: None }));
         }
 
         let first = index.codec.parts().first().and_then(|part| kv::key::domicile_of(&part.prefix).ok());

@@ -226,13 +226,13 @@ impl Target {
         let is_primary = table.new_primary.as_ref().is_some_and(|p| p.id == index.id);
         let unique = entry.unique && !table.is_kept_apart(index);
         // SET LOCALITY keeps the primary key, and with it what is known of it.
-        let is_known = is_primary && build.old_locality.is_some() && !table.primary.unique_by_region;
+        let is_known = is_primary && build.old_locality.is_some() && !table.primary.may_repeat_keys;
         let key = entry.codec.declared_columns().iter().map(|k| k.position);
         Ok(Target {
             not_null: if is_primary { key.collect() } else { Vec::new() },
             unique,
             is_uncontested: !entry.unique && !is_primary,
-            over_regions: unique && !is_known && index.is_unique_over_regions(),
+            over_regions: unique && !is_known && entry.over_regions,
             index: entry,
         })
     }

@@ -141,10 +141,10 @@ pub async fn check_unique(cx: &Context, part: &Part, conversion: &Conversion) ->
     Ok(())
 }
 
-/// A new locality changes no value, so only keys that were unique within each region can meet.
+/// A new locality changes no value, so only keys that may repeat between regions can meet.
 async fn check_moved(reader: &Transaction, source: Option<Span>, conversion: &Conversion) -> SqlResult<()> {
     for (old, index) in conversion.old.codec.descriptor().all_indexes().zip(&conversion.new.codec.indexes) {
-        if old.unique_by_region
+        if old.may_repeat_keys
             && let Some(key) = contested_key(reader, source.clone(), conversion, index).await?
         {
             return Err(conversion.new.duplicate(index, Some(&key)));

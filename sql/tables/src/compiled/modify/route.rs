@@ -369,6 +369,7 @@ impl<'a> Pass<'a> {
         let new_full = to.write.spread(cx, &new);
         to.write.check(cx, &to.checks, &new, &new_full).await?;
         to.write.check_views(cx, &new, &new_full).await?;
+        to.write.codec.check_new_keys(&new_full, &[], &cx.eval)?;
         changes.moved_away(self.named.codec.table.id, &old_full, (&to.write.codec.table, &new_full))?;
 
         changes.turn_to(&to.write.codec.table)?;

@@ -49,6 +49,18 @@ impl Shape {
         Ok(Shape { codec, checks, positions, ctx })
     }
 
+    /// Keeps the keys that the `old` shape enforces from crossing a border to be compared again, unless the rewrite changes them.
+    fn skip_proven_keys(&mut self, old: &TableDescriptor, rewrite: &Rewrite) {
+        let table = self.codec.table.descriptor.clone();
+        for entry in &mut self.codec.indexes {
+            let Some(index) = table.index(entry.id).filter(|index| index.may_repeat_keys) else { continue };
+            let is_enforced = old.all_indexes().any(|own| {
+                own.is_public() && own.unique && own.columns == index.columns && own.predicate == index.predicate
+            });
+            entry.over_regions &= !is_enforced || rewrite.changed_column_ids.iter().any(|id| index.holds_column(*id));
+        }
+    }
+
     /// Leaves out the checks that the `old` shape has validated, unless they read a column that the rewrite assigns.
     fn skip_proven_checks(&mut self, old: &TableDescriptor, rewrite: &Rewrite) {
         let table = self.codec.descriptor();
@@ -157,6 +169,7 @@ impl Conversion {
         let ctx = settings::restore(&rewrite.settings, enums(descriptor));
         let (old, mut new) = (Shape::new(table, old, ctx.clone())?, Shape::new(table, new, ctx)?);
         new.skip_proven_checks(old.codec.descriptor(), rewrite);
+        new.skip_proven_keys(old.codec.descriptor(), rewrite);
         Ok(Conversion { old, new, steps, job_id: rewrite.job_id, hashes_row_ids: rewrite.hashes_row_ids })
     }
 

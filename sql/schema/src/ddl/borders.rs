@@ -1,0 +1,62 @@
+//! Checks the tables that a statement has changed against the borders of their database.
+//!
+//! Many statements can break these rules, so the checks compare the edited descriptors with the committed ones. A table that already
+//! broke a rule keeps working, and can still be altered.
+
+use super::bordered_keys;
+use crate::editor::Editor;
+use catalog::{DatabaseDescriptor, TableDescriptor};
+use std::collections::BTreeSet;
+use tables::error::SqlResult;
+use tables::snapshot::Object;
+
+/// # Errors
+/// 42P16.
+pub fn check(edit: &Editor<'_>) -> SqlResult<()> {
+    let catalog = edit.snapshot();
+    for table in changed_table_ids(edit).into_iter().filter_map(|id| catalog.table(id)) {
+        let Some(database) = catalog.database_by_id(table.descriptor.database_id) else { continue };
+        if table.descriptor.dropped || table.descriptor.view.is_some() || database.regions.is_empty() {
+            continue;
+        }
+
+        let before = committed(edit, table.id, &table.descriptor);
+        let bordered = before.filter(|(database, _)| database.has_inner_border()).map(|(_, table)| table);
+        bordered_keys::check(catalog, database, &table.descriptor, bordered)?;
+    }
+    Ok(())
+}
+
+/// The edited tables, and all tables of a database whose regions or borders have changed.
+fn changed_table_ids(edit: &Editor<'_>) -> BTreeSet<u32> {
+    let (catalog, mut ids) = (edit.snapshot(), BTreeSet::new());
+    for entry in edit.touched.iter().filter_map(|id| catalog.loaded(*id)) {
+        match &entry.object {
+            Object::Database(new) => {
+                let has_other_borders = edit.run.committed.database_by_id(entry.id).is_some_and(|old| {
+                    (&old.regions, &old.super_regions, &old.primary_region, old.is_placement_restricted)
+                        != (&new.regions, &new.super_regions, &new.primary_region, new.is_placement_restricted)
+                });
+                if has_other_borders {
+                    ids.extend(catalog.tables(entry.id).map(|(id, _)| id));
+                }
+            }
+            Object::Table(_) => drop(ids.insert(entry.id)),
+            _ => {}
+        }
+    }
+    ids
+}
+
+/// A table and its database before the transaction. `None`: the transaction has created the table.
+fn committed<'e>(
+    edit: &'e Editor<'_>,
+    id: u32,
+    present: &'e TableDescriptor,
+) -> Option<(&'e DatabaseDescriptor, &'e TableDescriptor)> {
+    let database = edit.run.committed.database_by_id(present.database_id).filter(|_| !edit.schema.has_made(id))?;
+    match edit.run.committed.loaded(id).map(|entry| &entry.object) {
+        Some(Object::Table(table)) => Some((database, table)),
+        _ => Some((database, present)),
+    }
+}
