@@ -6,10 +6,12 @@
 
 mod computed;
 mod scan;
+mod sources;
 mod write;
 
 pub use computed::{Probe, ProbeKind, Search, VirtualScan};
 pub use scan::{ColumnConstraint, IndexRead, IndexSpan, Prices, RowLock, Scan, Store};
+pub use sources::{Sources, TableSource};
 pub use write::{
     Check, ConflictAction, CopyFormat, CopyFrom, CopyOptions, CopyTo, CopyVerbosity, Delete, Generated,
     Insert, OnConflict, Returning, Update,
@@ -586,6 +588,7 @@ pub struct Plan {
     pub kind: PlanKind,
     /// Result columns; empty if it returns no rows.
     pub columns: Vec<Column>,
+    pub result_sources: Arc<Sources>,
     /// Types of `$1`, `$2`, ...
     pub parameters: Vec<SqlType>,
     pub slots: Vec<Slot>,

@@ -4,6 +4,7 @@ use crate::{
     TxnError, TxnOptions,
     observed_clocks::ObservedClocks,
     reads_count::ReadsTally,
+    returned::ReturnedRows,
     served::ServedDomiciles,
     state::{Phase, State},
     weak::Rechecks,
@@ -69,9 +70,15 @@ pub(crate) struct Coordinator {
     /// Made when somebody begins to count reads.
     pub reads_tally: OnceLock<Arc<ReadsTally>>,
     pub served: OnceLock<Arc<ServedDomiciles>>,
+    pub returned: OnceLock<Arc<ReturnedRows>>,
 }
 
 impl Coordinator {
+    /// `None` unless the session wants to know which reads return rows.
+    pub fn returned(&self) -> Option<&ReturnedRows> {
+        self.returned.get().map(Arc::as_ref).filter(|returned| returned.is_started())
+    }
+
     pub fn new(services: Arc<Services>, options: TxnOptions) -> Arc<Coordinator> {
         let now = services.clock.now();
         let (read_ts, limit) = match options.start {
@@ -118,6 +125,7 @@ impl Coordinator {
             cost: OnceLock::new(),
             reads_tally: OnceLock::new(),
             served: OnceLock::new(),
+            returned: OnceLock::new(),
         })
     }
 

@@ -13,6 +13,7 @@
 //!   lock, unique       explicit row locks; the locks of unique keys
 //!   nested             statements within a statement
 //!   reads_count        how many keys of each index were read, for whoever asks
+//!   returned           the tables and domiciles that have returned rows, for whoever asks
 //!   sole_read          a transaction that reads one key and nothing else
 //!   search             reads that ask several regions at once
 //!   presence           reads that ask only whether a key has a value: the parents of foreign keys
@@ -90,6 +91,7 @@ mod presence;
 mod read;
 mod read_set;
 mod reads_count;
+mod returned;
 mod served;
 mod refresh;
 mod release;
@@ -132,6 +134,7 @@ pub use prepared::{MayHold, PREPARED_MAX, PrepareError, PreparedTxn, Progress, V
 pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
 pub use reads_count::{COLUMNAR_COPY, KeysRead, ReadsCount, ScannedFor};
+pub use returned::{ReturnMark, ReturnedRows};
 pub use runtime::beat;
 pub use sequence::Savepoint;
 pub use served::ServedDomiciles;

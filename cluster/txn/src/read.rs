@@ -211,6 +211,10 @@ impl Coordinator {
     ) -> BoxFuture<'a, Result<Vec<GetReply>, TxnError>> {
         runtime::boxed(move || async move {
             let mut replies = self.get_with_buffer(keys, lock, wait, view, values.clone(), too_large).await?;
+            if let Some(returned) = self.returned() {
+                returned.note_keys(keys.iter().zip(replies.iter().map(|reply| reply.value.is_some())));
+            }
+
             let rows = with_references(keys.iter().zip(replies.iter_mut().map(|reply| reply.value.as_mut())));
             if !rows.is_empty() {
                 Box::pin(self.fill_rows(rows, &values, view)).await?;

@@ -1,5 +1,6 @@
 //! The handle of a transaction: cheap to clone, usable from several tasks at once.
 
+use crate::returned::ReturnedRows;
 use crate::{
     CommitInfo, Findings, Hold, ReadingTask, RemoteTask, Savepoint, ScanOptions, ScanPage, TaskCells, Ticket,
     TxnError, TxnErrorKind,
@@ -304,7 +305,13 @@ impl Transaction {
         keys: &'a [Key],
         values: Values,
     ) -> BoxFuture<'a, Result<Vec<Option<Bytes>>, TxnError>> {
-        Box::pin(self.inner.lock_absent(keys, values, self.view))
+        Box::pin(async move {
+            let found = self.inner.lock_absent(keys, values, self.view).await?;
+            if let Some(returned) = self.inner.returned() {
+                returned.note_keys(keys.iter().zip(found.iter().map(Option::is_some)));
+            }
+            Ok(found)
+        })
     }
 
     /// One page of a span of one domicile. Without limits all of it comes in one page (if the server agrees).
@@ -461,6 +468,7 @@ impl Transaction {
         &self,
         task: ReadingTask,
     ) -> BoxFuture<'_, Result<Option<(Findings, StoreId)>, TxnError>> {
+        self.inner.returned().into_iter().for_each(ReturnedRows::note_unknown);
         Box::pin(self.inner.read_by_task(task, self.view))
     }
 
@@ -741,6 +749,11 @@ impl Transaction {
     /// Adds to `served` each domicile that returns rows from now on. The first call holds.
     pub fn report_served(&self, served: &Arc<crate::served::ServedDomiciles>) {
         self.inner.served.get_or_init(|| served.clone());
+    }
+
+    /// Tells `returned` of the reads from now on. The first call holds.
+    pub fn report_returned(&self, returned: &Arc<ReturnedRows>) {
+        self.inner.returned.get_or_init(|| returned.clone());
     }
 
     /// Counts the keys that are read from now on; a little slower until the transaction's end.

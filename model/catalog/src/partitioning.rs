@@ -231,6 +231,17 @@ impl Member {
 }
 
 impl TableDescriptor {
+    pub fn partitions_by_row(&self) -> Option<&PartitionsByRow> {
+        self.partitioning.as_ref()?.by_row.as_ref()
+    }
+
+    /// The calls of residency policies that fill no column of its own: the watched one, and that of its partitions.
+    pub fn residency_calls_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let of_partitions =
+            self.partitioning.iter_mut().flat_map(|by| &mut by.by_row).flat_map(|it| &mut it.residency_sql);
+        self.watched_residency.iter_mut().chain(of_partitions)
+    }
+
     pub fn is_partitioned(&self) -> bool {
         self.partitioning.is_some()
     }

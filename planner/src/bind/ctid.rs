@@ -69,8 +69,7 @@ fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
 
     let primary = &table.primary;
     let mut ids: Vec<u32> = primary.key_columns().map(|key| key.column_id).collect();
-    if primary.may_repeat_keys && !primary.partitions.is_empty() && !ids.contains(&primary.region_column_id)
-    {
+    if primary.may_repeat_keys && !primary.partitions.is_empty() && !ids.contains(&primary.region_column_id) {
         ids.push(primary.region_column_id);
     }
 

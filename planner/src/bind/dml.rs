@@ -282,6 +282,7 @@ impl Binder<'_> {
             on_conflict,
             returning,
             made_unique,
+            sources: Default::default(),
         })
     }
     fn values_rel(&mut self, rows: Vec<Vec<Scalar>>, columns: &[ColumnDescriptor]) -> Rel {
@@ -650,6 +651,7 @@ impl Binder<'_> {
             view_checks,
             row_checks,
             returning,
+            sources: Default::default(),
         })
     }
     pub(super) fn delete(&mut self, s: &ast::Delete) -> Result<Delete> {
@@ -678,6 +680,13 @@ impl Binder<'_> {
         self.restrict_target(&into, Command::Delete, &mut rel)?;
         self.pass_reads_down(&into);
         let columns = columns.iter().map(|c| c.id).collect();
-        Ok(Delete { table, source: rel, columns, row_checks: Vec::new(), returning })
+        Ok(Delete {
+            table,
+            source: rel,
+            columns,
+            row_checks: Vec::new(),
+            returning,
+            sources: Default::default(),
+        })
     }
 }

@@ -378,6 +378,7 @@ impl Binder<'_> {
             view_checks: self.view_checks(into, columns)?,
             row_checks: self.row_checks(table, into.role(), Writing::MergedUpdate, columns)?,
             returning,
+            sources: Default::default(),
         })))
     }
 
@@ -391,6 +392,7 @@ impl Binder<'_> {
             columns: matches.columns.iter().map(|column| column.id).collect(),
             row_checks: Vec::new(),
             returning,
+            sources: Default::default(),
         })
     }
 }

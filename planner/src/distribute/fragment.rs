@@ -139,6 +139,7 @@ impl Fragment {
             calls: Default::default(),
             is_cursor: false,
             cursor_keys: Default::default(),
+            result_sources: Default::default(),
         }
     }
 }

@@ -1,10 +1,11 @@
 //! The plans of INSERT, UPDATE, DELETE and COPY.
 
-use super::{Column, PlanKind, Rel};
+use super::{Column, PlanKind, Rel, Sources};
 use crate::row_check::RowCheck;
 use crate::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use crate::scalar::Scalar;
 use crate::view::TableRef;
+use std::sync::Arc;
 
 /// A CHECK constraint over a written row; violated if false (NULL passes).
 #[derive(Clone)]
@@ -37,7 +38,7 @@ pub struct Returning {
 pub struct Insert {
     pub table: TableRef,
     /// Its row is `columns`, all filled (defaults bound, casts done). A hidden row id without a default comes as NULL, and
-    /// the executor makes it. In MERGE, extra columns for RETURNING may follow.
+    /// the executor makes it. Extra columns may follow, for the RETURNING of MERGE and for `sources`.
     pub source: Rel,
     /// Ids of every column that writes touch (public and write-only), in the descriptor's order.
     pub columns: Vec<u32>,
@@ -52,6 +53,7 @@ pub struct Insert {
     pub returning: Option<Returning>,
     /// Ids of columns that every new row gets from a default that makes values that are nowhere else.
     pub made_unique: Vec<u32>,
+    pub sources: Arc<Sources>,
 }
 
 #[derive(Clone)]
@@ -92,6 +94,7 @@ pub struct Update {
     pub row_checks: Vec<RowCheck>,
     /// Over new row ++ extra columns.
     pub returning: Option<Returning>,
+    pub sources: Arc<Sources>,
 }
 
 /// Removes rows that its source has found and locked.
@@ -104,6 +107,8 @@ pub struct Delete {
     pub row_checks: Vec<RowCheck>,
     /// Over old row ++ extra columns.
     pub returning: Option<Returning>,
+    /// Only the row of a view has any, which goes to its triggers.
+    pub sources: Arc<Sources>,
 }
 
 /// `COPY t FROM STDIN`.
@@ -215,6 +220,16 @@ impl Default for CopyOptions {
 }
 
 impl PlanKind {
+    /// The sources of the values that an INSERT, UPDATE or DELETE writes.
+    pub fn sources(&self) -> Option<&Arc<Sources>> {
+        match self {
+            PlanKind::Insert(insert) => Some(&insert.sources),
+            PlanKind::Update(update) => Some(&update.sources),
+            PlanKind::Delete(delete) => Some(&delete.sources),
+            _ => None,
+        }
+    }
+
     /// The expressions that it evaluates beyond its source.
     pub fn own_scalars(&self) -> Vec<&Scalar> {
         let mut all: Vec<&Scalar> = self.row_checks().iter().filter_map(RowCheck::condition).collect();

@@ -50,6 +50,7 @@ mod skip_unread;
 pub mod spans;
 mod split_or;
 mod steps;
+mod trace_sources;
 mod unnest_subqueries;
 
 pub(crate) use conditions::fails_by_row;
@@ -568,6 +569,7 @@ pub(crate) fn finish(
     if let PlanKind::Query(rel) = &mut kind {
         b.inline_queries(rel);
     }
+    let result_sources = trace_sources::trace_statement(&mut b, &mut kind).into();
     let methods = b.view.methods();
     let ctes = b.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut());
     let is_near = methods.fragments && estimate::joins_run_near_rows(&mut kind, ctes, b.view);
@@ -659,6 +661,7 @@ pub(crate) fn finish(
     let mut plan = Plan {
         kind,
         columns,
+        result_sources,
         parameters,
         slots,
         ctes,

@@ -31,6 +31,8 @@ pub struct TriggerCall {
     pub firing: Firing,
     /// Of its rows.
     pub origin: Option<Arc<Origin>>,
+    /// Present if no guard has checked the row yet: the sources of its values. The session adds those of the trigger's variables.
+    pub sources: Option<SharedReads>,
     /// The role as which it runs, if that need not be the current one.
     pub role_id: Option<u32>,
 }

@@ -11,8 +11,12 @@ use datum::DatumError;
 use kv::DomicileId;
 use std::sync::Arc;
 
-/// The setting by which a trigger's function declares that it may store values anywhere.
+/// The setting by which a function, or the owner of a database, declares that it may store values anywhere.
 pub const MAY_EXPORT: &str = "meridian.may_export";
+
+pub fn declares_export(function: &RoutineDescriptor) -> bool {
+    function.settings.iter().any(|setting| setting.name == MAY_EXPORT && setting.value == "on")
+}
 
 /// See the module.
 #[derive(Clone, Default, PartialEq)]
@@ -80,8 +84,7 @@ impl Origin {
         function: &RoutineDescriptor,
     ) -> Option<Arc<Origin>> {
         let Some(own) = own else { return outer.cloned() };
-        let may_export =
-            function.settings.iter().any(|setting| setting.name == MAY_EXPORT && setting.value == "on");
+        let may_export = declares_export(function);
         if outer.is_none() && !may_export {
             return Some(own);
         }

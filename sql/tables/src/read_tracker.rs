@@ -7,19 +7,23 @@
 //! the client's statement   later nested statements inherit its reads (`inherited_reads`)
 //! a waiting query          it must not spill the result of its function abroad
 //! a cursor                 a later statement may fetch its rows
-//! a fill                   CREATE TABLE AS warns, and a materialized view refuses the read
+//! a fill                   a materialized view refuses the read
 //! ```
+//! For `write_guard` it keeps a narrower set, the *values*: the reads behind the results of statements, which variables may hold.
+//! Each call of a trigger has its own, because it cannot see the variables around it.
+//!
 //! `residency` has the rules. Reads are never taken back, because variables keep their values when a handler undoes a statement.
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::origin::Confinement;
-use crate::reads::{Reads, SharedReads};
+use crate::reads::{Reads, Returns, SharedReads};
 use crate::residency::{self, Leak, Rule};
 use crate::session_catalog::SessionCatalog;
 use catalog::DatabaseDescriptor;
 use catalog::view::FillSources;
 use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock, Weak};
+use txn::{ReturnMark, ReturnedRows};
 
 impl Reads {
     /// The rows that one of `rules` keeps off the disks of `region`.
@@ -42,7 +46,7 @@ impl Reads {
         })
     }
 
-    fn leak_of_system_views(&self, catalog: &SessionCatalog, region: &str) -> Option<Leak> {
+    pub(crate) fn leak_of_system_views(&self, catalog: &SessionCatalog, region: &str) -> Option<Leak> {
         Leak::of_view(&catalog.snapshot, self.system_views.first()?, catalog.database_id, region)
     }
 
@@ -98,16 +102,6 @@ pub struct Fill {
 }
 
 impl Fill {
-    /// The values that the filled table, which is stored in `region`, may hold against the rules.
-    pub fn leak_into(&self, catalog: &SessionCatalog, region: &str) -> Option<Leak> {
-        catalog.snapshot.database_by_id(catalog.database_id).filter(|database| database.regions.len() > 1)?;
-        let reads = self.reads.lock();
-        match reads.leak_of_rows(catalog, region, &[Rule::Placement, Rule::SuperRegion, Rule::Policy]) {
-            None if region != &*catalog.gateway_region => reads.leak_of_system_views(catalog, region),
-            leak => leak,
-        }
-    }
-
     /// The sources of the filled materialized view, for its descriptor.
     ///
     /// # Errors
@@ -131,7 +125,14 @@ impl Fill {
 /// Adds all reads to the set of a query or a cursor, until it is dropped.
 pub struct Recipient(SharedReads);
 
-/// See the module. Both lists are stacks, and are bounded by the depth of nested routines.
+/// The values of one call of a trigger, until it is dropped.
+pub struct TriggerScope {
+    number: u64,
+    since: ReturnMark,
+    values: Mutex<Reads>,
+}
+
+/// See the module. The lists are stacks, and are bounded by the depth of nested routines.
 #[derive(Default)]
 pub struct ReadTracker {
     statement: Reads,
@@ -141,6 +142,14 @@ pub struct ReadTracker {
     pub has_computed_cursor: bool,
     recipients: Vec<Weak<Recipient>>,
     fills: Vec<Weak<Fill>>,
+    /// The values outside of triggers.
+    values: Reads,
+    triggers: Vec<Weak<TriggerScope>>,
+    /// Statements of the client and calls of triggers are numbered together.
+    last_number: u64,
+    statement_number: u64,
+    /// The session's transactions report to it.
+    pub returned: Arc<ReturnedRows>,
 }
 
 fn push<T>(stack: &mut Vec<Weak<T>>, entry: T) -> Arc<T> {
@@ -153,7 +162,58 @@ fn push<T>(stack: &mut Vec<Weak<T>>, entry: T) -> Arc<T> {
 impl ReadTracker {
     /// Call it when a statement of the client begins.
     pub fn begin_statement(&mut self) {
-        (self.statement, self.settings, self.has_computed_cursor) = Default::default();
+        (self.statement, self.settings, self.has_computed_cursor, self.values) = Default::default();
+        self.last_number += 1;
+        self.statement_number = self.last_number;
+        self.returned.reset();
+    }
+
+    /// `given` are the sources of the trigger's row, if no guard has checked it yet.
+    pub fn begin_trigger(&mut self, given: Reads) -> Arc<TriggerScope> {
+        self.returned.start();
+        let since = self.returned.mark();
+        given.tables.keys().for_each(|place| self.returned.note(*place));
+        self.last_number += 1;
+        push(&mut self.triggers, TriggerScope { number: self.last_number, since, values: Mutex::new(given) })
+    }
+
+    fn trigger(&self) -> Option<Arc<TriggerScope>> {
+        self.triggers.iter().rev().find_map(Weak::upgrade)
+    }
+
+    /// Identifies the running trigger, or else the client's statement.
+    pub fn scope_number(&self) -> u64 {
+        self.trigger().map_or(self.statement_number, |trigger| trigger.number)
+    }
+
+    /// The rows that the running trigger has got, or else the client's statement.
+    pub fn returns(&self) -> Returns {
+        Returns {
+            all: self.returned.clone(),
+            since: self.trigger().map(|trigger| trigger.since).unwrap_or_default(),
+        }
+    }
+
+    /// Call it before a statement reads rows whose values may reach variables.
+    pub fn admit_values(&mut self, reads: &Reads) {
+        self.returned.start();
+        match self.trigger() {
+            Some(trigger) => trigger.values.lock().merge(reads),
+            None => self.values.merge(reads),
+        }
+    }
+
+    /// The sources of the variables of the running routines, without those that have returned no row.
+    pub fn values(&self) -> Reads {
+        match self.trigger() {
+            Some(trigger) => self.returns().with_rows(&trigger.values.lock()),
+            None => self.returns().with_rows(&self.values),
+        }
+    }
+
+    /// As `of_settings`, without those that have returned no row.
+    pub fn values_of_settings(&self) -> Reads {
+        Returns { all: self.returned.clone(), since: ReturnMark::default() }.with_rows(&self.settings)
     }
 
     /// Call it after a setting has got a computed value, before the next `admit`.

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use planner::TableRef;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use txn::{ReturnMark, ReturnedRows};
 
 /// The places from which some values may come.
 #[derive(Clone, Default)]
@@ -36,5 +37,24 @@ impl Reads {
     pub fn merge(&mut self, other: &Reads) {
         self.tables.extend(other.tables.iter().map(|(place, table)| (*place, table.clone())));
         self.system_views.extend(&other.system_views);
+    }
+}
+
+/// The tables and domiciles that have returned rows to the session since a mark.
+#[derive(Clone)]
+pub struct Returns {
+    pub(crate) all: Arc<ReturnedRows>,
+    pub(crate) since: ReturnMark,
+}
+
+impl Returns {
+    pub(crate) fn has_rows(&self, table_id: u32, domicile: DomicileId) -> bool {
+        self.all.contains((table_id, domicile), self.since)
+    }
+
+    pub(crate) fn with_rows(&self, reads: &Reads) -> Reads {
+        let mut reads = reads.clone();
+        reads.tables.retain(|(id, domicile), _| self.has_rows(*id, *domicile));
+        reads
     }
 }

@@ -1,7 +1,7 @@
 //! Where a value that was read from a table may be stored.
 //!
-//! Materialized views, CREATE TABLE AS, statistics and spill files all copy values of rows, and all ask here. What a client copies by
-//! INSERT ... SELECT is its own decision. Views and partitioned tables have no rows, so they are judged by the tables below them.
+//! Writes, materialized views, statistics and spill files all copy values of rows, and all ask here. Views and partitioned tables
+//! have no rows, so they are judged by the tables below them.
 //!
 //! Two confined reaches are equal or disjoint. So if a value may be stored in the home region of a copy, all replicas of that copy
 //! may store it too, and the rules need to test only that one region.
@@ -10,10 +10,13 @@ use crate::error::{SqlError, SqlState};
 use crate::policy::{self, Border, Purpose};
 use crate::snapshot::CatalogSnapshot;
 use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
+use datum::TypeId;
 use datum::functions::string_any::quote_ident;
 use kv::DomicileId;
+use planner::plan::TableSource;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 /// Materialized views record their sources, jobs mark their errors as checked, and residency reports name those that do not.
 pub const CHECKED_COPIES: Feature = Feature::Of0_10("checked materialized views and job errors");
@@ -22,7 +25,7 @@ pub const CHECKED_COPIES: Feature = Feature::Of0_10("checked materialized views 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     Placement,
-    /// No policy is asked: under one, all values stay inside its border.
+    /// Only `rule_against_copy` asks the policy. For all other rules, every value stays inside its border.
     Policy,
     SuperRegion,
 }
@@ -67,6 +70,69 @@ pub fn rule_against(
 
     let crosses = home.is_none_or(|home| Border::of(table).separates(Some(database), home, region));
     (crosses && has_policy(table)).then_some(Rule::Policy)
+}
+
+/// As `rule_against`, for a copy of the named columns, or of all. Ids may cross a border, unless a policy protects them.
+pub(crate) fn rule_against_copy(
+    catalog: &CatalogSnapshot,
+    database: &DatabaseDescriptor,
+    (table, domicile): (&TableDescriptor, DomicileId),
+    columns: Option<&[String]>,
+    region: &str,
+) -> Option<Rule> {
+    let home = database.region_of(domicile).filter(|home| *home != region)?;
+    let rule = rule_against(database, table, domicile, region)?;
+    if rule != Rule::Policy && !columns.is_some_and(|columns| are_ids(table, columns)) {
+        return Some(rule);
+    }
+
+    let (_, used) = policy::uses(table).find(|(_, used)| used.purpose == Purpose::Region)?;
+    // A system column, which has no name here, may show the whole key.
+    let is_copied =
+        |name: &String| columns.is_none_or(|all| all.iter().any(|own| own == name || own.is_empty()));
+    let names = policy::named_columns(table, |at| is_copied(&table.columns[at].name));
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let module = catalog.policy_module(used.module);
+    module
+        .is_none_or(|module| policy::may_travel(module, &names, home, region).is_err())
+        .then_some(Rule::Policy)
+}
+
+/// Whether the columns only identify rows: the region, and integers and UUIDs of the primary key or of a foreign key.
+fn are_ids(table: &TableDescriptor, columns: &[String]) -> bool {
+    let is_in_key = |id: u32| {
+        table.primary_key().is_some_and(|key| key.columns.iter().any(|part| part.column_id == id))
+            || table.foreign_keys.iter().any(|key| key.column_ids.contains(&id))
+    };
+    columns.iter().all(|name| {
+        table.column_by_name(name).is_some_and(|column| {
+            let has_id_type =
+                [TypeId::INT2, TypeId::INT4, TypeId::INT8, TypeId::UUID].contains(&TypeId(column.type_oid));
+            column.id == table.primary.region_column_id || has_id_type && is_in_key(column.id)
+        })
+    })
+}
+
+/// Whether the columns are ids that every region may store.
+pub(crate) fn are_open_ids(
+    catalog: &CatalogSnapshot,
+    rows: (&TableDescriptor, DomicileId),
+    columns: &[String],
+) -> bool {
+    let is_open = |database: &Arc<DatabaseDescriptor>| {
+        database
+            .regions
+            .iter()
+            .all(|region| rule_against_copy(catalog, database, rows, Some(columns), &region.name).is_none())
+    };
+    are_ids(rows.0, columns) && catalog.database_by_id(rows.0.database_id).is_some_and(is_open)
+}
+
+/// Partitions and children have the columns of their parent under the same names. A system column gets the empty name.
+pub(crate) fn column_names(source: &TableSource) -> Vec<String> {
+    let name =
+        |id: &u32| source.table.descriptor.column(*id).map(|column| column.name.clone()).unwrap_or_default();
+    source.column_ids.iter().map(name).collect()
 }
 
 /// Whether a policy says where the table's rows live, or a job makes that change.

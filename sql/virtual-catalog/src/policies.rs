@@ -82,9 +82,11 @@ pub fn watched_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog, counted: 
 
 /// RESIDENCY or SHARD BY of CREATE TABLE, with a space in front; empty: the table has none.
 pub fn clause(catalog: &SessionCatalog, table: &TableDescriptor, purpose: Purpose) -> String {
-    let (words, border) = match purpose {
-        Purpose::Region => ("RESIDENCY", border_clause(table)),
-        Purpose::ShardKey => ("SHARD BY", ""),
+    let (words, used, border) = match purpose {
+        Purpose::Region => ("RESIDENCY", policy::residency(table), border_clause(table)),
+        Purpose::ShardKey => {
+            ("SHARD BY", policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == purpose), "")
+        }
     };
     let mut uses = policy::uses(table).map(|(_, used)| used).filter(|used| used.purpose == purpose);
     let call = uses.find_map(|used| call(catalog, &used));

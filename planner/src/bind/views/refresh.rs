@@ -24,6 +24,7 @@ impl Binder<'_> {
                 columns,
                 row_checks: Vec::new(),
                 returning: None,
+                sources: Default::default(),
             })));
         }
 
@@ -50,6 +51,7 @@ impl Binder<'_> {
             on_conflict: None,
             returning: None,
             made_unique: Vec::new(),
+            sources: Default::default(),
         })))
     }
 }

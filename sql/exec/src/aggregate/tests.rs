@@ -56,6 +56,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         calls: Default::default(),
         is_cursor: false,
         cursor_keys: Default::default(),
+        result_sources: Default::default(),
     };
     let ctx = ExecContext {
         params: params.into(),

@@ -278,9 +278,11 @@ pub async fn rename(
         ));
     }
 
-    let policy = policy::uses(&table).find(|(_, used)| used.purpose == Purpose::Region);
-    if let Some(module) = policy.and_then(|(_, used)| edit.snapshot().policy_module(used.module)) {
-        let regions: Vec<&str> = table.primary.partitions.iter().map(|p| &*p.region).collect();
+    if let Some(module) =
+        policy::residency(&table).and_then(|used| edit.snapshot().policy_module(used.module))
+    {
+        let database = edit.database()?;
+        let regions: Vec<&str> = database.regions.iter().map(|region| &*region.name).collect();
         policy::check_rename(module, &regions, from, to)?;
     }
 

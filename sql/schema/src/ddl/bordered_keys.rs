@@ -7,7 +7,9 @@
 //! random   it contains a column whose default generates unique values; only values that a client supplies are checked
 //! ```
 
-use catalog::{ClusterVersion, ColumnDescriptor, DatabaseDescriptor, Feature, IndexDescriptor, TableDescriptor};
+use catalog::{
+    ClusterVersion, ColumnDescriptor, DatabaseDescriptor, Feature, IndexDescriptor, TableDescriptor,
+};
 use planner::REGION_COLUMN;
 use planner::policy::determines_region;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -56,7 +58,8 @@ pub fn unfit_keys<'t>(
 
 /// 42P16 for one of `unfit_keys`.
 pub fn refusal(rule: Rule, table: &TableDescriptor, index: &IndexDescriptor) -> SqlError {
-    let expressions = index.columns.iter().filter_map(|key| key.expression.as_ref()).map(|it| it.name.as_str());
+    let expressions =
+        index.columns.iter().filter_map(|key| key.expression.as_ref()).map(|it| it.name.as_str());
     let names: Vec<&str> =
         key_columns(table, index).map(|column| column.name.as_str()).chain(expressions).collect();
     let text = format!(
@@ -85,8 +88,9 @@ pub fn check(
     let unfit = |table| unfit_keys(catalog.cluster_version, table, final_region_sql(table));
 
     // A cancelled SET RESIDENCY can leave such a key. It is checked in all regions, and must not block other changes.
-    let was_unfit =
-        |index: &IndexDescriptor| before.is_some_and(|old| unfit(old).any(|old| old.columns == index.columns));
+    let was_unfit = |index: &IndexDescriptor| {
+        before.is_some_and(|old| unfit(old).any(|old| old.columns == index.columns))
+    };
     if let Some(index) = unfit(table).find(|index| !was_unfit(index)) {
         return Err(refusal(rule, table, index));
     }
@@ -113,7 +117,10 @@ fn check_new_keys_comparable(
             let reach = database.reach_of_region(source);
             for destination in database.regions.iter().filter(|other| !reach.allows(&other.name)) {
                 policy::may_travel(module, &names, source, &destination.name).map_err(|cause| {
-                    let text = format!("the stored keys of index \"{}\" cannot be compared between regions", index.name);
+                    let text = format!(
+                        "the stored keys of index \"{}\" cannot be compared between regions",
+                        index.name
+                    );
                     SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
                         .with_detail(cause.to_string())
                         .with_hint("Add the region column to the key, or declare the key in CREATE TABLE.")

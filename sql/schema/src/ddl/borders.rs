@@ -27,6 +27,35 @@ pub fn check(edit: &Editor<'_>) -> SqlResult<()> {
     Ok(())
 }
 
+/// A policy decides who may read a row, but only a border keeps its replicas from other regions.
+fn check_policy_is_confined(
+    database: &DatabaseDescriptor,
+    table: &TableDescriptor,
+    before: Option<(&DatabaseDescriptor, &TableDescriptor)>,
+) -> SqlResult<()> {
+    let is_exposed = |database: &DatabaseDescriptor, table: &TableDescriptor, region: &str| {
+        let has_policy = table.residency_change.as_ref().is_some_and(|change| change.generated_sql.is_some())
+            || policy::residency(table).is_some();
+        has_policy && database.region(region).is_some() && !database.reach_of_region(region).is_confined()
+    };
+    let Some(region) = database.regions.iter().map(|region| &region.name).find(|region| {
+        is_exposed(database, table, region)
+            && !before.is_some_and(|(database, table)| is_exposed(database, table, region))
+    }) else {
+        return Ok(());
+    };
+
+    let text = format!(
+        "RESIDENCY of table \"{}\" needs a border, but the rows of region \"{region}\" would be stored in every region",
+        table.name
+    );
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(format!(
+        "Use ALTER DATABASE {} PLACEMENT RESTRICTED, or put each region into a super region. \
+         To remove a border, run ALTER TABLE ... DROP RESIDENCY first.",
+        quote_ident(&database.name)
+    )))
+}
+
 /// The edited tables, and all tables of a database whose regions or borders have changed.
 fn changed_table_ids(edit: &Editor<'_>) -> BTreeSet<u32> {
     let (catalog, mut ids) = (edit.snapshot(), BTreeSet::new());
@@ -35,7 +64,12 @@ fn changed_table_ids(edit: &Editor<'_>) -> BTreeSet<u32> {
             Object::Database(new) => {
                 let has_other_borders = edit.run.committed.database_by_id(entry.id).is_some_and(|old| {
                     (&old.regions, &old.super_regions, &old.primary_region, old.is_placement_restricted)
-                        != (&new.regions, &new.super_regions, &new.primary_region, new.is_placement_restricted)
+                        != (
+                            &new.regions,
+                            &new.super_regions,
+                            &new.primary_region,
+                            new.is_placement_restricted,
+                        )
                 });
                 if has_other_borders {
                     ids.extend(catalog.tables(entry.id).map(|(id, _)| id));
@@ -54,7 +88,8 @@ fn committed<'e>(
     id: u32,
     present: &'e TableDescriptor,
 ) -> Option<(&'e DatabaseDescriptor, &'e TableDescriptor)> {
-    let database = edit.run.committed.database_by_id(present.database_id).filter(|_| !edit.schema.has_made(id))?;
+    let database =
+        edit.run.committed.database_by_id(present.database_id).filter(|_| !edit.schema.has_made(id))?;
     match edit.run.committed.loaded(id).map(|entry| &entry.object) {
         Some(Object::Table(table)) => Some((database, table)),
         _ => Some((database, present)),

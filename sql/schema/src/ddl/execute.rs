@@ -70,7 +70,11 @@ async fn prepare(edit: &mut Editor<'_>, modules: &PolicyModules, ddl: &Ddl) -> S
 
     let asks_module = matches!(
         ddl,
-        Ddl::CreateTable(_) | Ddl::AlterTable { .. } | Ddl::AlterPartition(_) | Ddl::CreateIndex(_) | Ddl::Reshard(_)
+        Ddl::CreateTable(_)
+            | Ddl::AlterTable { .. }
+            | Ddl::AlterPartition(_)
+            | Ddl::CreateIndex(_)
+            | Ddl::Reshard(_)
     );
     if asks_module {
         modules.provide(edit.snapshot(), Reader::Transaction(edit.txn)).await?;

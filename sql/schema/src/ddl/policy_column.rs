@@ -39,6 +39,31 @@ fn follow(edit: &Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall, sql
     Ok(())
 }
 
+/// Gives a residency policy to the new partitions of a table.
+///
+/// # Errors
+/// As `residency`.
+pub fn set_for_partitions(
+    edit: &mut Editor<'_>,
+    table: &mut TableDescriptor,
+    call: &PolicyCall,
+) -> SqlResult<()> {
+    let sql = generation(edit, table, call, Purpose::Region)?;
+    if table.partitions_by_row().is_none() {
+        locality::set_for_partitions(edit, table, &LocalityClause::ByRow { column: None })?;
+    }
+    let Some(by_row) = by_row_mut(table).filter(|by_row| by_row.column_id == 0) else {
+        return region_column(table, call).map(drop);
+    };
+    by_row.residency_sql = Some(sql);
+    table.is_residency_within_super_region = call.is_within_super_region;
+    Ok(())
+}
+
+fn by_row_mut(table: &mut TableDescriptor) -> Option<&mut PartitionsByRow> {
+    table.partitioning.as_mut()?.by_row.as_mut()
+}
+
 /// The hidden column that a policy can fill, whatever it is called by now.
 fn region_column<'t>(
     table: &'t mut TableDescriptor,

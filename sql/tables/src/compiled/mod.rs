@@ -32,6 +32,7 @@ mod travel;
 pub mod triggers;
 pub mod unsettled;
 pub mod write;
+pub mod write_guard;
 mod write_resharded;
 pub mod fitting;
 mod field;

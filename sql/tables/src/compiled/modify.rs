@@ -1,6 +1,7 @@
 //! INSERT, UPDATE and DELETE, batch by batch: the source's rows come from this road or from the query runner, and memory
 //! holds one batch and the transaction's write buffer.
 
+mod guarded;
 mod hosted;
 mod in_cell;
 mod large;
@@ -26,15 +27,15 @@ use super::row_locks::Rekeyed;
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
 use super::write::MovedEntries;
+use super::write_guard::WriteGuard;
 use crate::error::{SqlError, SqlResult, SqlState};
-use crate::origin::Origin;
 use crate::query::RowBatch;
 use catalog::descriptor::ElementState;
 use catalog::trigger::Operation;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use kv::{Key, mvcc::LockStrength, request::WaitPolicy};
-use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, RowLock, Update};
+use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, RowLock, Sources, Update};
 use planner::row_check::CheckedRow;
 use planner::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use std::borrow::Cow;
@@ -54,8 +55,8 @@ pub struct WriteContext {
     pub row_ids: Arc<RowIds>,
     /// Present if the write `asks_queries`.
     pub queries: Option<Arc<dyn CheckQueries>>,
-    /// Present within a trigger whose rows may not leave their region.
-    pub confined: Option<Arc<Origin>>,
+    /// Present if values from another region may reach the rows.
+    pub guard: Option<Arc<WriteGuard>>,
     /// Present while `meridian.erasure` is set.
     pub erasure: Option<Arc<Recorder>>,
 }
@@ -101,6 +102,7 @@ pub struct Write {
     own_columns: Option<Box<leaf::OwnColumns>>,
     /// The table whose rows the plan has.
     named_id: u32,
+    pub sources: Arc<Sources>,
     /// Triggers may run before it writes a row.
     is_preceded: bool,
 }
@@ -287,6 +289,7 @@ impl Write {
             routes: None,
             own_columns: None,
             named_id: plan.table.id,
+            sources: plan.sources.clone(),
             is_preceded: false,
             codec,
         })
@@ -310,6 +313,7 @@ impl Write {
             routes: None,
             own_columns: None,
             named_id: plan.table.id,
+            sources: plan.sources.clone(),
             is_preceded: false,
             codec,
         })
@@ -329,6 +333,7 @@ impl Write {
             routes: None,
             own_columns: None,
             named_id: plan.table.id,
+            sources: plan.sources.clone(),
             is_preceded: false,
             codec,
         })
@@ -367,6 +372,9 @@ impl Write {
         returned: &'a mut RowBatch,
     ) -> BoxFuture<'a, SqlResult<()>> {
         runtime::boxed(move || async move {
+            if let Some(guard) = cx.guard.as_ref().filter(|guard| guard.depends_on_row()) {
+                return Box::pin(self.run_by_source(cx, guard, batch, progress, returned)).await;
+            }
             if self.codec.descriptor().is_plain_view() {
                 return Box::pin(self.run_instead(cx, batch, progress, returned)).await;
             }
@@ -584,7 +592,7 @@ impl Write {
         } else {
             self.codec.check_row(checks, row, full, cx.env())?;
         }
-        cx.confined.as_ref().map_or(Ok(()), |origin| self.check_origin(origin, full))
+        cx.active_guard().map_or(Ok(()), |guard| self.check_domiciles(guard, full))
     }
     fn judge<'a>(
         &'a self,

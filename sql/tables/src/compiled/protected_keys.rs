@@ -3,31 +3,10 @@
 use super::rewrite::draft::is_same;
 use super::table::{IndexEntry, TableCodec};
 use crate::error::{SqlResult, SqlState};
-use crate::policy::{self, Border, Purpose};
-use catalog::{IndexDescriptor, TableDescriptor};
+use crate::policy::{self, Border, KeyPolicy};
 use datum::{Datum, EvalContext};
 
-/// The question to a table's residency policy before a key of one index is looked up in other regions.
-pub(super) struct KeyPolicy {
-    module: u32,
-    columns: Vec<String>,
-    /// The positions of the columns on which the key depends.
-    positions: Vec<usize>,
-}
-
 impl KeyPolicy {
-    /// `None`: the table has no policy, or no border runs between its regions.
-    pub fn of(table: &TableDescriptor, index: &IndexDescriptor) -> Option<Box<KeyPolicy>> {
-        let mut uses = policy::uses(table).filter(|_| index.may_repeat_keys);
-        let (_, used) = uses.find(|(_, used)| used.purpose == Purpose::Region)?;
-        let is_in_key = |at: usize| {
-            let id = table.columns[at].id;
-            index.holds_column(id) && !index.stored_column_ids.contains(&id)
-        };
-        let positions = (0..table.columns.len()).filter(|at| is_in_key(*at)).collect();
-        Some(Box::new(KeyPolicy { module: used.module, columns: policy::named_columns(table, is_in_key), positions }))
-    }
-
     fn check(&self, index: &IndexEntry, row: &[Datum], ctx: &EvalContext) -> SqlResult<()> {
         let Some(home) = index.codec.region().and_then(|at| row[at].label()) else { return Ok(()) };
         if index.key(row)?.is_none_or(|key| index.codec.has_null(&key)) {
@@ -35,9 +14,17 @@ impl KeyPolicy {
         }
 
         // The members of a super region store each other's keys anyway.
-        for other in index.codec.parts().iter().filter_map(|part| part.region.label()).filter(|it| *it != home) {
-            let asked =
-                policy::check_travel(ctx.session.as_ref(), self.module, Border::SuperRegion, &self.columns, home, other);
+        for other in
+            index.codec.parts().iter().filter_map(|part| part.region.label()).filter(|it| *it != home)
+        {
+            let asked = policy::check_travel(
+                ctx.session.as_ref(),
+                self.module,
+                Border::SuperRegion,
+                &self.columns,
+                home,
+                other,
+            );
             asked.map_err(|mut error| {
                 if error.code() != SqlState::INSUFFICIENT_PRIVILEGE {
                     return error;
@@ -74,7 +61,8 @@ impl TableCodec {
     /// As `check_new_keys`.
     pub fn check_changed_keys(&self, old: &[Datum], new: &[Datum], ctx: &EvalContext) -> SqlResult<()> {
         for index in &self.indexes {
-            let is_changed = |policy: &&KeyPolicy| policy.positions.iter().any(|at| !is_same(&old[*at], &new[*at]));
+            let is_changed =
+                |policy: &&KeyPolicy| policy.positions.iter().any(|at| !is_same(&old[*at], &new[*at]));
             if let Some(policy) = index.key_policy.as_deref().filter(is_changed) {
                 policy.check(index, new, ctx)?;
             }

@@ -1,12 +1,12 @@
 //! A table at one version, ready to read and write: the codecs of its indexes, and its constraints' errors.
 
 use super::eval::{Env, eval};
-use super::protected_keys::KeyPolicy;
 use super::rewrite::mirror::Mirror;
 use super::rewrite::resharding::OtherShape;
 use super::row_entries::{Computation, Parts, RowEntries};
 use super::stored::OneTable;
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::policy::KeyPolicy;
 use crate::policy::{WRITTEN, Watch};
 use catalog::descriptor::ElementState;
 use catalog::row::IndexCodec;
@@ -57,8 +57,9 @@ impl IndexEntry {
         let d = &table.descriptor;
         let holds_rows = index.id == d.primary.id || d.new_primary.as_ref().is_some_and(|p| p.id == index.id);
         let unique = index.unique && !index.is_searched();
-        let is_local =
-            || index.may_repeat_keys && settled_region_sql(d).is_some_and(|sql| determines_region(d, index, sql));
+        let is_local = || {
+            index.may_repeat_keys && settled_region_sql(d).is_some_and(|sql| determines_region(d, index, sql))
+        };
         let over_regions = (unique || holds_rows) && index.is_unique_over_regions() && !is_local();
         Ok(IndexEntry {
             id: index.id,

@@ -8,6 +8,7 @@
 //! ask        rows to shard keys and regions, through functions that generated columns call
 //! monitor    what a policy that is only watched would have done with written rows
 //! travel     whether rows may leave their region, for cells that are asked for them
+//! keys       whether a unique key may be looked up in other regions
 //! summaries  whether an aggregate may leave where its rows may not
 //! ```
 //!
@@ -20,6 +21,7 @@ mod border;
 mod ask;
 mod monitor;
 mod travel;
+mod keys;
 mod summaries;
 
 pub use ask::{
@@ -28,6 +30,7 @@ pub use ask::{
 };
 pub use border::{Border, denied_replicas};
 pub use functions::load_function;
+pub(crate) use keys::KeyPolicy;
 pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load, shard_key_module};
 pub use monitor::{Monitor, WRITTEN, Watch};
 pub use planner::policy::{Purpose, Use, all_uses, call_sql, shard_key, uses, watched};

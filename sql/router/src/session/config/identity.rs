@@ -8,7 +8,9 @@ use crate::session::shared::SessionShared;
 use catalog::descriptor::StoredSetting;
 use catalog::rights::Need;
 use std::sync::Arc;
+use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::origin::MAY_EXPORT;
 use tables::rights::{RESTRICTED_OPERATION, SUPERUSER_PARAMETERS};
 use tables::snapshot::CatalogSnapshot;
 
@@ -23,6 +25,8 @@ const SESSION_USER_ID: &str = "id of the session user";
 const CURRENT_USER_ID: &str = "id of the current user";
 /// Set while a routine runs as another role than its caller.
 const IS_LENT: &str = "acts as an owner";
+/// Present while a routine runs that has `meridian.may_export` in its SET clause.
+const ROUTINE_EXPORTS: &str = "exports by definition";
 
 /// The settings that make up the identity. RESET ALL leaves them alone.
 pub const KEYS: [&str; 5] = [SESSION_AUTHORIZATION, ROLE, IS_SUPERUSER, SESSION_USER_ID, CURRENT_USER_ID];
@@ -76,6 +80,9 @@ pub(crate) fn of_routine(
             let setter = role.unwrap_or_else(|| id(&shared.settings.lock(), CURRENT_USER_ID));
             shared.catalog().snapshot.may_set(setter, name)?;
         }
+        if name == MAY_EXPORT {
+            values.push((ROUTINE_EXPORTS.to_owned(), value.clone()));
+        }
         if !is_parameter(name) {
             values.push((name.to_ascii_lowercase(), value.clone()));
         } else if role.is_some() {
@@ -97,6 +104,15 @@ pub(crate) fn of_routine(
 /// Whether a running routine has given the session another identity, as SECURITY DEFINER does.
 fn is_lent(settings: &Settings) -> bool {
     settings.get(IS_LENT).is_some()
+}
+
+/// Whether a write may store values abroad. Outside of a routine that declares it, the setting counts only for the database's owner.
+pub(crate) fn may_export(settings: &Settings, catalog: &SessionCatalog) -> bool {
+    let is_on = |name: &str| settings.get(name).is_some_and(|value| value == "on");
+    let is_owner = || {
+        catalog.snapshot.guarded(catalog.database_id).is_some_and(|own| catalog.may(Need::Own(own)).is_ok())
+    };
+    is_on(MAY_EXPORT) && (is_on(ROUTINE_EXPORTS) || is_owner())
 }
 
 /// Whether a routine's cursor starts at its first FETCH instead of at OPEN. It may outlive a borrowed identity, and its rows must show

@@ -88,6 +88,7 @@ impl Session {
             savepoints: Some(self.savepoints_len()),
             caller: None,
             reads: Some(Arc::new(reads.into())),
+            scope_number: self.reads.scope_number(),
             _listed: Some(self.shared.cursors.add(row)),
         };
         self.portals.insert(name, portal);
@@ -200,6 +201,11 @@ impl Session {
         let reads = portal.reads.get_or_insert_default();
         let earlier = reads.lock().clone();
         self.reads.admit(&earlier, &self.shared.catalog())?;
+        self.reads.admit_values(&earlier);
+        if portal.scope_number != self.reads.scope_number() {
+            // It may have read its rows before.
+            self.reads.returned.note_unknown();
+        }
         Ok(self.reads.send_to(reads))
     }
 

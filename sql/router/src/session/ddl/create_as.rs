@@ -6,7 +6,6 @@ use crate::session::plans::planning;
 use crate::session::plans::prepared::Prepared;
 use crate::wire::Wire;
 use datum::{SqlType, TypeId};
-use kv::DomicileId;
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
 use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName};
@@ -14,7 +13,6 @@ use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::read_tracker::Fill;
 use txn::Savepoint;
 
 /// The tag where no rows were asked for.
@@ -170,7 +168,7 @@ impl Session {
         let mut query = (**query).clone();
         let insert = Insert {
             with: query.with.take(),
-            table: made.clone(),
+            table: made,
             alias: None,
             columns: Vec::new(),
             parts: Vec::new(),
@@ -192,27 +190,9 @@ impl Session {
         // The statements of its routines inherit from the fill, also if only a condition calls them.
         let earlier =
             if plan.calls.has_routines() { inherited.arguments } else { inherited.in_rows_of(&plan) };
-        let reads = self.reads.fill_table(earlier);
+        let _fill = self.reads.fill_table(earlier);
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: false };
         let tag = self.attempt_inner(wire, &fill, mode).await?.unwrap_or_default();
-        self.warn_of_leak(&reads, &made).await?;
         Ok(format!("SELECT {}", tag.rsplit(' ').next().unwrap_or("0")))
-    }
-
-    /// Warns if the query can have carried rows out of their region into the table `made`.
-    async fn warn_of_leak(&mut self, reads: &Fill, made: &ObjectName) -> SqlResult<()> {
-        let (catalog, found) = self.look_up(None, |catalog| catalog.find_relation(made)).await?;
-        let table = found?.and_then(|(_, id)| catalog.snapshot.table(id)).map(|table| table.descriptor);
-        let database = catalog.snapshot.database_by_id(catalog.database_id);
-        let home = table.zip(database).and_then(|(table, d)| d.region_of(DomicileId(table.domicile_id)));
-        let Some(region) = home else { return Ok(()) };
-
-        if let Some(leak) = reads.leak_into(&catalog, region) {
-            let text = format!("table \"{}\" may now store {leak}", made.name);
-            let hint =
-                "To keep them at home, drop it, create it with a LOCALITY, and fill it by INSERT ... SELECT.";
-            self.notice(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
-        }
-        Ok(())
     }
 }

@@ -38,6 +38,7 @@ impl Session {
         let is_query = matches!(compiled.kind, CompiledKind::Query(_));
         self.shared.read_only.store(self.txn.read_only, Ordering::Relaxed);
         self.check_read_only(&compiled.plan)?;
+        let inherited = self.begin_guarding(&compiled.plan, bound);
         if !matches!(shortcut.work, Work::Operators) {
             self.track_reads(&compiled.plan, &bound.params)?;
         }
@@ -72,7 +73,8 @@ impl Session {
 
         match &compiled.kind {
             CompiledKind::Write { write, .. } => {
-                let input = WriteInput { write, source, slots: Arc::default(), eval, queries: None };
+                let input =
+                    WriteInput { write, source, slots: Arc::default(), eval, queries: None, inherited };
                 self.write_rows(wire, compiled, bound, mode, input).await
             }
             _ => self.give_rows(wire, compiled, bound, mode, &eval, source, Verb::Select).await,

@@ -12,6 +12,7 @@ pub(super) mod source;
 pub(super) mod subqueries;
 pub(super) mod small_query;
 pub(super) mod reading;
+mod guarding;
 pub(super) mod write;
 pub(super) mod multi_write;
 pub(super) mod check_queries;

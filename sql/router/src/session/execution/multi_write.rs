@@ -24,6 +24,7 @@ use tables::compiled::{Compiled, CompiledKind};
 use tables::error::{Retry, SqlError, SqlResult};
 use tables::host::Host;
 use tables::query::{QueryContext, QueryError, RowBatch};
+use tables::reads::Reads;
 use tables::rights::Allowed;
 use txn::Transaction;
 
@@ -42,6 +43,8 @@ struct Execution<'a> {
     /// What the updates of MERGE have moved. One of them may take a key that a later one gives up.
     moved: MovedEntries,
     held_bytes: usize,
+    /// From `Session::begin_guarding`.
+    inherited: Reads,
 }
 
 /// What a step has done.
@@ -86,6 +89,7 @@ impl Session {
     ) -> SqlResult<Finished> {
         let plan = &compiled.plan;
         self.prepare_reading(plan, &query.catalog).await?;
+        let inherited = self.begin_guarding(plan, bound);
         self.track_reads(plan, &bound.params)?;
         // A write reads when it is executed, not when its portal was bound.
         self.txn.opening = None;
@@ -107,6 +111,7 @@ impl Session {
             firing: self.firing_of(plan),
             moved: MovedEntries::default(),
             held_bytes: 0,
+            inherited,
         };
         let outcome = self.all_steps(&mut attempt).await.map_err(|error| self.name_conflict(error))?;
         let (scope, changes, eval) =
@@ -263,7 +268,8 @@ impl Session {
         let queries = write.asks_queries().then(|| {
             self.check_queries(attempt.plan.clone(), attempt.query.clone(), attempt.before_statement.clone())
         });
-        let cx = self.write_context(write, eval, params, slots, queries);
+        let mut cx = self.write_context(write, eval, params, slots, queries);
+        cx.guard = self.write_guard(&attempt.compiled.plan, write, &cx, attempt.inherited.clone());
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
         let mut progress = Progress::new(changes);
         progress.changes.firing.clone_from(&attempt.firing);
@@ -289,6 +295,7 @@ impl Session {
             self.after_writes(&[write], firing, &cx.eval).await?;
         }
 
+        self.audit_export(&cx);
         attempt.moved = progress.moved;
         attempt.changed = progress.changed.unwrap_or_default();
         attempt.changes.absorb(progress.changes);

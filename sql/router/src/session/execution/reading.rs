@@ -204,7 +204,18 @@ impl Session {
 
         let env = Env { ctx: &self.eval_context(), params: &params[..], slots: &[] };
         let mut reads = confined::reads_of(plan, plan.kind.source(), &catalog, env);
+        // Any column that it reads may be an argument of a routine.
+        let values = if plan.calls.has_routines() {
+            reads.clone()
+        } else {
+            reads.among(&plan.result_sources, &catalog)
+        };
+        self.reads.admit_values(&values);
+
         self.track_settings();
+        if plan.result_sources.has_settings {
+            self.reads.admit_values(&self.reads.values_of_settings());
+        }
         if is_filling {
             let inherited =
                 InheritedReads { settings: self.reads.of_settings().clone(), ..Default::default() };
@@ -213,7 +224,7 @@ impl Session {
         self.reads.admit(&reads, &catalog)
     }
 
-    fn track_settings(&mut self) {
+    pub(crate) fn track_settings(&mut self) {
         if std::mem::take(&mut self.shared.settings.lock().has_computed_value) {
             self.reads.note_computed_setting();
         }

@@ -11,10 +11,9 @@ use crate::session::transactions::transaction::Block;
 use crate::wire::{Wire, WireError, backend};
 use datum::Datum;
 use futures::future::BoxFuture;
-use planner::parse::ast::StatementKind;
-use planner::parse::ddl::ObjectName;
+use planner::parse::ast::{ExplainResidency, StatementKind};
 use planner::plan::{Plan, PlanKind};
-use planner::{CatalogView, Relation};
+use planner::{CatalogView, Relation, policy};
 use schema::check_by_row;
 use std::borrow::Cow;
 use std::pin::pin;
@@ -377,12 +376,29 @@ impl Session {
     }
 
     /// A policy that EXPLAIN RESIDENCY tries may be one that the table cannot follow, whatever the module says of its rows.
-    fn warn_of_key(&mut self, catalog: &SessionCatalog, table: &ObjectName) {
-        let Some(Relation::Table(table)) = catalog.relation(table.schema.as_deref(), &table.name) else {
+    fn warn_of_key(&mut self, catalog: &SessionCatalog, explained: &ExplainResidency) {
+        let name = &explained.table;
+        let (Some(Relation::Table(table)), Some(module), Some(database)) = (
+            catalog.relation(name.schema.as_deref(), &name.name),
+            catalog.policy_module(&explained.module),
+            catalog.snapshot.database_by_id(catalog.database_id),
+        ) else {
             return;
         };
-        let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return };
-        if let Err(error) = check_by_row(database, &table.descriptor) {
+
+        let table = &*table.descriptor;
+        let mut names: Vec<String> = explained.columns.iter().map(|(name, _)| name.clone()).collect();
+        if names.is_empty() {
+            names.extend(
+                policy::all_uses(table)
+                    .filter(|used| used.module == module)
+                    .take(1)
+                    .flat_map(|used| used.columns),
+            );
+        }
+        let columns: Vec<_> = names.iter().filter_map(|name| table.column_by_name(name)).collect();
+        let region_sql = policy::call_sql(policy::Purpose::Region, module, &columns);
+        if let Err(error) = check_by_row(catalog.snapshot.cluster_version, database, table, &region_sql) {
             self.notice(error.with_severity(Severity::Warning));
         }
     }
@@ -435,7 +451,7 @@ impl Session {
         let compiled = catalog.allow(compiled)?;
         compiled.plan.check_constants(&ctx)?;
         if let StatementKind::ExplainResidency(explained) = &bound.prepared.statement.kind {
-            self.warn_of_key(&catalog, &explained.table);
+            self.warn_of_key(&catalog, explained);
         }
         self.read_past(time, &compiled.plan, &catalog).await?;
         self.shared.read_only.store(self.txn.read_only, std::sync::atomic::Ordering::Relaxed);
@@ -493,6 +509,7 @@ impl Session {
                     PlanKind::Delete(p) => &p.source,
                     _ => return Err(SqlError::internal("a write without a source")),
                 };
+                let inherited = self.begin_guarding(&compiled.plan, bound);
                 let opened = async {
                     let source = self.open(&compiled, rel, reader, bound, &catalog, &ctx, token).await?;
                     if !compiled.plan.kind.writes_by_slots() {
@@ -508,7 +525,7 @@ impl Session {
                     let query = self.query_context(bound, &catalog, &ctx, token);
                     self.check_queries(compiled.plan.clone(), query, txn)
                 });
-                let input = WriteInput { write, source, slots, eval: ctx, queries };
+                let input = WriteInput { write, source, slots, eval: ctx, queries, inherited };
                 self.write_rows(wire, &compiled, bound, mode, input).await
             }
             _ => Err(SqlError::internal("a plan of no kind")),

@@ -20,7 +20,7 @@ use tables::compiled::modify::{self, Write};
 use tables::compiled::triggers::{Firing, Target, Triggers};
 use tables::error::{Retry, SqlResult};
 use tables::host::{Host, TriggerCall};
-use tables::origin::Origin;
+use tables::origin::{Origin, declares_export};
 
 /// Statements that have loaded different parts of one catalog go by different snapshots.
 const SNAPSHOTS_MAX: usize = 4;
@@ -95,7 +95,7 @@ impl Session {
     /// # Errors
     /// What it raises.
     pub(crate) async fn fire(&mut self, call: TriggerCall, caller: Option<&Host>) -> SqlResult<Returned> {
-        let TriggerCall { callee, firing, origin, role_id } = call;
+        let TriggerCall { callee, firing, origin, sources, role_id } = call;
         if let Some(confinement) = origin.as_ref().and_then(|origin| origin.confinement.as_ref()) {
             self.reads.admit_trigger_rows(firing.trigger.table_id, confinement, &self.shared.catalog())?;
         }
@@ -107,7 +107,13 @@ impl Session {
 
         let invocation = Invocation { trigger: Some(firing), ..Invocation::default() };
         let role = role_id.filter(|role_id| *role_id != self.shared.catalog().user_id);
-        self.run_routine(Entry { callee: &callee, invocation, role, caller }).await
+        let _scope =
+            self.reads.begin_trigger(sources.as_ref().map(|given| given.lock().clone()).unwrap_or_default());
+        let returned = self.run_routine(Entry { callee: &callee, invocation, role, caller }).await;
+        if let Some(sources) = sources.filter(|_| !declares_export(callee.descriptor())) {
+            sources.lock().merge(&self.reads.values());
+        }
+        returned
     }
 
     /// As `end_write`, for a statement that has queued triggers, or whose foreign keys may act on tables with triggers.

@@ -18,6 +18,7 @@ use tables::compiled::row_checks::CheckQueries;
 use tables::error::{Retry, SqlResult};
 use tables::host::Host;
 use tables::query::RowBatch;
+use tables::reads::Reads;
 use tables::rights::Allowed;
 use tables::rights::row_details::with_given_values;
 
@@ -31,6 +32,8 @@ pub(crate) struct WriteInput<'a> {
     pub slots: Arc<[Datum]>,
     pub eval: EvalContext,
     pub queries: Option<Arc<dyn CheckQueries>>,
+    /// From `Session::begin_guarding`.
+    pub inherited: Reads,
 }
 
 impl Session {
@@ -50,8 +53,7 @@ impl Session {
             self.shared.settings.lock().has_unmarked_changes = true;
         }
 
-        let confined = self.shared.within().confined();
-        WriteContext { eval, params, slots, txn, row_ids, queries, confined, erasure }
+        WriteContext { eval, params, slots, txn, row_ids, queries, guard: None, erasure }
     }
 
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.
@@ -66,8 +68,9 @@ impl Session {
         mode: Mode,
         input: WriteInput<'_>,
     ) -> SqlResult<Finished> {
-        let WriteInput { write, mut source, slots, eval, queries } = input;
-        let cx = self.write_context(write, eval, bound.params.clone(), slots, queries);
+        let WriteInput { write, mut source, slots, eval, queries, inherited } = input;
+        let mut cx = self.write_context(write, eval, bound.params.clone(), slots, queries);
+        cx.guard = self.write_guard(&compiled.plan, write, &cx, inherited);
         let (scope, mut changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
         let firing = self.firing_of(&compiled.plan);
         changes.firing.clone_from(&firing);
@@ -113,6 +116,7 @@ impl Session {
         }
         .await;
         drop(source);
+        self.audit_export(&cx);
         written.map_err(|e| self.name_conflict(e))?;
 
         crate::wire::row::check_encoding(&cx.eval, &compiled.fields, &bound.formats, &returned)?;

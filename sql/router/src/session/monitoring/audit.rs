@@ -21,7 +21,7 @@ use planner::{Plan, Road};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tables::SessionCatalog;
-use tables::compiled::{confined, eval::Env};
+use tables::compiled::{confined, eval::Env, modify::WriteContext};
 use tables::error::{Severity, SqlError, SqlState};
 use tables::snapshot::CatalogSnapshot;
 use txn::{ServedDomiciles, Transaction};
@@ -677,6 +677,13 @@ impl Session {
             &own_database(&catalog),
             &catalog.snapshot,
         );
+    }
+
+    /// A write that has stored values abroad gets a line, whatever its class is.
+    pub(crate) fn audit_export(&mut self, cx: &WriteContext) {
+        if let Some(entry) = self.auditor.entries.last_mut() {
+            entry.is_forced |= cx.guard.as_ref().is_some_and(|guard| guard.has_exported());
+        }
     }
 
     /// Notes that a routine begins.

@@ -84,7 +84,9 @@ impl Session {
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
             changes.firing = self.firing_of(&compiled.plan);
             let routed = routed.as_deref().map(|write| {
-                (write, self.write_context(write, ctx.clone(), Arc::default(), Arc::default(), None))
+                let mut cx = self.write_context(write, ctx.clone(), Arc::default(), Arc::default(), None);
+                cx.guard = self.write_guard(&compiled.plan, write, &cx, Default::default());
+                (write, cx)
             });
             let (mut remarks, mut skipped) = (Vec::new(), SkippedRows::default());
             let job = CopyJob {

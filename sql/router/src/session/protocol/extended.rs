@@ -201,6 +201,7 @@ impl Session {
         let (catalog, savepoints) = (self.shared.catalog(), Some(self.savepoints_len()));
         Portal {
             reads: None,
+            scope_number: self.reads.scope_number(),
             prepared,
             catalog,
             compiled,

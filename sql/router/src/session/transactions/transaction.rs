@@ -148,6 +148,7 @@ impl Session {
             txn.set_nesting(self.frames.depth());
         }
         self.auditor.watch(&txn);
+        txn.report_returned(&self.reads.returned);
         self.shared.activity.lock().txn = txn.observer();
         self.txn.txn = Some(txn.clone());
         txn

@@ -57,3 +57,24 @@ impl Placement {
         .with_hint("Give the new table a LOCALITY or RESIDENCY clause."))
     }
 }
+
+/// Whether an action changes where a table stores its rows.
+pub fn is_changed_by(action: &AlterTable) -> bool {
+    matches!(
+        action,
+        AlterTable::SetLocality(_)
+            | AlterTable::SetResidency { monitor: false, .. }
+            | AlterTable::DropResidency(_)
+    )
+}
+
+/// Whether a child or a partition repeats such an action of its parent. One that was placed differently stays as it is.
+pub fn follows(
+    edit: &Editor<'_>,
+    parent: &TableDescriptor,
+    child: &TableDescriptor,
+    action: &AlterTable,
+) -> bool {
+    let [above, own] = [parent, child].map(|table| Placement::without_hidden_columns(edit, table));
+    above == own && (own.residency.is_some() || !matches!(action, AlterTable::DropResidency(_)))
+}

@@ -91,7 +91,7 @@ impl Fired {
 
     /// Says whether the row goes on.
     pub async fn before(&self, scope: &Scope, old: &[Datum], new: Option<&mut [Datum]>) -> SqlResult<bool> {
-        let row = RowChange { old: Some(old), new, placed: None };
+        let row = RowChange { old: Some(old), new, placed: None, sources: None };
         self.firing.before_row(Moment::Before, self.rows(), row, &scope.eval).await
     }
 
@@ -103,7 +103,7 @@ impl Fired {
 
     /// Fires BEFORE DELETE of a row that leaves its partition. Says whether it goes on.
     pub async fn before_leaving(&self, scope: &Scope, old: &[Datum]) -> SqlResult<bool> {
-        let row = RowChange { old: Some(old), new: None, placed: None };
+        let row = RowChange { old: Some(old), new: None, placed: None, sources: None };
         self.firing
             .before_row(Moment::Before, Target::of(&self.child, Operation::Delete), row, &scope.eval)
             .await
@@ -116,7 +116,7 @@ impl Fired {
         to: &TableCodec,
         new: &mut [Datum],
     ) -> SqlResult<bool> {
-        let row = RowChange { old: None, new: Some(new), placed: None };
+        let row = RowChange { old: None, new: Some(new), placed: None, sources: None };
         self.firing
             .before_row(Moment::Before, Target::of(&to.table, Operation::Insert), row, &scope.eval)
             .await

@@ -251,7 +251,7 @@ impl Write {
             })
     }
 
-    /// As `check`, for a row with references. The check of its origin and the detail of an error need the values.
+    /// As `check`, for a row with references. The guard and the detail of an error need the values.
     pub(super) async fn check_with_references(
         &self,
         cx: &WriteContext,
@@ -259,7 +259,7 @@ impl Write {
         row: &[Datum],
         full: &[Datum],
     ) -> SqlResult<()> {
-        if cx.confined.is_some() {
+        if cx.active_guard().is_some() {
             return self.check(cx, checks, row, &self.whole_row(cx, full).await?).await;
         }
         match self.check(cx, checks, row, full).await {

@@ -79,6 +79,7 @@ impl Write {
             on_conflict: None,
             returning: None,
             made_unique: if copy.table.descriptor.is_partitioned() { Vec::new() } else { copy.made_unique() },
+            sources: Arc::default(),
         };
         Ok(Some(Box::new(Write::insert(&insert, tables)?.routed(plan, &PlanKind::Insert(Box::new(insert)))?)))
     }

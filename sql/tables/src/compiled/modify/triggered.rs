@@ -7,9 +7,8 @@ use crate::compiled::generate::compute;
 use crate::compiled::rewrite::draft::is_same;
 use crate::compiled::triggers::{Firing, RowChange, Target};
 use crate::error::{SqlError, SqlResult};
-use crate::origin::Origin;
 use crate::query::RowBatch;
-use catalog::descriptor::ElementState;
+use crate::reads::SharedReads;
 use catalog::trigger::{Moment, Operation};
 use datum::{Datum, EvalContext};
 use planner::plan::{ConflictAction, Generated};
@@ -116,19 +115,6 @@ impl Write {
         }
     }
 
-    /// Refuses a row that a trigger's function would store outside of the region of its own rows. Indexes count, too.
-    pub(super) fn check_origin(&self, origin: &Origin, full: &[Datum]) -> SqlResult<()> {
-        self.codec.primary().check_region(full)?;
-        for index in self.codec.indexes.iter().filter(|index| index.state != ElementState::DeleteOnly) {
-            if let Some(key) = index.key(full)? {
-                let (domicile, ..) =
-                    kv::key::split_prefix(&key).map_err(|error| SqlError::internal(error.to_string()))?;
-                origin.check_write(&self.codec.descriptor().name, domicile)?;
-            }
-        }
-        Ok(())
-    }
-
     /// As `run`, for a view: its INSTEAD OF triggers get the rows. One that a join gives twice comes twice, as in PostgreSQL.
     pub(super) async fn run_instead(
         &self,
@@ -171,9 +157,17 @@ impl Write {
     }
 }
 
+fn differ(a: &[Datum], b: &[Datum]) -> bool {
+    a.iter().zip(b).any(|(a, b)| !is_same(a, b))
+}
+
 impl Fired<'_> {
     fn target(&self, operation: Operation) -> Target<'_> {
         Target { table: &self.write.codec.table, operation, assigned: &self.assigned }
+    }
+
+    fn sources(&self) -> Option<SharedReads> {
+        self.cx.guard.as_ref().map(|guard| Arc::new(guard.sources().into()))
     }
 
     pub fn comes_before(&self, operation: Operation) -> bool {
@@ -193,7 +187,12 @@ impl Fired<'_> {
     ) -> SqlResult<bool> {
         let (old, mut full) =
             (old.map(|old| self.write.placed(old)), new.as_deref().map(|new| self.write.placed(new)));
-        let row = RowChange { old: old.as_deref(), new: full.as_deref_mut(), placed: None };
+        let row = RowChange {
+            old: old.as_deref(),
+            new: full.as_deref_mut(),
+            placed: None,
+            sources: self.sources(),
+        };
         let goes_on =
             self.firing.before_row(Moment::InsteadOf, self.target(operation), row, &self.cx.eval).await?;
         if let Some((full, new)) = full.zip(new) {
@@ -227,7 +226,13 @@ impl Fired<'_> {
         let watch =
             has_made_keys.then(|| self.cx.txn.watch_nested(vec![(table.id, table.descriptor.primary.id)]));
         let (mut full, placed) = (before.clone(), self.foreseen(generated, row, &before));
-        let change = RowChange { old: None, new: Some(&mut full), placed: placed.as_deref() };
+        let sources = self.sources();
+        let change = RowChange {
+            old: None,
+            new: Some(&mut full),
+            placed: placed.as_deref(),
+            sources: sources.clone(),
+        };
         if !self
             .firing
             .before_row(Moment::Before, self.target(Operation::Insert), change, &self.cx.eval)
@@ -239,7 +244,9 @@ impl Fired<'_> {
         let mut columns = self.write.codec.descriptor().columns.iter().enumerate();
         let is_rekeyed = watch.is_some_and(|watch| !watch.is_quiet())
             || columns.any(|(at, column)| column.makes_unique_values() && !is_same(&before[at], &full[at]));
+        let sources = sources.filter(|_| differ(&before, &full));
         self.write.take_back(full, row);
+        self.write.check_triggered(self.cx, sources, generated, row)?;
         Ok(if is_rekeyed { Proposed::Rekeyed } else { Proposed::Accepted })
     }
 
@@ -259,12 +266,16 @@ impl Fired<'_> {
         let (old, mut full) = (self.write.placed(old), self.write.placed(new));
         self.cx.check_unchanged(&self.write.codec, &old, "updated")?;
 
-        let change = RowChange { old: Some(&old), new: Some(&mut full), placed: None };
+        let sources = self.sources();
+        let change =
+            RowChange { old: Some(&old), new: Some(&mut full), placed: None, sources: sources.clone() };
         let goes_on = self
             .firing
             .before_row(Moment::Before, self.target(Operation::Update), change, &self.cx.eval)
             .await?;
+        let sources = sources.filter(|_| goes_on && differ(&self.write.placed(new), &full));
         self.write.take_back(full, new);
+        self.write.check_triggered(self.cx, sources, &self.write.generated, new)?;
         Ok(goes_on)
     }
 
@@ -275,7 +286,7 @@ impl Fired<'_> {
         }
         // PostgreSQL says "updated" here, too.
         self.cx.check_unchanged(&self.write.codec, old, "updated")?;
-        let change = RowChange { old: Some(old), new: None, placed: None };
+        let change = RowChange { old: Some(old), new: None, placed: None, sources: None };
         self.firing.before_row(Moment::Before, self.target(Operation::Delete), change, &self.cx.eval).await
     }
 

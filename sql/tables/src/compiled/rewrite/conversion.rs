@@ -55,9 +55,13 @@ impl Shape {
         for entry in &mut self.codec.indexes {
             let Some(index) = table.index(entry.id).filter(|index| index.may_repeat_keys) else { continue };
             let is_enforced = old.all_indexes().any(|own| {
-                own.is_public() && own.unique && own.columns == index.columns && own.predicate == index.predicate
+                own.is_public()
+                    && own.unique
+                    && own.columns == index.columns
+                    && own.predicate == index.predicate
             });
-            entry.over_regions &= !is_enforced || rewrite.changed_column_ids.iter().any(|id| index.holds_column(*id));
+            entry.over_regions &=
+                !is_enforced || rewrite.changed_column_ids.iter().any(|id| index.holds_column(*id));
         }
     }
 

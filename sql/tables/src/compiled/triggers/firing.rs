@@ -8,6 +8,7 @@ use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::host::{Ask, Host, TriggerCall};
 use crate::origin::Origin;
+use crate::reads::SharedReads;
 use crate::session_catalog::SessionCatalog;
 use catalog::trigger::{BuiltIn, Enabled, Level, Moment, Operation, Trigger};
 use datum::{Datum, EvalContext};
@@ -58,6 +59,8 @@ pub struct RowChange<'a> {
     pub new: Option<&'a mut [Datum]>,
     /// The row whose region counts, if that is neither the old nor the new one.
     pub placed: Option<&'a [Datum]>,
+    /// As `TriggerCall::sources`.
+    pub sources: Option<SharedReads>,
 }
 
 impl Firing {
@@ -179,7 +182,7 @@ impl Firing {
                     rows: 0..0,
                     origin: None,
                 };
-                call(&event, [Datum::Null, Datum::Null], ctx).await?;
+                call(&event, [Datum::Null, Datum::Null], None, ctx).await?;
             }
         }
         Ok(())
@@ -345,9 +348,14 @@ impl Firing {
     }
 }
 
-async fn call(event: &Event, rows: [Datum; 2], ctx: &EvalContext) -> SqlResult<Datum> {
+async fn call(
+    event: &Event,
+    rows: [Datum; 2],
+    sources: Option<SharedReads>,
+    ctx: &EvalContext,
+) -> SqlResult<Datum> {
     let host = Host::of(ctx).ok_or_else(|| SqlError::internal("a trigger fires outside of a session"))?;
-    let call = TriggerCall { role_id: host.role_id(), ..event.call(rows, Vec::new())? };
+    let call = TriggerCall { role_id: host.role_id(), sources, ..event.call(rows, Vec::new())? };
     match host.ask(Ask::Trigger(Box::new(call))).await? {
         Returned::Value(row) => Ok(row),
         Returned::Set(_) => Err(SqlError::internal("a trigger has returned a set")),
@@ -370,7 +378,9 @@ async fn run_routine(
     let origin = row.placed.or(row.old).or(row.new.as_deref()).and_then(|row| table.origin_of(row)).cloned();
 
     let event = Event { table: table.clone(), trigger, operation, rows: 0..0, origin };
-    let Datum::Record(returned) = call(&event, [old, new], ctx).await? else { return Ok(false) };
+    let Datum::Record(returned) = call(&event, [old, new], row.sources.clone(), ctx).await? else {
+        return Ok(false);
+    };
     if let Some(new) = &mut row.new {
         let fields = table.positions.iter().zip(returned.iter());
         fields.filter(|(at, _)| is_given(at)).for_each(|(at, value)| new[*at] = value.clone());

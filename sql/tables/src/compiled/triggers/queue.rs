@@ -68,7 +68,7 @@ impl Event {
             }
         };
         let firing = routine::Firing { trigger: trigger.context(self.operation), old, new, tables };
-        Ok(TriggerCall { callee, firing, origin: self.origin.clone(), role_id: None })
+        Ok(TriggerCall { callee, firing, origin: self.origin.clone(), sources: None, role_id: None })
     }
 }
 

@@ -95,6 +95,8 @@ pub struct Portal {
     pub caller: Option<Caller>,
     /// The reads behind its parameters and the results of its routines. A portal of Bind has none until a FETCH.
     pub reads: Option<tables::reads::SharedReads>,
+    /// `ReadTracker::scope_number` when it was made.
+    pub scope_number: u64,
     /// The unnamed portal is not listed.
     pub _listed: Option<Listed<CursorRow>>,
 }

@@ -1,0 +1,85 @@
+//! Gives each write its `WriteGuard`.
+
+use super::run::Bound;
+use crate::session::Session;
+use crate::session::config::identity;
+use planner::Plan;
+use std::sync::Arc;
+use tables::compiled::modify::{Write, WriteContext};
+use tables::compiled::write_guard::{Export, GuardContext, WriteGuard};
+use tables::compiled::{confined, eval::Env};
+use tables::host::Host;
+use tables::reads::Reads;
+use tables::residency::may_confine;
+
+impl Session {
+    /// Call it before a write reads. Returns the earlier reads whose values it may store.
+    pub(crate) fn begin_guarding(&mut self, plan: &Plan, bound: &Bound) -> Reads {
+        let sources = || plan.parts().filter_map(|part| part.sources());
+        if sources().any(|own| !own.tables.is_empty()) {
+            self.reads.returned.start();
+        }
+
+        let mut inherited = Reads::default();
+        if !self.frames.is_nested() {
+            return inherited;
+        }
+        if self.frames.run_computed_text()
+            || !bound.params.is_empty() && sources().any(|own| own.has_parameters)
+        {
+            inherited = self.reads.values();
+        }
+        if sources().any(|own| own.has_settings) {
+            self.track_settings();
+            inherited.merge(&self.reads.values_of_settings());
+        }
+        inherited
+    }
+
+    /// `None`: the write, which is a part of `plan`, can store no values of another region.
+    pub(crate) fn write_guard(
+        &self,
+        plan: &Plan,
+        write: &Write,
+        cx: &WriteContext,
+        inherited: Reads,
+    ) -> Option<Arc<WriteGuard>> {
+        let (sources, origin) = (&write.sources, self.shared.within().confined());
+        let has_sources =
+            !sources.tables.is_empty() || !sources.system_views.is_empty() || sources.has_routines;
+        if !has_sources && origin.is_none() && inherited.is_empty() && !plan.fires_triggers {
+            return None;
+        }
+        // `ReadTracker::admit` judges the rows of a materialized view.
+        let target = write.codec.descriptor();
+        if target.view.is_some() && !target.is_plain_view() {
+            return None;
+        }
+
+        let catalog = self.shared.catalog();
+        let database = catalog.snapshot.database_by_id(catalog.database_id)?.clone();
+        if origin.is_none()
+            && (database.regions.len() < 2 || !may_confine(&catalog.snapshot, catalog.database_id))
+        {
+            return None;
+        }
+
+        let env = Env { ctx: &cx.eval, params: &cx.params, slots: &[] };
+        let reads = match sources.tables.is_empty() {
+            true => Reads::default(),
+            false => confined::reads_of(plan, plan.kind.source(), &catalog, env),
+        };
+        let may_export = identity::may_export(&self.shared.settings.lock(), &catalog);
+        let context = GuardContext {
+            catalog,
+            database,
+            origin,
+            export: if may_export { Export::Declared } else { Export::Forbidden },
+            returns: self.reads.returns(),
+            of_routines: Host::of(&cx.eval)
+                .filter(|_| sources.has_routines)
+                .map(|host| host.caller.reads.clone()),
+        };
+        Some(Arc::new(WriteGuard::new(context, sources, &reads, inherited)))
+    }
+}

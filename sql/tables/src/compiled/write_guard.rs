@@ -1,0 +1,251 @@
+//! Decides whether a row may be stored in a domicile, by the places from which its values may come.
+//!
+//! ```text
+//! the statement's scans   those whose columns reach the row (`planner::plan::Sources`), in the regions that have returned rows
+//! variables, settings     the results of earlier statements of the running routines (`read_tracker`)
+//! routines that it calls  all that they have read
+//! an enclosing trigger    its rows (`origin`)
+//! ```
+//! `residency` has the rules. A value that the client carries from one statement to the next is not traced.
+
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::origin::{MAY_EXPORT, Origin};
+use crate::reads::{Reads, Returns, SharedReads};
+use crate::residency::{self, Leak};
+use crate::session_catalog::SessionCatalog;
+use catalog::DatabaseDescriptor;
+use datum::Datum;
+use kv::DomicileId;
+use planner::TableRef;
+use planner::plan::Sources;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+/// Whether the statement may store values abroad.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Export {
+    Forbidden,
+    Declared,
+}
+
+/// The session's share of a guard.
+pub struct GuardContext {
+    pub catalog: Arc<SessionCatalog>,
+    pub database: Arc<DatabaseDescriptor>,
+    /// Present within a trigger whose rows may not leave their region. Only that trigger's function can declare an export of these.
+    pub origin: Option<Arc<Origin>>,
+    pub export: Export,
+    pub returns: Returns,
+    /// The reads of the routines whose results the statement stores.
+    pub of_routines: Option<SharedReads>,
+}
+
+/// See the module.
+#[derive(Clone)]
+pub struct WriteGuard {
+    context: Arc<GuardContext>,
+    scanned: Vec<Scanned>,
+    /// These have returned rows, and any of their columns may be stored.
+    inherited: Reads,
+    has_exported: Arc<AtomicBool>,
+}
+
+/// Some columns of a table's rows in one domicile.
+#[derive(Clone)]
+struct Scanned {
+    table: TableRef,
+    domicile: DomicileId,
+    columns: Arc<[String]>,
+    evidence: Evidence,
+}
+
+/// How the guard learns that a written row may have such values.
+#[derive(Clone, Copy)]
+enum Evidence {
+    /// The domicile has returned rows of the table.
+    Returned,
+    /// The row names the domicile's region at this position.
+    RegionAt(usize),
+    Certain,
+}
+
+impl WriteGuard {
+    /// `reads`: all that the statement's scans may read.
+    pub fn new(context: GuardContext, sources: &Sources, reads: &Reads, mut inherited: Reads) -> WriteGuard {
+        let mut scanned = Vec::new();
+        for source in &sources.tables {
+            let columns: Arc<[String]> = residency::column_names(source).into();
+            let evidence = source.region_position.map_or(Evidence::Returned, Evidence::RegionAt);
+            for (table, domicile) in reads.at_or_below(source.table.id, &context.catalog) {
+                scanned.push(Scanned { table, domicile, columns: columns.clone(), evidence });
+            }
+        }
+        inherited
+            .system_views
+            .extend(sources.system_views.iter().filter_map(|name| residency::view_of_values(name)));
+        WriteGuard { context: Arc::new(context), scanned, inherited, has_exported: Arc::default() }
+    }
+
+    /// Whether it can refuse nothing.
+    pub fn is_idle(&self) -> bool {
+        let GuardContext { origin, of_routines, .. } = &*self.context;
+        origin.is_none() && of_routines.is_none() && self.scanned.is_empty() && self.inherited.is_empty()
+    }
+
+    /// Whether a row has passed only because the export was declared.
+    pub fn has_exported(&self) -> bool {
+        self.has_exported.load(Relaxed)
+    }
+
+    fn region_positions(&self) -> impl Iterator<Item = usize> {
+        self.scanned
+            .iter()
+            .filter_map(|own| if let Evidence::RegionAt(at) = own.evidence { Some(at) } else { None })
+    }
+
+    /// Whether the rows of the write's source say where their values come from.
+    pub fn depends_on_row(&self) -> bool {
+        self.region_positions().next().is_some()
+    }
+
+    /// Whether `for_row` gives the same for two rows.
+    pub fn is_same_for(&self, a: &[Datum], b: &[Datum]) -> bool {
+        self.region_positions().all(|at| a[at].label() == b[at].label())
+    }
+
+    pub fn for_row(&self, row: &[Datum]) -> WriteGuard {
+        let mut own = self.clone();
+        own.scanned.retain_mut(|scanned| {
+            let Evidence::RegionAt(at) = scanned.evidence else { return true };
+            scanned.evidence = Evidence::Certain;
+            row[at].label() == self.context.database.region_of(scanned.domicile)
+        });
+        own
+    }
+
+    /// The guard of a row into which a trigger may have put values of `reads`.
+    pub fn with(&self, reads: &Reads) -> WriteGuard {
+        let mut own = self.clone();
+        own.inherited.merge(reads);
+        own
+    }
+
+    fn present(&self) -> impl Iterator<Item = &Scanned> {
+        self.scanned.iter().filter(|own| {
+            matches!(own.evidence, Evidence::Certain)
+                || self.context.returns.has_rows(own.table.id, own.domicile)
+        })
+    }
+
+    /// The sources that are not traced by column.
+    fn untraced(&self) -> Reads {
+        let mut reads = self.inherited.clone();
+        if let Some(of_routines) = &self.context.of_routines {
+            reads.merge(&self.context.returns.with_rows(&of_routines.lock()));
+        }
+        reads
+    }
+
+    /// The sources of the row, for the triggers that get it before it is checked.
+    pub fn sources(&self) -> Reads {
+        if self.context.export == Export::Declared {
+            return Reads::default();
+        }
+        let mut reads = self.untraced();
+        for Scanned { table, domicile, columns, .. } in self.present() {
+            if !residency::are_open_ids(
+                &self.context.catalog.snapshot,
+                (&table.descriptor, *domicile),
+                columns,
+            ) {
+                reads.add(table, vec![*domicile]);
+            }
+        }
+        reads
+    }
+
+    /// Checks a row of `table` that is about to be written to a domicile.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn check(&self, table: &str, domicile: DomicileId) -> SqlResult<()> {
+        let GuardContext { database, origin, export, .. } = &*self.context;
+        origin.iter().try_for_each(|origin| origin.check_write(table, domicile))?;
+
+        // A GLOBAL table has no home, and is stored in all regions.
+        let home = database.region_of(domicile);
+        let mut regions =
+            database.regions.iter().filter(|region| home.is_none_or(|home| home == region.name));
+        let Some(leak) = regions.find_map(|region| self.leak_into(&region.name)) else { return Ok(()) };
+        if *export == Export::Declared {
+            self.has_exported.store(true, Relaxed);
+            return Ok(());
+        }
+
+        let text = format!("a write to table \"{table}\" would store {leak}");
+        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(format!(
+            "Give the table a LOCALITY or RESIDENCY that keeps the values in their region. To export them, \
+             SET {MAY_EXPORT} = on as the database's owner, or in the definition of a function."
+        )))
+    }
+
+    fn leak_into(&self, region: &str) -> Option<Leak> {
+        let (GuardContext { catalog, database, .. }, untraced) = (&*self.context, self.untraced());
+        let of_scans =
+            self.present().map(|own| (&own.table.descriptor, own.domicile, Some(&own.columns[..])));
+        let others = untraced.tables.iter().map(|((_, domicile), table)| (table, *domicile, None));
+
+        let leak = of_scans.chain(others).find_map(|(table, domicile, columns)| {
+            let rule = residency::rule_against_copy(
+                &catalog.snapshot,
+                database,
+                (table, domicile),
+                columns,
+                region,
+            )?;
+            Some(Leak::of_table(table, region, rule))
+        });
+        // System views show values of the router's region.
+        leak.or_else(|| {
+            untraced.leak_of_system_views(catalog, region).filter(|_| region != &*catalog.gateway_region)
+        })
+    }
+}
+
+impl Reads {
+    /// The reads of a table, and of its partitions and children.
+    fn at_or_below(&self, id: u32, catalog: &SessionCatalog) -> Vec<(TableRef, DomicileId)> {
+        let is_at_or_below = |table: &TableRef| {
+            let mut pending = vec![table.clone()];
+            while let Some(table) = pending.pop() {
+                if table.id == id {
+                    return true;
+                }
+                let above =
+                    table.descriptor.parent_id().into_iter().chain(table.descriptor.inherits_from.clone());
+                pending.extend(above.filter_map(|id| catalog.snapshot.table(id)));
+            }
+            false
+        };
+        let all =
+            self.tables.keys().filter_map(|(id, domicile)| Some((catalog.snapshot.table(*id)?, *domicile)));
+        all.filter(|(table, _)| is_at_or_below(table)).collect()
+    }
+
+    /// The part of a plan's reads that is among `sources` with more than ids.
+    pub fn among(&self, sources: &Sources, catalog: &SessionCatalog) -> Reads {
+        let mut reads = Reads::default();
+        reads
+            .system_views
+            .extend(sources.system_views.iter().filter_map(|name| residency::view_of_values(name)));
+        for source in &sources.tables {
+            let columns = residency::column_names(source);
+            for (table, domicile) in self.at_or_below(source.table.id, catalog) {
+                if !residency::are_open_ids(&catalog.snapshot, (&table.descriptor, domicile), &columns) {
+                    reads.add(&table, vec![domicile]);
+                }
+            }
+        }
+        reads
+    }
+}
