@@ -58,6 +58,20 @@ pub struct Partitioning {
     /// By the position of each key that does not compare by its bytes. See `partition_order`.
     #[prost(btree_map = "uint32, message", tag = "105")]
     pub sort_keys: BTreeMap<u32, SortKeys>,
+    /// Present if new partitions are REGIONAL BY ROW. The table itself has no region column, because it stores no rows.
+    #[prost(message, optional, tag = "106")]
+    pub by_row: Option<PartitionsByRow>,
+}
+
+/// How the partitions of a table choose the region of each row.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct PartitionsByRow {
+    /// The column of REGIONAL BY ROW AS; 0: each partition's hidden one.
+    #[prost(uint32, tag = "1")]
+    pub column_id: u32,
+    /// The call of their residency policy, written as `TableDescriptor::watched_residency`.
+    #[prost(string, optional, tag = "2")]
+    pub residency_sql: Option<String>,
 }
 
 /// A partition as its parent lists it.
@@ -237,8 +251,7 @@ impl TableDescriptor {
 
     /// The calls of residency policies that fill no column of its own: the watched one, and that of its partitions.
     pub fn residency_calls_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let of_partitions =
-            self.partitioning.iter_mut().flat_map(|by| &mut by.by_row).flat_map(|it| &mut it.residency_sql);
+        let of_partitions = self.partitioning.iter_mut().flat_map(|by| &mut by.by_row).flat_map(|it| &mut it.residency_sql);
         self.watched_residency.iter_mut().chain(of_partitions)
     }
 

@@ -127,6 +127,8 @@ pub enum Feature {
     DeterminingKeys,
     /// An older router that adopts the job would delete the whole series.
     DropOlderBackups,
+    /// `Partitioning::by_row`. Older routers would create partitions without it.
+    PartitionsByRow,
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
@@ -234,9 +236,7 @@ impl Feature {
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::BackupReferences => (ClusterVersion::V0_11, "references to large values in backups"),
             Feature::DeterminingKeys => (ClusterVersion::V0_11, "keys that determine their region"),
-            Feature::PartitionsByRow => {
-                (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
-            }
+            Feature::PartitionsByRow => (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table"),
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),

@@ -14,11 +14,13 @@ pub enum Included {
     Generated,
     Identity,
     Indexes,
+    /// With the residency policy.
+    Locality,
     Statistics,
     Storage,
 }
 
-const OPTIONS: [(&str, Included); 9] = [
+const OPTIONS: [(&str, Included); 10] = [
     ("comments", Included::Comments),
     ("compression", Included::Compression),
     ("constraints", Included::Constraints),
@@ -26,6 +28,7 @@ const OPTIONS: [(&str, Included); 9] = [
     ("generated", Included::Generated),
     ("identity", Included::Identity),
     ("indexes", Included::Indexes),
+    ("locality", Included::Locality),
     ("statistics", Included::Statistics),
     ("storage", Included::Storage),
 ];

@@ -378,5 +378,11 @@ fn home_region(catalog: &SessionCatalog, gateway: &str) -> Result<Datum, DatumEr
         DatumError::ObjectNotInPrerequisiteState(format!("database \"{}\" has no regions", catalog.database))
     })?;
     let is_open = database.region(gateway).is_some_and(|r| !r.closed);
+    if !is_open && !gateway.is_empty() && database.has_inner_border() {
+        return Err(DatumError::InsufficientPrivilege(format!(
+            "database \"{}\" stores no rows in region \"{gateway}\"; name the row's region, or connect to a router in one of the database's regions",
+            catalog.database
+        )));
+    }
     Ok(Datum::text(if is_open { gateway } else { &database.primary_region }))
 }

@@ -1,6 +1,6 @@
 //! Where a table's rows live, as `CREATE TABLE` says it.
 
-use catalog::{DatabaseDescriptor, LocalityKind, TableDescriptor};
+use catalog::{DatabaseDescriptor, Locality, LocalityKind, TableDescriptor};
 use planner::REGION_COLUMN;
 use tables::SessionCatalog;
 
@@ -19,7 +19,8 @@ pub fn locality_in(database: &DatabaseDescriptor, table: &TableDescriptor) -> Op
     if database.regions.is_empty() {
         return None;
     }
-    let locality = &table.locality;
+    let of_partitions = table.partitions_by_row().map(|by_row| Locality::by_row(by_row.column_id));
+    let locality = of_partitions.as_ref().unwrap_or(&table.locality);
     Some(match LocalityKind::try_from(locality.kind).unwrap_or(LocalityKind::ByTable) {
         LocalityKind::Global => "GLOBAL".to_owned(),
         LocalityKind::ByTable if locality.region.is_empty() => {

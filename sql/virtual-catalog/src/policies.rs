@@ -84,12 +84,9 @@ pub fn watched_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog, counted: 
 pub fn clause(catalog: &SessionCatalog, table: &TableDescriptor, purpose: Purpose) -> String {
     let (words, used, border) = match purpose {
         Purpose::Region => ("RESIDENCY", policy::residency(table), border_clause(table)),
-        Purpose::ShardKey => {
-            ("SHARD BY", policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == purpose), "")
-        }
+        Purpose::ShardKey => ("SHARD BY", policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == purpose), ""),
     };
-    let mut uses = policy::uses(table).map(|(_, used)| used).filter(|used| used.purpose == purpose);
-    let call = uses.find_map(|used| call(catalog, &used));
+    let call = used.and_then(|used| call(catalog, &used));
     call.map_or(String::new(), |call| format!(" {words} {call}{border}"))
 }
 
@@ -99,9 +96,8 @@ fn border_clause(table: &TableDescriptor) -> &'static str {
 
 /// The residency policy in force and the one that is watched, as `"module"("column", ...)`: with all quotes, so that it can be compared.
 pub fn residency(catalog: &SessionCatalog, table: &TableDescriptor) -> (Option<String>, Option<String>) {
-    let in_force = policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == Purpose::Region);
     let text = |used: Option<Use>| call_with(catalog, &used?, quoted);
-    (text(in_force).map(|call| call + border_clause(table)), text(policy::watched(table)))
+    (text(policy::residency(table)).map(|call| call + border_clause(table)), text(policy::watched(table)))
 }
 
 /// The SHARD BY that is in force, written as by `residency`.

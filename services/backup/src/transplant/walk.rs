@@ -121,7 +121,7 @@ impl Walk<'_> {
             self.index(index);
         }
         self.checks(&mut table.checks);
-        if let Some(call) = &mut table.watched_residency {
+        for call in table.residency_calls_mut() {
             self.0.text(call, None);
         }
 

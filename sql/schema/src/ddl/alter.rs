@@ -179,6 +179,7 @@ async fn rename_table(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor
 /// Whether a column says where a row lives, or will when a new primary index is there.
 pub fn says_region(table: &TableDescriptor, column_id: u32) -> bool {
     table.all_indexes().any(|i| !i.partitions.is_empty() && i.region_column_id == column_id)
+        || table.partitions_by_row().is_some_and(|by_row| by_row.column_id == column_id)
 }
 
 /// Names of the generated columns that are computed from `column`.

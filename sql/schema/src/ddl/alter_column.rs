@@ -12,7 +12,7 @@ use datum::TypeId;
 use planner::parse::ddl::{Identity, SequenceOptions};
 use planner::parse::stored::rename_columns;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::policy::{self, Purpose};
+use tables::policy;
 
 pub async fn set_default(
     edit: &mut Editor<'_>,
@@ -278,9 +278,7 @@ pub async fn rename(
         ));
     }
 
-    if let Some(module) =
-        policy::residency(&table).and_then(|used| edit.snapshot().policy_module(used.module))
-    {
+    if let Some(module) = policy::residency(&table).and_then(|used| edit.snapshot().policy_module(used.module)) {
         let database = edit.database()?;
         let regions: Vec<&str> = database.regions.iter().map(|region| &*region.name).collect();
         policy::check_rename(module, &regions, from, to)?;
@@ -288,9 +286,12 @@ pub async fn rename(
 
     let checks = table.checks.iter_mut().map(|c| &mut c.check_sql);
     let generated = table.columns.iter_mut().filter_map(|c| c.generated_sql.as_mut());
-    for sql in checks.chain(generated).chain(&mut table.watched_residency) {
+    let rename = |sql: &mut String| -> SqlResult<()> {
         *sql = rename_columns(sql, |name| (name == from).then(|| to.to_owned()))?;
-    }
+        Ok(())
+    };
+    checks.chain(generated).try_for_each(rename)?;
+    table.residency_calls_mut().try_for_each(rename)?;
     table.columns[at].name = to.to_owned();
     super::expiry::follow_rename(&mut table, from, to)?;
 

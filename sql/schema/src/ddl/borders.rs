@@ -6,8 +6,10 @@
 use super::bordered_keys;
 use crate::editor::Editor;
 use catalog::{DatabaseDescriptor, TableDescriptor};
+use datum::functions::string_any::quote_ident;
 use std::collections::BTreeSet;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::policy;
 use tables::snapshot::Object;
 
 /// # Errors
@@ -21,6 +23,7 @@ pub fn check(edit: &Editor<'_>) -> SqlResult<()> {
         }
 
         let before = committed(edit, table.id, &table.descriptor);
+        check_policy_is_confined(database, &table.descriptor, before)?;
         let bordered = before.filter(|(database, _)| database.has_inner_border()).map(|(_, table)| table);
         bordered_keys::check(catalog, database, &table.descriptor, bordered)?;
     }
@@ -39,8 +42,7 @@ fn check_policy_is_confined(
         has_policy && database.region(region).is_some() && !database.reach_of_region(region).is_confined()
     };
     let Some(region) = database.regions.iter().map(|region| &region.name).find(|region| {
-        is_exposed(database, table, region)
-            && !before.is_some_and(|(database, table)| is_exposed(database, table, region))
+        is_exposed(database, table, region) && !before.is_some_and(|(database, table)| is_exposed(database, table, region))
     }) else {
         return Ok(());
     };

@@ -1,8 +1,8 @@
 //! CREATE TABLE (LIKE ...): copies descriptors of columns, checks and indexes into a new table.
 //!
-//! The new table lives where its own statement says. So the hidden columns of the source, and the places of its indexes, stay behind.
+//! INCLUDING ALL also copies the locality and the residency policy, unless the statement has its own. Other hidden columns stay behind.
 
-use super::inheritance::merge::Inherited;
+use super::inheritance::{merge::Inherited, placement::Placement};
 use super::{index, index_keys, keys, locality, sequence};
 use crate::editor::{Editor, undefined_table};
 use catalog::descriptor::Comment;
@@ -13,7 +13,7 @@ use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexDescriptor, SequenceDescriptor,
     TableDescriptor,
 };
-use planner::parse::ddl::ObjectName;
+use planner::parse::ddl::{CreateTable, LocalityClause, ObjectName};
 use planner::parse::like::{Included, Like};
 use planner::parse::stored::{column_names, rename_columns};
 use planner::{CatalogView, Relation};
@@ -30,7 +30,16 @@ pub struct Copied<'a> {
     column_ids: BTreeMap<u32, u32>,
 }
 
-fn source(edit: &Editor<'_>, like: &Like) -> SqlResult<Arc<TableDescriptor>> {
+/// The clause whose source decides where the new table stores its rows.
+pub fn model_of_placement(create: &CreateTable) -> Option<&Like> {
+    let has_own = create.locality.is_some()
+        || create.residency.is_some()
+        || create.layout.interleave.is_some()
+        || !create.inherits.is_empty();
+    create.likes.iter().find(|like| !has_own && like.includes(Included::Locality))
+}
+
+pub fn source(edit: &Editor<'_>, like: &Like) -> SqlResult<Arc<TableDescriptor>> {
     let name = &like.source;
     edit.catalog.find_relation(name)?;
     match edit.catalog.relation(name.schema.as_deref(), &name.name) {
@@ -167,6 +176,23 @@ pub async fn copy_index(
 }
 
 impl Copied<'_> {
+    /// Returns the source's placement, and copies the hidden region column that it needs.
+    pub fn copy_placement(&mut self, edit: &Editor<'_>, table: &mut TableDescriptor) -> Placement {
+        let mut placement = Placement::of_table(edit, &self.source);
+        let Some(region) = self.source.column(self.source.locality.column_id) else { return placement };
+        if region.hidden && table.column_by_name(&region.name).is_none() {
+            let id = table.take_column_id();
+            self.column_ids.insert(region.id, id);
+            table.columns.push(ColumnDescriptor { id, missing_value: None, ..region.clone() });
+        }
+        placement.locality = Some(LocalityClause::ByRow { column: Some(region.name.clone()) });
+        placement
+    }
+
+    pub fn is_of(&self, like: &Like) -> bool {
+        std::ptr::eq(self.like, like)
+    }
+
     pub fn has_primary_key(&self) -> bool {
         self.like.includes(Included::Indexes)
             && (self.source.primary.constraint

@@ -5,6 +5,7 @@ use super::policy::{undefined, version_must_rest, warn_of_names};
 use super::{index, locality};
 use crate::editor::Editor;
 use catalog::job::{JobDetails, PlaceRows};
+use catalog::partitioning::PartitionsByRow;
 use catalog::{ColumnDescriptor, LocalityKind, ResidencyChange, TableDescriptor, reserved};
 use datum::TypeId;
 use planner::REGION_COLUMN;
@@ -43,11 +44,7 @@ fn follow(edit: &Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall, sql
 ///
 /// # Errors
 /// As `residency`.
-pub fn set_for_partitions(
-    edit: &mut Editor<'_>,
-    table: &mut TableDescriptor,
-    call: &PolicyCall,
-) -> SqlResult<()> {
+pub fn set_for_partitions(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall) -> SqlResult<()> {
     let sql = generation(edit, table, call, Purpose::Region)?;
     if table.partitions_by_row().is_none() {
         locality::set_for_partitions(edit, table, &LocalityClause::ByRow { column: None })?;
@@ -91,6 +88,11 @@ pub async fn set_residency(
     call: &PolicyCall,
     monitor: bool,
 ) -> SqlResult<()> {
+    if table.is_partitioned() {
+        set_for_partitions(edit, &mut table, call)?;
+        return edit.put_table(id, table).await;
+    }
+
     let sql = generation(edit, &table, call, Purpose::Region)?;
     if monitor {
         table.watched_residency = Some(sql);
@@ -160,6 +162,12 @@ pub async fn drop_residency(
         let name = edit.snapshot().policy_module(used.module).map(|m| m.descriptor.name.clone());
         call.is_none_or(|call| Some(&call.module) == name.as_ref() && call.columns == used.columns)
     };
+    if table.is_partitioned() && policy::residency(&table).is_some_and(|used| meant(&used)) {
+        by_row_mut(&mut table).into_iter().for_each(|by_row| by_row.residency_sql = None);
+        table.is_residency_within_super_region = false;
+        return edit.put_table(id, table).await;
+    }
+
     let in_force =
         policy::uses(&table).find(|(_, u)| u.purpose == Purpose::Region && meant(u)).map(|(c, _)| c.id);
     let is_watched = policy::watched(&table).is_some_and(|u| meant(&u));

@@ -75,7 +75,11 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     parents.merge_columns(edit, &mut table)?;
     check_width(table.visible_columns().count())?;
     super::not_null::declare(edit, &mut table, &create.constraints)?;
-    let placement = parents.placement(edit)?;
+    let model = like::model_of_placement(create).filter(|_| create.partitioning.by.is_none());
+    let placement = match copied.iter_mut().find(|copied| model.is_some_and(|model| copied.is_of(model))) {
+        Some(copied) => copied.copy_placement(edit, &mut table),
+        None => parents.placement(edit)?,
+    };
     let residency = create.residency.as_ref().or(placement.residency.as_ref());
     let by_row = residency.is_some().then_some(LocalityClause::ByRow { column: None });
     // A partition follows its parent, also into the primary region.

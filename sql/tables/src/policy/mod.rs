@@ -33,7 +33,7 @@ pub use functions::load_function;
 pub(crate) use keys::KeyPolicy;
 pub use modules::{PolicyModule, PolicyModules, Reader, keep_compiled_in, load, shard_key_module};
 pub use monitor::{Monitor, WRITTEN, Watch};
-pub use planner::policy::{Purpose, Use, all_uses, call_sql, shard_key, uses, watched};
+pub use planner::policy::{Purpose, Use, all_uses, call_sql, residency, shard_key, uses, watched};
 pub use policies::is_cached_module;
 pub use summaries::{needs_summary, summarise};
 pub use travel::{TravelPolicies, named_columns};

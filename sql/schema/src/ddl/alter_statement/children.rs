@@ -3,7 +3,7 @@
 
 use crate::attached::{self, Effects, Need};
 use crate::ddl::inheritance::compatible::{self, inheritable_checks};
-use crate::ddl::inheritance::{invalid_table, parents};
+use crate::ddl::inheritance::{invalid_table, parents, placement};
 use crate::ddl::partitions::{run_share, share_sequence};
 use crate::editor::Editor;
 use catalog::inheritance::{Part, inheritance_count};
@@ -224,6 +224,9 @@ impl<'a> Recursion<'a> {
                 AlterTable::AddColumn { column, .. } => {
                     self.adds_column(edit, &child, &share, column, senders.len())?
                 }
+                _ if placement::is_changed_by(action) => {
+                    senders.iter().any(|parent| placement::follows(edit, parent, &child, action))
+                }
                 _ => self.repeats(edit, &child, action, &senders, &others)?,
             };
             share.extend(is_repeated.then_some(at));
@@ -433,7 +436,7 @@ fn recurses(action: &AlterTable) -> bool {
             _,
             ColumnOption::Statistics(_) | ColumnOption::Strategy(_),
         )) => true,
-        other => dropped_part(other).is_some(),
+        other => dropped_part(other).is_some() || placement::is_changed_by(other),
     }
 }
 

@@ -2,11 +2,11 @@
 
 use super::invalid_table;
 use crate::editor::Editor;
-use catalog::{LocalityKind, TableDescriptor};
+use catalog::{Locality, LocalityKind, TableDescriptor};
 use planner::TableRef;
-use planner::parse::ddl::{LocalityClause, PolicyCall};
+use planner::parse::ddl::{AlterTable, LocalityClause, PolicyCall};
 use tables::error::SqlResult;
-use tables::policy::{self, Purpose};
+use tables::policy;
 
 /// The clauses of CREATE TABLE that place rows.
 #[derive(Default, PartialEq)]
@@ -17,8 +17,7 @@ pub struct Placement {
 
 impl Placement {
     pub fn of_table(edit: &Editor<'_>, table: &TableDescriptor) -> Placement {
-        let used = policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == Purpose::Region);
-        let residency = used.and_then(|used| {
+        let residency = policy::residency(table).and_then(|used| {
             Some(PolicyCall {
                 module: edit.snapshot().policy_module(used.module)?.descriptor.name.clone(),
                 columns: used.columns,
@@ -27,9 +26,11 @@ impl Placement {
             })
         });
 
-        let region = Some(table.locality.region.clone()).filter(|region| !region.is_empty());
-        let column = table.column(table.locality.column_id).filter(|_| residency.is_none());
-        let locality = match table.locality.kind() {
+        let of_partitions = table.partitions_by_row().map(|by_row| Locality::by_row(by_row.column_id));
+        let stored = of_partitions.as_ref().unwrap_or(&table.locality);
+        let region = Some(stored.region.clone()).filter(|region| !region.is_empty());
+        let column = table.column(stored.column_id).filter(|_| residency.is_none());
+        let locality = match stored.kind() {
             LocalityKind::Global => Some(LocalityClause::Global),
             LocalityKind::ByRow => {
                 Some(LocalityClause::ByRow { column: column.map(|column| column.name.clone()) })
@@ -37,6 +38,15 @@ impl Placement {
             LocalityKind::ByTable => region.is_some().then_some(LocalityClause::ByTable { region }),
         };
         Placement { locality, residency }
+    }
+
+    /// The same for a table that does not have the hidden columns of `table`.
+    pub fn without_hidden_columns(edit: &Editor<'_>, table: &TableDescriptor) -> Placement {
+        let mut placement = Placement::of_table(edit, table);
+        if let Some(LocalityClause::ByRow { column }) = &mut placement.locality {
+            column.take_if(|name| table.column_by_name(name).is_some_and(|own| own.hidden));
+        }
+        placement
     }
 
     /// # Errors
@@ -62,19 +72,12 @@ impl Placement {
 pub fn is_changed_by(action: &AlterTable) -> bool {
     matches!(
         action,
-        AlterTable::SetLocality(_)
-            | AlterTable::SetResidency { monitor: false, .. }
-            | AlterTable::DropResidency(_)
+        AlterTable::SetLocality(_) | AlterTable::SetResidency { monitor: false, .. } | AlterTable::DropResidency(_)
     )
 }
 
 /// Whether a child or a partition repeats such an action of its parent. One that was placed differently stays as it is.
-pub fn follows(
-    edit: &Editor<'_>,
-    parent: &TableDescriptor,
-    child: &TableDescriptor,
-    action: &AlterTable,
-) -> bool {
+pub fn follows(edit: &Editor<'_>, parent: &TableDescriptor, child: &TableDescriptor, action: &AlterTable) -> bool {
     let [above, own] = [parent, child].map(|table| Placement::without_hidden_columns(edit, table));
     above == own && (own.residency.is_some() || !matches!(action, AlterTable::DropResidency(_)))
 }

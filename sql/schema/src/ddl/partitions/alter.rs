@@ -3,6 +3,7 @@
 
 use super::{guard, inherit, lock_subtree, member_ids, subtree, table};
 use crate::attached::{self, Effects};
+use crate::ddl::inheritance::placement;
 use crate::ddl::{alter_statement, index};
 use crate::editor::Editor;
 use catalog::TableDescriptor;
@@ -111,7 +112,10 @@ fn spread(edit: &Editor<'_>, ids: &[u32], name: &ObjectName, actions: &[AlterTab
             let passed: Vec<AlterTable> = own
                 .iter()
                 .filter(is_passed)
-                .filter_map(|action| of_partition(&parent, &child, action, &own))
+                .filter_map(|action| match placement::is_changed_by(action) {
+                    true => placement::follows(edit, &parent, &child, action).then(|| action.clone()),
+                    false => of_partition(&parent, &child, action, &own),
+                })
                 .collect();
             all.extend((!passed.is_empty()).then_some((child_id, passed)));
         }

@@ -2,7 +2,7 @@
 
 use super::{attach, bound, guard, inherit, invalid_object, invalid_table};
 use crate::ddl::inheritance::placement::Placement;
-use crate::ddl::{index_keys, operator_class, table as create_table};
+use crate::ddl::{index_keys, like, locality, operator_class, policy_column, table as create_table};
 use crate::editor::{Editor, undefined_table};
 use catalog::index::Method;
 use catalog::partitioning::{Partitioning, Strategy};
@@ -10,9 +10,7 @@ use catalog::{Feature, IndexColumn, TableDescriptor};
 use planner::bind::collate::index::{Serves, stored};
 use planner::bind::partitions::key_expression;
 use planner::bind::system_columns::SYSTEM_COLUMNS;
-use planner::parse::ddl::{
-    ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause, TableConstraint,
-};
+use planner::parse::ddl::{ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause, TableConstraint};
 use planner::parse::partitions::PartitionBy;
 use planner::parse::stored::column_names;
 use std::collections::BTreeMap;
@@ -48,8 +46,7 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
         complete.constraints.splice(..0, inherit::primary_key(&parent));
         complete.layout.primary.descending.extend(inherit::descending_in_key(&parent));
         if complete.locality.is_none() && complete.residency.is_none() {
-            Placement { locality: complete.locality, residency: complete.residency } =
-                Placement::of_table(edit, &parent);
+            Placement { locality: complete.locality, residency: complete.residency } = Placement::of_table(edit, &parent);
         }
     } else if let Some(model) = like::model_of_placement(create) {
         let source = like::source(edit, model)?;
@@ -61,9 +58,8 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
     let mut by_row = Placement::default();
     if create.partitioning.by.is_some() {
         by_row.residency = complete.residency.take();
-        by_row.locality = complete
-            .locality
-            .take_if(|own| by_row.residency.is_some() || matches!(own, LocalityClause::ByRow { .. }));
+        by_row.locality =
+            complete.locality.take_if(|own| by_row.residency.is_some() || matches!(own, LocalityClause::ByRow { .. }));
     }
     create_table::create(edit, &complete).await?;
 
@@ -76,6 +72,12 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
     if let Some(by) = &create.partitioning.by {
         table.partitioning = Some(Box::new(partitioning(edit, &table, by)?));
         guard::check_partitioned(&table)?;
+        if let Some(clause) = &by_row.locality {
+            locality::set_for_partitions(edit, &mut table, clause)?;
+        }
+        if let Some(call) = &by_row.residency {
+            policy_column::set_for_partitions(edit, &mut table, call)?;
+        }
     }
     edit.put_table(id, table).await?;
 
@@ -146,7 +148,7 @@ fn partitioning(edit: &Editor<'_>, table: &TableDescriptor, by: &PartitionBy) ->
             edit.snapshot().cluster_version.require(Feature::Of0_9("PARTITION BY HASH of a range type"))?;
         }
     }
-    Ok(Partitioning { strategy: by.strategy as i32, keys, members: Vec::new(), sort_keys })
+    Ok(Partitioning { strategy: by.strategy as i32, keys, members: Vec::new(), sort_keys, by_row: None })
 }
 
 fn key(

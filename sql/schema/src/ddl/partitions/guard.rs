@@ -4,8 +4,8 @@ use super::{invalid_table, table, wrong_type};
 use crate::ddl::foreign_key::cannot_alter_derived;
 use crate::ddl::inheritance::compatible;
 use crate::editor::Editor;
-use catalog::{IndexColumn, IndexDescriptor, LocalityKind, TableDescriptor};
-use planner::parse::ddl::{AlterTable, LocalityClause, NotNullDef, TableConstraint};
+use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
+use planner::parse::ddl::{AlterTable, NotNullDef, TableConstraint};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 fn for_partitions(what: &str, table: &TableDescriptor) -> SqlError {
@@ -22,9 +22,6 @@ pub fn no_exclusion() -> SqlError {
 /// # Errors
 /// 0A000.
 pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
-    if table.locality.kind() == LocalityKind::ByRow {
-        return Err(for_partitions("REGIONAL BY ROW", table));
-    }
     if table.primary.shard_column_id != 0 || table.primary.together.is_some_and(|group| group.parent_id != 0)
     {
         return Err(for_partitions("SHARD BY or INTERLEAVE", table));
@@ -129,8 +126,7 @@ pub fn check_on_partitioned(table: &TableDescriptor, action: &AlterTable) -> Sql
             table.name, key.parent.name
         ))
         .with_detail("This feature is not yet supported on partitioned tables."),
-        AlterTable::SetLocality(LocalityClause::ByRow { .. }) => for_partitions("REGIONAL BY ROW", table),
-        AlterTable::SetResidency { .. } => for_partitions("RESIDENCY", table),
+        AlterTable::SetResidency { monitor: true, .. } => for_partitions("MODE MONITOR", table),
         AlterTable::Distribute(_) => for_partitions("a distribution", table),
         _ => return Ok(()),
     })
