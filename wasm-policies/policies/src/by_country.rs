@@ -1,14 +1,26 @@
 //! `by-country(column)`: rows live in the region that their country belongs to. One column of text, the country's code.
+//! Case and surrounding spaces do not count.
 //!
 //! | setting | what it says | default |
 //! |---|---|---|
 //! | any region's name | the countries whose rows live there: `WITH ("eu-west" = 'DE FR IT', "us-east" = 'US CA')` | none |
-//! | `otherwise` | the region of all other countries | they are refused |
+//! | `otherwise` | the region of all other country codes | they are refused |
 //! | `stay` | columns that queries do not carry out of their region; `*` for all | none |
 //! | `aggregate`, `aggregate_by`, `group_size` | the aggregates that leave all the same, as `Stay` describes | none |
 
 use meridian_policy::{Aggregate, Column, Kind, PlaceExample, Policy, Residency, Settings, Value, domicile};
 use ready_made_policies::Stay;
+
+/// ISO 3166-1 alpha-2, and XK for Kosovo.
+const CODES: &str = "\
+    AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW \
+    BY BZ CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI \
+    FJ FK FM FO FR GA GB GD GE GF GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN \
+    IO IQ IR IS IT JE JM JO JP KE KG KH KI KM KN KP KR KW KY KZ LA LB LC LI LK LR LS LT LU LV LY MA MC MD ME \
+    MF MG MH MK ML MM MN MO MP MQ MR MS MT MU MV MW MX MY MZ NA NC NE NF NG NI NL NO NP NR NU NZ OM PA PE PF \
+    PG PH PK PL PM PN PR PS PT PW PY QA RE RO RS RU RW SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV \
+    SX SY SZ TC TD TF TG TH TJ TK TL TM TN TO TR TT TV TW TZ UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS XK \
+    YE YT ZA ZM ZW";
 
 struct ByCountry {
     /// Countries with their regions, sorted.
@@ -23,13 +35,14 @@ impl Policy for ByCountry {
         let mut regions: Vec<(String, String)> = Vec::new();
         for region in settings.names() {
             for country in settings.take_list(region) {
-                match find(&regions, country) {
+                let code = normalized(country);
+                match find(&regions, &code) {
                     Ok(other) => {
                         return Err(
                             [country, " is listed for both ", &regions[other].1, " and ", region].concat()
                         );
                     }
-                    Err(place) => regions.insert(place, (country.into(), region.into())),
+                    Err(place) => regions.insert(place, (code, region.into())),
                 }
             }
         }
@@ -77,12 +90,16 @@ impl Residency for ByCountry {
 
     fn place<'a>(&self, row: &[Value<'_>], domiciles: &[&'a str]) -> Result<&'a str, String> {
         let country = row[0].as_text().ok_or("the country is missing")?;
-        let region =
-            find(&self.regions, country).ok().map(|place| &self.regions[place].1).or(self.otherwise.as_ref());
-        domicile(
-            region.ok_or_else(|| ["no region is named for country '", country, "'"].concat())?,
-            domiciles,
-        )
+        let code = normalized(country);
+        let region = match (find(&self.regions, &code), &self.otherwise) {
+            (Ok(place), _) => &self.regions[place].1,
+            (Err(_), Some(otherwise)) if self.is_code(&code) => otherwise,
+            (Err(_), Some(_)) => {
+                return Err(["'", country, "' is no country code like those listed"].concat());
+            }
+            (Err(_), None) => return Err(["no region is named for country '", country, "'"].concat()),
+        };
+        domicile(region, domiciles)
     }
 
     fn transfer(&self, columns: &[&str], source: &str, _: &str) -> Result<(), String> {
@@ -92,6 +109,24 @@ impl Residency for ByCountry {
     fn aggregate(&self, aggregate: Aggregate<'_>, source: &str, _: &str) -> Result<u32, String> {
         self.stay.check_aggregate(aggregate, source)
     }
+}
+
+impl ByCountry {
+    /// Whether a value that is not listed names another country, and is not just another spelling of a listed one, such as DEU or UK.
+    fn is_code(&self, value: &str) -> bool {
+        let has_form_of = |listed: &str| {
+            let is_alike =
+                |(a, b): (u8, u8)| a.is_ascii_alphanumeric() && a.is_ascii_digit() == b.is_ascii_digit();
+            listed.len() == value.len() && value.bytes().zip(listed.bytes()).all(is_alike)
+        };
+        let is_assigned =
+            value.len() != 2 || CODES.as_bytes().chunks(3).any(|code| code.starts_with(value.as_bytes()));
+        self.regions.is_empty() || is_assigned && self.regions.iter().any(|(listed, _)| has_form_of(listed))
+    }
+}
+
+fn normalized(country: &str) -> String {
+    country.trim_ascii().to_ascii_uppercase()
 }
 
 /// Where the country is in the sorted list, or where it belongs.
@@ -138,6 +173,22 @@ mod tests {
             ask(&[("aggregate", "amount"), ("aggregate_by", "iban")], "count", &[], &["iban"]),
             Some(10)
         );
+    }
+
+    #[test]
+    fn only_other_country_codes_fall_to_otherwise() {
+        let (settings, regions) = ([("eu", "DE gr"), ("otherwise", "us")], ["eu", "us"]);
+        let place =
+            |country| meridian_policy::place::<ByCountry>(&settings, &[Value::text(country)], &regions).ok();
+        for (countries, region) in [
+            (&["DE", "de", "DE ", " De", "GR"][..], Some("eu")),
+            (&["US", "br ", "AD", "ZW"], Some("us")),
+            (&["DEU", "276", "Germany", "", " ", "D", "EL", "D-", "49"], None),
+        ] {
+            for country in countries {
+                assert_eq!(place(country), region, "{country:?}");
+            }
+        }
     }
 
     #[test]
