@@ -265,15 +265,18 @@ mod tests {
         let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places, None).await.unwrap());
         demo::make_database(&cluster, "secret", Default::default()).await.unwrap();
         let (address, _) = serve(&cluster, "eu-west", 1).await;
+        // Jobs read the rows of a restricted region through a router there.
+        serve(&cluster, "us-east", 2).await;
         let url = |database| format!("postgresql://root:secret@{address}/{database}?sslmode=require");
         let root = workload::postgres::connect(&url("app")).await.unwrap();
-        let regions = r#"create database shop primary region "eu-west" regions "eu-west", "us-east""#;
+        let regions =
+            r#"create database shop primary region "eu-west" regions "us-east" placement restricted"#;
         root.batch_execute(regions).await.unwrap();
         let client = workload::postgres::connect(&url("shop")).await.unwrap();
         let module = "from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US'";
         for sql in [
             &format!("create policy module by_country {module}, stay = 'iban')"),
-            "create table people (id int primary key, land text, iban text,
+            "create table people (id int, land text, iban text, primary key (id, land),
                 unique (land, id), unique (land, iban)) residency by_country(land)",
             "insert into people values (1, 'DE', 'i1'), (2, 'US', 'i2')",
         ] {

@@ -1,4 +1,5 @@
 -- Tables that PostgreSQL cannot express, each with a row outside of the primary region.
+alter database dump_regions add super region world values "eu-west", "us-east";
 create policy module by_country from builtin 'by-country' with ("eu-west" = 'FR', "us-east" = 'US');
 create table people (id int, note text not visible, primary key (meridian_region, id)) locality regional by row;
 create table customers (id int primary key, country text not null) residency by_country(country);

@@ -229,3 +229,7 @@ class Schema:
 
     def table(self, name: str) -> Table:
         return next(table for table in self.tables if table.name == name)
+
+    def may_copy_ids(self, table: Table) -> bool:
+        """Only the integers of a key may cross a border."""
+        return not self.is_restricted or table.primary_key is not None

@@ -121,6 +121,7 @@ def locking_scan(draw: Draw, table: Table) -> list[str]:
 @query(0.5)
 def temporary_table(draw: Draw, table: Table) -> list[str]:
     """It lies in the region of its router, so it may hold that region's marker."""
+    need(draw.schema.may_copy_ids(table))
     name, mark = draw.name("staged"), marker(REGIONS[draw.router]) if REGIONS[draw.router] in HOMES else "null"
     return [
         f"create temporary table {name} (id bigint, mark text) on commit drop",

@@ -170,6 +170,7 @@ def vector_search(draw: Draw, table: Table) -> list[Unit]:
 @scenario(3)
 def inherited_rows(draw: Draw, table: Table) -> list[Unit]:
     """A trigger creates a child for each group of rows. Other routers then read, change and alter them through the parent."""
+    need(draw.schema.may_copy_ids(table))
     wrapping, groups = new_wrapping(draw), draw.one([2, 3, 7])
     schema = wrapping.schema
     parent, window = f"{schema}.parent", draw.old_rows(table, 40)

@@ -47,7 +47,7 @@ key: Features[[Definition], None] = Features()
 
 def if_placement_allows(draw: Draw, line: str) -> str:
     """Whether a refusal was due is not decided here: if one is missing, the markers tell."""
-    return may("42P16", line) if draw.schema.is_restricted or "by_land" in draw.schema.modules else line
+    return may("42P16", line) if draw.schema.is_restricted else line
 
 
 def regions(draw: Draw, *more: str) -> str:
@@ -114,7 +114,7 @@ def computed_region_column(draw: Draw) -> Locality:
 
 @locality(2.5)
 def residency(draw: Draw) -> Locality:
-    need(draw.schema.primary_region)
+    need(draw.schema.is_restricted)
     return Locality("residency by_land(land)", "land", replace(computed_region("meridian_region"), is_implicit=True))
 
 
@@ -134,11 +134,7 @@ def unpartitioned(draw: Draw, definition: Definition) -> None:
 def partition_locality(draw: Draw) -> Locality:
     """A column that Meridian adds to a partition is not its parent's, so no key could have it and no INSERT could name it."""
     drawn = locality.draw(draw)
-    if not drawn.region_column or not drawn.region_column.is_implicit:
-        return drawn
-    if drawn.region_column.is_written or draw.schema.is_restricted:
-        return computed_region_column(draw)
-    return replace(drawn, region_column=None)
+    return computed_region_column(draw) if drawn.region_column and drawn.region_column.is_implicit else drawn
 
 
 def create_partition(table: Table, part: Partition) -> str:

@@ -283,6 +283,7 @@ def copy(draw: Draw, target: Target) -> list[str]:
 @write(1)
 def write_in_with(draw: Draw, target: Target) -> list[str]:
     """Deletes rows, and inserts as many others."""
+    need(draw.schema.may_copy_ids(target.table))
     window = draw.old_rows(target.table)
     target.table.next_id = max(target.table.next_id, window.last + 1)
     new = draw.new_rows(target.table, window.size)

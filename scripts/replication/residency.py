@@ -214,6 +214,7 @@ def a_new_locality_moves_rows_between_regional_streams(scene: Scene) -> None:
     """A table that moves leaves one regional stream and enters another. A stream of all regions ends at a new policy."""
     world = start(scene)
     paris, ohio = world.paris, world.ohio
+    paris.run("alter database world add super region everywhere values paris, dublin, ohio")
     paris.run("create table people (id uuid primary key default gen_random_uuid(), name text)")
     paris.run("create policy module homes from builtin 'by-country' with (paris = 'FR', otherwise = 'ohio')")
     french = subscribe(paris, "french", "for all tables with (region = 'paris')")

@@ -118,7 +118,7 @@ async fn a_view_reads_a_later_key_with_its_owners_rights(client: &Client) {
     assert_eq!(rows(client, insert).await, rows(client, "select ctid from badges").await);
 }
 
-/// Under PLACEMENT RESTRICTED a key is unique only within each region.
+/// Without its key, a table may have equal rows in two regions.
 async fn rows_with_one_key_in_two_regions_differ(demo: &Demo, client: &Client) {
     run(client, "create database apart primary region \"eu-west\" regions \"us-east\"").await;
     run(client, "alter database apart placement restricted").await;
@@ -132,8 +132,10 @@ async fn rows_with_one_key_in_two_regions_differ(demo: &Demo, client: &Client) {
     ] {
         run(&home, sql).await;
     }
-    run(&abroad, "insert into rest (id, meridian_region) values (7, 'us-east')").await;
+    let twin = "insert into rest (id, meridian_region) values (7, 'us-east')";
+    refused(&abroad, twin, "23505", "rest_pkey").await;
 
     run(&home, "alter table rest drop constraint rest_pkey").await;
+    run(&abroad, twin).await;
     assert_eq!(rows(&home, "select count(*), count(distinct ctid) from rest").await, "2|2");
 }

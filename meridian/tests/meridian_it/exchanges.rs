@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::demo::Demo;
-use super::sql::{refused, rows, run};
+use super::sql::{confine_to_own_regions, refused, rows, run};
 use std::time::Duration;
 use tokio_postgres::Client;
 use workload::postgres::connect;
@@ -243,6 +243,7 @@ async fn a_cancelled_shuffle_frees_its_places(eu: &Client, us: &Client) {
 
 async fn rows_that_may_travel_go_to_those_that_may_not(eu: &Client, us: &Client) {
     let module = "builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')";
+    confine_to_own_regions(us, "shop").await;
     run(us, &format!("create policy module by_country from {module}")).await;
     run(us, "create table people (k int, land text, iban text) residency by_country(land)").await;
     run(us, "insert into people values (5, 'US', 'i1'), (15, 'DE', 'i2'), (16, 'US', 'i3')").await;

@@ -1,7 +1,7 @@
 //! Foreign keys between regions: who is asked, what comes back, what is refused, and rows that move.
 
 use super::demo::Demo;
-use super::sql::{refused, rows, run};
+use super::sql::{confine_to_own_regions, refused, rows, run};
 use std::time::Duration;
 use tokio_postgres::Client;
 use workload::postgres::connect;
@@ -223,6 +223,7 @@ async fn rows_that_move_or_may_not_travel_keep_their_parents() {
     let module = |eu, us| {
         format!("from builtin 'by-country' with ('eu-west' = '{eu}', 'us-east' = '{us}', stay = 'iban')")
     };
+    confine_to_own_regions(&eu, "shop").await;
     run(&eu, &format!("create policy module m {}", module("DE", "US"))).await;
     let in_region = "foreign key (meridian_region, owner) references people (meridian_region, id)";
     let tables = format!(

@@ -1,7 +1,7 @@
 //! What a policy goes by tells where to look for a row, and none is missed while policies, their modules and the regions change.
 
 use super::demo::Demo;
-use super::sql::{refused, rows, run};
+use super::sql::{confine_to_own_regions, refused, rows, run};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::task::JoinSet;
@@ -43,6 +43,7 @@ async fn rows_are_found_where_their_policy_puts_them() {
     let demo = Demo::start();
     let root = connect(&demo.url).await.expect("a connection");
     run(&root, r#"create database shop primary region "eu-west" regions "us-east""#).await;
+    confine_to_own_regions(&root, "shop").await;
     let (here, there) = (open(&demo, 0).await, open(&demo, 1).await);
     let module = "policy module by_land";
     let with = |eu, us| format!("from builtin 'by-country' with ('eu-west' = '{eu}', 'us-east' = '{us}')");
@@ -122,10 +123,14 @@ async fn regions_come_and_go(here: &Client) {
     assert_eq!(rows(here, SPREAD).await, format!("eu-west|{each}\nus-east|{each}"));
     let seven = "select n from numbers where n = 5";
     assert_eq!(regions(here, seven).await, "meridian_region = 'us-east'");
-    run(here, r#"alter database shop add region "ap-south""#).await;
+    run(here, r#"alter database shop alter super region world values "eu-west", "us-east", "ap-south""#)
+        .await;
     let each = NUMBERS / 3;
     assert_eq!(rows(here, SPREAD).await, format!("eu-west|{each}\nus-east|{each}\nap-south|{each}"));
     assert_eq!(regions(here, seven).await, "meridian_region = 'ap-south'");
+    // Without the super region, and with keys that a border allows, only its rows keep the region.
+    run(here, "drop table rides, towns").await;
+    run(here, r#"alter database shop alter super region world values "eu-west", "us-east""#).await;
     let drop = r#"alter database shop drop region "ap-south""#;
     refused(here, drop, "2BP01", "rows of table \"numbers\" live there").await;
     assert_eq!(regions(here, seven).await, "meridian_region = 'ap-south'", "it is as before");

@@ -5,7 +5,7 @@ use crate::backups::{add_site, job};
 use crate::cut_off::until;
 use crate::demo::Demo;
 use crate::monitoring::total;
-use crate::sql::{refused, rows, run};
+use crate::sql::{confine_to_own_regions, refused, rows, run};
 use tokio_postgres::Client;
 
 const COLUMNS: &str = "id int primary key, country text, views int check (views >= 0), body text";
@@ -99,6 +99,7 @@ async fn a_document_that_must_stay_is_not_read_for_another_region_and_moves_with
     let demo = Demo::start();
     let create = r#"create database library primary region "eu-west" regions "us-east", "ap-south""#;
     run(&session(&demo, 0, "app").await.0, create).await;
+    confine_to_own_regions(&session(&demo, 0, "app").await.0, "library").await;
     let (eu, us) = (&session(&demo, 0, "library").await.0, &session(&demo, 1, "library").await.0);
     run(eu, "create policy module home from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'body')").await;
     run(eu, &format!("create table docs ({COLUMNS}) residency home (country)")).await;

@@ -26,6 +26,7 @@ mod cluster;
 mod collector;
 mod column_types;
 mod columnar;
+mod copies;
 mod cost;
 mod ctid;
 mod cut_off;

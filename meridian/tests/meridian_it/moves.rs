@@ -2,7 +2,7 @@
 
 use crate::cut_off::{connect, until};
 use crate::demo::Demo;
-use crate::sql::{refused, rows, run, table};
+use crate::sql::{confine_to_own_regions, refused, rows, run, table};
 use crate::together::becomes;
 use serde_json::Value;
 use tokio_postgres::Client;
@@ -131,7 +131,11 @@ async fn refusals_are_part_of_the_plan(client: &Client) {
         "insert into people values (1, 'DE', 'eu-west'), (2, 'US', 'us-east'), (3, 'US', 'atlantis')",
     )
     .await;
-    let by_policy = explained(client, "alter table people set residency by_country(country)").await;
+    let set = "alter table people set residency by_country(country)";
+    assert!(explained(client, set).await.contains("needs a border"));
+    confine_to_own_regions(client, "shop").await;
+    let by_policy = explained(client, set).await;
+    run(client, "alter database shop drop super region world").await;
     assert!(
         by_policy.contains("Copies 2 rows of \"people\"") && by_policy.contains("to shop/us-east"),
         "{by_policy}"

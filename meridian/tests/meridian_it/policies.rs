@@ -2,7 +2,7 @@
 //! row lives, and where in its table it lies.
 
 use super::demo::Demo;
-use super::sql::{refused, rows, run, table};
+use super::sql::{confine_to_own_regions, refused, rows, run, table};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,6 +33,7 @@ async fn policies_decide_where_rows_are() {
     let demo = Demo::start();
     let root = connect(&demo.url).await.expect("a connection");
     run(&root, r#"create database shop primary region "eu-west" regions "eu-west", "us-east""#).await;
+    confine_to_own_regions(&root, "shop").await;
     let shop = |url: &str| url.replace("/app?", "/shop?");
     let here = connect(&shop(&demo.urls[0])).await.expect("a connection in eu-west");
     let there = connect(&shop(&demo.urls[1])).await.expect("a connection in us-east");
@@ -130,6 +131,7 @@ async fn the_program_sends_a_module(url: &str, client: &Client) {
 }
 
 async fn a_module_says_where_rows_live(here: &Client, there: &Client) {
+    run(here, "create table banked (iban text)").await;
     run(
         here,
         "create table customers (id int primary key, country text, name text) residency by_country(country)",
@@ -230,7 +232,13 @@ async fn slips_in_settings_are_told(url: &str) {
     let settings = "with ('eu-wset' = 'DE', 'us-east' = 'US', stay = 'IBAN')";
     run(&client, &format!("create policy module slip from builtin 'by-country' {settings}")).await;
     let both = |table| vec![warning(table, "column \"IBAN\""), warning(table, "region \"eu-wset\"")];
-    assert_eq!(told("create table a (land text, iban text) residency slip(land)").await, both("a"));
+    let create = "create table a (land text, iban text) residency slip(land)";
+    refused(&client, create, "42704", "column \"IBAN\"").await;
+    run(&client, "set check_function_bodies = off").await;
+    assert_eq!(told(create).await, both("a"));
+
+    // A module that is in use goes on working.
+    run(&client, "reset check_function_bodies").await;
     run(&client, "create table b (land text, iban text)").await;
     assert_eq!(told("alter table b set residency slip(land) mode monitor").await, both("b"));
     assert_eq!(told("alter table b set residency slip(land)").await, both("b"));
@@ -238,8 +246,9 @@ async fn slips_in_settings_are_told(url: &str) {
     let replace = async |settings: &str| {
         told(&format!("alter policy module slip replace from builtin 'by-country' with ({settings})")).await
     };
-    let (a, b) = (warning("a", "column \"ibna\""), warning("b", "column \"ibna\""));
-    assert_eq!(replace("'eu-west' = 'DE', stay = 'ibna'").await, [a, b]);
+    let misspelt =
+        "alter policy module slip replace from builtin 'by-country' with (stay = 'ibna', 'eu-west' = 'DE')";
+    refused(&client, misspelt, "42704", "column \"ibna\"").await;
     assert_eq!(replace("'eu-west' = 'DE', stay = 'iban'").await, Vec::<String>::new());
     run(&client, "drop table a, b; drop policy module slip").await;
 }

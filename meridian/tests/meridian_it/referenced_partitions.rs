@@ -3,7 +3,7 @@
 use crate::backends::session;
 use crate::demo::Demo;
 use crate::scene::Scene;
-use crate::sql::{refused, rows, run};
+use crate::sql::{confine_to_own_regions, refused, rows, run};
 use tokio_postgres::Client;
 
 const LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
@@ -196,6 +196,7 @@ async fn the_policy_of_one_partition_keeps_its_keys_out_of_errors() {
     let database = r#"create database bank primary region "eu-west" regions "us-east""#;
     run(&session(&demo, 0, "app").await.0, database).await;
     let (eu, us) = (session(&demo, 0, "bank").await.0, session(&demo, 1, "bank").await.0);
+    confine_to_own_regions(&eu, "bank").await;
     let tables = r#"create policy module m from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban');
         create table plans (id int primary key);
         create table t (kind int, iban text, land text, plan int references plans on delete cascade, primary key (kind, iban))

@@ -307,12 +307,9 @@ async fn a_change_waits_for_rows_that_it_must_not_see(demo: &Demo, here: &Client
     )
     .await;
     assert_eq!(rows(&there, "select * from later where false or n = 1").await.split('|').count(), 3);
-    // A key that was given by hand, and is there once in each region, cannot be in one place.
-    let tag = "00000000-0000-0000-0000-000000000001";
-    for client in [here, &there] {
-        run(client, &format!("insert into later (n, tag) values (2, '{tag}')")).await;
-    }
-    refused(here, "alter table later set locality global", "23505", "could not create unique index").await;
+    let insert = "insert into later (n, tag) values (2, '00000000-0000-0000-0000-000000000001')";
+    run(here, insert).await;
+    refused(&there, insert, "23505", "later_tag_key").await;
 }
 
 /// From the moment on at which the client hears of it.

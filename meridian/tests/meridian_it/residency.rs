@@ -2,7 +2,7 @@
 
 use crate::backends::session;
 use crate::demo::Demo;
-use crate::sql::{refused, rows, run};
+use crate::sql::{confine_to_own_regions, refused, rows, run};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use tokio_postgres::{Client, error::DbError};
@@ -25,7 +25,7 @@ impl Hearing {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn copies_stay_at_home_or_warn() {
+async fn copies_stay_at_home() {
     let demo = Demo::start();
     let shop = r#"create database shop primary region "eu-west" regions "us-east" placement restricted"#;
     run(&session(&demo, 0, "app").await.0, shop).await;
@@ -38,26 +38,29 @@ async fn copies_stay_at_home_or_warn() {
     run(&eu.0, tables).await;
 
     temporary_tables_lie_at_their_router(&demo, &us).await;
-    create_table_as_warns_of_rows_from_abroad(&eu, &us).await;
+    create_table_as_refuses_rows_from_abroad(&eu, &us).await;
     estimates_tell_nothing_of_hidden_rows(&eu.0).await;
     statistics_under_a_policy_stay_at_home(&demo).await;
+    crate::copies::check(&demo).await;
 }
 
 async fn statistics_under_a_policy_stay_at_home(demo: &Demo) {
     let bank = r#"create database bank primary region "eu-west" regions "us-east""#;
     run(&session(demo, 0, "app").await.0, bank).await;
     let us = Hearing::at(demo, 1, "bank").await;
+    confine_to_own_regions(&us.0, "bank").await;
     let query = "select most_common_vals from pg_stats";
     run(&us.0, &format!("create materialized view earlier as {query}")).await;
 
     let module = "builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')";
     run(&us.0, &format!("create policy module banking from {module}")).await;
     run(&us.0, "create table accounts (id int, country text, iban text) residency banking (country)").await;
+    run(&us.0, "insert into accounts values (1, 'US', 'a'), (2, 'US', 'a'); analyze accounts").await;
 
     let leak = r#"values of pg_stats in region "eu-west", which its residency policy forbids"#;
     refused(&us.0, &format!("create materialized view later as {query}"), "42P16", leak).await;
     refused(&us.0, "refresh materialized view earlier", "42P16", leak).await;
-    assert!(us.warnings(&format!("create table made as {query}")).await.ends_with(leak));
+    refused(&us.0, &format!("create table made as {query}"), "42501", leak).await;
 }
 
 async fn temporary_tables_lie_at_their_router(demo: &Demo, us: &Hearing) {
@@ -84,24 +87,29 @@ async fn temporary_tables_lie_at_their_router(demo: &Demo, us: &Hearing) {
     assert_eq!(rows(&elsewhere, locality).await, "REGIONAL BY TABLE IN PRIMARY REGION");
 }
 
-async fn create_table_as_warns_of_rows_from_abroad(eu: &Hearing, us: &Hearing) {
+async fn create_table_as_refuses_rows_from_abroad(eu: &Hearing, us: &Hearing) {
     let far = r#"rows of table "far" in region "eu-west""#;
+    run(&us.0, "insert into far values (11), (11); analyze far; insert into people values (1)").await;
+    run(&eu.0, "insert into people values (2); alter table people add name text").await;
     for (client, kind, query, leak) in [
         (us, "", "select * from far", far),
-        (eu, "", "select count(*) from everything", far),
+        (eu, "", "select count(*) from everything", ""),
+        (eu, "", "select sum(id) from everything", far),
         (eu, "temp", "select (select max(id) from far)", far),
         (us, "", "with gone as (delete from far returning id) select * from gone", far),
         (us, "", "select most_common_vals from pg_stats", r#"values of pg_stats in region "eu-west""#),
         (us, "temp", "select * from people", r#"rows of table "people" in region "us-east""#),
+        (us, "temp", "select id from people", ""),
         (us, "temp", "select * from people where meridian_region = 'us-east'", ""),
         (us, "", "select * from far with no data", ""),
         (us, "", "select * from whole where id = 3 union all select * from plans", ""),
     ] {
-        let said = client.warnings(&format!("create {kind} table made as {query}; drop table made")).await;
-        let warning = format!("table \"made\" may now store {leak}, which PLACEMENT RESTRICTED forbids");
-        assert_eq!(said, if leak.is_empty() { "" } else { &warning }, "{query}");
+        let create = format!("create {kind} table made as {query}; drop table made");
+        match leak {
+            "" => assert_eq!(client.warnings(&create).await, ""),
+            leak => refused(&client.0, &create, "42501", leak).await,
+        }
     }
-    assert_eq!(us.warnings("insert into near select * from far").await, "");
 }
 
 async fn estimates_tell_nothing_of_hidden_rows(client: &Client) {

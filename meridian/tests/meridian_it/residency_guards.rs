@@ -75,7 +75,7 @@ async fn no_guard_stops_at_a_function() {
     assert!(!holds_marker(&dir.path().join("eu-west")) && !holds_marker(&dir.path().join("ap-south")));
     assert!(report_that(&eu.0, |_| true).await.subject.unverified.is_none());
 
-    create_table_as_warns(&us).await;
+    create_table_as_is_refused(&us.0).await;
     columns_stay_and_placement_changes_are_checked(&demo).await;
 }
 
@@ -293,28 +293,23 @@ async fn job_errors_quote_no_row(eu: &Client, us: &Client) {
     assert!(errors.contains("SQLSTATE P0001") && !errors.contains(MARKER), "{errors}");
 }
 
-async fn create_table_as_warns(us: &Hearing) {
-    let warning = format!("table \"made\" may now store {FAR}");
+async fn create_table_as_is_refused(us: &Client) {
     for query in QUERIES {
-        run(&us.0, CURSORS).await;
-        run(&us.0, "begin; select opened('of_variable')").await;
-        assert_eq!(us.warnings(&format!("create table made as {query}; rollback")).await, warning, "{query}");
+        run(us, CURSORS).await;
+        run(us, "begin; select opened('of_variable')").await;
+        refused(us, &format!("create table made as {query}"), "42501", FAR).await;
+        run(us, "rollback").await;
     }
 
-    let in_block = |value| {
-        format!(
-            "do $$ declare x text := point(1); begin create table made as select {value} v; drop table made; end $$"
-        )
-    };
-    assert_eq!(us.warnings(&in_block("x")).await, warning);
     for create in [
+        "create table made as select x v",
         "execute format('create table made as select %L v', x)",
         "perform set_config('test.value', x, true); create table made as select current_setting('test.value')",
     ] {
-        assert_eq!(us.warnings(&after_read(&format!("{create}; drop table made"))).await, warning);
+        refused(us, &after_read(create), "42501", FAR).await;
     }
     let at_home = "dynamic($q$select v from people where meridian_region = 'eu-west'$q$)";
-    assert_eq!(us.warnings(&format!("create table made as select {at_home}")).await, "");
+    run(us, &format!("create table made as select {at_home}")).await;
 }
 
 async fn columns_stay_and_placement_changes_are_checked(demo: &Demo) {
@@ -322,16 +317,11 @@ async fn columns_stay_and_placement_changes_are_checked(demo: &Demo) {
     run(&Hearing::at(demo, 0, "app").await.0, bank).await;
     let (eu, us) = (Hearing::at(demo, 0, "bank").await, Hearing::at(demo, 1, "bank").await);
     for sql in [
-        "create policy module banking from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')",
-        "create table accounts (id uuid primary key default gen_random_uuid(), country text, iban text) residency banking (country)",
-        "create function ibans() returns setof text language sql as $$ select iban from accounts where country = 'US' $$",
         r#"create table notes (v text); create table far (v text primary key) locality regional by table in "us-east""#,
         "alter table far split at values ('boundary')",
     ] {
         run(&us.0, sql).await;
     }
-    refused(&us.0, "create materialized view m as select ibans()", "42P16", "its residency policy forbids")
-        .await;
 
     // The view shows the length of a boundary that its router knows.
     let boundaries = "select count(*) from meridian_catalog.table_ranges where start_key like '%(11 bytes)'";
@@ -342,33 +332,19 @@ async fn columns_stay_and_placement_changes_are_checked(demo: &Demo) {
     let said = eu.warnings(r#"begin; alter database bank set primary region "us-east"; rollback"#).await;
     assert_eq!(said, r#"restricted tables move from region "eu-west" to region "us-east": "notes""#);
 
-    let insert = |key, country| format!("insert into accounts values (md5('{key}')::uuid, '{country}')");
-    run(&eu.0, &format!("{}; {}", insert("a", "DE"), insert("b", "DE"))).await;
-    run(&us.0, &insert("a", "US")).await;
-    let lift = "alter database bank placement default";
-    refused(&eu.0, lift, "23505", r#""accounts" has duplicate keys in different regions (1)"#).await;
-    run(&us.0, "delete from accounts where country = 'US'").await;
-
-    run(
-        &us.0,
-        "create table cards (id uuid default gen_random_uuid() unique deferrable) locality regional by row",
-    )
-    .await;
-    for client in [&eu.0, &us.0] {
-        run(client, "insert into cards values (md5('a')::uuid)").await;
+    for sql in [
+        r#"alter database bank add super region world values "eu-west", "us-east""#,
+        "create policy module banking from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')",
+        "create table accounts (country text, iban text) residency banking (country)",
+        "create function ibans() returns setof text language sql as $$ select iban from accounts where country = 'US' $$",
+        "insert into accounts values ('US', 'US12'); insert into notes select country from accounts where country = 'US'",
+    ] {
+        run(&us.0, sql).await;
     }
-    refused(&us.0, lift, "23505", "cards_id_key").await;
-    let repair = "delete from cards where meridian_region = 'us-east'";
-
-    // The commit finds a duplicate that was written after the statement's comparison.
-    for own_write in [String::new(), insert("c", "DE")] {
-        run(&eu.0, &format!("begin; {repair}; {lift}; {own_write}")).await;
-        run(&us.0, &insert("a", "US")).await;
-        refused(&eu.0, "commit", "23505", "accounts_pkey").await;
-        run(&us.0, "delete from accounts where country = 'US'").await;
-    }
-    assert_eq!(eu.warnings(&format!("begin; {repair}; {lift}; commit")).await, "");
-    refused(&us.0, &insert("b", "US"), "23505", "accounts_pkey").await;
+    let by_policy = "its residency policy forbids";
+    refused(&us.0, "create materialized view m as select ibans()", "42P16", by_policy).await;
+    refused(&us.0, "insert into notes select iban from accounts where country = 'US'", "42501", by_policy)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

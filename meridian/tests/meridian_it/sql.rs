@@ -60,3 +60,12 @@ impl WarnedClient {
         Vec::from_iter(self.warnings.try_iter()).join("\n")
     }
 }
+
+/// Puts all regions of a database into the super region `world`. Its tables may then have policies, and keys of any kind.
+pub async fn confine_to_own_regions(client: &Client, database: &str) {
+    let members = format!(
+        "select string_agg(quote_ident(region), ', ') from meridian_catalog.regions where database = '{database}'"
+    );
+    let members = rows(client, &members).await;
+    run(client, &format!("alter database {database} add super region world values {members}")).await;
+}

@@ -2,7 +2,7 @@
 
 use super::demo::Demo;
 use super::monitoring::get;
-use super::sql::{refused, rows, run};
+use super::sql::{confine_to_own_regions, refused, rows, run};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio_postgres::Client;
@@ -178,6 +178,7 @@ async fn values_are_shown_only_where_their_rows_may_go() {
     run(&root, r#"create database shop primary region "eu-west" regions "us-east""#).await;
     let at = async |region: usize| connect(&demo.urls[region].replace("/app?", "/shop?")).await.unwrap();
     let (eu, us) = (at(0).await, at(1).await);
+    confine_to_own_regions(&eu, "shop").await;
     for sql in [
         "create policy module lands from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US')",
         "create table guarded (land text) residency lands(land)",
@@ -196,6 +197,7 @@ async fn values_are_shown_only_where_their_rows_may_go() {
     assert_eq!(rows(&us, shown).await, "guarded|NULL\nhome|{DE}\nspread|{DE,US}");
 
     run(&eu, "alter database shop placement restricted").await;
+    run(&eu, "alter database shop drop super region world").await;
     assert_eq!(rows(&eu, shown).await, "guarded|{DE}\nhome|{DE}\nspread|NULL");
     assert_eq!(rows(&us, shown).await, "guarded|NULL\nhome|NULL\nspread|NULL");
     assert_eq!(tuples(&us, "spread").await, "5");

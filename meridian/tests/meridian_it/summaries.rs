@@ -4,7 +4,7 @@ use super::backends::session;
 use super::cut_off::until;
 use super::demo::Demo;
 use super::monitoring::get;
-use super::sql::{refused, rows, run};
+use super::sql::{confine_to_own_regions, refused, rows, run};
 use tokio_postgres::Client;
 
 const REGIONS: &str =
@@ -23,6 +23,7 @@ async fn aggregates_leave_and_their_rows_stay() {
     let demo = Demo::start();
     let create = r#"create database shop primary region "eu-west" regions "us-east", "ap-south""#;
     run(&session(&demo, 0, "app").await.0, create).await;
+    confine_to_own_regions(&session(&demo, 0, "app").await.0, "shop").await;
     let open = async |n: usize| session(&demo, n, "shop").await.0;
     let (eu, us) = (open(0).await, open(1).await);
     run(&us, &format!("create policy module m from builtin 'by-country' with ({REGIONS}, {AGGREGATES})"))

@@ -13,16 +13,17 @@ const SCHEMA: &str = r#"
     create table member (v text) locality regional by table in "ap-south";
     create table outside (v text primary key) locality regional by table in "us-east";
     create table everywhere (v text) locality global;
-    create table accounts (land text, iban text) residency lands (land) within super region;
-    create table strict (land text, iban text) residency lands (land);
     create table child (v text references home on delete cascade) locality regional by table in "ap-south";
     create function act() returns trigger language plpgsql as $$
         begin execute current_setting('test.command'); return null; end $$;
     create trigger act after update on member for each row execute function act();
     create trigger act after delete on child for each row execute function act();
-    create trigger act after insert on accounts for each row execute function act();
-    create trigger act after insert on strict for each row execute function act();
     insert into member values ('secret'), ('secret')"#;
+const POLICIES: &str = "
+    create table accounts (land text, iban text) residency lands (land) within super region;
+    create table strict (land text, iban text) residency lands (land);
+    create trigger act after insert on accounts for each row execute function act();
+    create trigger act after insert on strict for each row execute function act()";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn copies_stay_within_the_super_region_under_both_placements() {
@@ -36,18 +37,22 @@ async fn copies_stay_within_the_super_region_under_both_placements() {
     run(&eu.0, "create policy module lands from builtin 'by-country' with ('eu-west' = 'DE', stay = 'iban')")
         .await;
     run(&eu.0, SCHEMA).await;
-    the_clause_of_a_policy_is_shown(&eu.0).await;
+    refused(&eu.0, POLICIES, "42P16", r#"the rows of region "us-east" would be stored in every region"#)
+        .await;
     a_tenant_is_named_only_to_members(&eu.0).await;
     a_cascade_passes_from_one_member_to_another(&Hearing::at(&demo, 1, "shop").await.0).await;
 
     for placement in ["default", "restricted"] {
         run(&eu.0, &format!("alter database shop placement {placement}")).await;
         triggers_write_to_members(&us.0).await;
-        a_policy_narrows_triggers_unless_it_is_within(&eu.0).await;
         cascades_fire_triggers_at_members(&eu.0, &us.0).await;
         views_and_new_tables_take_rows_of_members(&eu, &us).await;
         only_members_spill_and_keep_statistics(&eu.0, &us.0).await;
     }
+
+    run(&eu.0, POLICIES).await;
+    the_clause_of_a_policy_is_shown(&eu.0).await;
+    a_policy_narrows_triggers_unless_it_is_within(&eu.0).await;
 
     let before = rows(&eu.0, "select now()::text").await;
     run(&eu.0, "drop table child; create materialized view kept as table member").await;
@@ -156,8 +161,8 @@ async fn views_and_new_tables_take_rows_of_members(eu: &Hearing, us: &Hearing) {
     run(&eu.0, "drop materialized view m").await;
 
     assert_eq!(us.warnings("create table made as table member; drop table made").await, "");
-    let said = us.warnings("create temp table made as table member; drop table made").await;
-    assert!(said.ends_with(r#"in region "us-east", which a super region forbids"#), "{said}");
+    let leak = r#"in region "us-east", which a super region forbids"#;
+    refused(&us.0, "create temp table made as table member", "42501", leak).await;
 
     let split = |table: &str| format!("alter table {table} split at select max(v) from member");
     run(&eu.0, &split("home")).await;

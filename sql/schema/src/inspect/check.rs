@@ -103,7 +103,7 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
             continue;
         }
         let entry = IndexEntry::new(&subject.table, index)?;
-        if index.is_searched() && is_hidden {
+        if is_hidden && (index.is_searched() || !index.may_repeat_keys) {
             finding.gap = Some(NOT_COMPARED.to_owned());
             continue;
         }

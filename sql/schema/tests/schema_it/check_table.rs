@@ -107,7 +107,7 @@ fn regions_are_compared_unless_a_policy_keeps_the_keys_at_home() {
         let client = world.connect(0, "owner").await;
         for sql in [
             "ALTER DATABASE app SET PRIMARY REGION eu",
-            "ALTER DATABASE app ADD REGION us",
+            "ALTER DATABASE app ADD SUPER REGION world VALUES eu, us",
             "CREATE POLICY MODULE lands FROM BUILTIN 'by-country' WITH ('eu' = 'DE', 'us' = 'US')",
             "CREATE TABLE t (id int PRIMARY KEY, iban text UNIQUE, land text) RESIDENCY lands(land)",
             "INSERT INTO t VALUES (1, 'a', 'DE'), (2, NULL, 'DE'), (3, NULL, 'US')",

@@ -66,32 +66,19 @@ fn any_key_is_allowed_until_a_border_runs_between_the_regions() {
 }
 
 #[test]
-fn a_region_joins_only_if_its_keys_differ_from_those_of_the_members() {
-    under("RESTRICTED", CELLS, async |_, [de, fr, us]| {
-        for sql in [BY_UUID, FRANCE_LEAVES, SAME_UUID] {
-            de.lines(sql).await;
-        }
-        fr.lines(SAME_UUID).await;
-        assert_eq!(de.refusal(FRANCE_JOINS).await, "23505");
-        assert_eq!(us.refusal(FRANCE_JOINS).await, "55000");
-
-        fr.lines("DELETE FROM t WHERE meridian_region = 'fr'").await;
-        de.lines(FRANCE_JOINS).await;
-        assert_eq!(fr.refusal(SAME_UUID).await, "23505");
-    });
-}
-
-#[test]
-fn no_other_way_to_remove_the_last_border_skips_the_comparison() {
-    under("DEFAULT", CELLS, async |_, [de, fr, _]| {
+fn a_supplied_key_is_checked_in_every_region() {
+    under_both(async |_, [de, fr, us]| {
         for sql in [ADD_OUTSIDER, BY_UUID, SAME_UUID] {
             de.lines(sql).await;
         }
-        fr.lines(SAME_UUID).await;
-        assert_eq!(de.refusal("ALTER DATABASE app DROP SUPER REGION eu").await, "23505");
-
-        de.lines("ALTER DATABASE app DROP REGION us").await;
-        assert_eq!(de.refusal("ALTER TABLE t ALTER id DROP DEFAULT").await, "23505");
+        for client in [&fr, &us] {
+            assert_eq!(client.refusal(SAME_UUID).await, "23505");
+            client.lines(&format!("{SAME_UUID} ON CONFLICT (id) DO NOTHING")).await;
+            client.lines("INSERT INTO t (v) VALUES (1)").await;
+            let update = "UPDATE t SET id = md5('a')::uuid WHERE meridian_region = gateway_region()";
+            assert_eq!(client.refusal(update).await, "23505");
+        }
+        assert_eq!(de.lines("SELECT v FROM t WHERE id = md5('a')::uuid").await.len(), 1);
     });
 }
 
@@ -188,9 +175,18 @@ fn the_border_of_a_policy_follows_its_clause_and_the_members() {
 fn a_policy_within_a_super_region_waits_at_the_version_gate() {
     at_version(ClusterVersion::V0_9, ONE_REGION, async |_, client| {
         client.lines("ALTER DATABASE app SET PRIMARY REGION eu").await;
-        client.lines(MODULE).await;
+        client.lines(&MODULE.replace("'de'", "'eu'")).await;
         let error = client.run(ACCOUNTS).await.unwrap_err();
         assert!(error.message.contains("WITHIN SUPER REGION"), "{error:?}");
+    });
+}
+
+#[test]
+fn a_regional_partitioned_table_waits_at_the_version_gate() {
+    at_version(ClusterVersion::V0_10, ONE_REGION, async |_, client| {
+        client.lines("ALTER DATABASE app SET PRIMARY REGION eu").await;
+        let create = "CREATE TABLE t (year int) PARTITION BY LIST (year) LOCALITY REGIONAL BY ROW";
+        assert_eq!(client.refusal(create).await, "55000");
     });
 }
 

@@ -1,0 +1,210 @@
+//! Keys, copies and new tables keep to the borders of a restricted database.
+
+use crate::backends::session;
+use crate::demo::Demo;
+use crate::sql::{refused, rows, run};
+use tokio_postgres::Client;
+
+const SCHEMA: &str = r#"
+    create table accounts (iban text);
+    create policy module homes from builtin 'by-country' with ('eu-west' = 'DE', otherwise = 'us-east', stay = 'iban');
+    create table people (id uuid primary key default gen_random_uuid(), country text, name text) residency homes(country);
+    create table far (id int primary key, v text) locality regional by table in "us-east";
+    create table near (id int primary key, v text);
+    create table everywhere (v text) locality global;
+    create table spread (id uuid, v text) locality regional by row;
+    create view shown as select * from far;
+    create view passed as select * from near;
+    create function keep() returns trigger language plpgsql as 'begin insert into near values (9, old.v); return old; end';
+    create trigger keep instead of delete or update on shown for each row execute function keep();
+    create function pass() returns trigger language plpgsql as 'begin insert into near values (new.*); return new; end';
+    create trigger pass instead of insert on passed for each row execute function pass();
+    create function copy_far() returns void language sql as 'insert into near select id + 10, v from far'"#;
+const ROWS: &str = "insert into far values (1, 'abroad'); insert into near values (1, 'home');
+    insert into people (country, name) values ('de ', 'Anna'), ('US', 'Uma')";
+const ABROAD: &str = "which PLACEMENT RESTRICTED forbids";
+
+pub async fn check(demo: &Demo) {
+    let create = r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#;
+    run(&session(demo, 0, "app").await.0, create).await;
+    let (eu, us) = (session(demo, 0, "vault").await.0, session(demo, 1, "vault").await.0);
+    run(&eu, SCHEMA).await;
+    run(&eu, ROWS).await;
+
+    every_kind_of_copy_is_refused(&us).await;
+    harmless_writes_are_allowed(&eu).await;
+    a_before_trigger_cannot_fill_a_row_from_abroad(&eu).await;
+    only_an_owner_or_a_function_declares_an_export(&eu).await;
+    supplied_keys_are_checked_or_refused(&eu, &us).await;
+    new_tables_get_the_placement_of_their_model(&eu).await;
+    descendants_follow_a_change_of_placement(&eu).await;
+
+    let outside = session(demo, 2, "vault").await.0;
+    refused(&outside, "insert into spread (v) values ('x')", "42501", r#"no rows in region "ap-south""#)
+        .await;
+    run(&outside, "insert into spread (v, meridian_region) values ('x', 'us-east')").await;
+    refused(&eu, "insert into people (country) values ('DEU')", "23514", "no country code").await;
+    refused(&eu, "alter database vault placement default", "42P16", "needs a border").await;
+}
+
+fn block(statements: &str) -> String {
+    format!("do $$ declare x text; n int; r record; begin {statements}; end $$")
+}
+
+async fn every_kind_of_copy_is_refused(us: &Client) {
+    let merge = "merge into near n using far f on n.id = f.id";
+    for sql in [
+        "insert into near select 2, v from far",
+        "insert into near select 2, max(upper(v)) from shown",
+        "insert into near select 2, lag(v, 0) over () from far",
+        "insert into near select 2, 'a' union select 3, v from far",
+        "insert into near select 2, x from far, lateral unnest(array[v]) x",
+        "insert into near select 2, f::text from far f",
+        "insert into near values (2, (select v from far))",
+        "insert into near values (1) on conflict (id) do update set v = (select v from far)",
+        "insert into near values (1) on conflict (id) do update set v = (select v from far where id = excluded.id)",
+        "insert into everywhere select v from near",
+        "insert into spread (v) select name from people",
+        "insert into passed select 2, v from far",
+        "update near set v = far.v from far",
+        "update near set v = (select v from far where far.id = near.id)",
+        "update shown set id = 2",
+        "delete from shown",
+        &format!("{merge} when matched then update set v = f.v"),
+        &format!("{merge} + 1 when not matched then insert values (2, f.v)"),
+        "with gone as (delete from far returning v) insert into everywhere select * from gone",
+        "with kept as materialized (table far), w as (insert into near select 2, v from kept) select 1",
+        "with recursive r (n, v) as (select 2, '' union select n + 1, far.v from r, far where n < 3) insert into near table r",
+        "create table made as table far",
+        "create temp table made as table near",
+        "select copy_far()",
+        &block("select v into x from far; insert into near values (2, x)"),
+        &block("for r in table far loop update near set v = r.v; end loop"),
+        &block(
+            "update far set v = v returning v into x; execute format('insert into near values (2, %L)', x)",
+        ),
+        // The row is still in the transaction's buffer.
+        "insert into far values (5, 'new'); insert into near values (5, (select v from far where id = 5))",
+    ] {
+        refused(us, sql, "42501", ABROAD).await;
+    }
+    assert_eq!(rows(us, "table near").await, "1|home");
+}
+
+async fn harmless_writes_are_allowed(eu: &Client) {
+    let anna = rows(eu, "select id from people where name = 'Anna'").await;
+    for sql in [
+        "insert into near select id + 1, 'constant' from far where v = 'abroad'",
+        "insert into near select 2, count(*) from far",
+        "update near set v = near.v || '!' from far where far.id = near.id and far.v <> ''",
+        "update people set name = upper(name)",
+        "merge into near n using far f on n.id = f.id when matched then update set v = n.v || f.id",
+        "with gone as (delete from far returning id + 1 n) insert into near select n from gone",
+        "insert into near select 2, name from people where name = 'Anna'",
+        &format!("insert into near values (2, (select name from people where id = '{anna}'))"),
+        "insert into spread (id, v, meridian_region) select id, name, meridian_region from people;
+         update spread s set v = p.name || s.v from people p where p.id = s.id",
+        &block(&format!(
+            "select name into x from people where id = '{anna}'; insert into near values (2, x)"
+        )),
+        &block("x := 'given'; update far set v = x; update near set v = x"),
+        &block("x := 'given'; if exists (select from far where v <> x) then update near set v = x; end if"),
+    ] {
+        run(eu, &format!("begin; {sql}; rollback")).await;
+    }
+}
+
+async fn a_before_trigger_cannot_fill_a_row_from_abroad(eu: &Client) {
+    let setup = "create table filled (v text);
+        create function fill() returns trigger language plpgsql as 'begin select v into new.v from far; return new; end';
+        create trigger fill before insert on filled for each row execute function fill()";
+    run(eu, setup).await;
+    refused(eu, "insert into filled values (null)", "42501", ABROAD).await;
+    run(eu, "alter function fill set meridian.may_export = on").await;
+    assert_eq!(rows(eu, "insert into filled values (null) returning v").await, "abroad");
+}
+
+async fn only_an_owner_or_a_function_declares_an_export(eu: &Client) {
+    let export = "set local meridian.may_export = on; insert into near select 2, v from far";
+    run(eu, "create role exporter; grant all on far, near to exporter").await;
+    refused(eu, &format!("set local role exporter; {export}"), "42501", ABROAD).await;
+    run(eu, export).await;
+
+    run(eu, "alter function copy_far set meridian.may_export = on").await;
+    run(eu, "set local role exporter; select copy_far()").await;
+    assert_eq!(rows(eu, "select count(*) from near where v = 'abroad'").await, "2");
+}
+
+async fn supplied_keys_are_checked_or_refused(eu: &Client, us: &Client) {
+    let anna = rows(eu, "select id from people where name = 'Anna'").await;
+    let insert = format!("insert into people values ('{anna}', 'US')");
+    refused(us, &insert, "23505", "people_pkey").await;
+    run(us, &format!("{insert} on conflict (id) do nothing")).await;
+    assert_eq!(rows(us, "select count(*) from people").await, "2");
+
+    let tables = "create policy module closed from builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = '*');
+        create table secrets (id uuid primary key default gen_random_uuid(), country text) residency closed(country);
+        create table numbered (country text, id int, primary key (country, id)) residency closed(country)";
+    run(eu, tables).await;
+    run(eu, "insert into secrets (country) values ('DE'); insert into numbered values ('DE', 1)").await;
+    refused(eu, &format!("insert into secrets values ('{anna}', 'DE')"), "42501", "supplied key").await;
+    refused(eu, "insert into numbered values ('DE', 1)", "23505", "numbered_pkey").await;
+    let ids =
+        "insert into spread (id, meridian_region) select id, 'us-east' from secrets where country = 'DE'";
+    refused(eu, ids, "42501", "its residency policy forbids").await;
+}
+
+async fn placements(client: &Client, pattern: &str) -> String {
+    let tables = format!("meridian_catalog.tables where database = 'vault' and table_name like '{pattern}'");
+    rows(client, &format!("select distinct locality, residency from {tables} order by 1")).await
+}
+
+const BY_POLICY: &str = r#"REGIONAL BY ROW|"homes"("country")"#;
+
+async fn new_tables_get_the_placement_of_their_model(eu: &Client) {
+    for sql in [
+        "create table events (year int, country text, iban text) partition by list (year) residency homes(country)",
+        "create table events_1 partition of events for values in (1)",
+        "create table events_2 partition of events for values in (2) partition by list (country)",
+        "create table events_2_all partition of events_2 default",
+        "create table events_3 (like events including all); alter table events attach partition events_3 for values in (3)",
+        "create table events_of_people (like people including all); insert into events_of_people table people",
+        "insert into events select generate_series(1, 3), 'US', 'US12'",
+        "create table far_too (like far including all); create table plain (like events including all excluding locality)",
+    ] {
+        run(eu, sql).await;
+    }
+    assert_eq!(placements(eu, "events%").await, BY_POLICY);
+    assert_eq!(placements(eu, "far%").await, r#"REGIONAL BY TABLE IN "us-east"|NULL"#);
+    for year in 1..=3 {
+        refused(eu, &format!("select iban from events where year = {year}"), "42501", "iban").await;
+    }
+    refused(eu, "alter table events attach partition plain default", "42P16", "no residency policy").await;
+
+    run(eu, "alter table events rename country to land").await;
+    run(eu, "create table later partition of events default").await;
+    assert_eq!(placements(eu, "later").await, BY_POLICY.replace("country", "land"));
+    assert!(rows(eu, "show create table events").await.contains("REGIONAL BY ROW RESIDENCY homes(land)"));
+}
+
+async fn descendants_follow_a_change_of_placement(eu: &Client) {
+    let tables = "create table tree (id int, country text) partition by list (id); create table tree_1 partition of tree default;
+        create table own partition of tree for values in (2) locality global;
+        create table line (id int, country text); create table line_1 () inherits (line);
+        insert into tree values (1, 'DE'); insert into line_1 values (1, 'DE')";
+    run(eu, tables).await;
+
+    for parent in ["tree", "line"] {
+        let all = format!("{parent}%");
+        run(eu, &format!(r#"alter table {parent} set locality regional by table in "us-east""#)).await;
+        assert_eq!(placements(eu, &all).await, r#"REGIONAL BY TABLE IN "us-east"|NULL"#);
+        run(eu, &format!("alter table {parent} set residency homes(country)")).await;
+        assert_eq!(placements(eu, &all).await, BY_POLICY);
+        assert_eq!(rows(eu, &format!("select meridian_region from {parent}_1")).await, "eu-west");
+
+        run(eu, &format!("alter table {parent} drop residency")).await;
+        run(eu, &format!("alter table only {parent} set locality global")).await;
+        assert_eq!(placements(eu, &all).await, "GLOBAL|NULL\nREGIONAL BY ROW|NULL");
+    }
+    assert_eq!(placements(eu, "own").await, "GLOBAL|NULL");
+}
