@@ -118,6 +118,8 @@ pub struct LastReport {
 pub enum ResidencyVerdict {
     /// Every cell has answered, and none holds anything that its region may not hold.
     Clean,
+    /// The database has no border, so its rows may be stored in every region.
+    Unrestricted,
     /// Some rows are still outside their regions, in copies that are being removed or are not overwritten yet.
     Leaving,
     /// Not everything could be looked at.

@@ -4,7 +4,7 @@ use anstream::{eprintln, println};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use evidence::purge::{PURGE_LIMITS, PurgeAttestation, PurgeVerdict};
-use evidence::{Forgery, Report, Verdict, Verified, printable};
+use evidence::{Forgery, Report, Summary, Verdict, Verified, printable};
 use proto::signature::Authorities;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -211,8 +211,7 @@ fn verify_purge(
 }
 
 fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
-    let (premises, verdict, findings) =
-        (&report.subject.premises, report.summary.verdict, &report.summary.findings);
+    let (premises, Summary { verdict, findings, .. }) = (&report.subject.premises, report.current_summary());
     let placement = if premises.is_restricted { "PLACEMENT RESTRICTED" } else { "not PLACEMENT RESTRICTED" };
     let cluster = verified.and_then(|verified| verified.cluster.as_deref());
     let of_cluster = cluster.map_or_else(String::new, |name| format!(" of cluster {name}"));
@@ -232,6 +231,9 @@ fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
 
     lines.extend(evidence::super_region_verdicts(report));
     lines.push(format!("verdict: {verdict}. {}", evidence::meaning(verdict)));
+    if verdict != report.summary.verdict {
+        lines.push(format!("It was signed as {}, by the rules of an earlier release.", report.summary.verdict));
+    }
     for finding in findings.iter().take(PRINTED_MAX) {
         lines.push(format!("  {}: {}", finding.verdict(), evidence::describe(report, finding)));
     }
@@ -250,7 +252,7 @@ fn conclude(report: &Report, verified: Option<&Verified>, html: Option<&Path>) -
     if let Some(path) = html {
         write(path, &evidence::page(report, verified))?;
     }
-    let verdict = report.summary.verdict;
+    let verdict = report.current_summary().verdict;
     anyhow::ensure!(verdict == Verdict::Clean, "the verdict is {verdict}");
     Ok(())
 }

@@ -20,6 +20,7 @@ const OVERDUE_MAX_S: i64 = 3_600;
 enum Doubt {
     Violated,
     RowsLeaving,
+    Unrestricted,
     Incomplete,
     Outdated,
     NoReportYet,
@@ -32,6 +33,7 @@ impl Doubt {
         match self {
             Doubt::Violated => ("False", "Violated"),
             Doubt::RowsLeaving => ("False", "RowsLeaving"),
+            Doubt::Unrestricted => ("False", "Unrestricted"),
             Doubt::Incomplete => ("Unknown", "Incomplete"),
             Doubt::Outdated => ("Unknown", "Outdated"),
             Doubt::NoReportYet => ("Unknown", "NoReportYet"),
@@ -189,6 +191,9 @@ fn weigh<'a>(
             (Doubt::Violated, format!("violated at {}, and incomplete since. {gravest}", then.0))
         }
         (ResidencyVerdict::Leaving, _) => (Doubt::RowsLeaving, format!("leaving at {at}. {gravest}")),
+        (ResidencyVerdict::Unrestricted, _) if why_outdated(last, database).is_none() => {
+            (Doubt::Unrestricted, format!("unrestricted at {at}. {gravest}"))
+        }
         (ResidencyVerdict::Incomplete, _) => (Doubt::Incomplete, format!("incomplete at {at}. {gravest}")),
         _ => match why_outdated(last, database) {
             Some(why) => (Doubt::Outdated, format!("at {at} {why}")),

@@ -206,17 +206,17 @@ def slots_have_a_region_and_appear_in_the_report(scene: Scene) -> None:
         file, ca = scene.work / "report.json", eu.cluster.home / "certs/admin/ca.crt"
         made = eu.value("select meridian_residency_report()")
         file.write_text(json.dumps(made))
-        scene.run(BINARY, "residency", "verify", file, "--ca", ca)
+        scene.run(BINARY, "residency", "verify", file, "--ca", ca, status=1, says="is genuine.*verdict: unrestricted")
         return made["format"], [tuple(slot.values()) for slot in made["subject"].get("slots", [])]
 
     create(scene.add_database(eu), "of_another_database")
-    equal("the report without slots", report(), (1, []))
+    equal("the report without slots", report(), (3, []))
     create(eu)
     create(us, "abroad", "pgoutput")
     us.refuses(GET, "55000", 'belongs to region "eu"')
     message_kinds(us, "abroad", "everywhere")
     listed = [("abroad", "pgoutput", "us", ["everywhere"], True, False), ("s", "test_decoding", "eu", [], False, False)]
-    equal("the report with slots", report(), (2, listed))
+    equal("the report with slots", report(), (3, listed))
 
     eu.run("alter table t set locality global")
     us.run("insert into t values (1)")

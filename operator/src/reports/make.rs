@@ -124,9 +124,10 @@ fn check(
 }
 
 fn describe(report: &Report, resource: &ResidencyReport, database: &Database) -> LastReport {
-    let (summary, premises) = (&report.summary, &report.subject.premises);
+    let (summary, premises) = (report.current_summary(), &report.subject.premises);
     let verdict = match summary.verdict {
         Verdict::Clean => ResidencyVerdict::Clean,
+        Verdict::Unrestricted => ResidencyVerdict::Unrestricted,
         Verdict::Leaving => ResidencyVerdict::Leaving,
         Verdict::Incomplete => ResidencyVerdict::Incomplete,
         Verdict::Violated => ResidencyVerdict::Violated,

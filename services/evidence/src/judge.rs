@@ -13,6 +13,7 @@ use std::fmt;
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     Clean,
+    Unrestricted,
     Leaving,
     Incomplete,
     Violated,
@@ -22,6 +23,7 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Verdict::Clean => "clean",
+            Verdict::Unrestricted => "unrestricted",
             Verdict::Leaving => "leaving",
             Verdict::Incomplete => "incomplete",
             Verdict::Violated => "violated",
@@ -38,6 +40,10 @@ pub enum Finding {
         find: Find,
     },
     MisplacedView {
+        table: String,
+    },
+    /// The table has a residency policy, but every region stores the rows of a region without a border.
+    UnconfinedPolicy {
         table: String,
     },
     SilentCell {
@@ -73,12 +79,16 @@ pub enum Finding {
         super_region: String,
         region: String,
     },
+    /// Every region may store every row, so the cells have had nothing to search for.
+    NoBorder,
 }
 
 impl Finding {
     pub fn verdict(&self) -> Verdict {
         match self {
-            Finding::Stray { .. } | Finding::MisplacedView { .. } => Verdict::Violated,
+            Finding::Stray { .. } | Finding::MisplacedView { .. } | Finding::UnconfinedPolicy { .. } => {
+                Verdict::Violated
+            }
             Finding::SilentCell { .. }
             | Finding::RegionWithoutCells { .. }
             | Finding::NoCells
@@ -89,7 +99,13 @@ impl Finding {
             Finding::Leaving { .. } | Finding::UnplacedRows { .. } | Finding::FormerMember { .. } => {
                 Verdict::Leaving
             }
+            Finding::NoBorder => Verdict::Unrestricted,
         }
+    }
+
+    /// The first format whose reports have this kind of finding, if their subject calls for it.
+    pub(crate) fn first_format(&self) -> u32 {
+        if matches!(self, Finding::UnconfinedPolicy { .. } | Finding::NoBorder) { 3 } else { 1 }
     }
 
     /// Whether the finding may affect the rows of a super region. A finding that names no domicile may affect all rows.
@@ -102,6 +118,7 @@ impl Finding {
             Finding::FormerMember { super_region, region } => {
                 *super_region == own.name || own.regions.contains(region)
             }
+            Finding::UnconfinedPolicy { .. } => false,
             _ => true,
         }
     }
@@ -129,7 +146,8 @@ pub struct SuperRegionVerdict {
 /// By cell and domicile, the ranges that list a replica there.
 type Listed = BTreeMap<(u64, u32), u64>;
 
-pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation]) -> Summary {
+/// Judges by the rules of a `format`.
+pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation], format: u32) -> Summary {
     let mut listed = Listed::new();
     for range in &subject.ranges {
         for copy in range.copies.iter().filter(|copy| copy.kind != CopyKind::Columns) {
@@ -157,6 +175,8 @@ pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation]) -> Summ
     for SeparatedMember { super_region, region } in &subject.premises.separated_members {
         findings.push(Finding::FormerMember { super_region: super_region.clone(), region: region.clone() });
     }
+    findings.extend(missing_borders(subject));
+    findings.retain(|finding| finding.first_format() <= format);
     findings.sort_by_key(|finding| Reverse(finding.verdict()));
 
     let judged = |own: &SuperRegion| SuperRegionVerdict {
@@ -185,6 +205,21 @@ pub(crate) fn counters<'a>(
     let of_cells = attestations.iter().map(|attestation| &attestation.scan.counters);
     let silent_cells = subject.premises.cells.len().saturating_sub(attestations.len()) as u64;
     (of_cells.chain(&subject.routers).collect(), subject.silent_routers.saturating_add(silent_cells))
+}
+
+fn missing_borders(subject: &Subject) -> Vec<Finding> {
+    let premises = &subject.premises;
+    if premises.is_restricted {
+        return Vec::new();
+    }
+
+    let mut findings = Vec::from_iter(premises.super_regions.is_empty().then_some(Finding::NoBorder));
+    let is_member = |region: &String| premises.super_regions.iter().any(|own| own.regions.contains(region));
+    if premises.regions.len() > 1 && !premises.regions.iter().all(is_member) {
+        let with_policy = subject.tables.iter().filter(|table| table.policy.is_some());
+        findings.extend(with_policy.map(|table| Finding::UnconfinedPolicy { table: table.name.clone() }));
+    }
+    findings
 }
 
 /// What nobody has looked at.

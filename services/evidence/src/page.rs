@@ -75,9 +75,10 @@ impl Html {
 }
 
 fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
-    let (verdict, premises) = (report.summary.verdict, &report.subject.premises);
+    let (verdict, premises) = (report.current_summary().verdict, &report.subject.premises);
     let tag = match verdict {
         Verdict::Clean => "p class=\"clean\"",
+        Verdict::Unrestricted => "p class=\"caution\"",
         Verdict::Leaving => "p class=\"leaving\"",
         Verdict::Incomplete => "p class=\"incomplete\"",
         Verdict::Violated => "p class=\"violated\"",

@@ -1,7 +1,7 @@
 //! The whole report, as its file has it.
 
 use crate::attestation::Attestation;
-use crate::judge::{self, Summary};
+use crate::judge::{self, Finding, Summary};
 use crate::signing::{Purpose, Signature};
 use crate::subject::Subject;
 use crate::traffic::{self, Baseline};
@@ -9,8 +9,10 @@ use proto::TlsFiles;
 use proto::signature::SignatureError;
 use serde::{Deserialize, Serialize};
 
-/// The newest format, which adds `Subject::unverified`, slots, super regions and storage classes. A report without them keeps format 1, so release 0.9 can verify it.
-pub const FORMAT: u32 = 2;
+/// The newest format. A report has the oldest one that can express it, so that earlier releases can verify it.
+///
+/// Format 2 adds `Subject::unverified`, slots, super regions and storage classes. Format 3 adds the findings about missing borders.
+pub const FORMAT: u32 = 3;
 
 /// Why the router has no attestation of a cell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,11 +44,17 @@ impl Report {
         silences: Vec<Silence>,
         tls: &TlsFiles,
     ) -> Result<Report, SignatureError> {
-        let summary = judge::summarize(&subject, &attestations);
+        let summary = judge::summarize(&subject, &attestations, FORMAT);
         let seal = Signature { certificates: Vec::new(), value: String::new() };
         let has_classes = attestations.iter().any(|signed| signed.scan.storage_class.is_some());
-        let format = if has_classes || subject.needs_format_2() { FORMAT } else { 1 };
+        let of_fields = if has_classes || subject.needs_format_2() { 2 } else { 1 };
+        let format = summary.findings.iter().map(Finding::first_format).fold(of_fields, u32::max);
         Report { format, summary, subject, attestations, silences, seal }.sealed_by(tls)
+    }
+
+    /// The summary by this release's rules. The signed one lacks the findings that its format does not have.
+    pub fn current_summary(&self) -> Summary {
+        judge::summarize(&self.subject, &self.attestations, FORMAT)
     }
 
     pub(crate) fn sealed_by(self, tls: &TlsFiles) -> Result<Report, SignatureError> {

@@ -150,7 +150,7 @@ fn a_file_shows_nothing_that_is_not_signed() {
         (r#""nonce""#, r#""note":"all is well","nonce""#, "unknown field"),
         (r#""verdict""#, r#""verdict":"violated","verdict""#, "duplicate field"),
         (r#"Z","database""#, r#"+00:00","database""#, "a time is written"),
-        (r#""format":1"#, r#""format":3"#, "format 3"),
+        (r#""format":1"#, r#""format":4"#, "format 4"),
     ] {
         let said = Report::from_json(&text.replace(old, new)).unwrap_err();
         assert!(said.contains(refusal), "{said}");
@@ -462,6 +462,34 @@ fn a_separated_member_of_a_dropped_super_region_keeps_the_report_leaving() {
         let report = world.report(subject, &[]);
         assert_eq!((report.format, report.summary.verdict, verdicts(&report)), (2, Verdict::Leaving, each));
         world.verify(&report).unwrap();
+    }
+}
+
+#[test]
+fn a_missing_border_is_not_clean_in_any_format() {
+    let world = World::new();
+    let unrestricted = |mut subject: Subject| {
+        subject.premises.is_restricted = false;
+        subject
+    };
+    let mut half_confined = unrestricted(with_super_regions());
+    half_confined.premises.super_regions.pop();
+
+    for (subject, verdict, format) in [
+        (Subject { tables: Vec::new(), ..unrestricted(subject()) }, Verdict::Unrestricted, 3),
+        (unrestricted(subject()), Verdict::Violated, 3),
+        (half_confined, Verdict::Violated, 3),
+        (unrestricted(with_super_regions()), Verdict::Clean, 2),
+    ] {
+        let report = world.report(subject, &[]);
+        assert_eq!((report.summary.verdict, report.format), (verdict, format));
+        world.verify(&report).unwrap();
+
+        // Release 0.10 signed this, and so can whoever has a router's key.
+        let summary = crate::judge::summarize(&report.subject, &report.attestations, 2);
+        let old = Report { format: 2, summary, ..report }.sealed_by(&world.router()).unwrap();
+        world.verify(&old).unwrap();
+        assert_eq!((old.summary.verdict, old.current_summary().verdict), (Verdict::Clean, verdict));
     }
 }
 

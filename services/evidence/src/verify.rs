@@ -155,7 +155,7 @@ pub fn verify(report: &Report, authorities: &Authorities, required: &[String]) -
         }
     }
 
-    if judge::summarize(&report.subject, &report.attestations) != report.summary {
+    if judge::summarize(&report.subject, &report.attestations, report.format) != report.summary {
         return Err(Forgery::Summary);
     }
 
@@ -167,7 +167,7 @@ pub fn verify(report: &Report, authorities: &Authorities, required: &[String]) -
         shares_process: shares_process(&report.attestations),
     };
     // A region that is down cannot sign, and the report that says so is genuine.
-    let claims_all_answers = matches!(report.summary.verdict, Verdict::Clean | Verdict::Leaving);
+    let claims_all_answers = report.summary.verdict < Verdict::Incomplete;
     let unsigned = verified.unsigned_regions().next().cloned();
     match unsigned {
         Some(wanted) if claims_all_answers => {

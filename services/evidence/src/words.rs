@@ -28,8 +28,8 @@ pub const LIMITS: [&str; 13] = [
      they were written.",
     "That no pseudonym has crossed a border. To repeat an erasure, a restore or a clone of the past sends keyed hashes of the erased \
      rows' keys to all regions. No other part of these rows crosses a border for it, and the new values of an update stay in their region.",
-    "What clients have done. A statement may read rows from another region and store them in any table, and a policy may choose the \
-     wrong region. The report gives the digest of a policy, and does not ask it about any row.",
+    "What clients have done. A client may read rows and store them in any table, a statement may do so with a declared export, and a \
+     policy may choose the wrong region. The report gives the digest of a policy, and does not ask it about any row.",
     "What the database itself has copied. Cells search for keys, and not for values. Materialized views and the errors of jobs are \
      checked when they are stored, and their deleted versions remain until garbage collection.",
     "What the traffic carried. It is counted for the whole cluster, and not for this database alone. What a process has counted since \
@@ -41,6 +41,7 @@ pub fn meaning(verdict: Verdict) -> &'static str {
         Verdict::Clean => {
             "Every cell has answered, and none has found anything that its region may not hold."
         }
+        Verdict::Unrestricted => "The database has no border, so its rows may be stored in every region.",
         Verdict::Leaving => {
             "Every cell has answered. Some rows are still outside their regions, in copies that are being removed, or that were deleted \
              and are not overwritten yet."
@@ -70,6 +71,11 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
         Finding::MisplacedView { table } => {
             format!("The materialized view {table} holds rows that must stay in another region.")
         }
+        Finding::UnconfinedPolicy { table } => format!(
+            "The table {table} has a residency policy, but rows of regions without a border are stored in every region. \
+             Use PLACEMENT RESTRICTED, or put each region into a super region. Then run PURGE DATABASE."
+        ),
+        Finding::NoBorder => "Use PLACEMENT RESTRICTED or a super region to keep rows in their regions.".to_owned(),
         Finding::UnverifiedView { table } => format!(
             "The materialized view {table} was filled through functions before the upgrade to 0.10, and may hold rows of another region. Refresh it."
         ),

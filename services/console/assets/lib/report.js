@@ -19,6 +19,7 @@ import { badge, facts, findingList } from './widgets.js';
 /** @type {Record<string, string>} */
 const VERDICTS = {
   clean: 'Every cell answered, and none stored anything that its region may not hold.',
+  unrestricted: 'The database has no border, so its rows may be stored in every region.',
   leaving: 'Some rows are still outside their regions, in replicas that are being removed or in files that are not yet overwritten.',
   incomplete: 'Not everything could be searched, so this report does not show that the rules hold.',
   violated: 'Rows are stored in a region that may not hold them, and nothing will remove them automatically.',
@@ -54,6 +55,8 @@ export function describeFinding({ subject: { premises }, silences }, finding) {
     stray: `${cell} has ${held}, which it may not store. Remove a stray file; otherwise repeat the report, then restart or replace the cell.`,
     leaving: `${cell} still has ${held}. Wait until the replicas have moved, then run PURGE DATABASE.`,
     misplaced_view: `The materialized view "${about.table}" holds rows that must stay in another region. Drop it, or refresh it WITH NO DATA.`,
+    unconfined_policy: `"${about.table}" has a residency policy, but some of its rows are stored in every region. Give each region a border, then run PURGE DATABASE.`,
+    no_border: 'Use PLACEMENT RESTRICTED or a super region to keep rows in their regions.',
     unverified_view: `The materialized view "${about.table}" was filled before 0.10, and may hold rows of another region. Refresh it.`,
     unverified_job_error: `The error of job ${about.job} was stored in all regions before 0.10, and may quote a row. Review it on the Jobs page.`,
     unplaced_rows: `Some rows of "${about.table}" may not yet be where its policy wants them. Wait for its job, or repeat SET RESIDENCY.`,
@@ -64,7 +67,7 @@ export function describeFinding({ subject: { premises }, silences }, finding) {
     unexplained_files: `${cell} has ${count(about.count, 'unknown file')}. Move such files out of its directory.`,
     unlisted_ranges: `The ranges of ${domicile(about.domicile)} could not be listed. Start the cells that store them.`,
   };
-  return { level: ['stray', 'misplaced_view'].includes(kind) ? 'error' : 'warning', text: texts[kind] ?? JSON.stringify(finding) };
+  return { level: ['stray', 'misplaced_view', 'unconfined_policy'].includes(kind) ? 'error' : 'warning', text: texts[kind] ?? JSON.stringify(finding) };
 }
 
 /** @param {ResidencyReport} report */
