@@ -182,7 +182,7 @@ async fn the_log_has_no_hole_at_changes_of_regions_and_notices_a_lost_folder_or_
     );
     assert_explains(&admin, set_primary, "must take a full backup").await;
     let before_move = now(&admin).await;
-    run(&admin, set_primary).await;
+    run(&admin, &format!("set local meridian.may_export = on; {set_primary}")).await;
     run(&shop, "delete from t where id > 140").await;
     assert_explains(&admin, drop_region, "for earlier moments").await;
     run(&admin, drop_region).await;

@@ -200,7 +200,7 @@ async fn only_a_key_that_would_leave_its_restricted_region_is_refused() {
     }
     forbidden("alter table plans set locality regional by table").await;
     forbidden("alter table clerks set locality regional by row").await;
-    forbidden("alter database shop set primary region \"us-east\"").await;
+    forbidden("set local meridian.may_export = on; alter database shop set primary region \"us-east\"").await;
     run(&eu, "create policy module m from builtin 'by-country' with ('eu-west' = 'DE')").await;
     run(&eu, "alter table clerks add land text").await;
     forbidden("alter table clerks set residency m(land)").await;

@@ -329,8 +329,9 @@ async fn columns_stay_and_placement_changes_are_checked(demo: &Demo) {
     run(&us.0, "alter database bank placement restricted").await;
     assert_eq!(rows(&eu.0, boundaries).await, "0");
 
-    let said = eu.warnings(r#"begin; alter database bank set primary region "us-east"; rollback"#).await;
-    assert_eq!(said, r#"restricted tables move from region "eu-west" to region "us-east": "notes""#);
+    let move_primary = r#"alter database bank set primary region "us-east""#;
+    refused(&eu.0, move_primary, "42501", r#"would move tables "notes" from region "eu-west""#).await;
+    run(&eu.0, &format!("begin; set local meridian.may_export = on; {move_primary}; rollback")).await;
 
     for sql in [
         r#"alter database bank add super region world values "eu-west", "us-east""#,

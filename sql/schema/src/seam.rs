@@ -31,6 +31,8 @@ pub struct DdlSession {
     pub is_repeated: bool,
     /// The session can still run the whole transaction again, as `DeferredLocks` needs.
     pub may_defer_locks: bool,
+    /// `meridian.may_export` is on. Only the owner of a database can change its regions.
+    pub may_export: bool,
     pub checked_by: CheckedBy,
     /// TRUNCATE keeps the indexes of these tables, and deletes their rows instead.
     pub pinned_table_ids: BTreeSet<u32>,

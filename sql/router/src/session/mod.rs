@@ -406,7 +406,9 @@ impl Session {
     }
 
     fn ddl_session(&self, catalog: &Arc<SessionCatalog>, text: &Arc<str>) -> DdlSession {
+        let may_export = self.shared.settings.lock().get(tables::origin::MAY_EXPORT).is_some_and(|it| it == "on");
         DdlSession {
+            may_export,
             database_id: self.database_id,
             role_id: self.user_id,
             search_path: catalog.search_path.to_vec(),

@@ -28,11 +28,12 @@ use planner::REGION_TYPE;
 use planner::parse::ddl::{RegionChange, RegionOptions, ValuePlace};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::origin::MAY_EXPORT;
 use tokio::time::{Instant, sleep};
 
 /// Regions of one database at most: each has a range of its own, and each REGIONAL BY ROW index a part there.
 const REGIONS_MAX: usize = 64;
-/// A warning names at most this many tables.
+/// An error names at most this many tables.
 const NAMED_TABLES_MAX: usize = 10;
 /// How long copies abroad may take to go: some looks of the placement driver.
 const HOME_WITHIN: Duration = Duration::from_secs(60);
@@ -292,7 +293,7 @@ pub async fn alter(
                 database.regions.push(DatabaseRegion { name: region.clone(), ..Default::default() });
             }
             if !database.reach_of_region(&database.primary_region).allows(region) {
-                warn_of_moving_tables(edit, id, &database, region);
+                check_primary_may_leave(edit, id, &database, region)?;
             }
             database.primary_region.clone_from(region);
         }
@@ -472,28 +473,40 @@ fn close_added(added: &mut [DatabaseRegion]) -> SqlResult<Option<String>> {
     Ok(Some(region.name.clone()))
 }
 
-/// Tables with the default locality follow the primary region, although their rows are restricted.
-fn warn_of_moving_tables(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, region: &str) {
+/// The primary domicile follows the primary region, with its tables, and with the old rows of tables that were moved or dropped.
+///
+/// # Errors
+/// 42501, unless the session declares the export. EXPLAIN shows what would move.
+fn check_primary_may_leave(
+    edit: &Editor<'_>,
+    id: u32,
+    database: &DatabaseDescriptor,
+    region: &str,
+) -> SqlResult<()> {
+    if edit.session.may_export || edit.is_dry_run() || edit.snapshot().tables(id).next().is_none() {
+        return Ok(());
+    }
+
     let moves = |table: &TableDescriptor| {
         !table.is_partitioned() && table.primary.domiciles() == [DomicileId(database.domicile_id)]
     };
     let moving = edit.snapshot().tables(id).filter(|(_, table)| moves(table));
     let mut names: Vec<String> = moving.map(|(_, table)| format!("\"{}\"", table.name)).collect();
-    if names.is_empty() {
-        return;
-    }
-
     names.sort();
     let unnamed = names.len().saturating_sub(NAMED_TABLES_MAX);
     names.truncate(NAMED_TABLES_MAX);
     names.extend((unnamed > 0).then(|| format!("and {unnamed} more")));
-    let (old, names) = (&database.primary_region, names.join(", "));
-    edit.warn(
-        format!("restricted tables move from region \"{old}\" to region \"{region}\": {names}"),
-        &format!(
-            "Give LOCALITY REGIONAL BY TABLE IN \"{old}\" to tables that must not follow the primary region."
-        ),
-    );
+
+    let old = &database.primary_region;
+    let moved = match names.is_empty() {
+        true => "old rows of moved and dropped tables".to_owned(),
+        false => format!("tables {}", names.join(", ")),
+    };
+    let text = format!("SET PRIMARY REGION would move {moved} from region \"{old}\" across its border to \"{region}\"");
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(format!(
+        "Give LOCALITY REGIONAL BY TABLE IN \"{old}\" to the tables that must stay, and remove their old rows with PURGE DATABASE. \
+         Then run SET {MAY_EXPORT} = on, and repeat the statement."
+    )))
 }
 
 /// Only cells of their own region serve restricted rows, wherever the replicas lie.
