@@ -146,7 +146,7 @@ pub struct DatabaseSpec {
     pub schema: Option<Vec<Script>>,
 
     /// Manual: a change that moves data waits in `status.plans` until its hash is in `approvedPlans`. Without it, changes run at once,
-    /// unless they widen a border in a database with super regions.
+    /// unless they widen a border.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<Approval>,
 

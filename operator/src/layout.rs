@@ -179,13 +179,10 @@ impl Layout {
         self.super_regions.insert(name.to_owned(), border);
     }
 
-    /// Describes the rows that `changes` would let into further regions. It is empty for a database without super regions.
+    /// Describes the rows that `changes` would let into further regions.
     pub fn widened_by(&self, changes: &[Change]) -> Vec<String> {
         let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));
-        if self.super_regions.is_empty() && after.super_regions.is_empty() {
-            return Vec::new();
-        }
 
         let gained = |old_home: &str, new_home: &str| {
             // A new, restricted database gets its super regions without an approval.
@@ -199,7 +196,7 @@ impl Layout {
         let mut effects = Vec::new();
         for home in self.regions.iter().filter(|home| after.regions.contains(home)) {
             effects.extend(gained(home, home).map(|regions| format!("Lets rows of {home} into {regions}")));
-            // This counts under either placement, because nothing guards the placement once the last super region is gone.
+            // This counts under either placement, because policies `WITHIN SUPER REGION` rest on the border.
             if let (Some((name, _)), None) = (self.super_region_of(home), after.super_region_of(home)) {
                 effects.push(format!("Ends the border of super region {name} for rows of {home}"));
             }

@@ -137,14 +137,14 @@ fn dropping_needs_approval_even_without_tables_or_foreign_regions() {
 }
 
 #[test]
-fn other_statements_need_approval_only_in_a_database_with_super_regions() {
+fn a_new_primary_region_and_the_default_placement_need_approval() {
     let loosened = |fields: Value| {
         converge(&mut with_tables("de fr ie us", fields), "us de fr ie", json!({ "placement": "Default" }))
     };
     assert_eq!(loosened(strict_eu("de fr ie")), ["!SET PRIMARY REGION us", "!PLACEMENT DEFAULT"]);
     assert_eq!(
         loosened(json!({ "placement": "Restricted" })),
-        ["SET PRIMARY REGION us", "PLACEMENT DEFAULT"]
+        ["!SET PRIMARY REGION us", "!PLACEMENT DEFAULT"]
     );
 }
 
