@@ -3124,6 +3124,7 @@ spec:
                     description: What it says.
                     enum:
                     - Clean
+                    - Unrestricted
                     - Leaving
                     - Incomplete
                     - Violated

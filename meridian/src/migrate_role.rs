@@ -64,6 +64,9 @@ struct Contents {
     /// Lets `start` set REPLICA IDENTITY FULL on the source's tables that have no replica identity
     #[arg(long)]
     replica_identity_full: bool,
+    /// Allows a target without regions, whose rows may be stored in any region of the cluster
+    #[arg(long)]
+    any_region: bool,
 }
 
 #[derive(Args)]
@@ -136,8 +139,11 @@ impl Contents {
         output: Arc<dyn Output>,
     ) -> anyhow::Result<(Migration, SchemaSource, TableOptions)> {
         let schema = self.schema.map_or(SchemaSource::Program(self.pg_dump), SchemaSource::File);
-        let tables =
-            TableOptions { skipped: self.skip_table, replica_identity_full: self.replica_identity_full };
+        let tables = TableOptions {
+            skipped: self.skip_table,
+            replica_identity_full: self.replica_identity_full,
+            any_region: self.any_region,
+        };
         Ok((self.databases.resolve(output).await?, schema, tables))
     }
 }

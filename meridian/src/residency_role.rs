@@ -232,7 +232,10 @@ fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
     lines.extend(evidence::super_region_verdicts(report));
     lines.push(format!("verdict: {verdict}. {}", evidence::meaning(verdict)));
     if verdict != report.summary.verdict {
-        lines.push(format!("It was signed as {}, by the rules of an earlier release.", report.summary.verdict));
+        lines.push(format!(
+            "It was signed as {}, by the rules of an earlier release.",
+            report.summary.verdict
+        ));
     }
     for finding in findings.iter().take(PRINTED_MAX) {
         lines.push(format!("  {}: {}", finding.verdict(), evidence::describe(report, finding)));

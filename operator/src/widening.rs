@@ -47,7 +47,9 @@ impl Widening {
     /// Extends the step's transaction so that it declares the export, and uses up its approval.
     pub fn recorded(&self, sql: &str) -> String {
         let (name, record) = (literal(&self.record_name), self.next_record());
-        format!("SET LOCAL meridian.may_export = on; {sql}; ALTER DATABASE {MAINTENANCE} RECORD SCRIPT {name} HASH '{record}'")
+        format!(
+            "SET LOCAL meridian.may_export = on; {sql}; ALTER DATABASE {MAINTENANCE} RECORD SCRIPT {name} HASH '{record}'"
+        )
     }
 
     fn next_record(&self) -> String {

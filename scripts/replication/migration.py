@@ -329,6 +329,21 @@ def a_failed_cutover_leaves_the_source_open(scene: Scene) -> None:
     check_nothing_is_left(move, original)
 
 
+@case()
+def a_target_without_regions_is_refused(scene: Scene) -> None:
+    """Its replicas would go to any region of the cluster."""
+    move = Move(scene, scene.postgres(), scene.meridian(regions=("eu", "us") * 3))
+    move.source.run("create table people (name text primary key); insert into people values ('Ada')")
+    for command in ("assess", "start"):
+        move.fails(command, says="the target has no regions.*found:  eu, us.*--any-region")
+    move.run("assess", "--any-region")
+
+    for change in ("set primary region eu", "placement restricted"):
+        move.target.run(f"alter database {move.target.name} {change}")
+    move.run("start")
+    move.run("verify", says="All 1 tables are equal")
+
+
 @case(versions=(15, 18))
 def generated_columns_identify_no_rows(scene: Scene) -> None:
     """The stream omits them, so PostgreSQL 15 would send a partial key, and 18 would refuse the application's updates."""

@@ -206,7 +206,8 @@ def slots_have_a_region_and_appear_in_the_report(scene: Scene) -> None:
         file, ca = scene.work / "report.json", eu.cluster.home / "certs/admin/ca.crt"
         made = eu.value("select meridian_residency_report()")
         file.write_text(json.dumps(made))
-        scene.run(BINARY, "residency", "verify", file, "--ca", ca, status=1, says="is genuine.*verdict: unrestricted")
+        said = scene.run(BINARY, "residency", "verify", file, "--ca", ca, status=1)
+        equal("the verdict on a genuine report", "is genuine" in said and "verdict: unrestricted" in said, True)
         return made["format"], [tuple(slot.values()) for slot in made["subject"].get("slots", [])]
 
     create(scene.add_database(eu), "of_another_database")

@@ -3105,6 +3105,7 @@ spec:
                     description: What it says.
                     enum:
                     - Clean
+                    - Unrestricted
                     - Leaving
                     - Incomplete
                     - Violated

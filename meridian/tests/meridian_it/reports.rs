@@ -270,7 +270,8 @@ async fn what_a_move_leaves_behind_is_shown(client: &Client) {
     run(client, "drop backup schedule nightly").await;
     crate::backends::until(client, "select count(*) from meridian_catalog.backup_schedules", "0").await;
 
-    run(client, r#"set local meridian.may_export = on; alter database vault set primary region "us-east""#).await;
+    run(client, r#"set local meridian.may_export = on; alter database vault set primary region "us-east""#)
+        .await;
     let is_deleted = |finding: &Finding| matches!(finding, Finding::Leaving { find, .. } if find.place == Place::EngineFiles);
     let report = report_that(client, |report| report.summary.findings.iter().all(is_deleted)).await;
 

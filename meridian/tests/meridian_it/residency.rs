@@ -163,7 +163,13 @@ async fn a_view_that_the_last_release_has_filled_from_abroad_is_reported() {
     }
     refused(&eu.0, "refresh materialized view accepted", "42P16", "would store").await;
     run(&eu.0, r#"alter database shop add region "ap-south""#).await;
-    refused(&eu.0, r#"set local meridian.may_export = on; alter database shop set primary region "ap-south""#, "42P16", "would store").await;
+    refused(
+        &eu.0,
+        r#"set local meridian.may_export = on; alter database shop set primary region "ap-south""#,
+        "42P16",
+        "would store",
+    )
+    .await;
     assert_eq!(rows(&eu.0, "select v from accepted").await, "marker");
 
     run(&eu.0, "refresh materialized view accepted with no data").await;

@@ -295,7 +295,8 @@ async fn tables_do_not_rely_on_objects_that_were_replaced_or_moved() {
     after_roles_were_renamed(&admin, &shop).await;
     after_a_source_has_moved(&admin, &shop).await;
 
-    run(&shop, r#"set local meridian.may_export = on; alter database shop set primary region "us-east""#).await;
+    run(&shop, r#"set local meridian.may_export = on; alter database shop set primary region "us-east""#)
+        .await;
     reports(&admin, &restore("child", "into_db = 'shop'"), &[r#"left out: "child.child_id_fkey""#]).await;
     after_the_primary_region_has_changed(&admin, &session(&demo, 1, "shop").await.0).await;
 }

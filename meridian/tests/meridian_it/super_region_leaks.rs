@@ -85,7 +85,11 @@ async fn the_report_names_the_border(place: &Place) {
 
 async fn audit_rows_stay_inside(layout: Layout) {
     let place = Place::create(layout).await;
-    run(&place.connect(HOME).await, r#"set local meridian.may_export = on; alter database vault set primary region "us-east""#).await;
+    run(
+        &place.connect(HOME).await,
+        r#"set local meridian.may_export = on; alter database vault set primary region "us-east""#,
+    )
+    .await;
     leaks::audit_rows_stay_inside(&place, HOME, OUTSIDER).await;
 }
 

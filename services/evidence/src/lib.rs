@@ -25,7 +25,7 @@ mod verify;
 mod page;
 pub mod purge;
 
-pub use judge::{Finding, Verdict};
+pub use judge::{Finding, Summary, Verdict};
 pub use page::page;
 pub use report::{FORMAT, Report, Silence};
 pub use signing::Signature;

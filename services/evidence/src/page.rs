@@ -1,6 +1,6 @@
 //! A report as one HTML page, which has no script and loads nothing. All text passes `Html::element`, which escapes it.
 
-use crate::judge::Verdict;
+use crate::judge::{Summary, Verdict};
 use crate::report::Report;
 use crate::subject::{Cell, CopyKind, Premises, RangeCopy, Table};
 use crate::verify::Verified;
@@ -75,7 +75,7 @@ impl Html {
 }
 
 fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
-    let (verdict, premises) = (report.current_summary().verdict, &report.subject.premises);
+    let (Summary { verdict, findings, .. }, premises) = (report.current_summary(), &report.subject.premises);
     let tag = match verdict {
         Verdict::Clean => "p class=\"clean\"",
         Verdict::Unrestricted => "p class=\"caution\"",
@@ -113,12 +113,11 @@ fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
     ];
     html.list(facts.map(|(name, value)| format!("{name}: {value}")));
 
-    if !report.summary.findings.is_empty() {
+    if !findings.is_empty() {
         html.element("h2", "Findings");
-        let findings = report.summary.findings.iter();
         html.table(
             ["weight", "finding"],
-            findings.map(|finding| [finding.verdict().to_string(), describe(report, finding)]),
+            findings.iter().map(|finding| [finding.verdict().to_string(), describe(report, finding)]),
         );
     }
 }

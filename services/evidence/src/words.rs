@@ -75,7 +75,9 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
             "The table {table} has a residency policy, but rows of regions without a border are stored in every region. \
              Use PLACEMENT RESTRICTED, or put each region into a super region. Then run PURGE DATABASE."
         ),
-        Finding::NoBorder => "Use PLACEMENT RESTRICTED or a super region to keep rows in their regions.".to_owned(),
+        Finding::NoBorder => {
+            "Use PLACEMENT RESTRICTED or a super region to keep rows in their regions.".to_owned()
+        }
         Finding::UnverifiedView { table } => format!(
             "The materialized view {table} was filled through functions before the upgrade to 0.10, and may hold rows of another region. Refresh it."
         ),

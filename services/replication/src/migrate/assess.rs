@@ -26,7 +26,7 @@ pub async fn assess(migration: &Migration, schema: &SchemaSource, tables: &Table
     let mut target = migration.lock(Side::Target).await?;
     let mut findings = checks::check_source(migration, &mut source, tables).await?;
     if State::read(&mut target).await?.is_none() {
-        checks::check_target(&mut target, &mut findings).await?;
+        checks::check_target(&mut target, tables, &mut findings).await?;
     }
     let roles = NewRoles::read(&mut source, &mut target, &mut findings).await?;
     migration.output.progress("reading the schema", None);

@@ -7,12 +7,14 @@ use super::inventory::{
 use super::server::{Migration, Output, Server};
 use crate::client::Connection;
 
-/// The user's decisions about tables that cannot be replicated as they are.
+/// The user's decisions about tables that cannot be replicated as they are, and about where their rows may go.
 pub struct TableOptions {
     /// Tables and sequences whose contents stay behind, as `schema.name`.
     pub skipped: Vec<String>,
     /// Allows REPLICA IDENTITY FULL for tables without a replica identity.
     pub replica_identity_full: bool,
+    /// Allows a target without regions in a cluster that has several.
+    pub any_region: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -220,7 +222,11 @@ pub(super) async fn check_source(
 }
 
 /// Checks the target of a migration that has not started.
-pub(super) async fn check_target(target: &mut Server, findings: &mut Findings) -> Result<()> {
+pub(super) async fn check_target(
+    target: &mut Server,
+    options: &TableOptions,
+    findings: &mut Findings,
+) -> Result<()> {
     let present = inventory::names(target, "c.relkind IN ('r', 'p')").await?;
     findings.add(
         Severity::Blocker,
@@ -228,6 +234,18 @@ pub(super) async fn check_target(target: &mut Server, findings: &mut Findings) -
         present.iter().map(ToString::to_string).collect(),
         "Name an empty database with --to.",
     );
+
+    let sql = "SELECT DISTINCT region FROM meridian_catalog.cells WHERE state <> 'decommissioned'
+        AND NOT EXISTS (SELECT FROM meridian_catalog.regions WHERE database = current_database()) ORDER BY region";
+    let regions = target.texts(sql).await?;
+    if regions.len() > 1 && !options.any_region {
+        findings.add(
+            Severity::Blocker,
+            "the target has no regions, so its rows would be stored in any region of the cluster",
+            regions,
+            "Run ALTER DATABASE ... SET PRIMARY REGION and PLACEMENT RESTRICTED first, or pass --any-region.",
+        );
+    }
     Ok(())
 }
 

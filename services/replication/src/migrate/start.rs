@@ -82,7 +82,7 @@ async fn create_target(
     tables: &TableOptions,
 ) -> Result<String> {
     let mut findings = checks::check_source(migration, source, tables).await?;
-    checks::check_target(target, &mut findings).await?;
+    checks::check_target(target, tables, &mut findings).await?;
     let roles = NewRoles::read(source, target, &mut findings).await?;
     findings.report(&*migration.output)?;
 

@@ -406,7 +406,8 @@ impl Session {
     }
 
     fn ddl_session(&self, catalog: &Arc<SessionCatalog>, text: &Arc<str>) -> DdlSession {
-        let may_export = self.shared.settings.lock().get(tables::origin::MAY_EXPORT).is_some_and(|it| it == "on");
+        let may_export =
+            self.shared.settings.lock().get(tables::origin::MAY_EXPORT).is_some_and(|it| it == "on");
         DdlSession {
             may_export,
             database_id: self.database_id,

@@ -502,7 +502,9 @@ fn check_primary_may_leave(
         true => "old rows of moved and dropped tables".to_owned(),
         false => format!("tables {}", names.join(", ")),
     };
-    let text = format!("SET PRIMARY REGION would move {moved} from region \"{old}\" across its border to \"{region}\"");
+    let text = format!(
+        "SET PRIMARY REGION would move {moved} from region \"{old}\" across its border to \"{region}\""
+    );
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(format!(
         "Give LOCALITY REGIONAL BY TABLE IN \"{old}\" to the tables that must stay, and remove their old rows with PURGE DATABASE. \
          Then run SET {MAY_EXPORT} = on, and repeat the statement."
