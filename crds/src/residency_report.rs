@@ -122,6 +122,8 @@ pub enum ResidencyVerdict {
     Unrestricted,
     /// Some rows are still outside their regions, in copies that are being removed or are not overwritten yet.
     Leaving,
+    /// Declared exports have stored values outside their regions, and the owners of the tables have not accepted that.
+    Exported,
     /// Not everything could be looked at.
     Incomplete,
     /// Rows lie in a region that may not hold them, and nothing will remove them by itself.

@@ -3126,6 +3126,7 @@ spec:
                     - Clean
                     - Unrestricted
                     - Leaving
+                    - Exported
                     - Incomplete
                     - Violated
                     type: string

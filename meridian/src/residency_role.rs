@@ -244,8 +244,9 @@ fn summary(report: &Report, verified: Option<&Verified>) -> Vec<String> {
         lines.push(format!("  and {} more, which --html shows", findings.len() - PRINTED_MAX));
     }
 
+    let cautions = verified.iter().flat_map(|verified| verified.cautions());
     lines.extend(
-        verified.iter().flat_map(|verified| verified.cautions()).map(|caution| format!("caution: {caution}")),
+        cautions.chain(evidence::acknowledged_exports(report)).map(|text| format!("caution: {text}")),
     );
     lines.push("It does not prove that a region's name is true, nor that a cell is honest. --html lists all its limits.".to_owned());
     lines.iter().map(|line| printable(line)).collect()

@@ -19,6 +19,7 @@ const OVERDUE_MAX_S: i64 = 3_600;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Doubt {
     Violated,
+    Exported,
     RowsLeaving,
     Unrestricted,
     Incomplete,
@@ -32,6 +33,7 @@ impl Doubt {
     fn value_and_reason(self) -> (&'static str, &'static str) {
         match self {
             Doubt::Violated => ("False", "Violated"),
+            Doubt::Exported => ("False", "Exported"),
             Doubt::RowsLeaving => ("False", "RowsLeaving"),
             Doubt::Unrestricted => ("False", "Unrestricted"),
             Doubt::Incomplete => ("Unknown", "Incomplete"),
@@ -190,6 +192,7 @@ fn weigh<'a>(
         (_, Some(then)) => {
             (Doubt::Violated, format!("violated at {}, and incomplete since. {gravest}", then.0))
         }
+        (ResidencyVerdict::Exported, _) => (Doubt::Exported, format!("exported at {at}. {gravest}")),
         (ResidencyVerdict::Leaving, _) => (Doubt::RowsLeaving, format!("leaving at {at}. {gravest}")),
         (ResidencyVerdict::Unrestricted, _) if why_outdated(last, database).is_none() => {
             (Doubt::Unrestricted, format!("unrestricted at {at}. {gravest}"))

@@ -3107,6 +3107,7 @@ spec:
                     - Clean
                     - Unrestricted
                     - Leaving
+                    - Exported
                     - Incomplete
                     - Violated
                     type: string

@@ -8,11 +8,13 @@ use control::{registry, view};
 use datum::functions::string_any::quote_ident;
 use evidence::Time;
 use evidence::subject::{
-    Backup, CopyKind, Policy, Premises, Range, RangeCopy, Slot, Table, Unverified, settings_digest,
+    Backup, CopyKind, Crossed, CrossedKind, Policy, Premises, Range, RangeCopy, Slot, Table, Unverified,
+    settings_digest,
 };
 use futures::future::try_join_all;
 use kv::{DomicileId, RangeDescriptor};
 use std::collections::BTreeMap;
+use tables::crossings::{Crossing, Marks, are_exports_acknowledged};
 use tables::policy::{self, Purpose};
 use tables::snapshot::CatalogSnapshot;
 use tables::{SqlResult, residency};
@@ -127,6 +129,33 @@ fn copies_of(range: &RangeDescriptor, premises: &Premises) -> Range {
     }
     copies.sort();
     Range { id: range.range_id, domicile: range.domicile_id, copies }
+}
+
+/// The tables whose rows have crossed a border, by the marks in one domicile.
+///
+/// # Errors
+/// The domicile does not answer.
+pub async fn crossed(
+    db: &Db,
+    catalog: &CatalogSnapshot,
+    database_id: u32,
+    domicile: DomicileId,
+) -> SqlResult<Vec<Crossed>> {
+    let mut all = Vec::new();
+    for kind in [Crossing::Move, Crossing::Export] {
+        for id in (Marks { kind, database_id, domicile }).table_ids(db).await? {
+            let table = catalog.table(id).map(|table| table.descriptor).filter(|table| !table.dropped);
+            let kind = match table.as_deref().filter(|_| kind == Crossing::Export) {
+                None => CrossedKind::Remains,
+                Some(table) if are_exports_acknowledged(table) => CrossedKind::Acknowledged,
+                Some(_) => CrossedKind::Exported,
+            };
+            let table = table.map(|table| qualified_name(catalog, &table));
+            all.push(Crossed { table, domicile: domicile.0, kind });
+        }
+    }
+    all.dedup();
+    Ok(all)
 }
 
 /// Of every location that has, or is to get, backups of the database or of the whole cluster.

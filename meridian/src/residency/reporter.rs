@@ -9,11 +9,12 @@ use evidence::subject::{Cell, Subject};
 use evidence::traffic::{Baseline, Counters};
 use evidence::{Report, Silence, Time};
 use futures::future::join_all;
-use kv::{Key, StoreId};
+use kv::{DomicileId, Key, StoreId};
 use proto::admin::AdminError;
 use proto::wire::{AttestReply, AttestRequest, PurgeReply, PurgeRequest};
 use proto::{AdminClient, Peers, TlsFiles, Traffic};
 use router::residency::{OtherRouters, ResidencyReports};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::snapshot::CatalogSnapshot;
@@ -23,6 +24,8 @@ use txn::Db;
 
 /// How long a cell may search. It remembers the files that it has read, so the next report gets further.
 const SEARCH_WAIT: Duration = Duration::from_secs(600);
+/// A domicile that takes longer to list its marks counts as unlisted.
+const MARKS_WAIT: Duration = Duration::from_secs(20);
 /// Of the reason for which a cell has not answered.
 const REASON_BYTES_MAX: usize = 300;
 
@@ -83,7 +86,18 @@ impl Reporter {
         let at = Time::of_ns(self.db.clock().now().wall_ns + 1);
         let (database, premises) = premises::read(&self.db, database_id, at).await?;
 
-        let (ranges, unlisted_domiciles) = listing::ranges(&self.db, &premises).await?;
+        let (ranges, mut unlisted_domiciles) = listing::ranges(&self.db, &premises).await?;
+        let listed: BTreeSet<u32> = ranges.iter().map(|range| range.domicile).collect();
+        let read =
+            |id: &u32| timeout(MARKS_WAIT, listing::crossed(&self.db, catalog, database_id, DomicileId(*id)));
+        let mut crossed = Vec::new();
+        for (id, answer) in listed.iter().zip(join_all(listed.iter().map(read).collect::<Vec<_>>()).await) {
+            match answer {
+                Ok(Ok(found)) => crossed.extend(found),
+                _ => unlisted_domiciles.push(*id),
+            }
+        }
+
         let backups = listing::backups(&self.db, &database).await?;
         let unverified = listing::unverified(&self.db, catalog, database_id, &database).await?;
         let slots = listing::slots(&self.db, database_id, &database).await?;
@@ -108,6 +122,7 @@ impl Reporter {
             silent_routers,
             unverified,
             slots,
+            crossed,
         })
     }
 

@@ -31,6 +31,7 @@
 //! /domicile/81/ index / subscription     -> its password, last error and progress, in the database's primary domicile
 //! /system/84/                            -> the scheduler (see `scheduler`)
 //! /system/88/                            -> purges (see `purge`)
+//! /domicile/89/ kind / database, table, transaction -> rows have crossed a border (`tables::crossings`)
 //! /domicile/86/                          -> the erasure ledger (see `erasure`)
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
@@ -53,6 +54,7 @@ pub const TABLE_STATISTICS: u32 = 73;
 pub const TABLE_TENANTS: u32 = 78;
 pub const TABLE_SUBSCRIPTIONS: u32 = 81;
 pub const TABLE_SCHEDULER: u32 = 84;
+pub const TABLE_CROSSINGS: u32 = 89;
 pub const TABLE_ROSTER: u32 = 63;
 pub const TABLE_ROUTER_MAIL: u32 = 64;
 

@@ -129,6 +129,7 @@ fn describe(report: &Report, resource: &ResidencyReport, database: &Database) ->
         Verdict::Clean => ResidencyVerdict::Clean,
         Verdict::Unrestricted => ResidencyVerdict::Unrestricted,
         Verdict::Leaving => ResidencyVerdict::Leaving,
+        Verdict::Exported => ResidencyVerdict::Exported,
         Verdict::Incomplete => ResidencyVerdict::Incomplete,
         Verdict::Violated => ResidencyVerdict::Violated,
     };

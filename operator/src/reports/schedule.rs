@@ -136,7 +136,10 @@ fn with_history(made: LastReport, before: Option<(&LastReport, &Database)>) -> L
     let violated_at = match made.verdict {
         ResidencyVerdict::Violated => Some(made.at.clone()),
         ResidencyVerdict::Incomplete => before.and_then(|(before, _)| before.violated_at.clone()),
-        ResidencyVerdict::Clean | ResidencyVerdict::Unrestricted | ResidencyVerdict::Leaving => None,
+        ResidencyVerdict::Clean
+        | ResidencyVerdict::Unrestricted
+        | ResidencyVerdict::Leaving
+        | ResidencyVerdict::Exported => None,
     };
     let unsatisfying = before.filter(|(before, database)| !satisfies(before, database));
     let repeats = unsatisfying.map_or(0, |(before, _)| before.repeats.saturating_add(1));

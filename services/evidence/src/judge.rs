@@ -1,7 +1,7 @@
 //! The findings and the verdict that follow from a subject and its attestations. The router and every later check call the same code.
 
 use crate::attestation::{Attestation, Find, Place, Scan};
-use crate::subject::{CopyKind, SeparatedMember, Subject, SuperRegion};
+use crate::subject::{CopyKind, Crossed, CrossedKind, SeparatedMember, Subject, SuperRegion};
 use crate::traffic::{self, Counters, Traffic};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -15,6 +15,7 @@ pub enum Verdict {
     Clean,
     Unrestricted,
     Leaving,
+    Exported,
     Incomplete,
     Violated,
 }
@@ -25,6 +26,7 @@ impl fmt::Display for Verdict {
             Verdict::Clean => "clean",
             Verdict::Unrestricted => "unrestricted",
             Verdict::Leaving => "leaving",
+            Verdict::Exported => "exported",
             Verdict::Incomplete => "incomplete",
             Verdict::Violated => "violated",
         })
@@ -79,6 +81,15 @@ pub enum Finding {
         super_region: String,
         region: String,
     },
+    /// A domicile keeps old versions of rows that belong behind another border. `None`: the table has been dropped.
+    OldRows {
+        table: Option<String>,
+        domicile: u32,
+    },
+    Export {
+        table: String,
+        domicile: u32,
+    },
     /// Every region may store every row, so the cells have had nothing to search for.
     NoBorder,
 }
@@ -96,9 +107,11 @@ impl Finding {
             | Finding::UnverifiedView { .. }
             | Finding::UnverifiedJobError { .. }
             | Finding::UnlistedRanges { .. } => Verdict::Incomplete,
-            Finding::Leaving { .. } | Finding::UnplacedRows { .. } | Finding::FormerMember { .. } => {
-                Verdict::Leaving
-            }
+            Finding::Leaving { .. }
+            | Finding::OldRows { .. }
+            | Finding::UnplacedRows { .. }
+            | Finding::FormerMember { .. } => Verdict::Leaving,
+            Finding::Export { .. } => Verdict::Exported,
             Finding::NoBorder => Verdict::Unrestricted,
         }
     }
@@ -175,6 +188,13 @@ pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation], format:
     for SeparatedMember { super_region, region } in &subject.premises.separated_members {
         findings.push(Finding::FormerMember { super_region: super_region.clone(), region: region.clone() });
     }
+    findings.extend(subject.crossed.iter().cloned().filter_map(
+        |Crossed { table, domicile, kind }| match kind {
+            CrossedKind::Remains => Some(Finding::OldRows { table, domicile }),
+            CrossedKind::Exported => Some(Finding::Export { table: table.unwrap_or_default(), domicile }),
+            CrossedKind::Acknowledged => None,
+        },
+    ));
     findings.extend(missing_borders(subject));
     findings.retain(|finding| finding.first_format() <= format);
     findings.sort_by_key(|finding| Reverse(finding.verdict()));

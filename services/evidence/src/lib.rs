@@ -31,7 +31,7 @@ pub use report::{FORMAT, Report, Silence};
 pub use signing::Signature;
 pub use time::Time;
 pub use verify::{Forgery, Verified, verify};
-pub use words::{LIMITS, describe, meaning, printable, super_region_verdicts};
+pub use words::{LIMITS, acknowledged_exports, describe, meaning, printable, super_region_verdicts};
 
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,8 @@ use crate::report::Report;
 use crate::subject::{Cell, CopyKind, Premises, RangeCopy, Table};
 use crate::verify::Verified;
 use crate::words::{
-    LIMITS, NOTHING, counted, describe, domicile_name, joined, meaning, printable, super_region_verdicts,
+    LIMITS, NOTHING, acknowledged_exports, counted, describe, domicile_name, joined, meaning, printable,
+    super_region_verdicts,
 };
 use std::collections::BTreeMap;
 
@@ -78,7 +79,7 @@ fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
     let (Summary { verdict, findings, .. }, premises) = (report.current_summary(), &report.subject.premises);
     let tag = match verdict {
         Verdict::Clean => "p class=\"clean\"",
-        Verdict::Unrestricted => "p class=\"caution\"",
+        Verdict::Unrestricted | Verdict::Exported => "p class=\"caution\"",
         Verdict::Leaving => "p class=\"leaving\"",
         Verdict::Incomplete => "p class=\"incomplete\"",
         Verdict::Violated => "p class=\"violated\"",
@@ -91,6 +92,7 @@ fn verdict(html: &mut Html, report: &Report, verified: Option<&Verified>) {
     let unchecked = "The signatures were not checked for this page. Its last section says how to do that.";
     let mut cautions = verified.map_or_else(|| vec![unchecked.to_owned()], Verified::cautions);
     cautions.extend(unconfined_rows(premises));
+    cautions.extend(acknowledged_exports(report));
     cautions.iter().for_each(|caution| html.element("p class=\"caution\"", caution));
 
     let cluster = verified.and_then(|verified| verified.cluster.clone());

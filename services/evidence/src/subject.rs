@@ -116,6 +116,30 @@ pub struct Subject {
     /// Needs format 2.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub slots: Vec<Slot>,
+    /// Needs format 3.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub crossed: Vec<Crossed>,
+}
+
+/// Rows of a table, or values of them, have crossed a border. Cells search for keys, and cannot recognize those.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Crossed {
+    /// `None`: it has been dropped.
+    pub table: Option<String>,
+    /// Where the values lie that do not belong there.
+    pub domicile: u32,
+    pub kind: CrossedKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CrossedKind {
+    /// Old versions remain until a purge.
+    Remains,
+    Exported,
+    /// Exported, and accepted by the table's owner.
+    Acknowledged,
 }
 
 /// A replication slot, through which a consumer outside the cluster gets the changes of rows.

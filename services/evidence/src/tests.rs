@@ -110,6 +110,7 @@ fn subject() -> Subject {
         silent_routers: 0,
         unverified: None,
         slots: Vec::new(),
+        crossed: Vec::new(),
     }
 }
 

@@ -3,7 +3,8 @@
 use crate::attestation::{Find, Place};
 use crate::judge::{Finding, Verdict};
 use crate::report::Report;
-use crate::subject::Premises;
+use crate::subject::{CrossedKind, Premises};
+use std::collections::BTreeSet;
 
 pub(crate) const NOTHING: &str = "none";
 
@@ -28,8 +29,8 @@ pub const LIMITS: [&str; 13] = [
      they were written.",
     "That no pseudonym has crossed a border. To repeat an erasure, a restore or a clone of the past sends keyed hashes of the erased \
      rows' keys to all regions. No other part of these rows crosses a border for it, and the new values of an update stay in their region.",
-    "What clients have done. A client may read rows and store them in any table, a statement may do so with a declared export, and a \
-     policy may choose the wrong region. The report gives the digest of a policy, and does not ask it about any row.",
+    "What clients have done. A client may read rows and store them in any table with a second statement, and a policy may choose \
+     the wrong region. The report gives the digest of a policy, and does not ask it about any row.",
     "What the database itself has copied. Cells search for keys, and not for values. Materialized views and the errors of jobs are \
      checked when they are stored, and their deleted versions remain until garbage collection.",
     "What the traffic carried. It is counted for the whole cluster, and not for this database alone. What a process has counted since \
@@ -45,6 +46,9 @@ pub fn meaning(verdict: Verdict) -> &'static str {
         Verdict::Leaving => {
             "Every cell has answered. Some rows are still outside their regions, in copies that are being removed, or that were deleted \
              and are not overwritten yet."
+        }
+        Verdict::Exported => {
+            "Every cell has answered. Declared exports have stored values outside their regions."
         }
         Verdict::Incomplete => {
             "Not everything could be looked at, so this report does not show that the rules hold."
@@ -74,6 +78,16 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
         Finding::UnconfinedPolicy { table } => format!(
             "The table {table} has a residency policy, but rows of regions without a border are stored in every region. \
              Use PLACEMENT RESTRICTED, or put each region into a super region. Then run PURGE DATABASE."
+        ),
+        Finding::OldRows { table, domicile } => format!(
+            "{} keeps old rows of {}, whose values belong in other regions. Run PURGE DATABASE.",
+            domicile_name(premises, *domicile),
+            table.as_deref().unwrap_or("a dropped table")
+        ),
+        Finding::Export { table, domicile } => format!(
+            "The table {table} has got values of other regions in {}. Drop it, or accept that with \
+             ALTER TABLE ... SET (exports_acknowledged).",
+            domicile_name(premises, *domicile)
         ),
         Finding::NoBorder => {
             "Use PLACEMENT RESTRICTED or a super region to keep rows in their regions.".to_owned()
@@ -116,6 +130,18 @@ pub fn super_region_verdicts(report: &Report) -> Vec<String> {
         printable(&format!("super region {} ({}): {}", own.name, own.regions.join(", "), judged.verdict))
     })
     .collect()
+}
+
+/// A sentence that names the tables whose exports do not affect the verdict.
+pub fn acknowledged_exports(report: &Report) -> Option<String> {
+    let acknowledged = report.subject.crossed.iter().filter(|own| own.kind == CrossedKind::Acknowledged);
+    let tables: BTreeSet<String> = acknowledged.filter_map(|own| own.table.clone()).collect();
+    (!tables.is_empty()).then(|| {
+        printable(&format!(
+            "These tables hold exported values, which their owners accept: {}.",
+            joined(tables)
+        ))
+    })
 }
 
 fn held(premises: &Premises, find: &Find) -> String {

@@ -6,6 +6,7 @@
 //! snapshot         descriptors in memory
 //! residency        where a value that was read from a table may be stored
 //! origin           the same for the values that a trigger is given
+//! crossings        marks of moved and exported rows, for residency reports
 //! sequence         counters, and the blocks of them that sessions cache
 //! statistics       what ANALYZE has found, and where its values may go
 //! activity         what sessions show of themselves
@@ -28,6 +29,7 @@ pub mod policy;
 pub mod snapshot;
 pub mod residency;
 pub mod origin;
+pub mod crossings;
 pub mod sequence;
 pub mod statistics;
 pub mod activity;

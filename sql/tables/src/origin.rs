@@ -24,6 +24,8 @@ pub struct Origin {
     /// `None`: the rows lie in several regions, or it is not known yet where.
     region: Option<Arc<str>>,
     pub confinement: Option<Confinement>,
+    /// What functions with `MAY_EXPORT` have lifted.
+    pub lifted: Option<Confinement>,
 }
 
 #[derive(Clone, PartialEq)]
@@ -54,7 +56,7 @@ impl Origin {
         let beside = database.domiciles().into_iter().filter(may_store);
         let domiciles = std::iter::once(domicile).chain(beside).collect();
         let confinement = rule.map(|rule| Confinement { table: table.name.as_str().into(), rule, domiciles });
-        Some(Origin { region: Some(region.into()), confinement })
+        Some(Origin { region: Some(region.into()), confinement, lifted: None })
     }
 
     pub fn region(&self) -> Option<&str> {
@@ -64,7 +66,11 @@ impl Origin {
     /// That of values from both.
     pub fn mixed_with(&self, other: &Origin) -> Origin {
         let region = self.region.clone().filter(|_| self.region == other.region);
-        Origin { region, confinement: stricter(self.confinement.as_ref(), other.confinement.as_ref()) }
+        Origin {
+            region,
+            confinement: stricter(self.confinement.as_ref(), other.confinement.as_ref()),
+            lifted: stricter(self.lifted.as_ref(), other.lifted.as_ref()),
+        }
     }
 
     /// As `mixed_with`, for the rows so far and one more.
@@ -91,7 +97,14 @@ impl Origin {
 
         let around = outer.and_then(|outer| outer.confinement.as_ref());
         let confinement = stricter(around, own.confinement.as_ref().filter(|_| !may_export));
-        Some(Arc::new(Origin { region: own.region.clone(), confinement }))
+        let lifted_around = outer.and_then(|outer| outer.lifted.as_ref());
+        let lifted = stricter(lifted_around, own.confinement.as_ref().filter(|_| may_export));
+        Some(Arc::new(Origin { region: own.region.clone(), confinement, lifted }))
+    }
+
+    /// Whether a write to the domicile is allowed only because a function has declared the export.
+    pub fn is_exported_to(&self, domicile: DomicileId) -> bool {
+        self.lifted.as_ref().is_some_and(|lifted| !lifted.domiciles.contains(&domicile))
     }
 
     /// Checks a row of `table` that is about to be written to a domicile.

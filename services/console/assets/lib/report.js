@@ -21,6 +21,7 @@ const VERDICTS = {
   clean: 'Every cell answered, and none stored anything that its region may not hold.',
   unrestricted: 'The database has no border, so its rows may be stored in every region.',
   leaving: 'Some rows are still outside their regions, in replicas that are being removed or in files that are not yet overwritten.',
+  exported: 'Declared exports have stored values outside their regions.',
   incomplete: 'Not everything could be searched, so this report does not show that the rules hold.',
   violated: 'Rows are stored in a region that may not hold them, and nothing will remove them automatically.',
 };
@@ -56,6 +57,8 @@ export function describeFinding({ subject: { premises }, silences }, finding) {
     leaving: `${cell} still has ${held}. Wait until the replicas have moved, then run PURGE DATABASE.`,
     misplaced_view: `The materialized view "${about.table}" holds rows that must stay in another region. Drop it, or refresh it WITH NO DATA.`,
     unconfined_policy: `"${about.table}" has a residency policy, but some of its rows are stored in every region. Give each region a border, then run PURGE DATABASE.`,
+    old_rows: `${domicile(about.domicile)} keeps old rows of ${about.table ? `"${about.table}"` : 'a dropped table'}, whose values belong in other regions. Run PURGE DATABASE.`,
+    export: `"${about.table}" has got values of other regions. Drop it, or accept that with ALTER TABLE ... SET (exports_acknowledged).`,
     no_border: 'Use PLACEMENT RESTRICTED or a super region to keep rows in their regions.',
     unverified_view: `The materialized view "${about.table}" was filled before 0.10, and may hold rows of another region. Refresh it.`,
     unverified_job_error: `The error of job ${about.job} was stored in all regions before 0.10, and may quote a row. Review it on the Jobs page.`,

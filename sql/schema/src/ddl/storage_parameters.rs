@@ -9,6 +9,7 @@ use catalog::expiry;
 use catalog::index::Method;
 use datum::text_format::parse_bool;
 use planner::parse::storage::ParameterChange;
+use tables::crossings;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Parameters of vacuum that PostgreSQL 18 has added. Its dumps name them, so they are accepted, but not kept.
@@ -55,7 +56,7 @@ fn values_of(holder: Holder, name: &str) -> Option<Values> {
         }
         (Table, "toast_tuple_target") => Integer(128, 8160),
         (Table, "parallel_workers") => Integer(0, 1024),
-        (Table, "user_catalog_table") => Boolean,
+        (Table, "user_catalog_table" | crossings::ACKNOWLEDGED) => Boolean,
         (Table, "autovacuum_analyze_threshold") => Integer(0, i32::MAX),
         (Table, "autovacuum_analyze_scale_factor") => Real(0.0, 100.0),
 

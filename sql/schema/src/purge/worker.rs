@@ -17,6 +17,7 @@ use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::crossings::{Crossing, Marks};
 use tables::error::{SqlError, SqlResult};
 use tokio::time::{Instant, sleep};
 use txn::{Db, Transaction};
@@ -157,6 +158,11 @@ impl Run<'_> {
             PurgeStep::DroppedColumns | PurgeStep::Statistics => Box::pin(self.visit_tables(step)).await,
             PurgeStep::DroppedTables => Box::pin(self.wait_for_drops()).await,
             PurgeStep::MaterializedViews => {
+                let Purge { job_id, started, .. } = self.purge;
+                for (marks, table_id) in Box::pin(self.removable_marks()).await? {
+                    Box::pin(marks.assign(&self.service.db, table_id, job_id, started)).await?;
+                }
+
                 let tables = self.tables().await?;
                 let stale = Box::pin(views::stale_views(&self.service.db, &tables, self.purge.started)).await;
                 self.add_exceptions(stale.values().cloned().collect());
@@ -284,6 +290,11 @@ impl Run<'_> {
                 let Purge { database_id, former_members, .. } = &self.purge;
                 self.service.jobs.forget_former_members(self.worker, *database_id, former_members).await?;
             }
+            if progress.is_complete {
+                for (marks, table_id) in Box::pin(self.removable_marks()).await? {
+                    Box::pin(marks.remove(&self.service.db, table_id, self.purge.job_id)).await?;
+                }
+            }
             let state = if progress.is_complete { PurgeState::Complete } else { PurgeState::Incomplete };
             return self.finish(state).await;
         }
@@ -377,6 +388,25 @@ impl Run<'_> {
             self.purge.exceptions.retain(|name| !earlier.values().any(|view| view == name));
         }
         Ok(are_refreshed)
+    }
+
+    /// The marks of crossings that a purge ends, by table: all moves, and the exports into tables that have been dropped.
+    async fn removable_marks(&self) -> SqlResult<Vec<(Marks, u32)>> {
+        let (db, tables, mut all) = (&self.service.db, self.tables().await?, Vec::new());
+        for domicile in self.purge.domicile_ids.iter().copied().map(DomicileId) {
+            let row = claim::read_row::<DomicileDescriptor>(db, key::domicile_row(domicile)).await?;
+            if row.is_none_or(|row| row.abandoned) {
+                continue;
+            }
+            for kind in [Crossing::Move, Crossing::Export] {
+                let marks = Marks { kind, database_id: self.purge.database_id, domicile };
+                let ids = marks.table_ids(db).await?.into_iter();
+                all.extend(
+                    ids.filter(|id| kind == Crossing::Move || !tables.contains_key(id)).map(|id| (marks, id)),
+                );
+            }
+        }
+        Ok(all)
     }
 
     /// The database's tables and views.

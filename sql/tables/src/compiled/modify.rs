@@ -30,6 +30,7 @@ use super::write::MovedEntries;
 use super::write_guard::WriteGuard;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
+use catalog::DatabaseDescriptor;
 use catalog::descriptor::ElementState;
 use catalog::trigger::Operation;
 use datum::{Datum, EvalContext};
@@ -57,6 +58,8 @@ pub struct WriteContext {
     pub queries: Option<Arc<dyn CheckQueries>>,
     /// Present if values from another region may reach the rows.
     pub guard: Option<Arc<WriteGuard>>,
+    /// The database, if the write may move rows, and a border runs between its regions.
+    pub bordered: Option<Arc<DatabaseDescriptor>>,
     /// Present while `meridian.erasure` is set.
     pub erasure: Option<Arc<Recorder>>,
 }
@@ -523,6 +526,7 @@ impl Write {
                 .updated(&cx.txn, &self.codec, (&old_full[..], &new_full[..]), self.assigned_positions())
                 .await?;
         }
+        self.mark_move(cx, &old_full, (self, &new_full)).await?;
         self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
         rekeyed.note(&self.codec, &old_full, &new_full)?;
         progress.changes.updated(&old_full, &new_full)?;
@@ -592,7 +596,10 @@ impl Write {
         } else {
             self.codec.check_row(checks, row, full, cx.env())?;
         }
-        cx.active_guard().map_or(Ok(()), |guard| self.check_domiciles(guard, full))
+        match cx.active_guard() {
+            Some(guard) => Box::pin(self.check_domiciles(cx, guard, full)).await,
+            None => Ok(()),
+        }
     }
     fn judge<'a>(
         &'a self,
@@ -748,6 +755,7 @@ impl Write {
                         )
                         .await?;
                 }
+                self.mark_move(cx, &existing, (self, &new_full)).await?;
                 self.codec.update_deferring(&cx.txn, &existing, &new_full, moved, unsettled).await?;
                 moved.write(&cx.txn).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;

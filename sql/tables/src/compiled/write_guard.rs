@@ -28,11 +28,18 @@ pub enum Export {
     Declared,
 }
 
+/// Why a row may be written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Passed {
+    Freely,
+    AsExport,
+}
+
 /// The session's share of a guard.
 pub struct GuardContext {
     pub catalog: Arc<SessionCatalog>,
     pub database: Arc<DatabaseDescriptor>,
-    /// Present within a trigger whose rows may not leave their region. Only that trigger's function can declare an export of these.
+    /// Present within a trigger whose rows are confined to their region. Only that trigger's function can declare an export of these.
     pub origin: Option<Arc<Origin>>,
     pub export: Export,
     pub returns: Returns,
@@ -168,7 +175,7 @@ impl WriteGuard {
     ///
     /// # Errors
     /// 42501.
-    pub fn check(&self, table: &str, domicile: DomicileId) -> SqlResult<()> {
+    pub fn check(&self, table: &str, domicile: DomicileId) -> SqlResult<Passed> {
         let GuardContext { database, origin, export, .. } = &*self.context;
         origin.iter().try_for_each(|origin| origin.check_write(table, domicile))?;
 
@@ -176,11 +183,14 @@ impl WriteGuard {
         let home = database.region_of(domicile);
         let mut regions =
             database.regions.iter().filter(|region| home.is_none_or(|home| home == region.name));
-        let Some(leak) = regions.find_map(|region| self.leak_into(&region.name)) else { return Ok(()) };
-        if *export == Export::Declared {
-            self.has_exported.store(true, Relaxed);
-            return Ok(());
+        let leak = regions.find_map(|region| self.leak_into(&region.name));
+        if leak.is_none() && !origin.as_ref().is_some_and(|origin| origin.is_exported_to(domicile)) {
+            return Ok(Passed::Freely);
         }
+        let Some(leak) = leak.filter(|_| *export == Export::Forbidden) else {
+            self.has_exported.store(true, Relaxed);
+            return Ok(Passed::AsExport);
+        };
 
         let text = format!("a write to table \"{table}\" would store {leak}");
         Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(format!(

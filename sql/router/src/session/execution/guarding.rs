@@ -44,7 +44,9 @@ impl Session {
         cx: &WriteContext,
         inherited: Reads,
     ) -> Option<Arc<WriteGuard>> {
-        let (sources, origin) = (&write.sources, self.shared.within().confined());
+        let sources = &write.sources;
+        let origin =
+            self.shared.within().origin.filter(|own| own.confinement.is_some() || own.lifted.is_some());
         let has_sources =
             !sources.tables.is_empty() || !sources.system_views.is_empty() || sources.has_routines;
         if !has_sources && origin.is_none() && inherited.is_empty() && !plan.fires_triggers {

@@ -53,7 +53,10 @@ impl Session {
             self.shared.settings.lock().has_unmarked_changes = true;
         }
 
-        WriteContext { eval, params, slots, txn, row_ids, queries, guard: None, erasure }
+        let catalog = write.may_move_rows().then(|| self.shared.catalog());
+        let database = catalog.as_ref().and_then(|own| own.snapshot.database_by_id(own.database_id));
+        let bordered = database.filter(|database| database.has_inner_border()).cloned();
+        WriteContext { eval, params, slots, txn, row_ids, queries, guard: None, bordered, erasure }
     }
 
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.

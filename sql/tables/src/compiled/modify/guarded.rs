@@ -1,8 +1,9 @@
-//! Where a write meets its `WriteGuard`.
+//! Where a write meets its `WriteGuard`, and marks the rows that cross a border.
 
 use super::{Progress, Write, WriteContext};
 use crate::compiled::generate::compute;
-use crate::compiled::write_guard::WriteGuard;
+use crate::compiled::write_guard::{Passed, WriteGuard};
+use crate::crossings::{self, Crossing, Marks};
 use crate::error::{SqlError, SqlResult};
 use crate::query::RowBatch;
 use crate::reads::SharedReads;
@@ -40,22 +41,57 @@ impl Write {
     }
 
     /// Checks the domiciles of a row and of its index entries.
-    pub(super) fn check_domiciles(&self, guard: &WriteGuard, full: &[Datum]) -> SqlResult<()> {
+    pub(super) async fn check_domiciles(
+        &self,
+        cx: &WriteContext,
+        guard: &WriteGuard,
+        full: &[Datum],
+    ) -> SqlResult<()> {
+        let table = self.codec.descriptor();
         self.codec.primary().check_region(full)?;
         let mut checked = None;
         for index in self.codec.indexes.iter().filter(|index| index.state != ElementState::DeleteOnly) {
             let Some(key) = index.key(full)? else { continue };
             let domicile =
                 kv::key::domicile_of(&key).map_err(|error| SqlError::internal(error.to_string()))?;
-            if checked.replace(domicile) != Some(domicile) {
-                guard.check(&self.codec.descriptor().name, domicile)?;
+            if checked.replace(domicile) != Some(domicile)
+                && guard.check(&table.name, domicile)? == Passed::AsExport
+            {
+                let marks = Marks { kind: Crossing::Export, database_id: table.database_id, domicile };
+                marks.add(&cx.txn, self.codec.table.id).await?;
             }
         }
         Ok(())
     }
 
+    /// Whether the rows of its table, or of its partitions, lie in several domiciles.
+    pub fn may_move_rows(&self) -> bool {
+        !self.only_inserts() && (self.codec.primary().region().is_some() || self.routes.is_some())
+    }
+
+    /// Call it when the row `old` of this table becomes the row `new` of `to`.
+    pub(super) async fn mark_move(
+        &self,
+        cx: &WriteContext,
+        old: &[Datum],
+        (to, new): (&Write, &[Datum]),
+    ) -> SqlResult<()> {
+        let Some(database) = &cx.bordered else { return Ok(()) };
+        let (table, primary) = (&self.codec.table, self.codec.primary());
+        if table.id == to.codec.table.id
+            && primary.region().is_none_or(|at| old[at].label() == new[at].label())
+        {
+            return Ok(());
+        }
+
+        to.codec.primary().check_region(new)?;
+        let (old_key, new_key) = (primary.encode_key(old)?, to.codec.primary().encode_key(new)?);
+        let table = (table.id, &*table.descriptor);
+        Box::pin(crossings::mark_move(&cx.txn, database, table, [&old_key[..], &new_key[..]])).await
+    }
+
     /// Checks a row that BEFORE triggers have changed. `sources` include all that their variables may have held.
-    pub(super) fn check_triggered(
+    pub(super) async fn check_triggered(
         &self,
         cx: &WriteContext,
         sources: Option<SharedReads>,
@@ -68,6 +104,6 @@ impl Write {
         };
         let (guard, mut rows) = (guard.with(&sources.lock()), [row.to_vec()]);
         compute(generated, &mut rows, cx.env())?;
-        self.check_domiciles(&guard, &self.spread(cx, &rows[0]))
+        Box::pin(self.check_domiciles(cx, &guard, &self.spread(cx, &rows[0]))).await
     }
 }

@@ -246,7 +246,7 @@ impl Fired<'_> {
             || columns.any(|(at, column)| column.makes_unique_values() && !is_same(&before[at], &full[at]));
         let sources = sources.filter(|_| differ(&before, &full));
         self.write.take_back(full, row);
-        self.write.check_triggered(self.cx, sources, generated, row)?;
+        self.write.check_triggered(self.cx, sources, generated, row).await?;
         Ok(if is_rekeyed { Proposed::Rekeyed } else { Proposed::Accepted })
     }
 
@@ -275,7 +275,7 @@ impl Fired<'_> {
             .await?;
         let sources = sources.filter(|_| goes_on && differ(&self.write.placed(new), &full));
         self.write.take_back(full, new);
-        self.write.check_triggered(self.cx, sources, &self.write.generated, new)?;
+        self.write.check_triggered(self.cx, sources, &self.write.generated, new).await?;
         Ok(goes_on)
     }
 
