@@ -11,7 +11,7 @@ use planner::parse::stored::names_column;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::policy;
+use tables::{crossings, policy};
 
 const SETTING: &str = "meridian.plain_dump";
 
@@ -83,7 +83,10 @@ pub(crate) fn shown(catalog: &Arc<SessionCatalog>, selected: &Selection) -> Arc<
             .collect();
         let mut plain = TableDescriptor { columns, ..(**table).clone() };
         // PostgreSQL refuses storage parameters that it does not know.
-        plain.edit_storage(|storage| storage.expiry = None);
+        plain.edit_storage(|storage| {
+            storage.expiry = None;
+            storage.parameters.retain(|own| !own.starts_with(crossings::ACKNOWLEDGED));
+        });
         snapshot.put(Descriptor::new(id, DescriptorKind::Table(plain)));
     }
     Arc::new(SessionCatalog { snapshot: Arc::new(snapshot), ..(**catalog).clone() })

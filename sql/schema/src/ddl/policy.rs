@@ -328,27 +328,40 @@ fn must_fit(edit: &mut Editor<'_>, table: u32, module: u32) -> SqlResult<KeyForm
         let columns: Vec<&ColumnDescriptor> =
             used.columns.iter().filter_map(|name| table.column_by_name(name)).collect();
         policy::accepts(edit.snapshot(), &new, used.purpose, &columns)?;
-        warn_of_names(edit, module, table, &columns)?;
+        check_names(edit, module, table, &columns)?;
     }
     Ok(forms)
 }
 
-/// Tells of names in a module's settings that a table or its database does not have. That is no error: other tables that use the module
-/// may have them.
+/// Checks the names in a module's settings when it gets its first table, or other settings. An unknown name protects nothing.
+///
+/// A column that another table has gives only a warning. So does every name under `check_function_bodies = off`.
 ///
 /// # Errors
-/// The module could not be loaded here.
-pub fn warn_of_names(
+/// 42704, or the module could not be loaded here.
+pub fn check_names(
     edit: &mut Editor<'_>,
-    module: u32,
+    id: u32,
     table: &TableDescriptor,
     columns: &[&ColumnDescriptor],
 ) -> SqlResult<()> {
-    let Some(module) = edit.snapshot().policy_module(module) else { return Ok(()) };
-    let module = module.other.as_ref().unwrap_or(module); // it is to take the place of that
-    for text in policy::unmatched_names(edit.snapshot(), module, table, columns)? {
-        edit.warn(text, "Names are as \\d shows them. ALTER POLICY MODULE ... REPLACE takes other settings.");
+    const HINT: &str = "Names are as \\d shows them. Add the column or the region first, \
+        or correct the settings with ALTER POLICY MODULE ... REPLACE.";
+    let catalog = edit.snapshot();
+    let Some(module) = catalog.policy_module(id) else { return Ok(()) };
+    let unmatched =
+        policy::unmatched_names(catalog, module.other.as_ref().unwrap_or(module), table, columns)?;
+
+    if let Some(unknown) = unmatched.iter().find(|name| name.is_unknown) {
+        let mut policies =
+            catalog.tables(table.database_id).filter_map(|(_, other)| policy::residency(other));
+        let is_new = module.other.is_some() || !policies.any(|used| used.module == id);
+        let setting = edit.session.eval.session.as_ref().and_then(|own| own.setting("check_function_bodies"));
+        if is_new && setting.as_deref() != Some("off") {
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, unknown.sentence.clone()).with_hint(HINT));
+        }
     }
+    unmatched.into_iter().for_each(|name| edit.warn(name.sentence, HINT));
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! RESIDENCY and SHARD BY: hidden columns that a policy module fills. They are generated columns, so that every write computes them
 //! and no statement can set them.
 
-use super::policy::{undefined, version_must_rest, warn_of_names};
+use super::policy::{check_names, undefined, version_must_rest};
 use super::{index, locality};
 use crate::editor::Editor;
 use catalog::job::{JobDetails, PlaceRows};
@@ -337,6 +337,6 @@ fn generation(
     }
     policy::check_columns(edit.snapshot(), module, purpose, &columns)
         .map_err(|e| e.with_position(call.at))?;
-    warn_of_names(edit, module, table, &columns)?;
+    check_names(edit, module, table, &columns)?;
     Ok(policy::call_sql(purpose, module, &columns))
 }

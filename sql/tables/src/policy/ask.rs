@@ -51,8 +51,14 @@ pub fn accepts(
     }
 }
 
-/// What the settings of a residency module name, and neither the table nor the database has: a sentence for each. The module can be
-/// asked about `columns`.
+/// A name in the settings of a residency module that a table, or its database, does not have.
+pub struct UnmatchedName {
+    pub sentence: String,
+    /// No other table of the database has it either.
+    pub is_unknown: bool,
+}
+
+/// The module can be asked about `columns`.
 ///
 /// # Errors
 /// It could not be loaded here.
@@ -61,14 +67,21 @@ pub fn unmatched_names(
     module: &PolicyModule,
     table: &TableDescriptor,
     columns: &[&ColumnDescriptor],
-) -> SqlResult<Vec<String>> {
+) -> SqlResult<Vec<UnmatchedName>> {
     let found = unmatched(catalog, module, &[table], columns)?;
-    let (module, table) = (&module.descriptor.name, &table.name);
-    let tell = |what: &str, whose: &str| {
-        format!("policy \"{module}\" of table \"{table}\" names {what}, which the {whose} does not have")
+    let tell = |what: &str, whose: &str, is_unknown| UnmatchedName {
+        sentence: format!(
+            "policy \"{}\" of table \"{}\" names {what}, which the {whose} does not have",
+            module.descriptor.name, table.name
+        ),
+        is_unknown,
     };
-    let columns = found.columns.iter().map(|name| tell(&format!("column \"{name}\""), "table"));
-    let regions = found.domiciles.iter().map(|name| tell(&format!("region \"{name}\""), "database"));
+    let is_elsewhere =
+        |name: &str| catalog.tables(table.database_id).any(|(_, other)| other.column_by_name(name).is_some());
+
+    let columns =
+        found.columns.iter().map(|name| tell(&format!("column \"{name}\""), "table", !is_elsewhere(name)));
+    let regions = found.domiciles.iter().map(|name| tell(&format!("region \"{name}\""), "database", true));
     Ok(columns.chain(regions).collect())
 }
 

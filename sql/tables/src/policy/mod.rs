@@ -25,8 +25,8 @@ mod keys;
 mod summaries;
 
 pub use ask::{
-    NEW_SHARD_KEY, accepts, check_columns, check_rename, check_travel, function, is_same_key, keys_by,
-    may_travel, place, shard_keys, shard_shape, unmatched_names, warnings,
+    NEW_SHARD_KEY, UnmatchedName, accepts, check_columns, check_rename, check_travel, function, is_same_key,
+    keys_by, may_travel, place, shard_keys, shard_shape, unmatched_names, warnings,
 };
 pub use border::{Border, denied_replicas};
 pub use functions::load_function;
