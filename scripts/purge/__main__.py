@@ -11,7 +11,7 @@ import psycopg
 
 from cluster import Failure, work_folder
 
-from . import cases, derived, ledger
+from . import borders, cases, derived, ledger
 
 WHOLE_CASES = (
     *(cases.proof, cases.repeated, cases.large, cases.segments, cases.absent, cases.kills, cases.exceptions),
@@ -19,6 +19,7 @@ WHOLE_CASES = (
     *(derived.boundaries, derived.columns, derived.views, derived.stacked_views),
     *(derived.late_drops, derived.late_statistics),
     ledger.marked_updates,
+    *(borders.crossings, borders.sequences),
 )
 CASES: dict[str, Callable[[Path], None]] = {case.__name__: case for case in WHOLE_CASES}
 CASES |= {f"without-{step}": partial(cases.leave_out, step=step) for step in cases.STEPS}

@@ -33,8 +33,10 @@ pub async fn check(demo: &Demo) {
 
     every_kind_of_copy_is_refused(&us).await;
     harmless_writes_are_allowed(&eu).await;
+    assert_eq!(crossed(&eu).await, "");
     a_before_trigger_cannot_fill_a_row_from_abroad(&eu).await;
     only_an_owner_or_a_function_declares_an_export(&eu).await;
+    the_report_names_moves_and_exports(&eu).await;
     supplied_keys_are_checked_or_refused(&eu, &us).await;
     new_tables_get_the_placement_of_their_model(&eu).await;
     descendants_follow_a_change_of_placement(&eu).await;
@@ -133,6 +135,26 @@ async fn only_an_owner_or_a_function_declares_an_export(eu: &Client) {
     run(eu, "alter function copy_far set meridian.may_export = on").await;
     run(eu, "set local role exporter; select copy_far()").await;
     assert_eq!(rows(eu, "select count(*) from near where v = 'abroad'").await, "2");
+}
+
+async fn crossed(client: &Client) -> String {
+    let all = "json_array_elements((meridian_residency_report()->'subject'->'crossed')::json) c";
+    rows(client, &format!("select distinct c->>'table', c->>'kind' from {all} order by 1")).await
+}
+
+async fn the_report_names_moves_and_exports(eu: &Client) {
+    let setup =
+        "create table movers (country text) residency homes(country); insert into movers values ('US');
+        create function tell() returns trigger language plpgsql set meridian.may_export = on
+            as 'begin insert into everywhere values (new.country); return null; end';
+        create trigger tell after update on movers for each row execute function tell()";
+    run(eu, setup).await;
+    run(eu, "update movers set country = 'DE'; alter table near set (exports_acknowledged)").await;
+    assert_eq!(
+        crossed(eu).await,
+        "public.everywhere|exported\npublic.movers|remains\npublic.near|acknowledged"
+    );
+    assert_eq!(rows(eu, "select meridian_residency_report()->'summary'->>'verdict'").await, "exported");
 }
 
 async fn supplied_keys_are_checked_or_refused(eu: &Client, us: &Client) {
