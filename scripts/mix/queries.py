@@ -141,7 +141,8 @@ def create_table_as(draw: Draw, table: Table) -> list[str]:
     """It leaves the markers out, because a client may carry rows abroad."""
     name, columns = draw.name("copied"), [column for column in table.shown if column != "mark"]
     rows = f"select {', '.join(columns)} from {table.name} t where {draw.old_rows(table).condition()}"
-    return [f"create table {name} as {rows}", listed(columns, name), f"drop table {name}"]
+    export = "set local meridian.may_export = on; " if draw.schema.is_restricted else ""
+    return [f"{export}create table {name} as {rows}", listed(columns, name), f"drop table {name}"]
 
 
 @query(0.5)

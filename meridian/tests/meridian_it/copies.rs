@@ -3,6 +3,7 @@
 use crate::backends::session;
 use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
+use futures::SinkExt as _;
 use tokio_postgres::Client;
 
 const SCHEMA: &str = r#"
@@ -19,7 +20,13 @@ const SCHEMA: &str = r#"
     create trigger keep instead of delete or update on shown for each row execute function keep();
     create function pass() returns trigger language plpgsql as 'begin insert into near values (new.*); return new; end';
     create trigger pass instead of insert on passed for each row execute function pass();
-    create function copy_far() returns void language sql as 'insert into near select id + 10, v from far'"#;
+    create function copy_far() returns void language sql as 'insert into near select id + 10, v from far';
+    create function of_far() returns text language plpgsql as 'begin return (select v from far); end';
+    create function count_far() returns bigint language plpgsql as 'begin return (select count(*) from far); end';
+    create table defaulted (id int, v text default of_far());
+    create table noted (v text);
+    create function note() returns trigger language plpgsql as $$ begin new.v := current_setting('a.z'); return new; end $$;
+    create trigger note before insert on noted for each row execute function note()"#;
 const ROWS: &str = "insert into far values (1, 'abroad'); insert into near values (1, 'home');
     insert into people (country, name) values ('de ', 'Anna'), ('US', 'Uma')";
 const ABROAD: &str = "which PLACEMENT RESTRICTED forbids";
@@ -47,6 +54,12 @@ pub async fn check(demo: &Demo) {
     run(&outside, "insert into spread (v, meridian_region) values ('x', 'us-east')").await;
     refused(&eu, "insert into people (country) values ('DEU')", "23514", "no country code").await;
     refused(&eu, "alter database vault placement default", "42P16", "needs a border").await;
+}
+
+async fn copy_line(client: &Client, target: &str, line: &'static str) -> Result<u64, tokio_postgres::Error> {
+    let mut sink = std::pin::pin!(client.copy_in(&format!("copy {target} from stdin")).await?);
+    sink.send(line.as_bytes()).await?;
+    sink.finish().await
 }
 
 fn block(statements: &str) -> String {
@@ -77,6 +90,12 @@ async fn every_kind_of_copy_is_refused(us: &Client) {
         "with gone as (delete from far returning v) insert into everywhere select * from gone",
         "with kept as materialized (table far), w as (insert into near select 2, v from kept) select 1",
         "with recursive r (n, v) as (select 2, '' union select n + 1, far.v from r, far where n < 3) insert into near table r",
+        "with w as (update near set v = 'y' from far where far.id = near.id returning far.v) insert into near select 2, v from w",
+        "with w as (delete from near using far where far.id = near.id returning far.v) insert into near select 2, v from w",
+        "with s as materialized (select set_config('a.z', v, true) from far) insert into near select 2, current_setting('a.z') from s",
+        &block("perform set_config('a.z', v, true) from far; insert into noted values (null)"),
+        "insert into near values (2, of_far())",
+        "prepare carried (text) as insert into near values (2, $1); execute carried(of_far())",
         "create table made as table far",
         "create temp table made as table near",
         "select copy_far()",
@@ -90,6 +109,7 @@ async fn every_kind_of_copy_is_refused(us: &Client) {
     ] {
         refused(us, sql, "42501", ABROAD).await;
     }
+    assert_eq!(copy_line(us, "defaulted (id)", "1\n").await.unwrap_err().code().unwrap().code(), "42501");
     assert_eq!(rows(us, "table near").await, "1|home");
 }
 
@@ -98,6 +118,7 @@ async fn harmless_writes_are_allowed(eu: &Client) {
     for sql in [
         "insert into near select id + 1, 'constant' from far where v = 'abroad'",
         "insert into near select 2, count(*) from far",
+        "insert into near values (2, count_far())",
         "update near set v = near.v || '!' from far where far.id = near.id and far.v <> ''",
         "update people set name = upper(name)",
         "merge into near n using far f on n.id = f.id when matched then update set v = n.v || f.id",

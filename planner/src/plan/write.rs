@@ -138,6 +138,13 @@ impl CopyFrom {
         ids.filter(is_made).collect()
     }
 
+    /// Only the defaults can bring values of other rows.
+    pub fn sources(&self) -> Sources {
+        let has_routines =
+            self.values.iter().any(|value| value.any(&mut |part| matches!(part, Scalar::Routine { .. })));
+        Sources { has_routines, ..Sources::default() }
+    }
+
     /// The expression for the field at this position in the data, if it checks the constraints of a domain.
     pub fn domain_check(&self, field: usize) -> Option<&Scalar> {
         let value = &self.values[self.input[field]];

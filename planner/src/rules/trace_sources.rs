@@ -7,6 +7,7 @@
 //!                            a.name         b.id         k and x only choose rows
 //! ```
 
+use super::{for_each_rel_mut, node_scalars_mut};
 use crate::bind::Binder;
 use crate::bind::steps::Part;
 use crate::plan::*;
@@ -44,26 +45,56 @@ struct Trace<'a> {
     binder: &'a Binder<'a>,
     definitions: HashMap<usize, Vec<Input<'a>>>,
     recursions: HashMap<usize, &'a Rel>,
-    defined_ctes: HashSet<usize>,
+    defined: HashSet<*const Rel>,
+    /// The columns of the written row itself, which are no sources.
+    own_row: HashSet<usize>,
     visited: HashSet<usize>,
+    /// By number and position.
+    visited_ctes: HashSet<(usize, usize)>,
     pending: Vec<Input<'a>>,
     found: Sources,
     /// For each of `found.tables`, the first identity of its scan, and the scan's region column if it spans regions.
     scans: Vec<(Option<usize>, Option<Column>)>,
 }
 
+/// A call of `set_config`, whose value any other part of the statement may read.
+struct Assignment {
+    operator: Rel,
+    call: Scalar,
+}
+
+fn assignments(binder: &mut Binder<'_>, kind: &mut PlanKind) -> Vec<Assignment> {
+    let mut found = Vec::new();
+    for root in binder.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut()).chain(kind.source_mut()) {
+        for_each_rel_mut(root, &mut |rel| {
+            let mut calls = Vec::new();
+            for scalar in node_scalars_mut(rel) {
+                scalar.any(&mut |part| {
+                    let is_it =
+                        matches!(part, Scalar::Call { function, .. } if function.name == "set_config");
+                    calls.extend(is_it.then(|| part.clone()));
+                    false
+                });
+            }
+            found.extend(calls.into_iter().map(|call| Assignment { operator: rel.clone(), call }));
+        });
+    }
+    found
+}
+
 /// Sets the sources of all writes, and returns those of the result.
 pub(super) fn trace_statement(binder: &mut Binder<'_>, kind: &mut PlanKind) -> Sources {
+    let assignments = assignments(binder, kind);
     let mut result = Trace::new(binder);
     match &*kind {
         PlanKind::Query(rel) => result.add_columns(rel),
         write => result.add_returned(write, binder.declared.parts.len(), None),
     }
-    let (result, _) = result.finish();
+    let (result, _) = result.finish(&assignments);
 
     let mut traced: Vec<_> =
-        binder.declared.parts.iter().map(|part| trace_write(binder, write_of(part)?)).collect();
-    traced.push(trace_write(binder, kind));
+        binder.declared.parts.iter().map(|part| trace_write(binder, write_of(part)?, &assignments)).collect();
+    traced.push(trace_write(binder, kind, &assignments));
     let writes = binder.declared.parts.iter_mut().map(|part| match part {
         Part::Write(_, write) | Part::Action(write) => Some(write),
         Part::Query(_) | Part::Matches(_) => None,
@@ -82,7 +113,11 @@ fn write_of(part: &Part) -> Option<&PlanKind> {
 }
 
 /// Also returns the region column of each source that spans regions.
-fn trace_write(binder: &Binder<'_>, write: &PlanKind) -> Option<(Sources, Vec<Option<Column>>)> {
+fn trace_write(
+    binder: &Binder<'_>,
+    write: &PlanKind,
+    assignments: &[Assignment],
+) -> Option<(Sources, Vec<Option<Column>>)> {
     let (table, source) = write.written_table().zip(write.source())?;
     let mut trace = Trace::new(binder);
     trace.define(source);
@@ -92,10 +127,10 @@ fn trace_write(binder: &Binder<'_>, write: &PlanKind) -> Option<(Sources, Vec<Op
     if matches!(write, PlanKind::Insert(_)) || table.descriptor.is_plain_view() {
         trace.pending.extend(row.map(Input::Column));
     } else {
-        trace.visited.extend(row);
+        trace.own_row.extend(row);
     }
     trace.add_assigned(write, None);
-    Some(trace.finish())
+    Some(trace.finish(assignments))
 }
 
 fn written_columns(write: &PlanKind) -> &[u32] {
@@ -171,8 +206,10 @@ impl<'a> Trace<'a> {
             binder,
             definitions: HashMap::new(),
             recursions: HashMap::new(),
-            defined_ctes: HashSet::new(),
+            defined: HashSet::new(),
+            own_row: HashSet::new(),
             visited: HashSet::new(),
+            visited_ctes: HashSet::new(),
             pending: Vec::new(),
             found: Sources::default(),
             scans: Vec::new(),
@@ -261,9 +298,10 @@ impl<'a> Trace<'a> {
         }
     }
 
-    /// Notes the inputs of all columns of a tree. Subqueries are defined when a search reaches them.
+    /// Notes the inputs of all columns of a tree. Subqueries and WITH are defined when a search reaches them. Their columns may
+    /// share identities with those that it has visited already.
     fn define(&mut self, root: &'a Rel) {
-        let mut rels = vec![root];
+        let mut rels = Vec::from_iter(self.defined.insert(root).then_some(root));
         while let Some(rel) = rels.pop() {
             let inputs = rel.inputs();
             if let RelKind::Recursive { number, .. } = rel.kind {
@@ -272,24 +310,36 @@ impl<'a> Trace<'a> {
             let passed: HashSet<usize> =
                 inputs.iter().flat_map(|input| &input.columns).map(|it| it.id).collect();
             for (at, column) in rel.columns.iter().enumerate() {
-                match inputs_of(rel, at) {
-                    Some(own) => self.definitions.entry(column.id).or_default().extend(own),
-                    None if passed.contains(&column.id) => {}
-                    None => self
-                        .definitions
-                        .entry(column.id)
-                        .or_default()
-                        .extend(passed.iter().copied().map(Input::Column)),
+                let own = match inputs_of(rel, at) {
+                    Some(own) => own,
+                    None if passed.contains(&column.id) => continue,
+                    None => passed.iter().copied().map(Input::Column).collect(),
+                };
+                if self.visited.contains(&column.id) {
+                    self.pending.extend(&own);
                 }
+                self.definitions.entry(column.id).or_default().extend(own);
             }
             rels.extend(inputs);
         }
     }
 
-    fn finish(mut self) -> (Sources, Vec<Option<Column>>) {
+    fn finish(mut self, assignments: &'a [Assignment]) -> (Sources, Vec<Option<Column>>) {
+        self.search();
+        if self.found.has_settings {
+            for Assignment { operator, call } in assignments {
+                self.define(operator);
+                self.pending.push(Input::Expr(call));
+            }
+            self.search();
+        }
+        (self.found, self.scans.into_iter().map(|(_, region)| region).collect())
+    }
+
+    fn search(&mut self) {
         while let Some(input) = self.pending.pop() {
             match input {
-                Input::Column(id) if self.visited.insert(id) => {
+                Input::Column(id) if !self.own_row.contains(&id) && self.visited.insert(id) => {
                     self.pending.extend(self.definitions.get(&id).into_iter().flatten().copied());
                 }
                 Input::Column(_) => {}
@@ -312,7 +362,6 @@ impl<'a> Trace<'a> {
                 Input::Settings => self.found.has_settings = true,
             }
         }
-        (self.found, self.scans.into_iter().map(|(_, region)| region).collect())
     }
 
     fn visit(&mut self, expr: &'a Scalar, child: fn(&'a Scalar) -> Input<'a>) {
@@ -336,20 +385,18 @@ impl<'a> Trace<'a> {
         let binder = self.binder;
         let Some(rel) = &binder.ctes[number].rel else { return };
         let Some(column) = rel.columns.get(at) else { return };
-        if self.defined_ctes.insert(number) {
-            self.define(rel);
+        if !self.visited_ctes.insert((number, at)) {
+            return;
         }
+        self.define(rel);
 
         let filling = binder.declared.parts.iter().enumerate().find_map(|(position, part)| match part {
             Part::Write(cte, write) if *cte == number => Some((position, write)),
             _ => None,
         });
         match filling {
-            Some((position, write)) if self.visited.insert(column.id) => {
-                self.add_returned(write, position, Some(at))
-            }
-            Some(_) => {}
-            // The actions of MERGE use the identities of its join, so the column may count as visited already.
+            Some((position, write)) => self.add_returned(write, position, Some(at)),
+            // The actions of MERGE use the identities of its join, so the column may count as one of the written row.
             None => {
                 let inputs = self.definitions.get(&column.id).into_iter().flatten();
                 self.pending

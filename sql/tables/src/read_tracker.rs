@@ -140,7 +140,10 @@ pub struct ReadTracker {
     settings: Reads,
     /// The statement has declared a cursor by computed text. That query starts later, outside of its EXECUTE.
     pub has_computed_cursor: bool,
+    /// The client's statement is an EXECUTE, whose arguments routines may have computed.
+    pub has_computed_arguments: bool,
     recipients: Vec<Weak<Recipient>>,
+    value_recipients: Vec<Weak<Recipient>>,
     fills: Vec<Weak<Fill>>,
     /// The values outside of triggers.
     values: Reads,
@@ -163,6 +166,7 @@ impl ReadTracker {
     /// Call it when a statement of the client begins.
     pub fn begin_statement(&mut self) {
         (self.statement, self.settings, self.has_computed_cursor, self.values) = Default::default();
+        self.has_computed_arguments = false;
         self.last_number += 1;
         self.statement_number = self.last_number;
         self.returned.reset();
@@ -201,6 +205,8 @@ impl ReadTracker {
             Some(trigger) => trigger.values.lock().merge(reads),
             None => self.values.merge(reads),
         }
+        let recipients = self.value_recipients.iter().filter_map(Weak::upgrade);
+        recipients.for_each(|recipient| recipient.0.lock().merge(reads));
     }
 
     /// The sources of the variables of the running routines, without those that have returned no row.
@@ -249,6 +255,11 @@ impl ReadTracker {
 
     pub fn send_to(&mut self, reads: &SharedReads) -> Arc<Recipient> {
         push(&mut self.recipients, Recipient(reads.clone()))
+    }
+
+    /// As `send_to`, for the narrower set of `admit_values`.
+    pub fn send_values_to(&mut self, values: &SharedReads) -> Arc<Recipient> {
+        push(&mut self.value_recipients, Recipient(values.clone()))
     }
 
     /// The sources of the variables of the running routines. The query of a fill cannot see the variables around it.

@@ -277,6 +277,7 @@ impl Session {
                 let arguments =
                     planner::execute_arguments(arguments, &inner.plan.parameters, name, &**catalog)?;
                 let params = self.evaluate_alone(&arguments, &compiled.plan).await?;
+                self.reads.has_computed_arguments |= !self.reads.is_empty();
                 let bound = Bound { prepared, params: params.into(), formats: bound.formats.clone() };
                 // The inner statement's own attempts are within this one's.
                 self.execute_inner(wire, &bound, mode).await

@@ -21,7 +21,7 @@ impl Session {
         }
 
         let mut inherited = Reads::default();
-        if !self.frames.is_nested() {
+        if !self.frames.is_nested() && !self.reads.has_computed_arguments {
             return inherited;
         }
         if self.frames.run_computed_text()
@@ -80,7 +80,7 @@ impl Session {
             returns: self.reads.returns(),
             of_routines: Host::of(&cx.eval)
                 .filter(|_| sources.has_routines)
-                .map(|host| host.caller.reads.clone()),
+                .map(|host| host.caller.values.clone()),
         };
         Some(Arc::new(WriteGuard::new(context, sources, &reads, inherited)))
     }

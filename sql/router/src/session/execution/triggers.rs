@@ -111,7 +111,10 @@ impl Session {
             self.reads.begin_trigger(sources.as_ref().map(|given| given.lock().clone()).unwrap_or_default());
         let returned = self.run_routine(Entry { callee: &callee, invocation, role, caller }).await;
         if let Some(sources) = sources.filter(|_| !declares_export(callee.descriptor())) {
-            sources.lock().merge(&self.reads.values());
+            self.track_settings();
+            let mut sources = sources.lock();
+            sources.merge(&self.reads.values());
+            sources.merge(&self.reads.values_of_settings());
         }
         returned
     }

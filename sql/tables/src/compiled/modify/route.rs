@@ -78,8 +78,8 @@ impl Write {
             row_checks: Vec::new(),
             on_conflict: None,
             returning: None,
-            made_unique: if copy.table.descriptor.is_partitioned() { Vec::new() } else { copy.made_unique() },
-            sources: Arc::default(),
+            made_unique: copy.made_unique(),
+            sources: Arc::new(copy.sources()),
         };
         Ok(Some(Box::new(Write::insert(&insert, tables)?.routed(plan, &PlanKind::Insert(Box::new(insert)))?)))
     }
