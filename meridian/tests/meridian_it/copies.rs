@@ -190,6 +190,19 @@ async fn supplied_keys_are_checked_or_refused(eu: &Client, us: &Client) {
         create table numbered (country text, id int, primary key (country, id)) residency closed(country)";
     run(eu, tables).await;
     run(eu, "insert into secrets (country) values ('DE'); insert into numbered values ('DE', 1)").await;
+    let parted =
+        "create table parted (id uuid default gen_random_uuid(), n int, country text, primary key (id, n))
+        partition by list (n) residency closed(country); create table parted_all partition of parted default";
+    run(eu, parted).await;
+    run(eu, "insert into secrets values (default, 'DE'), (default, 'DE')").await;
+    copy_line(eu, "parted (n, country)", "1\tDE\n").await.unwrap();
+    refused(
+        eu,
+        &format!("insert into secrets values (default, 'DE'), ('{anna}', 'DE')"),
+        "42501",
+        "supplied key",
+    )
+    .await;
     refused(eu, &format!("insert into secrets values ('{anna}', 'DE')"), "42501", "supplied key").await;
     refused(eu, "insert into numbered values ('DE', 1)", "23505", "numbered_pkey").await;
     let ids =

@@ -267,7 +267,16 @@ impl Binder<'_> {
         let row_checks = self.row_checks(&table, into.role(), writing, &columns)?;
         self.pass_reads_down(&into);
         self.cte_names.truncate(named);
-        let is_given = |c: &ColumnDescriptor| s.source.is_some() && targets.iter().any(|(t, _)| t.id == c.id);
+        let is_given_at = |place: usize| match s.source.as_ref().map(|query| &query.body) {
+            Some(SetExpr::Values(rows)) => rows.iter().any(|row| {
+                // `x.*` stands for several values, so only a row without one says which is at the place.
+                let has_places = self.with_fields_listed(row).is_ok_and(|listed| listed.len() == row.len());
+                !has_places || row.get(place).is_some_and(|value| !matches!(value.kind, ExprKind::Default))
+            }),
+            query => query.is_some(),
+        };
+        let is_given =
+            |c: &ColumnDescriptor| targets.iter().position(|(t, _)| t.id == c.id).is_some_and(is_given_at);
         let made_unique = columns.iter().filter(|c| !is_given(c) && c.makes_unique_values()).map(|c| c.id);
         let made_unique = made_unique.collect();
         let columns = columns.iter().map(|c| c.id).collect();
