@@ -170,10 +170,16 @@ async fn the_report_names_moves_and_exports(eu: &Client) {
             as 'begin insert into everywhere values (new.country); return null; end';
         create trigger tell after update on movers for each row execute function tell()";
     run(eu, setup).await;
+    let cascade =
+        "create table lands (code text primary key) locality global; insert into lands values ('US');
+        create table followers (country text references lands on update cascade) residency homes(country);
+        insert into followers values ('US')";
+    run(eu, cascade).await;
+    run(eu, "update lands set code = 'DE'").await;
     run(eu, "update movers set country = 'DE'; alter table near set (exports_acknowledged)").await;
     assert_eq!(
         crossed(eu).await,
-        "public.everywhere|exported\npublic.movers|remains\npublic.near|acknowledged"
+        "public.everywhere|exported\npublic.followers|remains\npublic.movers|remains\npublic.near|acknowledged"
     );
     assert_eq!(rows(eu, "select meridian_residency_report()->'summary'->>'verdict'").await, "exported");
 }

@@ -4,7 +4,7 @@
 //! holds no value of a row. A purge first notes which marks are committed, and removes just those when it is complete.
 
 use crate::error::{SqlError, SqlResult};
-use catalog::{DatabaseDescriptor, TableDescriptor, reserved};
+use catalog::{TableDescriptor, reserved};
 use datum::text_format::parse_bool;
 use kv::{DomicileId, Span, Timestamp, encoding, key};
 use prost::Message;
@@ -45,24 +45,6 @@ pub fn are_exports_acknowledged(table: &TableDescriptor) -> bool {
     let mut parameters =
         table.storage.iter().flat_map(|storage| &storage.parameters).filter_map(|own| own.split_once('='));
     parameters.any(|(name, value)| name == ACKNOWLEDGED && parse_bool(value).is_ok_and(|is_on| is_on))
-}
-
-/// Marks a row of `table` that goes from one domicile to another, if its old versions stay outside of its new border.
-///
-/// # Errors
-/// As `Transaction::put`.
-pub async fn mark_move(
-    txn: &Transaction,
-    database: &DatabaseDescriptor,
-    (table_id, table): (u32, &TableDescriptor),
-    [old_key, new_key]: [&[u8]; 2],
-) -> SqlResult<()> {
-    let [from, to] = [old_key, new_key].map(|own| key::domicile_of(own).map_err(SqlError::internal));
-    let (from, to) = (from?, to?);
-    if database.reach(to).covers(database.reach(from)) {
-        return Ok(());
-    }
-    Marks { kind: Crossing::Move, database_id: table.database_id, domicile: from }.add(txn, table_id).await
 }
 
 impl Marks {

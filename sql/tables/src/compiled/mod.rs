@@ -17,6 +17,7 @@ pub mod row_checks;
 pub mod row_entries;
 pub mod row_ids;
 pub mod modify;
+mod moved_rows;
 pub mod pipeline;
 pub mod operators;
 mod postings;

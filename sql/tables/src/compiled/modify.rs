@@ -526,7 +526,7 @@ impl Write {
                 .updated(&cx.txn, &self.codec, (&old_full[..], &new_full[..]), self.assigned_positions())
                 .await?;
         }
-        self.mark_move(cx, &old_full, (self, &new_full)).await?;
+        self.codec.mark_move(&cx.txn, cx.bordered.as_deref(), &old_full, (&self.codec, &new_full)).await?;
         self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
         rekeyed.note(&self.codec, &old_full, &new_full)?;
         progress.changes.updated(&old_full, &new_full)?;
@@ -755,7 +755,9 @@ impl Write {
                         )
                         .await?;
                 }
-                self.mark_move(cx, &existing, (self, &new_full)).await?;
+                self.codec
+                    .mark_move(&cx.txn, cx.bordered.as_deref(), &existing, (&self.codec, &new_full))
+                    .await?;
                 self.codec.update_deferring(&cx.txn, &existing, &new_full, moved, unsettled).await?;
                 moved.write(&cx.txn).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;

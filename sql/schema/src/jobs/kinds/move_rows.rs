@@ -24,7 +24,6 @@ use tables::compiled::foreign_key::{self, Changes, Deferred, Links, Scope};
 use tables::compiled::generate::compute_by;
 use tables::compiled::stored::{bound_insert, enums};
 use tables::compiled::table::TableCodec;
-use tables::crossings;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
 use tables::policy::{PolicyModule, Purpose};
@@ -149,14 +148,10 @@ impl Pass {
         let stored: Vec<(&Key, Bytes)> =
             keys.iter().zip(found).filter_map(|(key, row)| Some((key, row.value?))).collect();
         let (moved, _) = self.ask(&rule, stored.iter().map(|(key, value)| (*key, value)))?;
-        let database = self.snapshot.database_by_id(table.descriptor.database_id);
+        let database = self.snapshot.database_by_id(table.descriptor.database_id).map(Arc::as_ref);
         for row in &moved {
             rule.codec.update(txn, &row.old, &row.new).await?;
-            if let Some(database) = database {
-                let new_key = rule.codec.primary().encode_key(&row.new)?;
-                crossings::mark_move(txn, database, (id, &table.descriptor), [&row.key[..], &new_key[..]])
-                    .await?;
-            }
+            rule.codec.mark_move(txn, database, &row.old, (&rule.codec, &row.new)).await?;
         }
         if table.descriptor.has_references() {
             self.enforce_foreign_keys(txn, &table, &moved).await?;

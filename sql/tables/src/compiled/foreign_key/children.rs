@@ -11,6 +11,7 @@ use crate::compiled::row_locks::Rekeyed;
 use crate::compiled::table::TableCodec;
 use crate::compiled::write::MovedEntries;
 use crate::error::SqlResult;
+use catalog::DatabaseDescriptor;
 use datum::Datum;
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
@@ -156,6 +157,7 @@ pub async fn act_in(
                 if let Some(erasure) = &erasure {
                     erasure.updated(txn, codec, (&old[..], &new[..]), Vec::new()).await?;
                 }
+                codec.mark_move(txn, scope.database_of(codec), &old, (codec, new)).await?;
                 codec.update_among(txn, &old, new, &mut moved).await?;
                 rekeyed.note(codec, &old, new)?;
                 codec.show_written(new, &scope.eval);
@@ -192,6 +194,12 @@ struct Move<'a> {
     old: &'a [Datum],
 }
 
+impl Scope {
+    fn database_of(&self, table: &TableCodec) -> Option<&DatabaseDescriptor> {
+        self.links.catalog.snapshot.database_by_id(table.descriptor().database_id).map(Arc::as_ref)
+    }
+}
+
 impl Move<'_> {
     /// `to` and `new`: as `Updates::moved` gives them.
     async fn run(
@@ -218,6 +226,7 @@ impl Move<'_> {
             return fired.after_move(scope, old, None).await;
         }
         updates.rules_of(&to.table)?.complete(&mut new, &scope.links.catalog, &scope.eval)?;
+        from.mark_move(txn, scope.database_of(from), old, (&to, &new)).await?;
         to.show_written(&new, &scope.eval);
         changes.followed_to(updates.declared.id, (&from.table, old), (&to.table, &new))?;
 

@@ -3,7 +3,7 @@
 use super::{Progress, Write, WriteContext};
 use crate::compiled::generate::compute;
 use crate::compiled::write_guard::{Passed, WriteGuard};
-use crate::crossings::{self, Crossing, Marks};
+use crate::crossings::{Crossing, Marks};
 use crate::error::{SqlError, SqlResult};
 use crate::query::RowBatch;
 use crate::reads::SharedReads;
@@ -67,27 +67,6 @@ impl Write {
     /// Whether the rows of its table, or of its partitions, lie in several domiciles.
     pub fn may_move_rows(&self) -> bool {
         !self.only_inserts() && (self.codec.primary().region().is_some() || self.routes.is_some())
-    }
-
-    /// Call it when the row `old` of this table becomes the row `new` of `to`.
-    pub(super) async fn mark_move(
-        &self,
-        cx: &WriteContext,
-        old: &[Datum],
-        (to, new): (&Write, &[Datum]),
-    ) -> SqlResult<()> {
-        let Some(database) = &cx.bordered else { return Ok(()) };
-        let (table, primary) = (&self.codec.table, self.codec.primary());
-        if table.id == to.codec.table.id
-            && primary.region().is_none_or(|at| old[at].label() == new[at].label())
-        {
-            return Ok(());
-        }
-
-        to.codec.primary().check_region(new)?;
-        let (old_key, new_key) = (primary.encode_key(old)?, to.codec.primary().encode_key(new)?);
-        let table = (table.id, &*table.descriptor);
-        Box::pin(crossings::mark_move(&cx.txn, database, table, [&old_key[..], &new_key[..]])).await
     }
 
     /// Checks a row that BEFORE triggers have changed. `sources` include all that their variables may have held.

@@ -371,7 +371,10 @@ impl<'a> Pass<'a> {
         to.write.check(cx, &to.checks, &new, &new_full).await?;
         to.write.check_views(cx, &new, &new_full).await?;
         to.write.codec.check_new_keys(&new_full, &[], &cx.eval)?;
-        from.write.mark_move(cx, &old_full, (&to.write, &new_full)).await?;
+        from.write
+            .codec
+            .mark_move(&cx.txn, cx.bordered.as_deref(), &old_full, (&to.write.codec, &new_full))
+            .await?;
         changes.moved_away(self.named.codec.table.id, &old_full, (&to.write.codec.table, &new_full))?;
 
         changes.turn_to(&to.write.codec.table)?;
