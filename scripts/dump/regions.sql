@@ -20,3 +20,8 @@ alter table checked add check (meridian_region is not null);
 create policy at_home on guarded using (meridian_region = 'us-east');
 create function home() returns text return (select meridian_region::text from called);
 insert into viewed values ('US');
+
+-- Only the partitions of this table have a region column.
+create table parted (year int) partition by list (year) locality regional by row;
+create table parted_all partition of parted default;
+insert into parted values (1);

@@ -138,11 +138,11 @@ def temporary_view(draw: Draw, table: Table) -> list[str]:
 
 @query(0.5)
 def create_table_as(draw: Draw, table: Table) -> list[str]:
-    """It leaves the markers out, because a client may carry rows abroad."""
+    """It leaves the markers out, because it declares an export."""
     name, columns = draw.name("copied"), [column for column in table.shown if column != "mark"]
     rows = f"select {', '.join(columns)} from {table.name} t where {draw.old_rows(table).condition()}"
-    export = "set local meridian.may_export = on; " if draw.schema.is_restricted else ""
-    return [f"{export}create table {name} as {rows}", listed(columns, name), f"drop table {name}"]
+    exporting = ["set meridian.may_export = on", f"create table {name} as {rows}", "reset meridian.may_export"]
+    return [*exporting, listed(columns, name), f"drop table {name}"]
 
 
 @query(0.5)

@@ -270,7 +270,8 @@ impl Binder<'_> {
         let is_given_at = |place: usize| match s.source.as_ref().map(|query| &query.body) {
             Some(SetExpr::Values(rows)) => rows.iter().any(|row| {
                 // `x.*` stands for several values, so only a row without one says which is at the place.
-                let has_places = self.with_fields_listed(row).is_ok_and(|listed| listed.len() == row.len());
+                let has_places =
+                    !row.iter().any(|value| matches!(value.kind, ExprKind::Star(_) | ExprKind::Field { .. }));
                 !has_places || row.get(place).is_some_and(|value| !matches!(value.kind, ExprKind::Default))
             }),
             query => query.is_some(),

@@ -142,7 +142,11 @@ fn plain_column(
     let mut plain = column.clone();
     let is_filled = policy::uses(table).any(|(filled, _)| filled.id == column.id);
     // A policy computes its column again when rows are restored under it, so only other definitions need the values.
-    if is_hidden(table, column) && (!is_filled || is_named(catalog, table_id, table, column)) {
+    // A partition could not be attached with a column that its parent lacks.
+    let parent = table.parent_id().and_then(|id| catalog.snapshot.table(id));
+    let is_spare =
+        is_filled || parent.is_some_and(|parent| parent.descriptor.column_by_name(&column.name).is_none());
+    if is_hidden(table, column) && (!is_spare || is_named(catalog, table_id, table, column)) {
         plain.hidden = false;
     }
 

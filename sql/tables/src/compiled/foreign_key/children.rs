@@ -196,7 +196,7 @@ struct Move<'a> {
 
 impl Scope {
     fn database_of(&self, table: &TableCodec) -> Option<&DatabaseDescriptor> {
-        self.links.catalog.snapshot.database_by_id(table.descriptor().database_id).map(Arc::as_ref)
+        self.links.catalog.database_by_id(table.descriptor().database_id).map(Arc::as_ref)
     }
 }
 
