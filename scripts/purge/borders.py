@@ -12,7 +12,7 @@ import psycopg
 
 from cluster import Cluster, Failure, until
 
-from .markers import Markers, marker, search
+from .markers import marker, search
 from .trial import expect, trial_in
 
 REGIONS = ["eu"] * 3 + ["us"] * 3
@@ -46,7 +46,7 @@ def create_database(cluster: Cluster, name: str) -> None:
     cluster.ask(f"create table far {COLUMNS} locality regional by table in us", name)
 
 
-def found_abroad(cluster: Cluster, markers: Markers) -> set[str]:
+def found_abroad(cluster: Cluster, markers: dict[str, str]) -> set[str]:
     abroad = [cell for cell, region in cluster.cells.items() if region == "us"]
     return set(search(cluster, markers, abroad)) if markers else set()
 
@@ -79,7 +79,7 @@ class Sequence:
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster, self.random, self.database = cluster, random.Random(seed), f"seed_{seed}"
-        self.markers: Markers = {}
+        self.markers: dict[str, str] = {}
         # Those that a user has sent abroad on purpose.
         self.released: set[str] = set()
         self.tables: list[Table] = []

@@ -155,9 +155,6 @@ impl WriteGuard {
 
     /// The sources of the row, for the triggers that get it before it is checked.
     pub fn sources(&self) -> Reads {
-        if self.context.export == Export::Declared {
-            return Reads::default();
-        }
         let mut reads = self.untraced();
         for Scanned { table, domicile, columns, .. } in self.present() {
             if !residency::are_open_ids(
