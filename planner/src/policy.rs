@@ -130,7 +130,10 @@ pub(crate) fn has_one_spelling(column: &ColumnDescriptor) -> bool {
 
 /// The residency policy of a table's rows, or of its new partitions.
 pub fn residency(table: &TableDescriptor) -> Option<Use> {
-    uses(table).map(|(_, used)| used).find(|used| used.purpose == Purpose::Region).or_else(|| of_partitions(table))
+    uses(table)
+        .map(|(_, used)| used)
+        .find(|used| used.purpose == Purpose::Region)
+        .or_else(|| of_partitions(table))
 }
 
 fn of_partitions(table: &TableDescriptor) -> Option<Use> {
@@ -165,7 +168,12 @@ pub fn shard_key(shape: &TableDescriptor) -> Option<Use> {
 /// All of them, followed or not, with the shard key of a reshard's shape that is not in force.
 pub fn all_uses(table: &TableDescriptor) -> impl Iterator<Item = Use> {
     let other = table.reshard().and(table.rewrite.as_ref()).and_then(|rewrite| shard_key(&rewrite.other));
-    uses(table).map(|(_, used)| used).chain(watched(table)).chain(changing(table)).chain(of_partitions(table)).chain(other)
+    uses(table)
+        .map(|(_, used)| used)
+        .chain(watched(table))
+        .chain(changing(table))
+        .chain(of_partitions(table))
+        .chain(other)
 }
 
 fn called(sql: &str) -> Option<Use> {

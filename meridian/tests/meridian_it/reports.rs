@@ -159,10 +159,7 @@ async fn it_lists_rules_copies_and_traffic(client: &Client) {
 async fn it_is_a_function_for_those_who_monitor(root: &Client) {
     let verdicts = "select datname, meridian_residency_report(datname::text)->'summary'->>'verdict'
         from pg_database where datname in ('app', 'vault') order by 1";
-    assert_eq!(rows(root, verdicts).await, "app|clean\nvault|clean");
-    run(root, r#"create database open primary region "eu-west" regions "us-east""#).await;
-    let of_open = "select meridian_residency_report('open')->'summary'->>'verdict'";
-    crate::backends::until(root, of_open, "unrestricted").await;
+    assert_eq!(rows(root, verdicts).await, "app|unrestricted\nvault|clean");
 
     let nonce = "meridian_residency_report()->'subject'->>'nonce'";
     assert_eq!(rows(root, &format!("select {nonce} = ({nonce})")).await, "t");

@@ -251,7 +251,8 @@ impl TableDescriptor {
 
     /// The calls of residency policies that fill no column of its own: the watched one, and that of its partitions.
     pub fn residency_calls_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let of_partitions = self.partitioning.iter_mut().flat_map(|by| &mut by.by_row).flat_map(|it| &mut it.residency_sql);
+        let of_partitions =
+            self.partitioning.iter_mut().flat_map(|by| &mut by.by_row).flat_map(|it| &mut it.residency_sql);
         self.watched_residency.iter_mut().chain(of_partitions)
     }
 

@@ -236,7 +236,9 @@ impl Feature {
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::BackupReferences => (ClusterVersion::V0_11, "references to large values in backups"),
             Feature::DeterminingKeys => (ClusterVersion::V0_11, "keys that determine their region"),
-            Feature::PartitionsByRow => (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table"),
+            Feature::PartitionsByRow => {
+                (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
+            }
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),

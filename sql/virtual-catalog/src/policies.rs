@@ -84,7 +84,9 @@ pub fn watched_policies(rows: &mut Rows<'_>, catalog: &SessionCatalog, counted: 
 pub fn clause(catalog: &SessionCatalog, table: &TableDescriptor, purpose: Purpose) -> String {
     let (words, used, border) = match purpose {
         Purpose::Region => ("RESIDENCY", policy::residency(table), border_clause(table)),
-        Purpose::ShardKey => ("SHARD BY", policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == purpose), ""),
+        Purpose::ShardKey => {
+            ("SHARD BY", policy::uses(table).map(|(_, used)| used).find(|used| used.purpose == purpose), "")
+        }
     };
     let call = used.and_then(|used| call(catalog, &used));
     call.map_or(String::new(), |call| format!(" {words} {call}{border}"))

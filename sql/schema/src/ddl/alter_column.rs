@@ -278,7 +278,9 @@ pub async fn rename(
         ));
     }
 
-    if let Some(module) = policy::residency(&table).and_then(|used| edit.snapshot().policy_module(used.module)) {
+    if let Some(module) =
+        policy::residency(&table).and_then(|used| edit.snapshot().policy_module(used.module))
+    {
         let database = edit.database()?;
         let regions: Vec<&str> = database.regions.iter().map(|region| &*region.name).collect();
         policy::check_rename(module, &regions, from, to)?;

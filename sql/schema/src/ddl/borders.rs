@@ -42,7 +42,8 @@ fn check_policy_is_confined(
         has_policy && database.region(region).is_some() && !database.reach_of_region(region).is_confined()
     };
     let Some(region) = database.regions.iter().map(|region| &region.name).find(|region| {
-        is_exposed(database, table, region) && !before.is_some_and(|(database, table)| is_exposed(database, table, region))
+        is_exposed(database, table, region)
+            && !before.is_some_and(|(database, table)| is_exposed(database, table, region))
     }) else {
         return Ok(());
     };

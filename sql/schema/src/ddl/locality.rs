@@ -7,7 +7,8 @@ use super::{bordered_keys, borders, draft, index};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::{
-    ClusterVersion, ColumnDescriptor, DatabaseDescriptor, Feature, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
+    ClusterVersion, ColumnDescriptor, DatabaseDescriptor, Feature, IndexDescriptor, Locality, LocalityKind,
+    TableDescriptor,
     descriptor::ElementState,
     job::{BuildIndex, JobDetails},
     partitioning::PartitionsByRow,
@@ -288,13 +289,18 @@ impl Move {
 ///
 /// # Errors
 /// As `resolve`; 55000 during an upgrade.
-pub fn set_for_partitions(edit: &Editor<'_>, table: &mut TableDescriptor, clause: &LocalityClause) -> SqlResult<()> {
+pub fn set_for_partitions(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    clause: &LocalityClause,
+) -> SqlResult<()> {
     let mut by_row = None;
     if let LocalityClause::ByRow { .. } = clause {
         edit.snapshot().cluster_version.require(Feature::PartitionsByRow)?;
         let database = edit.database()?;
         let region_type = region_type(edit, &database);
-        let resolved = resolve(&database, region_type.as_deref(), &mut table.clone(), clause, ElementState::Public)?;
+        let resolved =
+            resolve(&database, region_type.as_deref(), &mut table.clone(), clause, ElementState::Public)?;
         by_row = Some(PartitionsByRow {
             column_id: table.column(resolved.column_id).map_or(0, |column| column.id),
             residency_sql: table.partitions_by_row().and_then(|old| old.residency_sql.clone()),
@@ -314,8 +320,7 @@ pub async fn set(
     clause: &LocalityClause,
     when: Move,
 ) -> SqlResult<()> {
-    if policy::residency(&table).is_some() && !matches!(clause, LocalityClause::ByRow { column: None })
-    {
+    if policy::residency(&table).is_some() && !matches!(clause, LocalityClause::ByRow { column: None }) {
         let text = format!("a policy says where rows of table \"{}\" live", table.name);
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
             .with_hint(format!("ALTER TABLE {} DROP RESIDENCY first.", quote_ident(&table.name))));

@@ -44,7 +44,11 @@ fn follow(edit: &Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall, sql
 ///
 /// # Errors
 /// As `residency`.
-pub fn set_for_partitions(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall) -> SqlResult<()> {
+pub fn set_for_partitions(
+    edit: &mut Editor<'_>,
+    table: &mut TableDescriptor,
+    call: &PolicyCall,
+) -> SqlResult<()> {
     let sql = generation(edit, table, call, Purpose::Region)?;
     if table.partitions_by_row().is_none() {
         locality::set_for_partitions(edit, table, &LocalityClause::ByRow { column: None })?;

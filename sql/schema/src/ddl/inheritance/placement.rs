@@ -72,12 +72,19 @@ impl Placement {
 pub fn is_changed_by(action: &AlterTable) -> bool {
     matches!(
         action,
-        AlterTable::SetLocality(_) | AlterTable::SetResidency { monitor: false, .. } | AlterTable::DropResidency(_)
+        AlterTable::SetLocality(_)
+            | AlterTable::SetResidency { monitor: false, .. }
+            | AlterTable::DropResidency(_)
     )
 }
 
 /// Whether a child or a partition repeats such an action of its parent. One that was placed differently stays as it is.
-pub fn follows(edit: &Editor<'_>, parent: &TableDescriptor, child: &TableDescriptor, action: &AlterTable) -> bool {
+pub fn follows(
+    edit: &Editor<'_>,
+    parent: &TableDescriptor,
+    child: &TableDescriptor,
+    action: &AlterTable,
+) -> bool {
     let [above, own] = [parent, child].map(|table| Placement::without_hidden_columns(edit, table));
     above == own && (own.residency.is_some() || !matches!(action, AlterTable::DropResidency(_)))
 }

@@ -1,7 +1,9 @@
 //! A table becomes a partition, or ceases to be one.
 
 use super::bound::{self, Rows};
-use super::{inherit, invalid_object, invalid_table, lock_subtree, member_ids, mismatch, subtree, table, wrong_type};
+use super::{
+    inherit, invalid_object, invalid_table, lock_subtree, member_ids, mismatch, subtree, table, wrong_type,
+};
 use crate::ddl::defaults::{self, Dropped};
 use crate::ddl::inheritance::compatible;
 use crate::ddl::{index, referenced, triggers, views};
@@ -87,8 +89,12 @@ async fn attach(edit: &mut Editor<'_>, parent_id: u32, id: u32, written: &Writte
     let bound = bound::resolve(edit, &parent, &own.name, written).await?;
     check_definition(edit, &parent, &own)?;
     if policy::residency(&parent).is_some() && policy::residency(&own).is_none() {
-        let text = format!("table \"{}\" has no residency policy, but its new parent \"{}\" has one", own.name, parent.name);
-        return Err(invalid_table(text).with_hint("Run ALTER TABLE ... SET RESIDENCY first, or create it by LIKE ... INCLUDING ALL."));
+        let text = format!(
+            "table \"{}\" has no residency policy, but its new parent \"{}\" has one",
+            own.name, parent.name
+        );
+        return Err(invalid_table(text)
+            .with_hint("Run ALTER TABLE ... SET RESIDENCY first, or create it by LIKE ... INCLUDING ALL."));
     }
     if let Some(key) = parent.foreign_keys.iter().find(|key| key.parent_id == id) {
         return Err(SqlError::unsupported(format!(

@@ -10,7 +10,9 @@ use catalog::{Feature, IndexColumn, TableDescriptor};
 use planner::bind::collate::index::{Serves, stored};
 use planner::bind::partitions::key_expression;
 use planner::bind::system_columns::SYSTEM_COLUMNS;
-use planner::parse::ddl::{ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause, TableConstraint};
+use planner::parse::ddl::{
+    ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause, TableConstraint,
+};
 use planner::parse::partitions::PartitionBy;
 use planner::parse::stored::column_names;
 use std::collections::BTreeMap;
@@ -46,7 +48,8 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
         complete.constraints.splice(..0, inherit::primary_key(&parent));
         complete.layout.primary.descending.extend(inherit::descending_in_key(&parent));
         if complete.locality.is_none() && complete.residency.is_none() {
-            Placement { locality: complete.locality, residency: complete.residency } = Placement::of_table(edit, &parent);
+            Placement { locality: complete.locality, residency: complete.residency } =
+                Placement::of_table(edit, &parent);
         }
     } else if let Some(model) = like::model_of_placement(create) {
         let source = like::source(edit, model)?;
@@ -58,8 +61,9 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
     let mut by_row = Placement::default();
     if create.partitioning.by.is_some() {
         by_row.residency = complete.residency.take();
-        by_row.locality =
-            complete.locality.take_if(|own| by_row.residency.is_some() || matches!(own, LocalityClause::ByRow { .. }));
+        by_row.locality = complete
+            .locality
+            .take_if(|own| by_row.residency.is_some() || matches!(own, LocalityClause::ByRow { .. }));
     }
     create_table::create(edit, &complete).await?;
 
