@@ -70,7 +70,10 @@ export function describeFinding({ subject: { premises }, silences }, finding) {
     unexplained_files: `${cell} has ${count(about.count, 'unknown file')}. Move such files out of its directory.`,
     unlisted_ranges: `The ranges of ${domicile(about.domicile)} could not be listed. Start the cells that store them.`,
   };
-  return { level: ['stray', 'misplaced_view', 'unconfined_policy'].includes(kind) ? 'error' : 'warning', text: texts[kind] ?? JSON.stringify(finding) };
+  return {
+    level: ['stray', 'misplaced_view', 'unconfined_policy'].includes(kind) ? 'error' : 'warning',
+    text: texts[kind] ?? JSON.stringify(finding),
+  };
 }
 
 /** @param {ResidencyReport} report */
