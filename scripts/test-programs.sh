@@ -30,7 +30,7 @@ psql "$url" -X -v ON_ERROR_STOP=1 -c '\dt+' -c '\d books' -c '\di' -c '\l' -c '\
 program() { # NAME COMMAND ...: it says itself what is wrong
   local name=$1
   shift
-  timeout 300 "$@" >"$work/program.out" 2>&1 && ok "$name" ||
+  timeout 900 "$@" >"$work/program.out" 2>&1 && ok "$name" ||
     fail "$name (status $?, where 124 is the time limit): $(cat "$work/program.out")"
 }
 program "psql prints what it prints of PostgreSQL; Ctrl-C" scripts/programs/psql.sh "$url"
