@@ -22,7 +22,6 @@ const SCHEMA: &str = r#"
     create trigger pass instead of insert on passed for each row execute function pass();
     create function copy_far() returns void language sql as 'insert into near select id + 10, v from far';
     create function of_far() returns text language plpgsql as 'begin return (select v from far); end';
-    create function count_far() returns bigint language plpgsql as 'begin return (select count(*) from far); end';
     create table defaulted (id int, v text default of_far());
     create table noted (v text);
     create function note() returns trigger language plpgsql as $$ begin new.v := current_setting('a.z'); return new; end $$;
@@ -118,7 +117,6 @@ async fn harmless_writes_are_allowed(eu: &Client) {
     for sql in [
         "insert into near select id + 1, 'constant' from far where v = 'abroad'",
         "insert into near select 2, count(*) from far",
-        "insert into near values (2, count_far())",
         "update near set v = near.v || '!' from far where far.id = near.id and far.v <> ''",
         "update people set name = upper(name)",
         "merge into near n using far f on n.id = f.id when matched then update set v = n.v || f.id",

@@ -80,7 +80,7 @@ impl Session {
             returns: self.reads.returns(),
             of_routines: Host::of(&cx.eval)
                 .filter(|_| sources.has_routines)
-                .map(|host| host.caller.values.clone()),
+                .map(|host| host.caller.reads.clone()),
         };
         Some(Arc::new(WriteGuard::new(context, sources, &reads, inherited)))
     }
