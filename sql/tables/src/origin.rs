@@ -24,7 +24,7 @@ pub struct Origin {
     /// `None`: the rows lie in several regions, or it is not known yet where.
     region: Option<Arc<str>>,
     pub confinement: Option<Confinement>,
-    /// What functions with `MAY_EXPORT` have lifted.
+    /// The confinement that functions with `MAY_EXPORT` have lifted. A write outside of it is marked as an export.
     pub lifted: Option<Confinement>,
 }
 

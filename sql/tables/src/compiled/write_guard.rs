@@ -93,7 +93,7 @@ impl WriteGuard {
         WriteGuard { context: Arc::new(context), scanned, inherited, has_exported: Arc::default() }
     }
 
-    /// Whether it can refuse nothing.
+    /// Whether the guard has no source, and so accepts every row.
     pub fn is_idle(&self) -> bool {
         let GuardContext { origin, of_routines, .. } = &*self.context;
         origin.is_none() && of_routines.is_none() && self.scanned.is_empty() && self.inherited.is_empty()

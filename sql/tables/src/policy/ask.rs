@@ -58,7 +58,7 @@ pub struct UnmatchedName {
     pub is_unknown: bool,
 }
 
-/// The module can be asked about `columns`.
+/// Finds the unmatched names of a module, which can be asked about `columns`.
 ///
 /// # Errors
 /// It could not be loaded here.

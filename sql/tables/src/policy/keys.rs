@@ -1,10 +1,10 @@
-//! What a residency policy is asked before a unique key is looked up in other regions.
+//! The columns of a unique key that a residency policy must allow to travel before the key is looked up in other regions.
 
 use super::travel::named_columns;
 use catalog::{IndexDescriptor, TableDescriptor};
 use planner::policy::{Purpose, uses};
 
-/// The question for one index.
+/// The policy and the key columns of one index.
 pub struct KeyPolicy {
     pub module: u32,
     pub columns: Vec<String>,

@@ -1,4 +1,4 @@
-//! Where a write meets its `WriteGuard`, and marks the rows that cross a border.
+//! Checks the rows of a write against its `WriteGuard`, and marks declared exports.
 
 use super::{Progress, Write, WriteContext};
 use crate::compiled::generate::compute;
