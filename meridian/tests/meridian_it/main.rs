@@ -118,6 +118,7 @@ mod user_types;
 mod row_security;
 mod scene;
 mod views;
+mod widenings;
 
 use std::cell::RefCell;
 use std::rc::Rc;

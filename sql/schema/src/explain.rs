@@ -9,16 +9,19 @@ use crate::lease::Use;
 use crate::proposal::{self, Pretence};
 use crate::publish::{Publisher, Users};
 use crate::rows::locks::Lock;
-use crate::seam::{DdlSession, Forecast, Obstacle};
+use crate::seam::{DdlSession, Forecast, Obstacle, Outlook};
 use crate::statement::Statement;
 use crate::transaction::SchemaTransaction;
+use crate::widening;
 use catalog::Feature;
 use catalog::job::JobDetails;
 use kv::{TxnId, request::WaitPolicy};
 use planner::TableRef;
 use planner::parse::ddl::Ddl;
+use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tables::policy::{self, Reader};
 use tables::{SqlError, SqlResult, SqlState};
 use txn::{TxnError, Values};
 
@@ -37,6 +40,7 @@ pub fn is_explainable(ddl: &Ddl) -> bool {
             | Ddl::DropIndex { .. }
             | Ddl::DropTable { .. }
             | Ddl::Truncate { .. }
+            | Ddl::ReplacePolicyModule { .. }
     ) || proposal::may_move(ddl)
 }
 
@@ -60,15 +64,17 @@ pub async fn forecast(
             work: vec!["Depends on what a running job leaves".to_owned()],
             obstacles,
             proposal: None,
+            outlook: Outlook::DependsOnJob,
         });
     }
 
     let has_plan =
         proposal::may_move(statement.ddl) && edit.snapshot().cluster_version.allows(Feature::PLANS_OF_MOVES);
-    if let Some(refused) = ran.as_ref().err().filter(|_| has_plan).and_then(proposal::refused) {
-        return Ok(Forecast { work: Vec::new(), obstacles, proposal: Some(refused) });
+    if let Err(error) = ran {
+        let Some(refused) = proposal::refused(&error).filter(|_| has_plan) else { return Err(error) };
+        let outlook = Outlook::Refused(error);
+        return Ok(Forecast { work: Vec::new(), obstacles, proposal: Some(refused), outlook });
     }
-    ran?;
 
     let (row_work, mut uses) = of_jobs(&edit, schema);
     let mut work = Vec::new();
@@ -105,7 +111,23 @@ pub async fn forecast(
 
     obstacles.extend(transactions_ahead(&edit, uses, publisher).await?);
     let proposal = if has_plan { Some(Box::pin(proposal::of(&edit, schema)).await?) } else { None };
-    Ok(Forecast { work, obstacles, proposal })
+    Ok(Forecast { work, obstacles, proposal, outlook: outlook(&edit).await? })
+}
+
+/// Compares with the committed catalog, so that EXPLAIN of a transaction's last statement covers the whole transaction.
+async fn outlook(edit: &Editor<'_>) -> SqlResult<Outlook> {
+    let (before, after) = (&*edit.run.committed, edit.snapshot());
+    edit.desk.policies.provide(before, Reader::Transaction(edit.txn)).await?;
+
+    let (mut database_ids, mut versions) = (BTreeSet::new(), Sha256::new());
+    for entry in edit.touched.iter().filter_map(|id| before.loaded(*id)) {
+        database_ids.insert(entry.database_id().unwrap_or(entry.id));
+        versions.update(format!("{} {},", entry.id, entry.version));
+    }
+
+    let widenings = database_ids.into_iter().flat_map(|id| widening::between(before, after, id)).collect();
+    let basis = versions.finalize().iter().take(8).fold(0, |hash, byte| (hash << 8) | u64::from(*byte));
+    Ok(Outlook::Known { widenings, basis })
 }
 
 /// Predicts which of its tables a TRUNCATE would not give new indexes.
@@ -134,9 +156,10 @@ fn of_jobs(edit: &Editor<'_>, before: &SchemaTransaction) -> (BTreeMap<u32, RowW
             })
         };
         // The other objects of a job are the parents of foreign keys.
-        let tables =
-            kind.objects().into_iter().take(1).chain(edit.touched.iter().copied().filter(is_rewritten));
-        let tables = tables.filter(|id| edit.snapshot().database_by_id(*id).is_none());
+        let objects = kind.objects().into_iter().take(1);
+        let tables = objects
+            .flat_map(|id| tables_behind(edit, id))
+            .chain(edit.touched.iter().copied().filter(is_rewritten));
         work.extend(tables.map(|id| (id, kind.row_work())));
 
         let awaited = if kind.awaited_users() == Users::All { Use::read } else { Use::write };
@@ -146,6 +169,19 @@ fn of_jobs(edit: &Editor<'_>, before: &SchemaTransaction) -> (BTreeMap<u32, RowW
     // Of the pairs with one key, the map keeps the last.
     work.sort_unstable();
     (work.into_iter().collect(), uses)
+}
+
+/// The tables whose rows a job on this object works on.
+fn tables_behind(edit: &Editor<'_>, id: u32) -> Vec<u32> {
+    let catalog = edit.snapshot();
+    let Some(module) = catalog.policy_module(id) else {
+        return if catalog.database_by_id(id).is_some() { Vec::new() } else { vec![id] };
+    };
+    let tables = catalog.tables(module.descriptor.database_id);
+    tables
+        .filter(|(_, table)| policy::uses(table).any(|(_, used)| used.module == id))
+        .map(|(id, _)| id)
+        .collect()
 }
 
 /// The cells build these replicas, so the job that waits for them reports no work on rows.

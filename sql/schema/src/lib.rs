@@ -8,6 +8,7 @@
 //! lease     which transactions use which objects
 //! publish   commits descriptors, and waits for the users of the old ones
 //! jobs      changes that need the stored rows
+//! widening  whether a change lets other regions store or read rows
 //! statistics  ANALYZE, and where its results lie
 //! purge     PURGE DATABASE
 //! attached  runs them within a statement
@@ -31,6 +32,7 @@ mod jobs;
 mod attachments;
 mod transaction;
 mod two_phase;
+pub mod widening;
 mod seam;
 pub mod statistics;
 mod cell_purge;
@@ -82,7 +84,7 @@ pub use lease::{
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
 pub use rows::{check_catalog, read_database};
-pub use seam::{Backups, CatalogStore, CheckedBy, DdlOutcome, DdlSession, Forecast, Obstacle};
+pub use seam::{Backups, CatalogStore, CheckedBy, DdlOutcome, DdlSession, Forecast, Obstacle, Outlook};
 pub use seed::{SeedOptions, remove_login_rules, seed, set_password};
 pub use store::KvCatalogStore;
 pub use transaction::SchemaTransaction;

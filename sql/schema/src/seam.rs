@@ -2,6 +2,7 @@
 
 use crate::lease::{Lease, Waiter};
 use crate::transaction::SchemaTransaction;
+use crate::widening::Widening;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use planner::calls::Wait;
@@ -72,6 +73,19 @@ pub struct Forecast {
     pub obstacles: BTreeSet<Obstacle>,
     /// Of a statement that says where rows lie.
     pub proposal: Option<catalog::moves::Proposal>,
+    pub outlook: Outlook,
+}
+
+/// How the dry run of a statement has ended.
+pub enum Outlook {
+    Known {
+        /// They include those of the transaction's earlier statements.
+        widenings: Vec<Widening>,
+        /// A hash of the committed versions of the objects that the statement changes.
+        basis: u64,
+    },
+    Refused(SqlError),
+    DependsOnJob,
 }
 
 /// What a statement would wait for, in the order in which it would.

@@ -15,6 +15,7 @@ use crate::domiciles::{is_overridden_by, repartition, shares_domicile, write_dom
 use crate::editor::Editor;
 use crate::options::{DomicileMaker, Premises};
 use crate::rows::locks::{Fact, Lock};
+use crate::widening::{self, Access, Gain, named_tables};
 use catalog::{
     DatabaseDescriptor, DatabaseRegion, DescriptorKind, Feature, LocalityKind, TableDescriptor,
     job::{ChangeRegion, JobDetails},
@@ -29,12 +30,11 @@ use planner::parse::ddl::{RegionChange, RegionOptions, ValuePlace};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::origin::MAY_EXPORT;
+use tables::snapshot::CatalogSnapshot;
 use tokio::time::{Instant, sleep};
 
 /// Regions of one database at most: each has a range of its own, and each REGIONAL BY ROW index a part there.
 const REGIONS_MAX: usize = 64;
-/// An error names at most this many tables.
-const NAMED_TABLES_MAX: usize = 10;
 /// How long copies abroad may take to go: some looks of the placement driver.
 const HOME_WITHIN: Duration = Duration::from_secs(60);
 /// How often somebody looks who waits for that.
@@ -292,9 +292,6 @@ pub async fn alter(
                 }
                 database.regions.push(DatabaseRegion { name: region.clone(), ..Default::default() });
             }
-            if !database.reach_of_region(&database.primary_region).allows(region) {
-                check_primary_may_leave(edit, id, &database, region)?;
-            }
             database.primary_region.clone_from(region);
         }
         RegionChange::SetFirstRegions { primary, others, survival } => {
@@ -327,7 +324,9 @@ pub async fn alter(
     }
 
     let job = changing.map(|(region, dropping)| ChangeRegion { database_id: id, region, dropping });
-    Box::pin(check_and_write(edit, domiciles, &premises, (id, &*old), database, job)).await
+    let before = edit.catalog.snapshot.clone();
+    Box::pin(check_and_write(edit, domiciles, &premises, (id, &*old), database, job)).await?;
+    refuse_side_effects(edit, &before, id, change)
 }
 
 /// Returns the other database that uses the same primary domicile: `postgres` shares it with the cluster's first database.
@@ -473,42 +472,38 @@ fn close_added(added: &mut [DatabaseRegion]) -> SqlResult<Option<String>> {
     Ok(Some(region.name.clone()))
 }
 
-/// The primary domicile follows the primary region, with its tables, and with the old rows of tables that were moved or dropped.
+/// Refuses to store rows beyond their border, unless the statement is about that border. A policy that moves rows does as it was told.
 ///
 /// # Errors
-/// 42501, unless the session declares the export. EXPLAIN shows what would move.
-fn check_primary_may_leave(
+/// 42501, unless the session declares the export. EXPLAIN shows the widening instead.
+fn refuse_side_effects(
     edit: &Editor<'_>,
+    before: &CatalogSnapshot,
     id: u32,
-    database: &DatabaseDescriptor,
-    region: &str,
+    change: &RegionChange,
 ) -> SqlResult<()> {
-    if edit.session.may_export || edit.is_dry_run() || edit.snapshot().tables(id).next().is_none() {
+    let is_declared =
+        edit.session.may_export || matches!(change, RegionChange::Place { .. } | RegionChange::Super(_));
+    if is_declared || edit.is_dry_run() || edit.snapshot().tables(id).next().is_none() {
         return Ok(());
     }
 
-    let moves = |table: &TableDescriptor| {
-        !table.is_partitioned() && table.primary.domiciles() == [DomicileId(database.domicile_id)]
-    };
-    let moving = edit.snapshot().tables(id).filter(|(_, table)| moves(table));
-    let mut names: Vec<String> = moving.map(|(_, table)| format!("\"{}\"", table.name)).collect();
-    names.sort();
-    let unnamed = names.len().saturating_sub(NAMED_TABLES_MAX);
-    names.truncate(NAMED_TABLES_MAX);
-    names.extend((unnamed > 0).then(|| format!("and {unnamed} more")));
+    let widenings = widening::between(before, edit.snapshot(), id);
+    let Some(widening) = widenings.iter().find(|it| it.gain.access == Access::Store) else { return Ok(()) };
+    let Gain { home, regions, .. } = &widening.gain;
+    let moved =
+        named_tables(&widening.tables).unwrap_or_else(|| "old rows of moved and dropped tables".to_owned());
+    let text =
+        format!("the statement would move {moved} from region \"{home}\" across its border to {regions}");
 
-    let old = &database.primary_region;
-    let moved = match names.is_empty() {
-        true => "old rows of moved and dropped tables".to_owned(),
-        false => format!("tables {}", names.join(", ")),
+    let preparation = match change {
+        RegionChange::SetPrimary(_) => format!(
+            "Give LOCALITY REGIONAL BY TABLE IN \"{home}\" to the tables that must stay, and remove their old rows with PURGE DATABASE."
+        ),
+        _ => "Check that these rows may leave.".to_owned(),
     };
-    let text = format!(
-        "SET PRIMARY REGION would move {moved} from region \"{old}\" across its border to \"{region}\""
-    );
-    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(format!(
-        "Give LOCALITY REGIONAL BY TABLE IN \"{old}\" to the tables that must stay, and remove their old rows with PURGE DATABASE. \
-         Then run SET {MAY_EXPORT} = on, and repeat the statement."
-    )))
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
+        .with_hint(format!("{preparation} Then run SET {MAY_EXPORT} = on, and repeat the statement.")))
 }
 
 /// Only cells of their own region serve restricted rows, wherever the replicas lie.

@@ -7,7 +7,6 @@ use crate::session::admin::distribute::{Arguments, SHARD_COUNT_SETTING, change_o
 use crate::session::admin::{backup, forecast, purge, rebalance, split, tenants, vacuum};
 use crate::session::plans::prepared::Prepared;
 use crate::session::transactions::transaction::Block;
-use catalog::moves::MovePlan;
 use datum::{Datum, SqlType};
 use planner::parse::Statement;
 use planner::parse::ast::Expr;
@@ -95,7 +94,7 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         text: &Arc<str>,
         ddl: &Ddl,
-    ) -> SqlResult<(Vec<String>, Option<MovePlan>)> {
+    ) -> SqlResult<forecast::Preview> {
         self.refuse_pending(catalog, ddl)?;
         let (txn, session) = (self.transaction(), self.ddl_session(catalog, text));
         forecast::forecast(&self.admin_context(), &txn, &session, ddl).await
@@ -211,7 +210,7 @@ impl Session {
         call: &CitusCall,
         bound: &Bound,
         types: &[SqlType],
-    ) -> SqlResult<Option<(Vec<String>, Option<MovePlan>)>> {
+    ) -> SqlResult<Option<forecast::Preview>> {
         if matches!(call.function, CitusFunction::Tenant(_) | CitusFunction::Rebalance(_)) {
             return Ok(None);
         }

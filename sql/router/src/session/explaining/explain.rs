@@ -2,11 +2,12 @@
 
 use crate::session::Session;
 use crate::session::execution::run::{Bound, Mode};
+use crate::session::plans::planning;
 use crate::session::plans::prepared::Prepared;
 use crate::wire::Wire;
 use datum::{Datum, EvalContext};
 use planner::distribute::{Exchanges, Gateway, is_wanted};
-use planner::explain::{Costs, Fragments, Profile, Timing, Value};
+use planner::explain::{Costs, Fragments, Profile, Timing};
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::Session as Command;
@@ -79,7 +80,8 @@ impl Session {
         let text = &bound.prepared.statement.text;
         let forecast = match &explain.statement.kind {
             PlanKind::Ddl(ddl) if schema::is_explainable(ddl) => {
-                Some(self.forecast(catalog, text, ddl).await?)
+                let ddl = planning::with_parameters(ddl, statement.parameters, &bound.params)?;
+                Some(self.forecast(catalog, text, &ddl).await?)
             }
             PlanKind::Session(command) if !explain.analyze => match &**command {
                 Command::Citus(call) => {
@@ -89,16 +91,17 @@ impl Session {
             },
             _ => None,
         };
-        let (lines, moves) = forecast.unzip();
 
         if explain.json {
-            lines.into_iter().for_each(|lines| root.add("Forecast", Value::List(lines)));
-            moves.flatten().into_iter().for_each(|plan| root.add("Moves", Value::Json(plan.json())));
+            for (name, value) in forecast.into_iter().flat_map(|preview| preview.properties()) {
+                root.add(name, value);
+            }
             root.rewrite(&|text| catalog.name_types(text).to_string());
             return Ok(vec![vec![Datum::Json(root.json(&summary).into())]]);
         }
         let summary = summary.iter().map(|(name, value)| format!("{name}: {value}"));
-        let lines = lines.unwrap_or_else(|| root.text()).into_iter().chain(summary);
+        let lines =
+            forecast.map_or_else(|| root.text(), |preview| preview.lines()).into_iter().chain(summary);
         Ok(lines.map(|line| vec![Datum::text(catalog.name_types(&line))]).collect())
     }
 
