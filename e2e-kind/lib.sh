@@ -29,6 +29,7 @@ finish() {
   # Nodes that the scenario has killed come back for the others.
   for node in ${victim:-}; do e2e-kind/cluster revive "$E2E_CLUSTER" "$node"; done
   for node in ${cordoned:-}; do kubectl uncordon "$node" >/dev/null; done
+  [ -z "${relabelled:-}" ] || kubectl label node --overwrite "${relabelled% *}" "${relabelled#* }" >/dev/null
   kubectl delete database --all --wait=true --timeout=30s >/dev/null 2>&1
   kubectl delete namespace "$ns" --wait=false >/dev/null 2>&1
   rm -f "$config"

@@ -225,8 +225,8 @@ fn app() -> Vec<LogicalDatabase> {
     .message("a region cannot move to another cluster: add another region there, then remove this one"))]
 #[serde(rename_all = "camelCase")]
 pub struct Region {
-    /// As SQL names it, such as eu-west. Without `nodeSelector` its cells run on nodes whose label topology.kubernetes.io/region
-    /// has this value.
+    /// As SQL names it, such as eu-west. Its cells and routers run on nodes whose label topology.kubernetes.io/region has this
+    /// value, unless `nodeSelector` gives that label another.
     #[x_kube(validation = Rule::new("self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')").message("a region's name has small letters, digits and hyphens, and begins with a letter"))]
     #[schemars(length(min = 1, max = 30))]
     pub name: String,
@@ -252,7 +252,8 @@ pub struct Region {
     #[schemars(length(min = 1, max = 8), inner(length(max = 63)))]
     pub zones: Option<Vec<String>>,
 
-    /// Labels of the nodes that belong to the region, instead of topology.kubernetes.io/region.
+    /// Further labels that its nodes must have. Set topology.kubernetes.io/region here if the nodes have another name for the region.
+    /// If the only region is named local, its nodes need just these labels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_selector: Option<BTreeMap<String, String>>,
 

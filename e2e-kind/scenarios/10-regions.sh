@@ -1,9 +1,31 @@
 # Where rows live, by manifest: three regions of three cells; rows are where they say, by SHOW RANGES and on the volumes; what somebody
 # changes in SQL is put back, and what the manifest changes is followed; a region is lost, and both survival goals hold.
+# Pods stay on the nodes of their region, and each Service leads to one region.
 # shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-cells='cells: 3, resources: {requests: {cpu: 20m, memory: 128Mi}}'
+label=topology.kubernetes.io/region
+# All nodes are in this pool.
+cells='cells: 3, nodeSelector: {kubernetes.io/os: linux}, resources: {requests: {cpu: 20m, memory: 128Mi}}'
+
+# No node has this region's label, so a new Database waits. With the templates of release 0.10, which lack the label, it keeps its pods.
+database old "{regions: [{name: main, $cells}], routers: {replicas: 1}}"
+until_true "a region without nodes waits" 60 says database/old Degraded "node affinity/selector"
+ok "a nodeSelector does not replace the region's label"
+kubectl patch database old --type=merge -p '{"spec": {"paused": true}}' >/dev/null
+until_true "the Database is paused" 60 says database/old Progressing Paused
+kubectl patch statefulset/old-main deployment/old-router-main -p "{\"spec\": {\"template\": {\"spec\": {\"nodeSelector\": {\"$label\": null}}}}}" >/dev/null
+kubectl delete pod -l meridiandb.dev/database=old,app.kubernetes.io/component=cell >/dev/null
+placed_pods() { kubectl get pods -l meridiandb.dev/database=old --field-selector spec.nodeName!= -o jsonpath='{.items[*].metadata.uid}'; }
+are_placed() { [ "$(placed_pods | wc -w)" = 4 ]; }
+until_true "the pods of the old templates get nodes" 60 are_placed
+before=$(placed_pods)
+kubectl patch database old --type=merge -p '{"spec": {"paused": false}}' >/dev/null
+ready old 300
+settled old 180
+is "a running region whose label no node has keeps its pods" "$before" "$(placed_pods)"
+kubectl delete database old >/dev/null
+
 regions="[{name: eu-west, $cells}, {name: us-east, $cells}, {name: ap-south, $cells}]"
 # shop TABLES: all that this scenario changes are the localities of tables.
 shop() {
@@ -21,25 +43,32 @@ ready shop 300
 client eu-west
 url=$(secret shop-app uri)
 sql() { in_pod "$url" "$1"; }
-# router_of REGION URL: the same database, through that region's routers.
-router_of() { echo "${2/@shop./@shop-router-$1.}"; }
 # Empty while the table moves.
 locality() { sql "select locality from meridian_catalog.tables where database = 'app' and table_name = '$1' and state = 'public'"; }
 lives() { [ "$(locality "$1" 2>/dev/null)" = "$2" ]; }
 told() { status shop '.conditions[?(@.type=="Degraded")].message' | grep -qF -- "$1"; }
 until_true "people is REGIONAL BY ROW" 180 lives people "REGIONAL BY ROW"
-until_true "prices is GLOBAL" 60 lives prices GLOBAL
+approve_widening shop '"prices" SET LOCALITY GLOBAL'
+until_true "prices is GLOBAL" 90 lives prices GLOBAL
 goals() { sql "select primary_region, regions, survival_goal, placement from meridian_catalog.databases where name = '$1'"; }
 is "regions, goal and placement are the manifest's" "eu-west|{eu-west,us-east,ap-south}|zone|restricted" "$(goals app)"
 is "and those of the other database too" "us-east|{us-east,eu-west,ap-south}|region|default" "$(goals bank)"
 until_true "a table that does not exist is a condition" 60 told "table sales.orders of database app does not exist"
 ok "a table that does not exist is a condition; the others have their localities"
 
-# A router of each region, by the Service of that region: rows live where they were inserted.
+# node_regions REGION: the labels of the nodes that run its pods.
+node_regions() {
+  kubectl get pods -l "meridiandb.dev/database=shop,meridiandb.dev/region=$1" -o jsonpath='{.items[*].spec.nodeName}' |
+    xargs kubectl get nodes --no-headers -L $label | awk '{ print $NF }' | sort -u | xargs
+}
+for region in eu-west us-east ap-south; do is "the pods of $region run there" $region "$(node_regions $region)"; done
+is "the shared Service leads only to the primary region" eu-west "$(for _ in $(seq 12); do sql "select gateway_region()"; done | sort -u | xargs)"
+
+# A router of each region, by the Secret of that region: rows live where they were inserted.
 declare -A markers
 for region in eu-west us-east ap-south; do
   markers[$region]=$(openssl rand -hex 12)
-  there=$(router_of $region "$url")
+  there=$(secret "shop-app.$region" uri)
   is "the router of $region knows its region" "$region" "$(in_pod "$there" "select gateway_region()")"
   in_pod "$there" "insert into people (name) select '${markers[$region]}' from generate_series(1, 20)"
 done
@@ -51,7 +80,7 @@ ok "SHOW RANGES: every copy of a region's rows lies there"
 # On the disks: each cell's volume is read where it is mounted. What is in memory reaches the log at once, since the commit waits for it.
 finds() { # REGION MARKER: cells of the region that have it
   local pod count=0
-  for pod in $(kubectl get pods -l "app.kubernetes.io/component=cell,meridiandb.dev/region=$1" -o name); do
+  for pod in $(kubectl get pods -l "meridiandb.dev/database=shop,app.kubernetes.io/component=cell,meridiandb.dev/region=$1" -o name); do
     volume=$(volume_of "${pod#pod/}")
     grep -rqaF -- "$2" "$volume" && count=$((count + 1))
   done
@@ -74,6 +103,7 @@ fi
 
 # Somebody changes in SQL what the manifest says: it is put back. What the manifest does not say is left alone.
 sql "alter table prices set locality regional by table in primary region"
+approve_widening shop '"prices" SET LOCALITY GLOBAL'
 until_true "a locality changed in SQL is put back" 120 lives prices GLOBAL
 sql "alter database app placement default"
 placed() { [ "$(sql "select placement from meridian_catalog.databases where name = 'app'")" = restricted ]; }
@@ -86,22 +116,61 @@ sql "create schema sales; create table sales.orders (id int primary key)"
 shop '{name: people, locality: RegionalByRow}, {name: prices, locality: RegionalByTable, region: us-east}, {name: sales.orders, locality: Global}'
 until_true "a locality changed in the manifest is followed" 120 lives prices 'REGIONAL BY TABLE IN "us-east"'
 is "every row is there" 5050 "$(sql "select sum(price) from prices")"
+approve_widening shop '"orders" SET LOCALITY GLOBAL'
 until_true "a table that comes later gets its locality" 90 lives orders GLOBAL
 settled shop 180
 ok "a changed manifest is followed, and nothing is missing any more"
 is "tables that the manifest does not name are left alone" GLOBAL "$(locality free)"
 
+# The primary region has no router. Behind a border the shared Service does not fail over, but the operator still reaches SQL.
+us=$(secret shop-app.us-east uri)
+cordoned=$(kubectl get nodes -l $label=eu-west -o jsonpath='{.items[*].metadata.name}')
+xargs kubectl cordon <<<"$cordoned" >/dev/null
+kubectl delete pod -l meridiandb.dev/database=shop,app.kubernetes.io/component=router,meridiandb.dev/region=eu-west >/dev/null
+kubectl patch database shop --type=merge -p '{"spec": {"users": [{"name": "late"}]}}' >/dev/null
+logs_in() { kubectl get secret shop-user-late.us-east && in_pod "$(secret shop-user-late.us-east uri)" "select 1"; }
+until_true "a new user logs in with the Secret of us-east" 120 logs_in
+refuses "the shared Service stores no row in another region" "refused|timeout" in_pod "$url&connect_timeout=5" "insert into people (name) values ('x')"
+is "the Secret of another region works meanwhile" us-east "$(in_pod "$us" "select gateway_region()")"
+xargs kubectl uncordon <<<"$cordoned" >/dev/null
+cordoned=
+settled shop 180
+
+# An edit cannot move a region's cells to the nodes of another.
+move() { kubectl patch database shop --type=json -p "[{\"op\": \"$1\", \"path\": \"/spec/regions/2/nodeSelector/${label/\//~1}\"$2}]" >/dev/null; }
+move add ', "value": "us-east"'
+until_true "another label is refused" 60 says database/shop Stalled RegionMoved
+is "a region with cells keeps its label" "ap-south ap-south" \
+  "$(kubectl get statefulset/shop-ap-south deployment/shop-router-ap-south -o "jsonpath={.items[*].spec.template.spec.nodeSelector.${label//./\\.}}")"
+move remove ''
+settled shop 120
+
+# A node turns out to be in another region. Its cell stops, and waits because its volume is there.
+if own_cluster; then
+  node=$(kubectl get pod shop-ap-south-0 -o jsonpath='{.spec.nodeName}')
+  relabelled="$node $label=ap-south"
+  kubectl label node --overwrite "$node" $label=us-east >/dev/null
+  until_true "the cell leaves the node" 180 says database/shop Degraded "the volume of shop-ap-south-0"
+  for condition in Ready ResidencyHolds; do
+    is "$condition while a volume is abroad" "False WrongRegion" \
+      "$(status shop ".conditions[?(@.type=='$condition')].status") $(status shop ".conditions[?(@.type=='$condition')].reason")"
+  done
+  kubectl label node --overwrite "$node" $label=ap-south >/dev/null
+  relabelled=
+  settled shop 240
+  ok "the cell returns when the label is corrected"
+fi
+
 # All nodes of a region are lost at once. A database that survives a region goes on, though it is the home of its rows; of the other one
 # the rows of the other regions do, and those of the lost region come back with it.
 if own_cluster; then
-  eu=$(router_of eu-west "$url")
-  kubectl create secret generic bank-eu --from-literal=uri="$(router_of eu-west "$(secret shop-bank uri)")" >/dev/null
-  victims=$(kubectl get nodes -l topology.kubernetes.io/region=us-east -o jsonpath='{.items[*].metadata.name}')
+  eu=$(secret shop-app.eu-west uri)
+  victims=$(kubectl get nodes -l $label=us-east -o jsonpath='{.items[*].metadata.name}')
   xargs kubectl cordon <<<"$victims" >/dev/null
   for node in $victims; do kubectl -n $system delete pod --field-selector "spec.nodeName=$node" >/dev/null; done
   kubectl -n $system wait --for=condition=Available deployment --all --timeout=60s >/dev/null
   xargs kubectl uncordon <<<"$victims" >/dev/null
-  LEDGER_NODE=$(kubectl get pod client -o jsonpath='{.spec.nodeName}') ledger region-lost 90 bank-eu
+  LEDGER_NODE=$(kubectl get pod client -o jsonpath='{.spec.nodeName}') ledger region-lost 90 shop-bank.eu-west
   bank=$(secret shop-bank uri)
   home() { in_pod "$bank" "select leaseholder_region from meridian_catalog.table_ranges where database = 'bank' and table_name = 'ledger'"; }
   led_from_home() { [ "$(home)" = us-east ]; }

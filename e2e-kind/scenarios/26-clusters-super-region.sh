@@ -13,7 +13,7 @@ everywhere prepare
 everywhere passwords
 everywhere give_ca
 
-region() { echo "{name: $1, cluster: ${cluster_names[$2]}, nodeSelector: {kubernetes.io/os: linux}, $resources, $3}"; }
+region() { echo "{name: $1, cluster: ${cluster_names[$2]}, nodeSelector: {topology.kubernetes.io/region: ${region_names[$2]}}, $resources, $3}"; }
 regions="$(region frankfurt 1 'cells: 2'), $(region paris 2 'cells: 2'), $(region dublin 3 'cells: 1, witness: true')"
 regions="$regions, $(region virginia 3 'cells: 3')"
 members="dublin frankfurt paris"

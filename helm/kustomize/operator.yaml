@@ -816,8 +816,9 @@ spec:
                       type: object
                     name:
                       description: >-
-                        As SQL names it, such as eu-west. Without `nodeSelector` its cells run on nodes
-                        whose label topology.kubernetes.io/region has this value.
+                        As SQL names it, such as eu-west. Its cells and routers run on nodes whose
+                        label topology.kubernetes.io/region has this value, unless `nodeSelector` gives that
+                        label another.
                       maxLength: 30
                       minLength: 1
                       type: string
@@ -828,8 +829,9 @@ spec:
                       additionalProperties:
                         type: string
                       description: >-
-                        Labels of the nodes that belong to the region, instead of
-                        topology.kubernetes.io/region.
+                        Further labels that its nodes must have. Set topology.kubernetes.io/region here
+                        if the nodes have another name for the region. If the only region is named
+                        local, its nodes need just these labels.
                       nullable: true
                       type: object
                     resources:
@@ -3565,6 +3567,23 @@ rules:
     verbs: [create, patch]
 ---
 # Source: meridian/templates/rbac.yaml
+# The operator compares each pod's node with its region. Among several clusters, it also looks for nodes that are being drained.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: meridian-operator-nodes
+  labels:
+    app.kubernetes.io/name: meridian-operator
+    app.kubernetes.io/instance: meridian
+    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: meridian-0.11.0
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list]
+---
+# Source: meridian/templates/rbac.yaml
 # For people: `kubectl create rolebinding ... --clusterrole=edit` includes Databases, their roles, PolicyModules, backups and reports.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -3612,6 +3631,21 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: meridian-0.11.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: meridian-operator }
+subjects:
+  - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
+---
+# Source: meridian/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: meridian-operator-nodes
+  labels:
+    app.kubernetes.io/name: meridian-operator
+    app.kubernetes.io/instance: meridian
+    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: meridian-0.11.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: meridian-operator-nodes }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
 ---

@@ -7,11 +7,11 @@ image:
 # Secrets for pulling it: [{ name: ... }]
 imagePullSecrets: []
 
-# The namespaces whose Databases the operator looks after; they must exist. It gets no rights in others. Empty: all namespaces.
+# The namespaces whose Databases the operator looks after; they must exist. It gets no rights in others, but may list nodes.
+# Empty: all namespaces.
 namespaces: []
 
-# This Kubernetes cluster's name in `spec.clusters` of Databases that span several. With it the operator may also list nodes, to see
-# which are cordoned.
+# This Kubernetes cluster's name in `spec.clusters` of Databases that span several.
 clusterName: ""
 
 # Operators: one works, the others take over within seconds.

@@ -1,4 +1,5 @@
-# Three cells on any nodes: for one cluster in one place, such as kind or minikube.
+# Three cells on any nodes: for one cluster in one place, such as kind or minikube. A region of any other name needs
+# nodes with its label topology.kubernetes.io/region.
 apiVersion: meridiandb.dev/v1alpha1
 kind: Database
 metadata:

@@ -1,5 +1,5 @@
 # Where rows live: people's rows stay in the region where they were inserted, and nothing of them leaves it; books are read everywhere.
-# Applications of a region connect to its own routers: host shop-router-eu-west and so on, with the Secret shop-app.
+# Applications of a region connect to its own routers, with the Secret shop-app.eu-west and so on.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -6,7 +6,9 @@ use crate::events::{event, publish};
 use crate::health;
 use crate::metrics::Metrics;
 use crate::names::Names;
+use crate::nodes::WRONG_REGION;
 use crate::residency_holds;
+use crate::status::condition;
 use crds::{Database, DatabaseStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -34,6 +36,15 @@ impl Announcer<'_> {
         let (names, old) = (Names::of(database), database.status.clone().unwrap_or_default());
         let mut new = residency_holds::with_condition(self.client, database, new.clone()).await;
         let (generation, now) = (database.metadata.generation, Time(Timestamp::now()));
+        // A report believes the regions that the cells claim.
+        if let Some(problem) = problems.iter().find(|problem| problem.reason == WRONG_REGION)
+            && let Some(holds) =
+                new.conditions.iter_mut().find(|it| it.type_ == crds::CONDITION_RESIDENCY_HOLDS)
+        {
+            let message = problem.message.clone();
+            *holds =
+                condition(&old.conditions, &holds.type_, "False", problem.reason, message, generation, &now);
+        }
         health::judge(&mut new.conditions, &old.conditions, problems, generation, &now);
         let new = &new;
 

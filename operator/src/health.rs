@@ -34,6 +34,7 @@ const FAILURES: &[&str] = &[
     "PullDenied",
     "PurgeRefused",
     "RegionElsewhere",
+    "RegionMoved",
     "ResidencyRefused",
     "RestoreFailed",
     "RoleExists",
@@ -45,6 +46,7 @@ const FAILURES: &[&str] = &[
     "SqlRefused",
     "StepRefused",
     "VolumeFixed",
+    "WrongRegion",
 ];
 
 /// The reasons for which a Database lacks part of its spec until something else arrives. `TableMissing` is not among them: an

@@ -7,11 +7,13 @@
 //! leader      one operator works, others wait
 //! reconcile   the steps, by name:
 //!   observe     what Kubernetes has                        (observe, sites)
-//!   secrets     CA, certificates, passwords                (secrets, certificates, ready_made)
+//!   verify      whether pods run in their regions          (nodes)
+//!   secrets     CA, certificates, passwords                (secrets, certificates, ready_made, regional_secrets)
 //!   hibernate   stops and starts all pods                  (hibernation)
 //!   ask         what the cells say                         (cells)
 //!   hold        changes of cells that are not approved     (cell_moves, approval)
 //!   decide      the one next step                          (decide, pure)
+//!   route       the region of the shared Service           (shared_service)
 //!   build       every object as it should be               (build, pure)
 //!   apply       what differs is written                    (apply)
 //!   direct      which cell each region's Service selects   (leaseholders)
@@ -54,9 +56,11 @@ mod sites;
 pub mod build;
 mod apply;
 mod observe;
+mod nodes;
 mod certificates;
 mod ready_made;
 mod secrets;
+mod regional_secrets;
 mod cells;
 mod identity;
 mod decide;
@@ -67,6 +71,7 @@ mod steward;
 mod approval;
 mod cell_moves;
 mod layout;
+mod shared_service;
 mod widening;
 mod gate;
 mod places;
@@ -100,11 +105,14 @@ mod roles;
 mod leader;
 mod controller;
 
+pub use approval::Approvals;
 pub use controller::{Options, run};
 pub use error::OperatorError;
 pub use leader::check;
+pub use modules::{Code, Version, Wanted, check_version, find_module};
 pub use placed::first_ready_held;
-pub use places::{Places, Refusals, place_databases};
+pub use places::{Places, Refusals, Sessions, place_databases, place_tables};
+pub use residency::{Policies, Policy, place_by_policy};
 pub use zones::{Zone, zones};
 
 /// Ports of cells and routers.

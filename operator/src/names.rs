@@ -9,6 +9,8 @@ pub const LABEL_REGION: &str = "meridiandb.dev/region";
 /// Routers that have it serve the console.
 pub const CONSOLE_VARIABLE: &str = "MERIDIAN_LISTEN_CONSOLE";
 pub const LABEL_ZONE: &str = "meridiandb.dev/zone";
+/// The well-known label of nodes.
+pub const LABEL_NODE_REGION: &str = "topology.kubernetes.io/region";
 pub const LABEL_COMPONENT: &str = "app.kubernetes.io/component";
 /// Kubernetes sets it on each pod of a StatefulSet.
 pub const LABEL_POD: &str = "statefulset.kubernetes.io/pod-name";
@@ -75,6 +77,10 @@ impl Names {
     pub fn operator_secret(&self) -> String {
         self.with("operator")
     }
+    /// The Service by which the operator reaches the routers of any region.
+    pub fn operator_service(&self) -> String {
+        self.with("operator")
+    }
     pub fn ca_secret(&self) -> String {
         self.with("ca")
     }
@@ -128,6 +134,10 @@ impl Names {
     pub fn user_secret(&self, user: &str) -> String {
         self.with(&format!("user-{}", user.replace('_', "-")))
     }
+    /// The copy of an application's Secret that leads to one region.
+    pub fn regional_secret(original: &str, region: &str) -> String {
+        format!("{original}.{region}")
+    }
     /// The name under which SQL clients of any namespace reach the database.
     pub fn host(&self) -> String {
         self.host_of(&self.database)
@@ -165,6 +175,11 @@ impl Names {
     /// The volume claim of a pod.
     pub fn claim(pod: &str) -> String {
         format!("data-{pod}")
+    }
+
+    /// Whether an object has this database's label.
+    pub fn owns(&self, object: &impl ResourceExt) -> bool {
+        object.labels().get(LABEL_DATABASE) == Some(&self.database)
     }
 
     /// What selects the pods of a component.

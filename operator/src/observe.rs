@@ -2,13 +2,13 @@
 
 use crate::error::OperatorError;
 use crate::names::{
-    ANNOTATION_HIBERNATION, LABEL_COMPONENT, LABEL_DATABASE, LABEL_POD, LEASEHOLDER, Names, PROXIED,
-    TOKEN_KEYS_VOLUME,
+    ANNOTATION_HIBERNATION, LABEL_COMPONENT, LABEL_DATABASE, LABEL_NODE_REGION, LABEL_POD, LABEL_REGION,
+    LEASEHOLDER, Names, PROXIED, TOKEN_KEYS_VOLUME,
 };
 use crds::DatabaseSpec;
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
-    core::v1::{ContainerStatus, PersistentVolumeClaim, Pod, PodSpec, Service},
+    core::v1::{ContainerStatus, PersistentVolumeClaim, Pod, PodSpec, PodTemplateSpec, Service},
 };
 use kube::{Api, Client, ResourceExt, api::ListParams};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,12 +22,25 @@ pub struct CellPod {
     pub node: Option<String>,
     pub ordinal: i32,
     pub ready: bool,
-    /// Its template has changed since it was made.
+    /// It must restart: its template has changed since it was made, or its node has left the region.
     pub outdated: bool,
     /// It is on its way out.
     pub terminating: bool,
     /// Why it does not run, in Kubernetes' words.
     pub trouble: Option<String>,
+}
+
+/// The node of a cell or router.
+#[derive(Clone, Debug)]
+pub struct PodNode {
+    pub name: String,
+    pub region: String,
+    /// For a cell that is not scheduled, the node for which its volume was made.
+    pub node: String,
+    pub is_cell: bool,
+    pub is_scheduled: bool,
+    /// Its node selector has a region label, and it is not terminating.
+    pub can_move: bool,
 }
 
 /// A Deployment of routers.
@@ -66,6 +79,11 @@ pub struct Observed {
     pub hibernation: BTreeMap<String, String>,
     pub has_proxied_service: bool,
     pub token_keys: TokenKeys,
+    /// For each region, the node label that its templates select. `None`: one of them selects no region.
+    pub node_labels: BTreeMap<String, Option<String>>,
+    pub pod_nodes: Vec<PodNode>,
+    /// The region to which the Service of the Database's name is confined.
+    pub shared_region: Option<String>,
 }
 
 /// How far the pods that serve SQL have the keys for ServiceAccounts' tokens.
@@ -96,14 +114,52 @@ fn token_keys(routers: &[Deployment], pods: &[&Pod]) -> TokenKeys {
     }
 }
 
-fn selected_pod(service: &Service) -> Option<String> {
-    service.spec.as_ref()?.selector.as_ref()?.get(LABEL_POD).cloned()
+fn selected(service: &Service, label: &str) -> Option<String> {
+    service.spec.as_ref()?.selector.as_ref()?.get(label).cloned()
+}
+
+fn selected_node_label(pod: &PodSpec) -> Option<String> {
+    pod.node_selector.as_ref()?.get(LABEL_NODE_REGION).cloned()
+}
+
+/// The routers' templates count too, because a StatefulSet is absent for a moment when it is replaced.
+fn node_labels(sets: &[StatefulSet], routers: &[Deployment]) -> BTreeMap<String, Option<String>> {
+    let of_sets = sets.iter().filter_map(|set| Some(&set.spec.as_ref()?.template));
+    let of_routers = routers.iter().filter_map(|routers| Some(&routers.spec.as_ref()?.template));
+    let read = |template: &PodTemplateSpec| {
+        let region = template.metadata.as_ref()?.labels.as_ref()?.get(LABEL_REGION)?;
+        Some((region.clone(), selected_node_label(template.spec.as_ref()?)))
+    };
+
+    let mut labels = BTreeMap::new();
+    for (region, label) in of_sets.chain(of_routers).filter_map(read) {
+        if label.is_none() || !labels.contains_key(&region) {
+            labels.insert(region, label);
+        }
+    }
+    labels
+}
+
+fn pod_node(pod: &Pod, claims: &[PersistentVolumeClaim]) -> Option<PodNode> {
+    let (name, spec) = (pod.name_any(), pod.spec.as_ref()?);
+    let of_volume = || {
+        let claim = claims.iter().find(|claim| claim.name_any() == Names::claim(&name))?;
+        claim.annotations().get("volume.kubernetes.io/selected-node").cloned()
+    };
+    Some(PodNode {
+        region: pod.labels().get(LABEL_REGION)?.clone(),
+        node: spec.node_name.clone().or_else(of_volume)?,
+        is_cell: pod.labels().get(LABEL_COMPONENT)? == "cell",
+        is_scheduled: spec.node_name.is_some(),
+        can_move: selected_node_label(spec).is_some() && pod.metadata.deletion_timestamp.is_none(),
+        name,
+    })
 }
 
 fn region_of_console(routers: &Deployment) -> Option<String> {
     let template = &routers.spec.as_ref()?.template;
     let mut variables = template.spec.as_ref()?.containers.iter().flat_map(|own| own.env.iter().flatten());
-    let region = template.metadata.as_ref()?.labels.as_ref()?.get(crate::names::LABEL_REGION)?;
+    let region = template.metadata.as_ref()?.labels.as_ref()?.get(LABEL_REGION)?;
     variables.any(|variable| variable.name == crate::names::CONSOLE_VARIABLE).then(|| region.clone())
 }
 
@@ -169,7 +225,12 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
     };
     let hibernation =
         |set: &StatefulSet| Some((set.name_any(), set.annotations().get(ANNOTATION_HIBERNATION)?.clone()));
+    let live_pods = pods.iter().chain(&router_pods).filter(|pod| !has_ended(pod));
+    let shared = services.iter().find(|service| service.name_any() == names.database);
     Ok(Observed {
+        node_labels: node_labels(&sets.items, &routers.items),
+        pod_nodes: live_pods.filter_map(|pod| pod_node(pod, &claims.items)).collect(),
+        shared_region: shared.and_then(|service| selected(service, LABEL_REGION)),
         router_pods: router_pods
             .iter()
             .filter(|pod| !has_ended(pod) && !is_overdue(pod))
@@ -180,7 +241,7 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
         token_keys: token_keys(&routers.items, &pods.iter().chain(&router_pods).collect::<Vec<_>>()),
         consoles: routers.iter().filter_map(region_of_console).collect(),
         leaseholders: services_of(LEASEHOLDER)
-            .map(|service| (service.name_any(), selected_pod(service)))
+            .map(|service| (service.name_any(), selected(service, LABEL_POD)))
             .collect(),
         mounted: all_volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect(),
         volumes,

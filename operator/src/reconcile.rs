@@ -21,10 +21,13 @@ use crate::metrics::Metrics;
 use crate::migrations::{self, Migrations};
 use crate::move_status;
 use crate::names::{Names, OPERATOR_NAME};
+use crate::nodes;
 use crate::observe::{Observed, TokenKeys, observe};
 use crate::places;
+use crate::regional_secrets;
 use crate::secrets::{self, Keys};
 use crate::several::{self, Several};
+use crate::shared_service;
 use crate::sites;
 use crate::status::{Seen, condition, status};
 use crate::steward::{Stewards, Tenure};
@@ -156,7 +159,12 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     let names = Names::of(database);
     let mut problems = Vec::new();
     let began = tokio::time::Instant::now();
-    let observed = span("observe").run(observe(client, &names)).await?;
+    let mut observed = span("observe").run(observe(client, &names)).await?;
+    let mut placement = nodes::check(client, &database.spec, &observed).await?;
+    problems.append(&mut placement.problems);
+    for cell in &mut observed.cells {
+        cell.outdated |= placement.to_restart.remove(&cell.name);
+    }
 
     let clusters =
         match Clusters::of(&database.spec, context.options.cluster.as_deref(), &names, &observed.sets) {
@@ -266,6 +274,10 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     if is_patient {
         problems.extend(Waking::hold(&observed, &mut decision));
     }
+    // The cells among them restart as outdated ones do, so only routers are left.
+    if let (Step::Nothing, Some(pod)) = (&decision.step, placement.to_restart.pop_first()) {
+        decision.step = Step::Restart { pod, gently: true };
+    }
     let several = several.as_ref();
 
     let cell_image = database.spec.image.as_deref().unwrap_or(&context.options.image);
@@ -290,6 +302,10 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         problems.push(problem);
         token_keys = TokenKeys::Absent;
     }
+    if database.spec.regions.len() > 1 {
+        problems.extend(regional_secrets::publish(client, &names, &own.spec, &roles).await?);
+    }
+    let shared_region = shared_service::region(&own.spec, &names, &observed, &keys).await;
     let input = Input {
         database,
         cluster: own_cluster,
@@ -302,6 +318,8 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
         has_pod_monitors: context.has_pod_monitors().await,
         backup_sites: &backup_sites,
         has_token_keys,
+        kept_labels: &placement.kept_labels,
+        shared_region: shared_region.as_deref(),
     };
     // Before the Deployments change, since they tell which consoles there were.
     delete_unwanted_services(&own, client, &names, &observed).await?;
@@ -584,6 +602,9 @@ async fn act(
             let deployments = Api::<Deployment>::namespaced(client.clone(), &names.namespace);
             let services = Api::<Service>::namespaced(client.clone(), &names.namespace);
             for name in surplus {
+                if let Some(region) = name.strip_prefix(&names.routers_of("")) {
+                    regional_secrets::delete(client, names, region).await?;
+                }
                 gone_is_fine(services.delete(name, &DeleteParams::default()).await.map(drop))?;
                 gone_is_fine(deployments.delete(name, &DeleteParams::background()).await.map(drop))?;
             }

@@ -8,6 +8,7 @@ use crds::{DatabaseSpec, Script};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
 use sha2::{Digest, Sha256};
+use std::net::IpAddr;
 use std::time::Duration;
 use tokio_postgres::{Client, Config, config::SslMode, error::SqlState};
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -134,10 +135,14 @@ pub fn literal(text: &str) -> String {
 
 /// Whether the same statement may well work a moment later. Source: PostgreSQL 15, appendix A, classes of SQLSTATE.
 pub fn passes(error: &tokio_postgres::Error) -> bool {
+    error.code().is_none_or(is_fleeting)
+}
+
+/// As `passes`, for an error of which only the code is known.
+pub fn is_fleeting(code: &SqlState) -> bool {
     const CLASSES: [&str; 5] = ["08", "40", "53", "55", "57"];
     // Who cancels a job does not want it again at once.
-    let is_fleeting = |c: &SqlState| *c != SqlState::QUERY_CANCELED && CLASSES.contains(&&c.code()[..2]);
-    error.code().is_none_or(is_fleeting)
+    *code != SqlState::QUERY_CANCELED && CLASSES.iter().any(|class| code.code().starts_with(class))
 }
 
 /// Whether a statement has met a conflict or lost its connection, which says nothing about the statement.
@@ -174,6 +179,15 @@ pub fn explain(error: &tokio_postgres::Error) -> String {
     }
 }
 
+/// The routers that a connection may use.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Route {
+    /// Those of the shared Service. A script needs them, because it may insert rows.
+    Shared,
+    /// Also those of other regions, if the shared Service does not answer.
+    AnyRegion,
+}
+
 /// The routers of a database.
 pub struct Server<'a> {
     names: &'a Names,
@@ -198,7 +212,7 @@ impl<'a> Server<'a> {
         })
     }
     pub async fn connect_as_operator(&self, database: &str) -> Result<Client, tokio_postgres::Error> {
-        self.connect(ROLE, self.password, database).await
+        self.connect(ROLE, self.password, database, Route::AnyRegion).await
     }
 
     /// Tests a password by logging in. No access rule interferes, because the operator shows the admin certificate.
@@ -206,7 +220,7 @@ impl<'a> Server<'a> {
     /// # Errors
     /// `NotServing`.
     pub async fn has_password(&self, role: &str, password: &str) -> Result<bool, SqlProblem> {
-        match self.connect(role, password, MAINTENANCE).await {
+        match self.connect(role, password, MAINTENANCE, Route::AnyRegion).await {
             Ok(_) => Ok(true),
             Err(e) if is_shut_out(&e) => Ok(true),
             Err(e) if e.code() == Some(&SqlState::INVALID_PASSWORD) => Ok(false),
@@ -214,11 +228,18 @@ impl<'a> Server<'a> {
         }
     }
 
+    /// The address of the operator's own Service, which exists once the shared one selects a single region.
+    async fn any_router(&self) -> Option<IpAddr> {
+        let host = self.names.host_of(&self.names.operator_service());
+        Some(tokio::net::lookup_host((host, crate::ports::CLIENT)).await.ok()?.next()?.ip())
+    }
+
     async fn connect(
         &self,
         role: &str,
         password: &str,
         database: &str,
+        route: Route,
     ) -> Result<Client, tokio_postgres::Error> {
         let mut config = Config::new();
         config
@@ -240,6 +261,14 @@ impl<'a> Server<'a> {
 
         let mut tries = 1;
         let (client, connection) = loop {
+            let mut config = config.clone();
+            // The certificate is still verified against the shared Service's name, the only one that a ready-made one must have.
+            if tries > 1
+                && route == Route::AnyRegion
+                && let Some(address) = self.any_router().await
+            {
+                config.hostaddr(address);
+            }
             match config.connect(self.tls.clone()).await {
                 Err(e) if e.code().is_none() && tries < CONNECT_TRIES => tries += 1,
                 other => break other?,
@@ -341,7 +370,7 @@ pub async fn run_scripts(
             return failed(format!("it has `{statement}`, and each script is one transaction: remove that"));
         }
         let Some(login) = logins.iter().find(|l| l.role == text.owner) else { continue };
-        let owner = match server.connect(&login.role, &login.password, &text.database).await {
+        let owner = match server.connect(&login.role, &login.password, &text.database, Route::Shared).await {
             Err(e) if is_shut_out(&e) => return failed(explain(&e)),
             other => other.map_err(|e| SqlProblem::NotServing(explain(&e)))?,
         };

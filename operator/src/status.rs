@@ -6,6 +6,7 @@ use crate::converge::Sql;
 use crate::decide::Decision;
 use crate::error::Problem;
 use crate::names::Names;
+use crate::nodes::WRONG_REGION;
 use crate::observe::Observed;
 use crate::zones::zones;
 use crds::{
@@ -131,6 +132,9 @@ fn pending_version<'a>(seen: &Seen<'a>) -> Option<&'a String> {
 type Answer = (bool, &'static str, String);
 
 fn serves(seen: &Seen<'_>, ready: i32, wanted: i32) -> Answer {
+    if let Some(problem) = seen.problems.iter().find(|problem| problem.reason == WRONG_REGION) {
+        return (false, problem.reason, problem.message.clone());
+    }
     match (seen.cluster, &seen.sql.serves) {
         (Cluster::Running(o), _) if o.unavailable > 0 => {
             let text = format!("{} of {} ranges have no majority of live replicas", o.unavailable, o.ranges);

@@ -1,5 +1,6 @@
 //! How a spec is divided: cells into zones, each of which is a StatefulSet, and routers into regions, each of which is a Deployment.
 
+use crate::names::LABEL_NODE_REGION;
 use crds::{Amounts, ColumnarCells, DatabaseSpec, Region, Storage};
 
 /// The class of the cells that keep columnar copies. The zone of those of a region is its name, a hyphen and this.
@@ -57,6 +58,18 @@ pub fn routers(spec: &DatabaseSpec) -> Vec<(&Region, i32)> {
         .zip(&spec.regions)
         .map(|(i, r)| (r, share(i).max(i32::from(r.witness != Some(true)))))
         .collect()
+}
+
+/// The region label of nodes that a region's `nodeSelector` gives in place of the region's name.
+pub fn mapped_label(region: &Region) -> Option<&str> {
+    region.node_selector.as_ref()?.get(LABEL_NODE_REGION).map(String::as_str)
+}
+
+/// The region label that the nodes of a region must have. A Database whose only region is `local` claims no place, so its
+/// `nodeSelector` is enough.
+pub fn node_label<'r>(spec: &DatabaseSpec, region: &'r Region) -> Option<&'r str> {
+    let is_anywhere = spec.regions.len() == 1 && region.name == "local" && region.node_selector.is_some();
+    mapped_label(region).or((!is_anywhere).then_some(region.name.as_str()))
 }
 
 /// Whether the voting cells of a region serve SQL. A witness holds no lease of a database.

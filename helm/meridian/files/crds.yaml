@@ -803,8 +803,9 @@ spec:
                       type: object
                     name:
                       description: >-
-                        As SQL names it, such as eu-west. Without `nodeSelector` its cells run on nodes
-                        whose label topology.kubernetes.io/region has this value.
+                        As SQL names it, such as eu-west. Its cells and routers run on nodes whose
+                        label topology.kubernetes.io/region has this value, unless `nodeSelector` gives that
+                        label another.
                       maxLength: 30
                       minLength: 1
                       type: string
@@ -815,8 +816,9 @@ spec:
                       additionalProperties:
                         type: string
                       description: >-
-                        Labels of the nodes that belong to the region, instead of
-                        topology.kubernetes.io/region.
+                        Further labels that its nodes must have. Set topology.kubernetes.io/region here
+                        if the nodes have another name for the region. If the only region is named
+                        local, its nodes need just these labels.
                       nullable: true
                       type: object
                     resources:

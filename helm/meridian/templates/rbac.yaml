@@ -94,9 +94,8 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ incl
 subjects:
   - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
 {{- end }}
-{{- if .Values.clusterName }}
 ---
-# Among several clusters, a cell may be evicted only from a node that is being drained.
+# The operator compares each pod's node with its region. Among several clusters, it also looks for nodes that are being drained.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -115,7 +114,6 @@ metadata:
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "meridian.name" . }}-nodes }
 subjects:
   - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
-{{- end }}
 ---
 # One operator works at a time.
 apiVersion: rbac.authorization.k8s.io/v1

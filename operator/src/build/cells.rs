@@ -89,7 +89,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
     let mut labels = names.labels(COMPONENT);
     labels[LABEL_REGION] = region.name.clone().into();
     labels[LABEL_ZONE] = zone.name.clone().into();
-    let mut nodes = nodes_of(region);
+    let mut nodes = nodes_of(input, region);
     if zone.is_named {
         nodes["topology.kubernetes.io/zone"] = zone.name.clone().into();
     }

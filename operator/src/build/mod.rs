@@ -10,8 +10,8 @@ pub(crate) mod migration;
 pub use routers::leaseholder_service;
 
 use crate::clusters::part;
-use crate::names::{Names, TOKEN_KEYS_VOLUME};
-use crate::zones::{routers, zones};
+use crate::names::{LABEL_NODE_REGION, Names, TOKEN_KEYS_VOLUME};
+use crate::zones::{node_label, routers, zones};
 use crds::{Database, KubernetesCluster, Region, Site};
 use proto::certs::Pair;
 use serde_json::{Value, json};
@@ -37,6 +37,10 @@ pub struct Input<'a> {
     pub backup_sites: &'a [Site],
     /// Pods that serve SQL mount the keys for ServiceAccounts' tokens.
     pub has_token_keys: bool,
+    /// The regions whose pods select this node label, or none, instead of the spec's.
+    pub kept_labels: &'a BTreeMap<String, Option<String>>,
+    /// The Service of the Database's name selects only this region's routers.
+    pub shared_region: Option<&'a str>,
 }
 
 /// Certificates of the processes.
@@ -62,6 +66,7 @@ pub fn objects(input: &Input<'_>) -> Vec<Value> {
         access::router_policy(input, &names),
     ]);
     out.extend(routers::proxied_service(input, &names));
+    out.extend(routers::operator_service(input, &names));
 
     let own = part(&input.database.spec, input.cluster);
     out.extend(zones(&own).iter().map(|zone| cells::stateful_set(input, &names, zone)));
@@ -137,11 +142,13 @@ fn owned_by(database: &Database, names: &Names, name: &str, component: &str) -> 
 }
 
 /// Labels of the nodes that belong to a region.
-fn nodes_of(region: &Region) -> Value {
-    match &region.node_selector {
-        Some(nodes) => json!(nodes),
-        None => json!({ "topology.kubernetes.io/region": region.name }),
+fn nodes_of(input: &Input<'_>, region: &Region) -> Value {
+    let kept = input.kept_labels.get(&region.name).map(Option::as_deref);
+    let mut nodes = region.node_selector.clone().unwrap_or_default();
+    if let Some(label) = kept.unwrap_or_else(|| node_label(&input.database.spec, region)) {
+        nodes.insert(LABEL_NODE_REGION.to_owned(), label.to_owned());
     }
+    json!(nodes)
 }
 
 /// Nobody in the image has more rights than it needs.

@@ -1,5 +1,5 @@
-//! Routers: a Deployment for each region, whose name they know, so that rows can live where their clients are. All are behind the Service
-//! that SQL clients know, and those of a region behind one of its own.
+//! Routers: a Deployment for each region, whose name they know, so that rows can live where their clients are. Those of a region are
+//! behind a Service of their own. `shared_service.rs` decides which are behind the Service of the Database's name.
 
 use super::{
     Input, add_token_keys, container_security, nodes_of, owned, owned_by, pod_security, probe,
@@ -33,10 +33,10 @@ fn sql_service(metadata: &Value, kind: ServiceType, selector: &Value) -> Value {
     })
 }
 
-/// All routers. With several regions a client gets one of its own zone if there is one: another would often be an ocean away.
+/// The Service of the Database's name. A client gets a router of its own zone if there is one: another could be an ocean away.
 pub fn service(input: &Input<'_>, names: &Names) -> Value {
     let spec = &input.database.spec;
-    let selector = names.selector(COMPONENT);
+    let selector = shared_selector(input, names);
     let mut service = service_of(input, names, &names.database, ServiceType::ClusterIP, &selector);
     if spec.routers.proxy_protocol.is_none() {
         expose(&mut service, &spec.routers);
@@ -51,11 +51,25 @@ pub fn proxied_service(input: &Input<'_>, names: &Names) -> Option<Value> {
     spec.routers.proxy_protocol.as_ref()?;
 
     let metadata = owned(input, names, &names.proxied(), PROXIED);
-    let mut service = sql_service(&metadata, ServiceType::ClusterIP, &names.selector(COMPONENT));
+    let mut service = sql_service(&metadata, ServiceType::ClusterIP, &shared_selector(input, names));
     service["spec"]["ports"][0]["targetPort"] = ports::SQL_PROXIED.into();
     expose(&mut service, &spec.routers);
     prefer_close(&mut service, spec);
     Some(service)
+}
+
+fn shared_selector(input: &Input<'_>, names: &Names) -> Value {
+    let mut selector = names.selector(COMPONENT);
+    if let Some(region) = input.shared_region {
+        selector[LABEL_REGION] = region.into();
+    }
+    selector
+}
+
+/// All routers, so that the operator can manage a Database whose shared Service leads to a lost region.
+pub fn operator_service(input: &Input<'_>, names: &Names) -> Option<Value> {
+    let (name, selector) = (names.operator_service(), names.selector(COMPONENT));
+    input.shared_region.map(|_| service_of(input, names, &name, ServiceType::ClusterIP, &selector))
 }
 
 /// Makes a Service the one for clients outside the cluster.
@@ -170,7 +184,8 @@ fn proxy_variables(routers: &Routers) -> Vec<Value> {
     ])
 }
 
-fn pod_metadata(spec: &DatabaseSpec, names: &Names, region: &Region) -> Value {
+fn pod_metadata(input: &Input<'_>, names: &Names, region: &Region) -> Value {
+    let spec = &input.database.spec;
     let mut labels = names.labels(COMPONENT);
     labels[LABEL_REGION] = region.name.clone().into();
     for (label, value) in spec.routers.pod_labels.iter().flatten() {
@@ -184,6 +199,10 @@ fn pod_metadata(spec: &DatabaseSpec, names: &Names, region: &Region) -> Value {
     if let Some(annotations) = &spec.service_account_annotations {
         let digest = hex::encode(Sha256::digest(json!(annotations).to_string()));
         metadata["annotations"] = json!({ "meridiandb.dev/service-account": digest });
+    }
+    // Connections outlive a change of the Service, so the routers restart when it narrows to one region.
+    if input.shared_region.is_some() {
+        metadata["annotations"]["meridiandb.dev/shared-service"] = "one-region".into();
     }
     metadata
 }
@@ -236,7 +255,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
             "strategy": { "type": "RollingUpdate", "rollingUpdate": { "maxUnavailable": 0, "maxSurge": 1 } },
             "selector": { "matchLabels": selector },
             "template": {
-                "metadata": pod_metadata(spec, names, region),
+                "metadata": pod_metadata(input, names, region),
                 "spec": {
                     "serviceAccountName": names.database,
                     "automountServiceAccountToken": false,
@@ -244,7 +263,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                     "terminationGracePeriodSeconds": FORGET_SECONDS + linger_seconds + DRAIN_SECONDS + 5,
                     "securityContext": pod_security(),
                     "imagePullSecrets": json!(spec.image_pull_secrets.clone().unwrap_or_default()),
-                    "nodeSelector": nodes_of(region),
+                    "nodeSelector": nodes_of(input, region),
                     "topologySpreadConstraints": [
                         spread("topology.kubernetes.io/zone"),
                         spread("kubernetes.io/hostname"),

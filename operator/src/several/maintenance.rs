@@ -3,22 +3,19 @@
 
 use crate::error::Problem;
 use crate::names::{Names, OPERATOR_NAME};
+use crate::nodes;
 use crate::observe::Observed;
-use futures::future::try_join_all;
 use k8s_openapi::api::{core::v1::Node, policy::v1::PodDisruptionBudget};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{
     Api, Client,
-    api::{ListParams, Patch, PatchParams},
+    api::{Patch, PatchParams},
 };
 use serde_json::json;
-use std::collections::BTreeSet;
 
 /// Karpenter, since and before its version 1, and the Cluster Autoscaler taint a node instead of cordoning it.
 const DRAIN_TAINTS: [&str; 3] =
     ["karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"];
-/// So many nodes are read at once.
-const REQUESTS_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Maintenance {
@@ -37,8 +34,9 @@ pub async fn read(
 ) -> kube::Result<Maintenance> {
     let is_budget_open = is_budget_open(client, names).await?;
 
-    let has_draining_node = match has_draining_node(client, observed).await {
-        Ok(found) => found,
+    let of_cells = observed.cells.iter().filter_map(|pod| pod.node.as_ref()).collect();
+    let has_draining_node = match nodes::read(client, of_cells).await {
+        Ok(nodes) => nodes.iter().any(is_draining),
         Err(kube::Error::Api(status)) if status.is_forbidden() => {
             let message = format!(
                 "no cell can be evicted, because the operator may not list nodes: {}",
@@ -50,24 +48,6 @@ pub async fn read(
         Err(error) => return Err(error),
     };
     Ok(Maintenance { is_budget_open, has_draining_node })
-}
-
-/// Reads only the nodes of cells, since no selector matches taints and a cluster may have thousands of nodes.
-async fn has_draining_node(client: &Client, observed: &Observed) -> kube::Result<bool> {
-    let nodes = Api::<Node>::all(client.clone());
-    let names: BTreeSet<&String> = observed.cells.iter().filter_map(|pod| pod.node.as_ref()).collect();
-    // The operator's role permits `list`, but not `get`.
-    let selectors: Vec<ListParams> =
-        names.iter().map(|name| ListParams::default().fields(&format!("metadata.name={name}"))).collect();
-
-    for batch in selectors.chunks(REQUESTS_MAX) {
-        let requests: Vec<_> = batch.iter().map(|selector| nodes.list(selector)).collect();
-        let lists = try_join_all(requests).await?;
-        if lists.iter().flat_map(|list| &list.items).any(is_draining) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 fn is_draining(node: &Node) -> bool {

@@ -32,6 +32,8 @@ fn built(database: &crds::Database) -> Vec<Value> {
         has_pod_monitors: false,
         backup_sites: &[],
         has_token_keys: false,
+        kept_labels: &BTreeMap::new(),
+        shared_region: None,
     })
 }
 

@@ -27,6 +27,8 @@ fn built(database: &Database, cluster: &str, kind: &str) -> Vec<Value> {
         has_pod_monitors: false,
         backup_sites: &[],
         has_token_keys: false,
+        kept_labels: &BTreeMap::new(),
+        shared_region: None,
     };
     objects(&input).into_iter().filter(|object| object["kind"] == kind).collect()
 }

@@ -19,6 +19,8 @@ fn built(routers: Value) -> Vec<Value> {
         has_pod_monitors: false,
         backup_sites: &[],
         has_token_keys: true,
+        kept_labels: &BTreeMap::new(),
+        shared_region: None,
     })
 }
 

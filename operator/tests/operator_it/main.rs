@@ -3,6 +3,7 @@
 mod cell_routers;
 mod clusters;
 mod exposure;
+mod regions;
 
 use operator::build::{Certificates, Input, objects};
 use proto::certs::Pair;
@@ -42,6 +43,8 @@ fn every_object_of_a_database_is_as_it_was() {
             has_pod_monitors: name.starts_with("regions"),
             backup_sites: &[],
             has_token_keys: false,
+            kept_labels: &BTreeMap::new(),
+            shared_region: None,
         };
         let all: Vec<String> = objects(&input).iter().map(|o| serde_saphyr::to_string(o).unwrap()).collect();
         let text = all.join("---\n");
@@ -77,6 +80,8 @@ fn cells_and_routers_are_told_where_traces_go_and_who_knows_the_time() {
         has_pod_monitors: false,
         backup_sites: &[],
         has_token_keys: false,
+        kept_labels: &BTreeMap::new(),
+        shared_region: None,
     };
 
     let objects = objects(&input);
@@ -108,6 +113,8 @@ fn one_field_opens_the_console_in_the_routers_a_service_with_affinity_and_their_
         has_pod_monitors: false,
         backup_sites: &[],
         has_token_keys: false,
+        kept_labels: &BTreeMap::new(),
+        shared_region: None,
     };
 
     let objects = objects(&input);
@@ -138,6 +145,8 @@ fn columnar_cells_have_a_stateful_set_of_their_own_within_their_region() {
         has_pod_monitors: false,
         backup_sites: &[],
         has_token_keys: false,
+        kept_labels: &BTreeMap::new(),
+        shared_region: None,
     };
 
     let objects = objects(&input);
@@ -173,6 +182,8 @@ fn routers_spill_to_a_volume_of_their_regions_class() {
         has_pod_monitors: false,
         backup_sites: &[],
         has_token_keys: false,
+        kept_labels: &BTreeMap::new(),
+        shared_region: None,
     };
 
     let objects = objects(&input);
