@@ -85,7 +85,11 @@ impl Plot {
         roles.extend(changers.iter_mut().map(Role::Changer).chain([Role::Operator, Role::Checker]));
         let mut actors: Vec<LocalBoxFuture<'_, ()>> = (self.seed..)
             .zip(roles)
-            .map(|(n, role)| role.play(world, n % ROUTERS, fork()).boxed_local())
+            .map(|(n, role)| {
+                // The last router's region may be outside the border, where CHECK TABLE cannot compare the keys of regions.
+                let routers = if matches!(role, Role::Checker) { ROUTERS - 1 } else { ROUTERS };
+                role.play(world, n % routers, fork()).boxed_local()
+            })
             .collect();
         actors.push(self.do_harm(world, &committing, fork()).boxed_local());
         if self.begins_at < ClusterVersion::CURRENT {
