@@ -360,7 +360,11 @@ pub enum Want {
     Release,
     /// Returns to the machine's checkpoint with this number, from 0, and forgets it and all later ones. That closes the cursors
     /// which were opened since.
-    Undo(usize),
+    Undo {
+        number: usize,
+        /// The handler reads the text of the error, which may quote any row that the block has seen.
+        reads_error: bool,
+    },
     /// The host refuses these two unless `Invocation::may_commit` was set.
     Commit {
         chain: bool,

@@ -77,16 +77,20 @@ impl Coordinator {
     ) -> Result<Vec<ScanPage>, TxnError> {
         let (values, watched) =
             (options.values.clone(), self.returned().map(|returned| (returned, spans.clone())));
-        let mut pages = match self.copy_writes_or_flush(&spans, &options, &mut view).await? {
-            None => self.scan_at_ranges(spans, options, view).await?,
-            Some(writes) => Box::pin(MergedScan::new(spans, writes, options).run(self, view)).await?,
+        let scanned = match self.copy_writes_or_flush(&spans, &options, &mut view).await? {
+            None => self.scan_at_ranges(spans, options, view).await,
+            Some(writes) => Box::pin(MergedScan::new(spans, writes, options).run(self, view)).await,
         };
         if let Some((returned, spans)) = watched {
-            // Only its sender can tell whether the output of a program has rows.
-            let has_rows = pages.iter().map(|page| !page.rows.is_empty() || page.output.is_some());
-            returned.note_keys(spans.iter().map(|span| &span.start).zip(has_rows));
+            // Only its sender can tell whether the output of a program has rows. A program's error may quote one.
+            let has_rows = |at: usize| match &scanned {
+                Ok(pages) => pages.get(at).is_some_and(|page| !page.rows.is_empty() || page.output.is_some()),
+                Err(_) => true,
+            };
+            returned.note_keys(spans.iter().enumerate().map(|(at, span)| (&span.start, has_rows(at))));
         }
 
+        let mut pages = scanned?;
         let rows = with_references(
             pages.iter_mut().flat_map(|page| &mut page.rows).map(|row| (&row.key, Some(&mut row.value))),
         );

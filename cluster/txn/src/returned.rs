@@ -50,6 +50,12 @@ impl ReturnedRows {
         history.places.get(&place).copied().max(history.unknown).is_some_and(|last| last >= since)
     }
 
+    /// The places that are known to have returned rows.
+    pub fn places(&self, since: ReturnMark) -> Vec<(TableId, DomicileId)> {
+        let history = self.history.lock();
+        history.places.iter().filter(|(_, last)| **last >= since).map(|(place, _)| *place).collect()
+    }
+
     pub fn note(&self, place: (TableId, DomicileId)) {
         let history = &mut *self.history.lock();
         history.places.insert(place, history.now);

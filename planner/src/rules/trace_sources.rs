@@ -265,6 +265,10 @@ impl<'a> Trace<'a> {
                 continue;
             };
 
+            // A trigger of the table, or of a partition, may put anything into the row.
+            self.found.has_routines |=
+                !table.descriptor.triggers.is_empty() || table.descriptor.all_child_ids().next().is_some();
+
             self.define(source);
             let ids = written_columns(write);
             let is_upsert = matches!(write, PlanKind::Insert(insert) if insert.on_conflict.is_some());

@@ -227,6 +227,8 @@ pub struct Handlers {
     pub list: Vec<(Vec<Condition>, Address)>,
     pub sqlstate: VariableId,
     pub sqlerrm: VariableId,
+    /// A handler names SQLERRM or GET STACKED DIAGNOSTICS.
+    pub reads_error: bool,
 }
 
 /// Its operands are the values for `format`, then those of `options`.

@@ -5,7 +5,7 @@
 
 use crate::error::{SqlError, SqlResult, SqlState, cancelled};
 use crate::origin::Origin;
-use crate::reads::SharedReads;
+use crate::reads::{SharedReads, SharedRowSources};
 use datum::{Datum, EvalContext};
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
@@ -31,8 +31,8 @@ pub struct TriggerCall {
     pub firing: Firing,
     /// Of its rows.
     pub origin: Option<Arc<Origin>>,
-    /// Present if no guard has checked the row yet: the sources of its values. The session adds those of the trigger's variables.
-    pub sources: Option<SharedReads>,
+    /// Present if no guard has checked the row yet.
+    pub sources: Option<SharedRowSources>,
     /// The role as which it runs, if that need not be the current one.
     pub role_id: Option<u32>,
 }
@@ -60,6 +60,8 @@ pub struct Caller {
     pub watch: OnceLock<Watch>,
     /// The reads of its routines so far.
     pub reads: SharedReads,
+    /// Those of them that can reach the results of the routines.
+    pub values: SharedReads,
     /// A handler may keep its rows after a routine has failed, so each row must arrive before the next call.
     pub keeps_partial_rows: bool,
 }

@@ -143,6 +143,7 @@ pub struct ReadTracker {
     /// The client's statement is an EXECUTE, whose arguments routines may have computed.
     pub has_computed_arguments: bool,
     recipients: Vec<Weak<Recipient>>,
+    value_recipients: Vec<Weak<Recipient>>,
     fills: Vec<Weak<Fill>>,
     /// The values outside of triggers.
     values: Reads,
@@ -204,6 +205,17 @@ impl ReadTracker {
             Some(trigger) => trigger.values.lock().merge(reads),
             None => self.values.merge(reads),
         }
+        let recipients = self.value_recipients.iter().filter_map(Weak::upgrade);
+        recipients.for_each(|recipient| recipient.0.lock().merge(reads));
+    }
+
+    /// Call it before a handler reads the text of an error. That can quote a row which a filter or a constraint has seen.
+    pub fn admit_error(&mut self, catalog: &SessionCatalog) {
+        let mut reads = self.statement.clone();
+        for (id, domicile) in self.returned.places(self.returns().since) {
+            catalog.snapshot.table(id).iter().for_each(|table| reads.add(table, vec![domicile]));
+        }
+        self.admit_values(&reads);
     }
 
     /// The sources of the variables of the running routines, without those that have returned no row.
@@ -252,6 +264,11 @@ impl ReadTracker {
 
     pub fn send_to(&mut self, reads: &SharedReads) -> Arc<Recipient> {
         push(&mut self.recipients, Recipient(reads.clone()))
+    }
+
+    /// As `send_to`, for the narrower set of `admit_values`.
+    pub fn send_values_to(&mut self, values: &SharedReads) -> Arc<Recipient> {
+        push(&mut self.value_recipients, Recipient(values.clone()))
     }
 
     /// The sources of the variables of the running routines. The query of a fill cannot see the variables around it.

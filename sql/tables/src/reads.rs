@@ -19,6 +19,22 @@ pub struct Reads {
 
 pub type SharedReads = Arc<Mutex<Reads>>;
 
+/// The sources of a row that triggers get before a guard has checked it. The session adds those of each trigger's variables.
+#[derive(Default)]
+pub struct RowSources {
+    pub undeclared: Reads,
+    /// From the triggers that declare an export.
+    pub declared: Reads,
+}
+
+impl RowSources {
+    pub fn is_empty(&self) -> bool {
+        self.undeclared.is_empty() && self.declared.is_empty()
+    }
+}
+
+pub type SharedRowSources = Arc<Mutex<RowSources>>;
+
 impl Reads {
     pub fn is_empty(&self) -> bool {
         self.tables.is_empty() && self.system_views.is_empty()

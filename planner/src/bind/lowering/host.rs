@@ -78,7 +78,7 @@ impl<'a> QueryHost<'a> {
 
             Want::Checkpoint => self.checkpoints.push(self.loops.len()),
             Want::Release => self.checkpoints.truncate(self.checkpoints.len().saturating_sub(1)),
-            Want::Undo(number) => {
+            Want::Undo { number, .. } => {
                 self.loops.truncate(*self.checkpoints.get(number).ok_or_else(unexpected)?);
                 self.checkpoints.truncate(number);
             }

@@ -165,7 +165,7 @@ impl Runner<'_> {
             Some((depth, *has_checkpoint, &**handlers, *start))
         };
         let found = self.state.controls.iter().enumerate().rev().find_map(handler);
-        let Some((depth, has_checkpoint, Handlers { sqlstate, sqlerrm, .. }, start)) =
+        let Some((depth, has_checkpoint, Handlers { sqlstate, sqlerrm, reads_error, .. }, start)) =
             found.filter(|_| failure.is_catchable)
         else {
             return Caught::No(failure);
@@ -179,6 +179,7 @@ impl Runner<'_> {
         self.state.next = start;
 
         let is_set = |control: &&Control| matches!(control, Control::Guard { has_checkpoint: true, .. });
-        Caught::Yes(has_checkpoint.then(|| Want::Undo(self.state.controls.iter().filter(is_set).count())))
+        let number = self.state.controls.iter().filter(is_set).count();
+        Caught::Yes(has_checkpoint.then_some(Want::Undo { number, reads_error: *reads_error }))
     }
 }

@@ -3,6 +3,7 @@
 use super::names::ScopeKind;
 use super::parser::{Options, Parser};
 use super::sql::Piece;
+use super::tokens::name_of;
 use crate::code::{Address, Declared, Handlers, Op, Place, Source, Variable};
 use crate::error::{CASE_NOT_FOUND, DATATYPE_MISMATCH, Error, Result, STATEMENT_TOO_COMPLEX, SYNTAX_ERROR};
 use datum::TypeId;
@@ -106,7 +107,7 @@ impl Parser<'_> {
             })
         });
 
-        let mut list = Vec::new();
+        let (mut list, first) = (Vec::new(), self.tokens.next);
         while list.is_empty() || self.tokens.is("when") {
             ends.push(self.emit(Op::Jump(0)));
             self.tokens.expect("when")?;
@@ -114,7 +115,10 @@ impl Parser<'_> {
             self.tokens.expect("then")?;
             self.statements()?;
         }
-        Ok(Handlers { list, sqlstate, sqlerrm })
+
+        let mut names = (first..self.tokens.next).filter_map(|number| name_of(self.tokens.get(number)));
+        let reads_error = names.any(|name| name == "sqlerrm" || name == "stacked");
+        Ok(Handlers { list, sqlstate, sqlerrm, reads_error })
     }
 
     /// Up to a word that ends a list. Later instructions belong to the enclosing statement again.

@@ -170,7 +170,7 @@ impl Fake {
             Want::Close { .. } => ("close".to_owned(), Answer::Done),
             Want::Checkpoint => ("checkpoint".to_owned(), Answer::Done),
             Want::Release => ("release".to_owned(), Answer::Done),
-            Want::Undo(number) => (format!("undo {number}"), Answer::Done),
+            Want::Undo { number, .. } => (format!("undo {number}"), Answer::Done),
             Want::Commit { .. } => ("commit".to_owned(), Answer::Done),
             Want::Rollback { .. } => ("rollback".to_owned(), Answer::Done),
             Want::Notice(report) => (format!("notice {}", report.message), Answer::Done),

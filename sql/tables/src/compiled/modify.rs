@@ -597,7 +597,7 @@ impl Write {
             self.codec.check_row(checks, row, full, cx.env())?;
         }
         match cx.active_guard() {
-            Some(guard) => Box::pin(self.check_domiciles(cx, guard, full)).await,
+            Some(guard) => Box::pin(guard.check_row(&cx.txn, &self.codec, full)).await,
             None => Ok(()),
         }
     }

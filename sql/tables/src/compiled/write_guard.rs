@@ -8,18 +8,22 @@
 //! ```
 //! `residency` has the rules. A value that the client carries from one statement to the next is not traced.
 
+use super::table::TableCodec;
+use crate::crossings::{Crossing, Marks};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::origin::{MAY_EXPORT, Origin};
-use crate::reads::{Reads, Returns, SharedReads};
+use crate::reads::{Reads, Returns, RowSources, SharedReads, SharedRowSources};
 use crate::residency::{self, Leak};
 use crate::session_catalog::SessionCatalog;
 use catalog::DatabaseDescriptor;
+use catalog::descriptor::ElementState;
 use datum::Datum;
 use kv::DomicileId;
 use planner::TableRef;
 use planner::plan::Sources;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use txn::Transaction;
 
 /// Whether the statement may store values abroad.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,7 +34,7 @@ pub enum Export {
 
 /// Why a row may be written.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Passed {
+enum Passed {
     Freely,
     AsExport,
 }
@@ -54,6 +58,7 @@ pub struct WriteGuard {
     scanned: Vec<Scanned>,
     /// These have returned rows, and any of their columns may be stored.
     inherited: Reads,
+    export: Export,
     has_exported: Arc<AtomicBool>,
 }
 
@@ -90,7 +95,8 @@ impl WriteGuard {
         inherited
             .system_views
             .extend(sources.system_views.iter().filter_map(|name| residency::view_of_values(name)));
-        WriteGuard { context: Arc::new(context), scanned, inherited, has_exported: Arc::default() }
+        let export = context.export;
+        WriteGuard { context: Arc::new(context), scanned, inherited, export, has_exported: Arc::default() }
     }
 
     /// Whether the guard has no source, and so accepts every row.
@@ -130,8 +136,8 @@ impl WriteGuard {
         own
     }
 
-    /// The guard of a row into which a trigger may have put values of `reads`.
-    pub fn with(&self, reads: &Reads) -> WriteGuard {
+    /// The guard of a row into which a trigger or a function may have put values of `reads`.
+    fn with(&self, reads: &Reads) -> WriteGuard {
         let mut own = self.clone();
         own.inherited.merge(reads);
         own
@@ -154,7 +160,7 @@ impl WriteGuard {
     }
 
     /// The sources of the row, for the triggers that get it before it is checked.
-    pub fn sources(&self) -> Reads {
+    pub(crate) fn sources(&self) -> SharedRowSources {
         let mut reads = self.untraced();
         for Scanned { table, domicile, columns, .. } in self.present() {
             if !residency::are_open_ids(
@@ -165,15 +171,55 @@ impl WriteGuard {
                 reads.add(table, vec![*domicile]);
             }
         }
-        reads
+        Arc::new(RowSources { undeclared: reads, ..Default::default() }.into())
     }
 
-    /// Checks a row of `table` that is about to be written to a domicile.
+    /// Checks the domiciles of a row and of its index entries, and marks a declared export. `row` is laid out as the descriptor.
     ///
     /// # Errors
     /// 42501.
-    pub fn check(&self, table: &str, domicile: DomicileId) -> SqlResult<Passed> {
-        let GuardContext { database, origin, export, .. } = &*self.context;
+    pub(crate) async fn check_row(
+        &self,
+        txn: &Transaction,
+        codec: &TableCodec,
+        row: &[Datum],
+    ) -> SqlResult<()> {
+        let table = codec.descriptor();
+        codec.primary().check_region(row)?;
+        let mut checked = None;
+        for index in codec.indexes.iter().filter(|index| index.state != ElementState::DeleteOnly) {
+            let Some(key) = index.key(row)? else { continue };
+            let domicile = kv::key::domicile_of(&key).map_err(SqlError::internal)?;
+            if checked.replace(domicile) != Some(domicile)
+                && self.check(&table.name, domicile)? == Passed::AsExport
+            {
+                let marks = Marks { kind: Crossing::Export, database_id: table.database_id, domicile };
+                marks.add(txn, codec.table.id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// As `check_row`, for a row that BEFORE triggers have changed.
+    pub(crate) async fn check_triggered_row(
+        &self,
+        txn: &Transaction,
+        codec: &TableCodec,
+        sources: &SharedRowSources,
+        row: &[Datum],
+    ) -> SqlResult<()> {
+        let guards = {
+            let RowSources { undeclared, declared } = &*sources.lock();
+            [self.with(undeclared), WriteGuard { export: Export::Declared, ..self.with(declared) }]
+        };
+        for guard in guards {
+            guard.check_row(txn, codec, row).await?;
+        }
+        Ok(())
+    }
+
+    fn check(&self, table: &str, domicile: DomicileId) -> SqlResult<Passed> {
+        let GuardContext { database, origin, .. } = &*self.context;
         origin.iter().try_for_each(|origin| origin.check_write(table, domicile))?;
 
         // A GLOBAL table has no home, and is stored in all regions.
@@ -184,7 +230,7 @@ impl WriteGuard {
         if leak.is_none() && !origin.as_ref().is_some_and(|origin| origin.is_exported_to(domicile)) {
             return Ok(Passed::Freely);
         }
-        let Some(leak) = leak.filter(|_| *export == Export::Forbidden) else {
+        let Some(leak) = leak.filter(|_| self.export == Export::Forbidden) else {
             self.has_exported.store(true, Relaxed);
             return Ok(Passed::AsExport);
         };

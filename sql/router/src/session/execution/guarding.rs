@@ -4,11 +4,13 @@ use super::run::Bound;
 use crate::session::Session;
 use crate::session::config::identity;
 use planner::Plan;
+use planner::plan::Sources;
 use std::sync::Arc;
 use tables::compiled::modify::{Write, WriteContext};
 use tables::compiled::write_guard::{Export, GuardContext, WriteGuard};
 use tables::compiled::{confined, eval::Env};
 use tables::host::Host;
+use tables::origin::Origin;
 use tables::reads::Reads;
 use tables::residency::may_confine;
 
@@ -58,6 +60,25 @@ impl Session {
             return None;
         }
 
+        let mut context = self.guard_context(origin)?;
+        context.of_routines =
+            Host::of(&cx.eval).filter(|_| sources.has_routines).map(|host| host.caller.values.clone());
+        let env = Env { ctx: &cx.eval, params: &cx.params, slots: &[] };
+        let reads = match sources.tables.is_empty() {
+            true => Reads::default(),
+            false => confined::reads_of(plan, plan.kind.source(), &context.catalog, env),
+        };
+        Some(Arc::new(WriteGuard::new(context, sources, &reads, inherited)))
+    }
+
+    /// A foreign key action has no sources but its triggers and defaults.
+    pub(super) fn guard_of_actions(&self) -> Option<WriteGuard> {
+        let context = self.guard_context(None)?;
+        Some(WriteGuard::new(context, &Sources::default(), &Reads::default(), Reads::default()))
+    }
+
+    /// `None`: no rule can forbid a write.
+    fn guard_context(&self, origin: Option<Arc<Origin>>) -> Option<GuardContext> {
         let catalog = self.shared.catalog();
         let database = catalog.snapshot.database_by_id(catalog.database_id)?.clone();
         if origin.is_none()
@@ -66,22 +87,14 @@ impl Session {
             return None;
         }
 
-        let env = Env { ctx: &cx.eval, params: &cx.params, slots: &[] };
-        let reads = match sources.tables.is_empty() {
-            true => Reads::default(),
-            false => confined::reads_of(plan, plan.kind.source(), &catalog, env),
-        };
         let may_export = identity::may_export(&self.shared.settings.lock(), &catalog);
-        let context = GuardContext {
+        Some(GuardContext {
             catalog,
             database,
             origin,
             export: if may_export { Export::Declared } else { Export::Forbidden },
             returns: self.reads.returns(),
-            of_routines: Host::of(&cx.eval)
-                .filter(|_| sources.has_routines)
-                .map(|host| host.caller.reads.clone()),
-        };
-        Some(Arc::new(WriteGuard::new(context, sources, &reads, inherited)))
+            of_routines: None,
+        })
     }
 }

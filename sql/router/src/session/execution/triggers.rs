@@ -19,7 +19,7 @@ use tables::compiled::foreign_key::{self, Changes, Due, Scope};
 use tables::compiled::modify::{self, Write};
 use tables::compiled::triggers::{Firing, Target, Triggers};
 use tables::error::{Retry, SqlResult};
-use tables::host::{Host, TriggerCall};
+use tables::host::{Caller, Host, TriggerCall};
 use tables::origin::{Origin, declares_export};
 
 /// Statements that have loaded different parts of one catalog go by different snapshots.
@@ -55,7 +55,7 @@ impl Session {
     fn new_firing(&mut self) -> Arc<Firing> {
         let (catalog, memory_bytes) = (self.shared.catalog(), self.query_memory_bytes());
         let is_replica = self.shared.settings.lock().is_replica();
-        Firing::new(self.triggers_of(&catalog), catalog, is_replica, memory_bytes)
+        Firing::new(self.triggers_of(&catalog), catalog, is_replica, memory_bytes, self.guard_of_actions())
     }
 
     /// What one attempt at a statement needs if it has triggers of its own.
@@ -107,14 +107,28 @@ impl Session {
 
         let invocation = Invocation { trigger: Some(firing), ..Invocation::default() };
         let role = role_id.filter(|role_id| *role_id != self.shared.catalog().user_id);
-        let _scope =
-            self.reads.begin_trigger(sources.as_ref().map(|given| given.lock().clone()).unwrap_or_default());
+        let given = sources.as_ref().map(|given| given.lock().undeclared.clone());
+        let scope = self.reads.begin_trigger(given.unwrap_or_default());
         let returned = self.run_routine(Entry { callee: &callee, invocation, role, caller }).await;
-        if let Some(sources) = sources.filter(|_| !declares_export(callee.descriptor())) {
-            self.track_settings();
-            let mut sources = sources.lock();
-            sources.merge(&self.reads.values());
-            sources.merge(&self.reads.values_of_settings());
+        let Some(sources) = sources else { return returned };
+
+        self.track_settings();
+        let mut values = self.reads.values();
+        values.merge(&self.reads.values_of_settings());
+        drop(scope);
+        match declares_export(callee.descriptor()) {
+            true => sources.lock().declared.merge(&values),
+            false => sources.lock().undeclared.merge(&values),
+        }
+
+        // RETURNING may pass on what the trigger has put into the row.
+        if let Some(Caller { plan, values: of_routines, .. }) = caller.map(|host| &*host.caller) {
+            if plan.result_sources.has_routines {
+                self.reads.admit_values(&values);
+            }
+            if !plan.steps.is_empty() {
+                of_routines.lock().merge(&values);
+            }
         }
         returned
     }

@@ -85,6 +85,7 @@ impl Session {
             reading: Default::default(),
             watch: Default::default(),
             reads: Default::default(),
+            values: Default::default(),
             keeps_partial_rows: self.frames.stack.last().is_some_and(|frame| frame.keeps_partial_rows),
         };
         ctx.host = Some(Host::new(Arc::new(caller)));
@@ -166,7 +167,8 @@ impl Session {
     async fn answer(&mut self, host: &Host, ask: Ask) -> SqlResult<Returned> {
         match ask {
             Ask::Call(mut callee, arguments) => {
-                let _recipient = self.reads.send_to(&host.caller.reads);
+                let _recipients =
+                    (self.reads.send_to(&host.caller.reads), self.reads.send_values_to(&host.caller.values));
                 let role = host.role_id();
                 if let Some(role_id) = role {
                     callee = self.shared.catalog().allow_call_as(role_id, &callee)?;

@@ -78,7 +78,12 @@ impl Session {
             Want::Close { cursor } => self.close_for_machine(&cursor)?,
             Want::Checkpoint => Box::pin(self.set_checkpoint()).await?,
             Want::Release => self.release_checkpoint()?,
-            Want::Undo(number) => Box::pin(self.undo_checkpoint(number)).await?,
+            Want::Undo { number, reads_error } => {
+                if reads_error {
+                    self.reads.admit_error(&self.shared.catalog());
+                }
+                Box::pin(self.undo_checkpoint(number)).await?
+            }
             Want::Commit { chain } => Box::pin(self.end_for_procedure(txn::Verdict::Commit, chain)).await?,
             Want::Rollback { chain } => {
                 Box::pin(self.end_for_procedure(txn::Verdict::RollBack, chain)).await?

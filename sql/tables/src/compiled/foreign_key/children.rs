@@ -9,8 +9,10 @@ use super::updates::{Arrivals, Effects, Updates, may_move};
 use crate::compiled::erasure::{Recorder, refuse_move};
 use crate::compiled::row_locks::Rekeyed;
 use crate::compiled::table::TableCodec;
+use crate::compiled::triggers::differ;
 use crate::compiled::write::MovedEntries;
 use crate::error::SqlResult;
+use crate::reads::SharedRowSources;
 use catalog::DatabaseDescriptor;
 use datum::Datum;
 use kv::mvcc::LockStrength;
@@ -126,14 +128,19 @@ pub async fn act_in(
                 None => None,
             };
 
+            let mut sources = fired.as_ref().and_then(|fired| fired.sources(scope));
             if let Some(fired) = fired.as_ref().filter(|_| is_preceded) {
                 moved.write(txn).await?;
-                if !Box::pin(fired.before(scope, &old, new.as_deref_mut())).await? {
+                let (proposed, given) = (new.clone(), sources.clone());
+                if !Box::pin(fired.before(scope, &old, new.as_deref_mut(), given)).await? {
                     // The child stays, and must have a parent.
                     changes.followed(link, &old, &old)?;
                     continue;
                 }
                 fired.check_unchanged(row)?;
+                if proposed.zip(new.as_ref()).is_some_and(|(proposed, new)| !differ(&proposed, new)) {
+                    sources = fired.sources(scope);
+                }
             }
 
             if let Some((updates, new)) = updates.as_mut().zip(new.as_mut()) {
@@ -142,7 +149,7 @@ pub async fn act_in(
                     if erasure.is_some() {
                         return Err(refuse_move(codec));
                     }
-                    let leaving = Move { scope, link, fired: fired.as_ref(), row, old: &old };
+                    let leaving = Move { scope, link, fired: fired.as_ref(), row, old: &old, sources };
                     Box::pin(leaving.run(to, updates, changes, arrivals)).await?;
                     rekeyed.note_gone(row.clone());
                     continue;
@@ -153,6 +160,9 @@ pub async fn act_in(
                     fired.iter().try_for_each(|fired| fired.check_unchanged(row))?;
                 } else {
                     updates.own.complete(new, &scope.links.catalog, &scope.eval)?;
+                }
+                if let Some(fired) = fired {
+                    Box::pin(fired.check_sources(scope, sources, (codec, new))).await?;
                 }
                 if let Some(erasure) = &erasure {
                     erasure.updated(txn, codec, (&old[..], &new[..]), Vec::new()).await?;
@@ -192,6 +202,7 @@ struct Move<'a> {
     fired: Option<&'a Fired>,
     row: &'a Key,
     old: &'a [Datum],
+    sources: Option<SharedRowSources>,
 }
 
 impl Scope {
@@ -209,7 +220,7 @@ impl Move<'_> {
         changes: &mut Changes,
         arrivals: &mut Arrivals,
     ) -> SqlResult<()> {
-        let Move { scope, link, fired, row, old } = self;
+        let Move { scope, link, fired, row, old, sources } = self;
         let (from, txn) = (&link.child.codec, &scope.txn);
         if let Some(fired) = fired {
             if !fired.before_leaving(scope, old).await? {
@@ -220,12 +231,15 @@ impl Move<'_> {
         from.delete(txn, old).await?;
 
         if let Some(fired) = fired
-            && !fired.before_arriving(scope, &to, &mut new).await?
+            && !fired.before_arriving(scope, &to, &mut new, sources.clone()).await?
         {
             changes.deleted(old)?;
             return fired.after_move(scope, old, None).await;
         }
         updates.rules_of(&to.table)?.complete(&mut new, &scope.links.catalog, &scope.eval)?;
+        if let Some(fired) = fired {
+            fired.check_sources(scope, sources, (&to, &new)).await?;
+        }
         from.mark_move(txn, scope.database_of(from), old, (&to, &new)).await?;
         to.show_written(&new, &scope.eval);
         changes.followed_to(updates.declared.id, (&from.table, old), (&to.table, &new))?;

@@ -5,7 +5,9 @@ use super::link::{Link, Scope};
 use crate::compiled::table::TableCodec;
 use crate::compiled::triggers::{Firing, RowChange, Target};
 use crate::error::{SqlError, SqlResult};
-use crate::host::already_modified;
+use crate::host::{Host, already_modified};
+use crate::reads::SharedRowSources;
+use catalog::foreign_key::Action;
 use catalog::trigger::{Moment, Operation};
 use datum::Datum;
 use kv::Key;
@@ -23,6 +25,7 @@ pub struct Fired {
     child: TableRef,
     /// The ids of the columns that the action sets, in `declared` and in `child`.
     assigned: [Vec<u32>; 2],
+    sets_default: bool,
 }
 
 impl Fired {
@@ -35,8 +38,8 @@ impl Fired {
         };
 
         let assigned = [set_by(declared.descriptor.foreign_key(oid).unwrap_or(&link.key)), set_by(&link.key)];
-        let operation = event.operation(link);
-        Fired { firing, watch, operation, declared, child, assigned }
+        let (operation, sets_default) = (event.operation(link), event.action(link) == Action::SetDefault);
+        Fired { firing, watch, operation, declared, child, assigned, sets_default }
     }
 
     fn statement(&self) -> Target<'_> {
@@ -89,9 +92,37 @@ impl Fired {
         self.firing.end(self.statement(), &scope.eval).await
     }
 
+    /// The sources of a row that the action has just changed, for `before`, `before_arriving` and `check_sources`.
+    pub fn sources(&self, scope: &Scope) -> Option<SharedRowSources> {
+        let sources = self.firing.guard.as_ref().filter(|_| self.operation == Operation::Update)?.sources();
+        if let Some(host) = Host::of(&scope.eval).filter(|_| self.sets_default) {
+            sources.lock().undeclared.merge(&host.caller.values.lock());
+        }
+        Some(sources)
+    }
+
+    /// Refuses a complete row of `table` if a default or a trigger may have put values from abroad into it.
+    pub async fn check_sources(
+        &self,
+        scope: &Scope,
+        sources: Option<SharedRowSources>,
+        (table, new): (&TableCodec, &[Datum]),
+    ) -> SqlResult<()> {
+        match self.firing.guard.as_ref().zip(sources).filter(|(_, sources)| !sources.lock().is_empty()) {
+            Some((guard, sources)) => guard.check_triggered_row(&scope.txn, table, &sources, new).await,
+            None => Ok(()),
+        }
+    }
+
     /// Says whether the row goes on.
-    pub async fn before(&self, scope: &Scope, old: &[Datum], new: Option<&mut [Datum]>) -> SqlResult<bool> {
-        let row = RowChange { old: Some(old), new, placed: None, sources: None };
+    pub async fn before(
+        &self,
+        scope: &Scope,
+        old: &[Datum],
+        new: Option<&mut [Datum]>,
+        sources: Option<SharedRowSources>,
+    ) -> SqlResult<bool> {
+        let row = RowChange { old: Some(old), new, placed: None, sources };
         self.firing.before_row(Moment::Before, self.rows(), row, &scope.eval).await
     }
 
@@ -115,8 +146,9 @@ impl Fired {
         scope: &Scope,
         to: &TableCodec,
         new: &mut [Datum],
+        sources: Option<SharedRowSources>,
     ) -> SqlResult<bool> {
-        let row = RowChange { old: None, new: Some(new), placed: None, sources: None };
+        let row = RowChange { old: None, new: Some(new), placed: None, sources };
         self.firing
             .before_row(Moment::Before, Target::of(&to.table, Operation::Insert), row, &scope.eval)
             .await

@@ -1,13 +1,11 @@
-//! Checks the rows of a write against its `WriteGuard`, and marks declared exports.
+//! Checks the rows of a write against its `WriteGuard`.
 
 use super::{Progress, Write, WriteContext};
 use crate::compiled::generate::compute;
-use crate::compiled::write_guard::{Passed, WriteGuard};
-use crate::crossings::{Crossing, Marks};
-use crate::error::{SqlError, SqlResult};
+use crate::compiled::write_guard::WriteGuard;
+use crate::error::SqlResult;
 use crate::query::RowBatch;
-use crate::reads::SharedReads;
-use catalog::descriptor::ElementState;
+use crate::reads::SharedRowSources;
 use datum::Datum;
 use planner::plan::Generated;
 use std::sync::Arc;
@@ -40,30 +38,6 @@ impl Write {
         Ok(())
     }
 
-    /// Checks the domiciles of a row and of its index entries.
-    pub(super) async fn check_domiciles(
-        &self,
-        cx: &WriteContext,
-        guard: &WriteGuard,
-        full: &[Datum],
-    ) -> SqlResult<()> {
-        let table = self.codec.descriptor();
-        self.codec.primary().check_region(full)?;
-        let mut checked = None;
-        for index in self.codec.indexes.iter().filter(|index| index.state != ElementState::DeleteOnly) {
-            let Some(key) = index.key(full)? else { continue };
-            let domicile =
-                kv::key::domicile_of(&key).map_err(|error| SqlError::internal(error.to_string()))?;
-            if checked.replace(domicile) != Some(domicile)
-                && guard.check(&table.name, domicile)? == Passed::AsExport
-            {
-                let marks = Marks { kind: Crossing::Export, database_id: table.database_id, domicile };
-                marks.add(&cx.txn, self.codec.table.id).await?;
-            }
-        }
-        Ok(())
-    }
-
     /// Whether the rows of its table, or of its partitions, lie in several domiciles.
     pub fn may_move_rows(&self) -> bool {
         !self.only_inserts() && (self.codec.primary().region().is_some() || self.routes.is_some())
@@ -73,7 +47,7 @@ impl Write {
     pub(super) async fn check_triggered(
         &self,
         cx: &WriteContext,
-        sources: Option<SharedReads>,
+        sources: Option<SharedRowSources>,
         generated: &[Generated],
         row: &[Datum],
     ) -> SqlResult<()> {
@@ -81,8 +55,8 @@ impl Write {
         else {
             return Ok(());
         };
-        let (guard, mut rows) = (guard.with(&sources.lock()), [row.to_vec()]);
+        let mut rows = [row.to_vec()];
         compute(generated, &mut rows, cx.env())?;
-        Box::pin(self.check_domiciles(cx, &guard, &self.spread(cx, &rows[0]))).await
+        Box::pin(guard.check_triggered_row(&cx.txn, &self.codec, &sources, &self.spread(cx, &rows[0]))).await
     }
 }

@@ -5,10 +5,10 @@ use super::{Kind, Progress, Write, WriteContext, give, upserted};
 use crate::compiled::eval::eval_hosted;
 use crate::compiled::generate::compute;
 use crate::compiled::rewrite::draft::is_same;
-use crate::compiled::triggers::{Firing, RowChange, Target};
+use crate::compiled::triggers::{Firing, RowChange, Target, differ};
 use crate::error::{SqlError, SqlResult};
 use crate::query::RowBatch;
-use crate::reads::SharedReads;
+use crate::reads::SharedRowSources;
 use catalog::trigger::{Moment, Operation};
 use datum::{Datum, EvalContext};
 use planner::plan::{ConflictAction, Generated};
@@ -157,17 +157,13 @@ impl Write {
     }
 }
 
-fn differ(a: &[Datum], b: &[Datum]) -> bool {
-    a.iter().zip(b).any(|(a, b)| !is_same(a, b))
-}
-
 impl Fired<'_> {
     fn target(&self, operation: Operation) -> Target<'_> {
         Target { table: &self.write.codec.table, operation, assigned: &self.assigned }
     }
 
-    fn sources(&self) -> Option<SharedReads> {
-        self.cx.guard.as_ref().map(|guard| Arc::new(guard.sources().into()))
+    fn sources(&self) -> Option<SharedRowSources> {
+        self.cx.guard.as_ref().map(|guard| guard.sources())
     }
 
     pub fn comes_before(&self, operation: Operation) -> bool {

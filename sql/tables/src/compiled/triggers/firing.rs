@@ -4,11 +4,13 @@ use super::built_in;
 use super::prepared::{Function, Prepared, TableTriggers, Triggers};
 use super::queue::{Event, Pass, Queue};
 use crate::compiled::eval::{Env, eval, passes_hosted};
+use crate::compiled::rewrite::draft::is_same;
 use crate::compiled::table::TableCodec;
+use crate::compiled::write_guard::WriteGuard;
 use crate::error::{SqlError, SqlResult};
 use crate::host::{Ask, Host, TriggerCall};
 use crate::origin::Origin;
-use crate::reads::SharedReads;
+use crate::reads::SharedRowSources;
 use crate::session_catalog::SessionCatalog;
 use catalog::trigger::{BuiltIn, Enabled, Level, Moment, Operation, Trigger};
 use datum::{Datum, EvalContext};
@@ -26,6 +28,8 @@ pub struct Firing {
     /// `session_replication_role` is `replica`.
     is_replica: bool,
     memory_bytes: usize,
+    /// For the rows that foreign key actions change. `None`: the database has no border.
+    pub(crate) guard: Option<WriteGuard>,
     queue: Mutex<Queue>,
 }
 
@@ -60,7 +64,12 @@ pub struct RowChange<'a> {
     /// The row whose region counts, if that is neither the old nor the new one.
     pub placed: Option<&'a [Datum]>,
     /// As `TriggerCall::sources`.
-    pub sources: Option<SharedReads>,
+    pub sources: Option<SharedRowSources>,
+}
+
+/// Whether triggers have changed a row.
+pub fn differ(a: &[Datum], b: &[Datum]) -> bool {
+    a.iter().zip(b).any(|(a, b)| !is_same(a, b))
 }
 
 impl Firing {
@@ -69,8 +78,9 @@ impl Firing {
         catalog: Arc<SessionCatalog>,
         is_replica: bool,
         memory_bytes: usize,
+        guard: Option<WriteGuard>,
     ) -> Arc<Firing> {
-        Arc::new(Firing { triggers, catalog, is_replica, memory_bytes, queue: Mutex::default() })
+        Arc::new(Firing { triggers, catalog, is_replica, memory_bytes, guard, queue: Mutex::default() })
     }
 
     /// Prepares the triggers of a table now, for a statement that cannot load parts of the catalog later.
@@ -351,7 +361,7 @@ impl Firing {
 async fn call(
     event: &Event,
     rows: [Datum; 2],
-    sources: Option<SharedReads>,
+    sources: Option<SharedRowSources>,
     ctx: &EvalContext,
 ) -> SqlResult<Datum> {
     let host = Host::of(ctx).ok_or_else(|| SqlError::internal("a trigger fires outside of a session"))?;

@@ -22,6 +22,7 @@ mod firing;
 mod columns;
 
 pub(crate) use columns::ColumnUses;
+pub(crate) use firing::differ;
 pub use firing::{Firing, RowChange, Target};
 pub use prepared::Triggers;
 pub use queue::Queue;
