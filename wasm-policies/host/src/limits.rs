@@ -47,7 +47,7 @@ pub const ROW_BYTES_MAX: usize = 2 << 20;
 /// Bytes of an answer, measured as the host keeps it.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
 
-/// Words of a module's settings that are looked up among columns and domiciles.
+/// Words of each setting of a module that are looked up among columns and domiciles.
 pub const SETTINGS_WORDS_MAX: usize = 1_000;
 
 /// Columns that a policy may be asked about.

@@ -51,13 +51,12 @@ pub enum Grouping {
 pub struct Unmatched {
     pub columns: BTreeSet<String>,
     pub domiciles: BTreeSet<String>,
+    /// The time ran out before all names were tried.
+    pub is_partial: bool,
 }
 
 /// To start an instance takes longer than to ask it about some words.
 const WORDS_PER_INSTANCE: usize = 16;
-
-/// Whoever changes the schema waits meanwhile: for a warning, that is long enough.
-const UNMATCHED_TIME_MAX: Duration = Duration::from_millis(200);
 
 /// A name that no setting has.
 const UNHEARD_OF: &str = "\u{1a}";
@@ -168,19 +167,26 @@ impl Residency {
     ///
     /// Only the module knows what its settings mean. But it goes by a name if it answers otherwise once the column or the domicile
     /// is called something else.
-    pub fn unmatched(&self, asked: &[Column], columns: &[&str], domiciles: &[&str]) -> Unmatched {
+    pub fn unmatched(
+        &self,
+        asked: &[Column],
+        columns: &[&str],
+        domiciles: &[&str],
+        time_max: Duration,
+    ) -> Unmatched {
         let mut unmatched = Unmatched::default();
         let words = self.module.settings.iter().flat_map(|(name, value)| {
-            value.split([',', ' ']).filter(|word| !word.is_empty()).map(move |word| [name.as_str(), word])
+            let words = value.split([',', ' ']).filter(|word| !word.is_empty());
+            words.take(SETTINGS_WORDS_MAX).map(move |word| [name.as_str(), word])
         });
-        let words: Vec<[&str; 2]> = words.take(SETTINGS_WORDS_MAX).collect();
+        let words: Vec<[&str; 2]> = words.collect();
         let (begun, mut seen) = (Instant::now(), BTreeSet::new());
         for some in words.chunks(WORDS_PER_INSTANCE) {
             // One that fails has nothing to say here, and is not held up for it.
             let Ok(mut instance) = self.module.start() else { break };
             for (setting, name) in some.iter().flat_map(|setting| setting.map(|name| (setting, name))) {
-                if begun.elapsed() > UNMATCHED_TIME_MAX {
-                    return unmatched;
+                if begun.elapsed() > time_max {
+                    return Unmatched { is_partial: true, ..unmatched };
                 }
                 // The name of a setting comes with each word of its value.
                 if !seen.insert((name, name == setting[0])) {

@@ -11,6 +11,11 @@ use datum::{Datum, DatumError};
 use planner::policy::{Purpose, Use, all_uses};
 use policies::{Decision, Error, Policy, Residency, Shape, Unmatched, Value, Verdict};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// These two block the thread. Built-in modules take milliseconds.
+const NAME_CHECK_TIME_MAX: Duration = Duration::from_secs(10);
+const WARNINGS_TIME_MAX: Duration = Duration::from_millis(200);
 
 /// Whether a module can be asked about these columns, by its own word and by generated rows.
 ///
@@ -61,14 +66,22 @@ pub struct UnmatchedName {
 /// Finds the unmatched names of a module, which can be asked about `columns`.
 ///
 /// # Errors
-/// It could not be loaded here.
+/// It could not be loaded here; 54000: it is too slow.
 pub fn unmatched_names(
     catalog: &CatalogSnapshot,
     module: &PolicyModule,
     table: &TableDescriptor,
     columns: &[&ColumnDescriptor],
 ) -> SqlResult<Vec<UnmatchedName>> {
-    let found = unmatched(catalog, module, &[table], columns)?;
+    let found = unmatched(catalog, module, &[table], columns, NAME_CHECK_TIME_MAX)?;
+    if found.is_partial {
+        let (name, seconds) = (&module.descriptor.name, NAME_CHECK_TIME_MAX.as_secs());
+        let text =
+            format!("the names in the settings of policy \"{name}\" cannot be checked in {seconds} seconds");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
+            .with_hint("Give the module fewer settings, or make it start faster."));
+    }
+
     let tell = |what: &str, whose: &str, is_unknown| UnmatchedName {
         sentence: format!(
             "policy \"{}\" of table \"{}\" names {what}, which the {whose} does not have",
@@ -86,7 +99,7 @@ pub fn unmatched_names(
 }
 
 /// Returns a warning for each name in a residency module's settings that neither its tables nor the database has.
-/// The warnings of `denied_replicas` follow. Blocks the thread for up to 200 ms.
+/// The warnings of `denied_replicas` follow.
 ///
 /// # Errors
 /// It could not be loaded here.
@@ -98,7 +111,7 @@ pub fn warnings(catalog: &CatalogSnapshot, id: u32, module: &PolicyModule) -> Sq
     let asked: Vec<&ColumnDescriptor> =
         used.columns.iter().filter_map(|name| first.column_by_name(name)).collect();
     let tables: Vec<&TableDescriptor> = users.iter().map(|(table, _)| *table).collect();
-    let found = unmatched(catalog, module, &tables, &asked)?;
+    let found = unmatched(catalog, module, &tables, &asked, WARNINGS_TIME_MAX)?;
     let column = |name| format!("column \"{name}\" is in no table that uses the policy");
     let region = |name| format!("region \"{name}\" is none of the database's");
     let database = catalog.database_by_id(module.descriptor.database_id);
@@ -111,11 +124,12 @@ fn unmatched(
     module: &PolicyModule,
     tables: &[&TableDescriptor],
     asked: &[&ColumnDescriptor],
+    time_max: Duration,
 ) -> SqlResult<Unmatched> {
     let Policy::Residency(policy) = module.policy()? else { return Ok(Unmatched::default()) };
     let columns = tables.iter().flat_map(|t| &t.columns).filter(|c| !c.hidden);
     let names: Vec<&str> = columns.map(|c| c.name.as_str()).collect();
-    Ok(policy.unmatched(&value::columns(asked)?, &names, &regions(catalog, module)))
+    Ok(policy.unmatched(&value::columns(asked)?, &names, &regions(catalog, module), time_max))
 }
 
 /// What a module promises of its shard keys.

@@ -99,7 +99,12 @@ fn names_in_settings_that_nothing_bears_are_found() {
     let unmatched = |module: &str, asked: &[&str], settings: &[(&str, &str)]| {
         let asked: Vec<_> = asked.iter().map(|name| column(name)).collect();
         let columns = ["id", "country", "home", "iban"];
-        let found = residency(&host, module, settings).unmatched(&asked, &columns, &["eu-west", "us-east"]);
+        let found = residency(&host, module, settings).unmatched(
+            &asked,
+            &columns,
+            &["eu-west", "us-east"],
+            std::time::Duration::MAX,
+        );
         let list = |names: std::collections::BTreeSet<String>| Vec::from_iter(names).join(" ");
         (list(found.columns), list(found.domiciles))
     };
