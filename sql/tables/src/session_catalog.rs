@@ -380,6 +380,11 @@ impl CatalogView for SessionCatalog {
     fn enum_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
         let name = if name == REGION_TYPE_ELSEWHERE { REGION_TYPE } else { name };
         match schema {
+            // pg_type may list it there.
+            Some("pg_catalog") if name == REGION_TYPE => {
+                let id = self.snapshot.database_by_id(self.database_id)?.region_type_id;
+                self.snapshot.enum_by_id(id).map(|_| TypeId(id))
+            }
             Some(s) => self.enum_in(s, name),
             None => self.schemas(true).iter().find_map(|s| self.enum_in(s, name)),
         }

@@ -15,7 +15,7 @@ use tables::{crossings, policy};
 
 const SETTING: &str = "meridian.plain_dump";
 
-fn is_on(catalog: &SessionCatalog) -> bool {
+pub(crate) fn is_on(catalog: &SessionCatalog) -> bool {
     catalog.session().and_then(|session| session.setting(SETTING)).is_some_and(|value| value == "on")
 }
 

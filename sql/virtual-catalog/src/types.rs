@@ -152,6 +152,17 @@ fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)>
         .filter(|(ty, _)| ty.is_enum())
 }
 
+/// Whether the enum names the database's regions, and no visible column has it. A migration tool would try to drop such a type if it
+/// found it among the application's. A dump needs it there.
+fn is_internal(catalog: &SessionCatalog, ty: T) -> bool {
+    let database = catalog.snapshot.database_by_id(catalog.database_id);
+    if database.is_none_or(|own| own.region_type_id != ty.0 || own.regions.is_empty()) {
+        return false;
+    }
+    let mut columns = catalog.snapshot.tables_using_enum(ty.0).flat_map(|(_, table)| &table.columns);
+    !super::plain_dump::is_on(catalog) && !columns.any(|column| !column.hidden && column.type_oid == ty.0)
+}
+
 pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for t in TYPES {
         let kind = match t.category {
@@ -178,8 +189,12 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
     for (ty, d) in enums(catalog) {
-        type_row(rows, ty, &Named { name: &d.name, schema: d.schema_id, owner: d.owner, kind: b'e' });
-        array_row(rows, ty, &d.name, d.schema_id, d.owner);
+        let selected = &rows.selected;
+        let is_wanted =
+            selected.has_row(ty.0, &d.name) || selected.has_row(ty.0 + 1, &format!("_{}", d.name));
+        let schema = if is_wanted && is_internal(catalog, ty) { PG_CATALOG_OID } else { d.schema_id };
+        type_row(rows, ty, &Named { name: &d.name, schema, owner: d.owner, kind: b'e' });
+        array_row(rows, ty, &d.name, schema, d.owner);
     }
     super::user_types::pg_type(rows, catalog);
     for (id, table) in rows.selected.tables_and_views(catalog) {
