@@ -275,6 +275,14 @@ impl History {
         all
     }
 
+    /// The databases that have a border between their regions at the end of the window, with their ids.
+    pub fn bordered_databases(&self) -> impl Iterator<Item = (u32, &DatabaseDescriptor)> {
+        self.objects.iter().filter_map(|(id, stages)| match stages.last()?.kind()? {
+            DescriptorKind::Database(own) if is_open(own) && own.has_inner_border() => Some((*id, own)),
+            _ => None,
+        })
+    }
+
     fn stages_after(&self, after: Timestamp) -> impl Iterator<Item = (u32, &Stage)> {
         let all = self.objects.iter().flat_map(|(id, stages)| stages.iter().map(move |stage| (*id, stage)));
         all.filter(move |(_, stage)| stage.at > after)

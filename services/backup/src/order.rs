@@ -34,6 +34,18 @@ pub struct About {
     /// The schedule that has made the backup, or empty for a BACKUP statement. Releases before 0.11 recorded neither.
     #[prost(string, optional, tag = "8")]
     pub schedule: Option<String>,
+    /// The tables that hold exported values at the end of the window. A root without rows omits them.
+    #[prost(message, repeated, tag = "9")]
+    pub exports: Vec<Export>,
+}
+
+/// A table that has marks of `Crossing::Export` in a domicile.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct Export {
+    #[prost(uint32, tag = "1")]
+    pub domicile_id: u32,
+    #[prost(uint32, tag = "2")]
+    pub table_id: u32,
 }
 
 /// A commit that has destroyed data. It is stored in roots, and holds only names from the catalog, a time and a count.

@@ -6,8 +6,10 @@
 //! commit    then every site writes its root       a crash leaves a root in some buckets, which a restore does not rely on alone
 //! ```
 
+use crate::context::Context;
 use crate::events::{self, DeletionCounter};
-use crate::order::{About, Commit, Step, Task};
+use crate::history::domiciles_of;
+use crate::order::{About, Commit, Export, Step, Task};
 use crate::placement::site_for_past;
 use crate::records::{self, Subject};
 use crate::sites::Sites;
@@ -15,6 +17,7 @@ use catalog::Feature;
 use kv::{DomicileDescriptor, DomicileId, key};
 use layers::{Kind, Window};
 use std::collections::BTreeMap;
+use tables::crossings::{Crossing, Marks};
 use tables::error::SqlResult;
 
 /// What a step has written.
@@ -98,8 +101,15 @@ pub async fn take(sites: &Sites<'_>, series: &str, step: &Step) -> SqlResult<Opt
         step.about.events.extend(deletions.events(&history));
     }
 
-    // Without new rows no later value of a sequence matters, and reading the present would wake its range.
     let rows: u64 = written.iter().map(|answer| answer.rows).sum();
+    if rows > 0 {
+        match Box::pin(exports(sites.cx, &step)).await {
+            Err(error) if error.is_collected() => return Ok(None),
+            found => step.about.exports = found?,
+        }
+    }
+
+    // Without new rows no later value of a sequence matters, and reading the present would wake its range.
     let counters_until =
         if step.is_current && rows == 0 { step.window.to } else { sites.cx.now().max(step.window.to) };
     let commit = |layers| Task::Commit(Commit { step: step.clone(), layers, counters_until });
@@ -108,4 +118,21 @@ pub async fn take(sites: &Sites<'_>, series: &str, step: &Step) -> SqlResult<Opt
     let committed = sites.ask_each(series, commits).await?;
     let bytes = committed.iter().map(|answer| answer.bytes).sum();
     Ok(committed.iter().all(|answer| !answer.is_collected).then_some(Taken { rows, bytes }))
+}
+
+/// A restore marks these tables again, so that its residency report is not `clean` with exported values.
+async fn exports(cx: &Context, step: &Step) -> SqlResult<Vec<Export>> {
+    let history = cx.histories.read(&cx.db, step.about.database_id, step.start(), step.window.to).await?;
+    let mut marks = Vec::new();
+    for (database_id, database) in history.bordered_databases() {
+        let domiciles = domiciles_of(database).into_iter().filter(|own| step.about.homes.contains_key(&own.0));
+        marks.extend(domiciles.map(|domicile| Marks { kind: Crossing::Export, database_id, domicile }));
+    }
+
+    let (reader, mut all) = (records::reader(&cx.db, step.window.to), Vec::new());
+    for own in marks {
+        let ids = own.table_ids(&reader).await?;
+        all.extend(ids.into_iter().map(|table_id| Export { domicile_id: own.domicile.0, table_id }));
+    }
+    Ok(all)
 }

@@ -71,9 +71,9 @@ impl Marks {
     ///
     /// # Errors
     /// The domicile does not answer.
-    pub async fn table_ids(self, db: &Db) -> SqlResult<Vec<u32>> {
+    pub async fn table_ids(self, reader: &Transaction) -> SqlResult<Vec<u32>> {
         let (prefix, mut ids) = (self.prefix(), Vec::new());
-        let (reader, mut unread) = (db.begin(Default::default()), Some(Span::prefix(&prefix)));
+        let mut unread = Some(Span::prefix(&prefix));
         while let Some(span) = unread {
             let page = reader.scan(span.clone(), ScanOptions { keys_max: 1, ..Default::default() }).await?;
             unread = page.resume;

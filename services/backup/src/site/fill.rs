@@ -26,6 +26,7 @@ use schema::Report;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
+use tables::crossings::{Crossing, Marks};
 use tables::error::{SqlError, SqlResult};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
@@ -131,6 +132,7 @@ impl<'a> Filling<'a> {
         let filled = async {
             let remarks = self.counters(&descriptors).await?;
             self.statistics(&descriptors).await?;
+            Box::pin(self.exports()).await?;
             drop(descriptors);
             self.rows(report).await.map(|rows| Answer { rows, remarks, ..Default::default() })
         };
@@ -277,6 +279,28 @@ impl<'a> Filling<'a> {
         rows.sort();
         let lot = blocks_of(rows, self.part.at, self.ingested_row_bytes_max);
         write(db.clone(), lot, self.part.at, Closed::of(self.part)).await
+    }
+
+    /// Marks the tables that hold exported values, for residency reports.
+    async fn exports(&self) -> SqlResult<()> {
+        let (destination, domicile) = (&self.part.destination, self.origin.domicile);
+        let old = Marks { kind: Crossing::Export, database_id: destination.source_id, domicile };
+        let ids = match &self.origin.medium {
+            Medium::Backup { stored, .. } => stored.exported_table_ids(domicile)?,
+            Medium::Database(db) => old.table_ids(&records::reader(db, self.part.moment)).await?,
+        };
+        let ids: BTreeSet<u32> = ids.into_iter().filter_map(|id| self.transplant.new_id(id)).collect();
+        if ids.is_empty() {
+            return Ok(());
+        }
+
+        let new = Marks { database_id: destination.database_id, domicile: self.new, ..old };
+        let txn = self.cx.db.begin(Default::default());
+        for id in ids {
+            new.add(&txn, id).await?;
+        }
+        txn.commit().await?;
+        Ok(())
     }
 
     /// Restores the sequences, and returns remarks on them.

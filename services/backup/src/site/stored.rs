@@ -74,6 +74,16 @@ impl Stored {
         self.roots.iter().flat_map(|root| root.layers_of(domicile)).collect()
     }
 
+    /// The ids of the tables that hold exported values in a domicile. One may occur several times.
+    pub fn exported_table_ids(&self, domicile: DomicileId) -> SqlResult<Vec<u32>> {
+        let mut ids = Vec::new();
+        for root in &self.roots {
+            let exports = About::of(root)?.exports.into_iter();
+            ids.extend(exports.filter(|own| own.domicile_id == domicile.0).map(|own| own.table_id));
+        }
+        Ok(ids)
+    }
+
     pub async fn stack(&self, domicile: DomicileId) -> SqlResult<Stack> {
         let layers = self.layers_of(domicile);
         let loaded = Stack::load(&self.series, &layers).await;
