@@ -10,6 +10,7 @@ from pathlib import Path
 
 import psycopg
 
+from backup.location import LOCATION, Job, create_location, folder_site
 from cluster import Cluster, Failure, until
 
 from .markers import marker, search
@@ -247,3 +248,14 @@ def crossings(work: Path) -> None:
         step("alter table far set (exports_acknowledged)", "clean", {"exported"})
         step("drop table far", "leaving", {"exported"})
         step(purge, "clean", set())
+
+        cluster.ask(f"create table far {COLUMNS} locality regional by table in us", "bank")
+        step(f"insert into far values (1, 'US', '{markers['moved']}')", "clean", {"moved"})
+        step("alter table far set locality regional by table in eu", "leaving", {"moved"})
+        step(purge, "clean", set())
+
+        step(f"{EXPORT}; create table copied locality regional by table in us as table people", "exported", set(markers))
+        create_location(cluster, [folder_site(work / "sites", region) for region in ("eu", "us")])
+        Job(cluster, f"backup database bank into location {LOCATION}").succeed()
+        Job(cluster, f"restore database bank from location {LOCATION}", "new_db_name = 'restored'").succeed()
+        await_verdict(cluster, "restored", "a restore should keep the mark of an export", "exported".__eq__)

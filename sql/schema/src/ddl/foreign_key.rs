@@ -244,16 +244,22 @@ fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u
 
 /// No action may set a generated column.
 fn check_generated(table: &TableDescriptor, def: &ForeignKeyDef, key: &[u32]) -> SqlResult<()> {
-    if !table.columns.iter().any(|c| c.generated_sql.is_some() && key.contains(&c.id)) {
+    let Some(column) = table.columns.iter().find(|c| c.generated_sql.is_some() && key.contains(&c.id)) else {
         return Ok(());
-    }
+    };
     let event = match (def.on_update, def.on_delete) {
         (Action::Cascade | Action::SetNull | Action::SetDefault, _) => "UPDATE",
         (_, Action::SetNull | Action::SetDefault) => "DELETE",
         _ => return Ok(()),
     };
     let text = format!("invalid ON {event} action for foreign key constraint containing generated column");
-    Err(SqlError::new(SqlState::SYNTAX_ERROR, text))
+    let error = SqlError::new(SqlState::SYNTAX_ERROR, text);
+    if planner::policy::used_by(column).is_none() {
+        return Err(error);
+    }
+    Err(error.with_detail(format!("A policy computes column \"{}\".", column.name)).with_hint(
+        "Omit the action, and make the key DEFERRABLE INITIALLY DEFERRED. Then update both tables in one transaction.",
+    ))
 }
 
 /// # Errors

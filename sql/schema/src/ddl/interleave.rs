@@ -2,13 +2,14 @@
 //!
 //! The rows of the two tables do not alternate on disk. They are cut at the same keys of the root, the topmost parent.
 
+use super::inheritance::placement::Placement;
 use super::{foreign_key, index, policy_column};
 use crate::cuts::must_last;
 use crate::editor::{Editor, undefined_table};
 use catalog::foreign_key::{Action, Timing};
 use catalog::together::{Role, Together};
 use catalog::{IndexColumn, LocalityKind, TableDescriptor};
-use planner::parse::ddl::{CreateTable, ForeignKeyDef, LocalityClause};
+use planner::parse::ddl::{CreateTable, ForeignKeyDef, LocalityClause, PolicyCall};
 use planner::parse::layout::Interleave;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -27,6 +28,23 @@ pub fn locality(edit: &Editor<'_>, create: &CreateTable) -> SqlResult<Option<Loc
             Some(LocalityClause::ByRow { column })
         }
     })
+}
+
+/// The parent's policy, if the shared part of the primary key has all of its columns. Each row is then stored with its parent.
+pub fn residency(edit: &Editor<'_>, create: &CreateTable) -> SqlResult<Option<PolicyCall>> {
+    let Some(clause) = create.layout.interleave.as_ref().filter(|_| create.locality.is_none()) else {
+        return Ok(None);
+    };
+    let (_, parent) = edit.find_table(&clause.parent)?.ok_or_else(|| undefined_table(&clause.parent))?;
+    let Some(call) = Placement::of_table(edit, &parent).residency else { return Ok(None) };
+
+    let own_name = |name: &String| {
+        let id = parent.column_by_name(name)?.id;
+        let at = parent.primary.columns.iter().position(|key| key.column_id == id)?;
+        Some(clause.columns.get(at).unwrap_or(name).clone())
+    };
+    let columns: Option<Vec<String>> = call.columns.iter().map(own_name).collect();
+    Ok(columns.map(|columns| PolicyCall { columns, ..call }))
 }
 
 /// Puts a table that was just made into the group of its parent, and adds the foreign key that the clause implies.

@@ -6,19 +6,20 @@
 use super::{bordered_keys, borders, draft, index};
 use crate::attached;
 use crate::editor::Editor;
+use crate::jobs::kinds::left_rows;
 use catalog::{
     ClusterVersion, ColumnDescriptor, DatabaseDescriptor, Feature, IndexDescriptor, Locality, LocalityKind,
     TableDescriptor,
     descriptor::ElementState,
     job::{BuildIndex, JobDetails},
     partitioning::PartitionsByRow,
-    super_region::quoted_list,
 };
 use datum::functions::string_any::quote_ident;
 use datum::{Datum, EnumType, TypeId};
 use planner::parse::ddl::LocalityClause;
 use planner::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE};
 use std::sync::Arc;
+use tables::crossings::{Crossing, Marks};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
 use tables::residency::Rule;
@@ -52,9 +53,9 @@ pub fn resolve(
     match clause {
         LocalityClause::Global => Ok(Locality::global()),
         LocalityClause::ByTable { region: None } => Ok(Locality::by_table("")),
-        LocalityClause::ByTable { region: Some(region) } => match database.region(region) {
-            Some(r) if !r.closed => Ok(Locality::by_table(region)),
-            _ => Err(unknown_region(database, region)),
+        LocalityClause::ByTable { region: Some(name) } => match database.region(home_in(database, name)) {
+            Some(region) if !region.closed => Ok(Locality::by_table(&region.name)),
+            _ => Err(unknown_region(database, name)),
         },
         LocalityClause::ByRow { column: Some(name) } => {
             named_column(table, region_type, name).map(Locality::by_row)
@@ -113,15 +114,18 @@ pub fn of_temporary(edit: &Editor<'_>, schema_id: u32) -> SqlResult<Option<Local
     Ok(region.map(|region| LocalityClause::ByTable { region: Some(region.name.clone()) }))
 }
 
+/// As a home, a super region's name means one member: the primary region if it belongs, or else the first.
+fn home_in<'a>(database: &'a DatabaseDescriptor, name: &'a str) -> &'a str {
+    match database.super_region(name).filter(|_| database.region(name).is_none()) {
+        Some(named) if named.contains(&database.primary_region) => &database.primary_region,
+        Some(named) => named.regions.first().map_or(name, String::as_str),
+        None => name,
+    }
+}
+
 fn unknown_region(database: &DatabaseDescriptor, region: &str) -> SqlError {
     let known: Vec<&str> = database.regions.iter().filter(|r| !r.closed).map(|r| &*r.name).collect();
-    let hint = match database.super_region(region) {
-        Some(named) if !named.contains(region) => format!(
-            "\"{region}\" is a super region. Name one of its members as the table's home: {}. The rows then stay within the super region.",
-            quoted_list(&named.regions)
-        ),
-        _ => format!("Its regions: {}. ALTER DATABASE ... ADD REGION adds one.", known.join(", ")),
-    };
+    let hint = format!("Its regions: {}. ALTER DATABASE ... ADD REGION adds one.", known.join(", "));
     SqlError::new(
         SqlState::UNDEFINED_OBJECT,
         format!("region \"{region}\" is none of database \"{}\"", database.name),
@@ -359,8 +363,14 @@ pub async fn set(
         // The old shape gets a new region column too: its rows read the missing value.
         table.columns[columns_before..].iter_mut().for_each(|column| column.set_state(ElementState::Public));
         edit.put_table(id, table).await?;
+        let old = edit.table_to_edit(id)?;
         draft::begin(edit, id).await?;
         put_in(edit, id, edit.table_to_edit(id)?, locality).await?;
+        if old.columns.len() == columns_before && !index::is_empty(edit, &old, id).await? {
+            for domicile in left_rows::domiciles(&database, &old.primary, &edit.table_to_edit(id)?.primary) {
+                Marks { kind: Crossing::Move, database_id: old.database_id, domicile }.add(&edit.txn, id).await?;
+            }
+        }
         borders::check(edit)?;
         return draft::end_statement(edit, id).await;
     }

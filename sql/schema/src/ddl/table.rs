@@ -80,7 +80,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         Some(copied) => copied.copy_placement(edit, &mut table),
         None => parents.placement(edit)?,
     };
-    let residency = create.residency.as_ref().or(placement.residency.as_ref());
+    let of_interleaving = interleave::residency(edit, create)?;
+    let residency = create.residency.as_ref().or(of_interleaving.as_ref()).or(placement.residency.as_ref());
     let by_row = residency.is_some().then_some(LocalityClause::ByRow { column: None });
     // A partition follows its parent, also into the primary region.
     let at_router = locality::of_temporary(edit, schema_id)?.filter(|_| create.partitioning.of.is_none());

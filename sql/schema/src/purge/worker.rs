@@ -400,10 +400,12 @@ impl Run<'_> {
             }
             for kind in [Crossing::Move, Crossing::Export] {
                 let marks = Marks { kind, database_id: self.purge.database_id, domicile };
-                let ids = marks.table_ids(db).await?.into_iter();
-                all.extend(
-                    ids.filter(|id| kind == Crossing::Move || !tables.contains_key(id)).map(|id| (marks, id)),
-                );
+                let ids = marks.table_ids(&db.begin(Default::default())).await?.into_iter();
+                // A replaced primary index keeps its rows until its job has ended.
+                let is_ended = |id: &u32| {
+                    tables.get(id).is_none_or(|table| kind == Crossing::Move && table.new_primary.is_none())
+                };
+                all.extend(ids.filter(is_ended).map(|id| (marks, id)));
             }
         }
         Ok(all)

@@ -7,6 +7,7 @@
 //! If the table becomes REGIONAL BY ROW for a policy, that is first asked about all rows.
 
 use super::fill_index::{self, Fill};
+use super::left_rows;
 use super::move_rows::{self, Candidate};
 use super::place_rows;
 use crate::jobs::context::Context;
@@ -66,6 +67,9 @@ impl JobKind for BuildIndex {
         Box::pin(async move {
             let id = self.table_id;
             let table = cx.table(id).await?.ok_or_else(|| failure::table_gone(id))?;
+            if table.primary.id == self.index_id && left_rows::of_job(cx, self).await?.contains(&part.domicile) {
+                return left_rows::mark(cx, id, &table, part.domicile).await;
+            }
             if let Some(policy) = policy_to_ask(&table, self) {
                 let catalog = cx.cache.with_database(table.database_id).await?;
                 let table = catalog.table(id).ok_or_else(|| failure::table_gone(id))?;
@@ -162,6 +166,11 @@ fn remove_unfinished(table: &mut TableDescriptor, build: &BuildIndex) {
 
 async fn remove_replaced(worker: &Worker, build: &BuildIndex) -> SqlResult<()> {
     worker.wait_for_older(&build.objects()).await?;
+    let left = left_rows::of_job(&worker.cx, build).await?;
+    if !left.is_empty() {
+        Box::pin(everywhere(worker, build, left)).await?;
+    }
+
     let remove = |all: &mut Descriptors| {
         let Some(table) = all.table(build.table_id) else { return };
         forget_old_primary(table, build.index_id);

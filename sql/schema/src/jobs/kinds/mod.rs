@@ -3,6 +3,7 @@
 pub(crate) mod compare_regions;
 pub(crate) mod fill_index;
 mod fill_column;
+pub(crate) mod left_rows;
 mod move_rows;
 mod rewrite_rows;
 
