@@ -3,17 +3,17 @@
 use super::premises::{present_domiciles, unavailable};
 use backup::records;
 use catalog::backup::Site;
-use catalog::{DatabaseDescriptor, TableDescriptor};
+use catalog::{DatabaseDescriptor, Locality, TableDescriptor};
 use control::{registry, view};
 use datum::functions::string_any::quote_ident;
 use evidence::Time;
 use evidence::subject::{
-    Backup, CopyKind, Crossed, CrossedKind, Policy, Premises, Range, RangeCopy, Slot, Table, Unverified,
-    settings_digest,
+    Backup, CopyKind, Crossed, CrossedKind, Omission, Policy, Premises, Range, RangeCopy, Slot, Table,
+    Unverified, settings_digest,
 };
 use futures::future::try_join_all;
 use kv::{DomicileId, RangeDescriptor};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tables::crossings::{Crossing, Marks, are_exports_acknowledged};
 use tables::policy::{self, Purpose};
 use tables::snapshot::CatalogSnapshot;
@@ -39,6 +39,35 @@ pub fn tables(catalog: &CatalogSnapshot, database_id: u32, database: &DatabaseDe
     let mut all: Vec<Table> = catalog.tables(database_id).map(|(_, table)| listed(table)).collect();
     all.sort_by(|a, b| a.name.cmp(&b.name));
     all
+}
+
+/// Sorted. `catalog` has all of the database.
+pub fn omissions(catalog: &CatalogSnapshot, database_id: u32) -> Vec<Omission> {
+    let (mut all, mut protected_roots, mut asked) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let root_id = |id: u32| {
+        std::iter::successors(Some(id), |id| catalog.table(*id)?.descriptor.parent_id()).last().unwrap_or(id)
+    };
+    for (id, table) in catalog.tables(database_id) {
+        let Some(used) = policy::residency(table) else { continue };
+        protected_roots.insert(root_id(id));
+        let Some(module) = catalog.policy_module(used.module).filter(|_| asked.insert(used.module)) else {
+            continue;
+        };
+        // A module that cannot be asked lets no row be written or leave.
+        let columns: Vec<_> = used.columns.iter().filter_map(|name| table.column_by_name(name)).collect();
+        let unmatched = policy::unmatched_names(catalog, module, table, &columns).unwrap_or_default();
+        if unmatched.iter().any(|name| name.is_unknown) {
+            all.insert(Omission::Name { module: module.descriptor.name.clone() });
+        }
+    }
+
+    for (id, table) in catalog.tables(database_id) {
+        let is_unplaced = !table.is_partitioned() && table.locality == Locality::default();
+        if is_unplaced && table.parent_id().is_some() && protected_roots.contains(&root_id(id)) {
+            all.insert(Omission::Partition { table: qualified_name(catalog, table) });
+        }
+    }
+    all.into_iter().collect()
 }
 
 fn qualified_name(catalog: &CatalogSnapshot, table: &TableDescriptor) -> String {
@@ -143,7 +172,7 @@ pub async fn crossed(
 ) -> SqlResult<Vec<Crossed>> {
     let mut all = Vec::new();
     for kind in [Crossing::Move, Crossing::Export] {
-        for id in (Marks { kind, database_id, domicile }).table_ids(db).await? {
+        for id in (Marks { kind, database_id, domicile }).table_ids(&db.begin(Default::default())).await? {
             let table = catalog.table(id).map(|table| table.descriptor).filter(|table| !table.dropped);
             let kind = match table.as_deref().filter(|_| kind == Crossing::Export) {
                 None => CrossedKind::Remains,

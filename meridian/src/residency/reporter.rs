@@ -94,7 +94,11 @@ impl Reporter {
         for (id, answer) in listed.iter().zip(join_all(listed.iter().map(read).collect::<Vec<_>>()).await) {
             match answer {
                 Ok(Ok(found)) => crossed.extend(found),
-                _ => unlisted_domiciles.push(*id),
+                Ok(Err(error)) => {
+                    tracing::warn!(domicile = id, %error, "cannot read the marks of border crossings");
+                    unlisted_domiciles.push(*id);
+                }
+                Err(_) => unlisted_domiciles.push(*id),
             }
         }
 
@@ -123,6 +127,7 @@ impl Reporter {
             unverified,
             slots,
             crossed,
+            omissions: listing::omissions(catalog, database_id),
         })
     }
 

@@ -22,7 +22,11 @@ const SCHEMA: &str = r#"
     create trigger pass instead of insert on passed for each row execute function pass();
     create function copy_far() returns void language sql as 'insert into near select id + 10, v from far';
     create function of_far() returns text language plpgsql as 'begin return (select v from far); end';
+    create function count_far() returns bigint language plpgsql as 'begin return (select count(*) from far); end';
     create table defaulted (id int, v text default of_far());
+    create table stamped (v text) locality regional by table in "us-east";
+    create function fill() returns trigger language plpgsql as 'begin select v into new.v from far; return new; end';
+    create trigger fill before insert on stamped for each row execute function fill();
     create table noted (v text);
     create function note() returns trigger language plpgsql as $$ begin new.v := current_setting('a.z'); return new; end $$;
     create trigger note before insert on noted for each row execute function note()"#;
@@ -38,11 +42,17 @@ pub async fn check(demo: &Demo) {
     run(&eu, ROWS).await;
 
     every_kind_of_copy_is_refused(&us).await;
+    a_handler_cannot_store_an_error_that_quotes_a_row_from_abroad(&eu, &us).await;
     harmless_writes_are_allowed(&eu).await;
     assert_eq!(crossed(&eu).await, "");
     a_before_trigger_cannot_fill_a_row_from_abroad(&eu).await;
+    a_foreign_key_action_cannot_fill_a_row_from_abroad(&eu).await;
     only_an_owner_or_a_function_declares_an_export(&eu).await;
     the_report_names_moves_and_exports(&eu).await;
+    a_clone_keeps_the_marks_of_exports(demo, &eu).await;
+    the_report_names_tables_that_have_moved(&eu, &us).await;
+    the_report_names_omissions(&eu).await;
+    the_region_type_is_listed_only_if_the_application_uses_it(&eu).await;
     supplied_keys_are_checked_or_refused(&eu, &us).await;
     new_tables_get_the_placement_of_their_model(&eu).await;
     descendants_follow_a_change_of_placement(&eu).await;
@@ -94,6 +104,8 @@ async fn every_kind_of_copy_is_refused(us: &Client) {
         "with s as materialized (select set_config('a.z', v, true) from far) insert into near select 2, current_setting('a.z') from s",
         &block("perform set_config('a.z', v, true) from far; insert into noted values (null)"),
         "insert into near values (2, of_far())",
+        "with w as (insert into stamped values (null) returning v) insert into near select 2, v from w",
+        &block("insert into stamped values (null) returning v into x; insert into near values (2, x)"),
         "prepare carried (text) as insert into near values (2, $1); execute carried(of_far())",
         "create table made as table far",
         "create temp table made as table near",
@@ -112,11 +124,31 @@ async fn every_kind_of_copy_is_refused(us: &Client) {
     assert_eq!(rows(us, "table near").await, "1|home");
 }
 
+async fn a_handler_cannot_store_an_error_that_quotes_a_row_from_abroad(eu: &Client, us: &Client) {
+    let message = "insert into near values (2, sqlerrm)";
+    let detail = "get stacked diagnostics x = pg_exception_detail; insert into near values (2, x)";
+    run(eu, "alter table far add check (id < 100)").await;
+    for (failing, handler) in [
+        ("update far set id = v::int", message),
+        ("update far set v = v::int + 1 where id = 1", message),
+        ("update far set id = 100 where id = 1", detail),
+        ("insert into far values (1) on conflict (id) do update set id = far.v::int", message),
+        ("perform from far where v::int = 1", message),
+        ("select count(*) into n from far, near where far.v::int = near.id", message),
+        ("begin delete from far where v::int = 1; exception when others then raise; end", message),
+    ] {
+        for client in [eu, us] {
+            refused(client, &block(&format!("{failing}; exception when others then {handler}")), "42501", ABROAD).await;
+        }
+    }
+}
+
 async fn harmless_writes_are_allowed(eu: &Client) {
     let anna = rows(eu, "select id from people where name = 'Anna'").await;
     for sql in [
         "insert into near select id + 1, 'constant' from far where v = 'abroad'",
         "insert into near select 2, count(*) from far",
+        "insert into near values (2, count_far())",
         "update near set v = near.v || '!' from far where far.id = near.id and far.v <> ''",
         "update people set name = upper(name)",
         "merge into near n using far f on n.id = f.id when matched then update set v = n.v || f.id",
@@ -128,6 +160,8 @@ async fn harmless_writes_are_allowed(eu: &Client) {
         &block(&format!(
             "select name into x from people where id = '{anna}'; insert into near values (2, x)"
         )),
+        &block("x := 'given'; update far set id = v::int; exception when others then update near set v = x"),
+        &block("update near set id = v::int; exception when others then update near set v = sqlerrm"),
         &block("x := 'given'; update far set v = x; update near set v = x"),
         &block("x := 'given'; if exists (select from far where v <> x) then update near set v = x; end if"),
     ] {
@@ -137,12 +171,23 @@ async fn harmless_writes_are_allowed(eu: &Client) {
 
 async fn a_before_trigger_cannot_fill_a_row_from_abroad(eu: &Client) {
     let setup = "create table filled (v text);
-        create function fill() returns trigger language plpgsql as 'begin select v into new.v from far; return new; end';
         create trigger fill before insert on filled for each row execute function fill()";
     run(eu, setup).await;
     refused(eu, "insert into filled values (null)", "42501", ABROAD).await;
     run(eu, "alter function fill set meridian.may_export = on").await;
     assert_eq!(rows(eu, "insert into filled values (null) returning v").await, "abroad");
+    run(eu, "alter function fill reset all").await;
+}
+
+async fn a_foreign_key_action_cannot_fill_a_row_from_abroad(eu: &Client) {
+    let setup = "create table codes (code text primary key); insert into codes values ('abroad'), ('a'), ('b');
+        create table coded (code text default of_far() references codes on update cascade on delete set default, v text);
+        insert into coded values ('a')";
+    run(eu, setup).await;
+    refused(eu, "delete from codes where code = 'a'", "42501", ABROAD).await;
+    run(eu, "update codes set code = 'c' where code = 'a'").await;
+    run(eu, "create trigger fill before update on coded for each row execute function fill()").await;
+    refused(eu, "update codes set code = 'd' where code = 'c'", "42501", ABROAD).await;
 }
 
 async fn only_an_owner_or_a_function_declares_an_export(eu: &Client) {
@@ -177,9 +222,57 @@ async fn the_report_names_moves_and_exports(eu: &Client) {
     run(eu, "update movers set country = 'DE'; alter table near set (exports_acknowledged)").await;
     assert_eq!(
         crossed(eu).await,
-        "public.everywhere|exported\npublic.followers|remains\npublic.movers|remains\npublic.near|acknowledged"
+        "public.everywhere|exported\npublic.filled|exported\npublic.followers|remains\npublic.movers|remains\npublic.near|acknowledged"
     );
     assert_eq!(rows(eu, "select meridian_residency_report()->'summary'->>'verdict'").await, "exported");
+}
+
+async fn a_clone_keeps_the_marks_of_exports(demo: &Demo, eu: &Client) {
+    run(eu, "create database vault_clone template vault").await;
+    let exports = "public.everywhere|exported\npublic.filled|exported\npublic.near|acknowledged";
+    assert_eq!(crossed(&session(demo, 0, "vault_clone").await.0).await, exports);
+    run(eu, "drop database vault_clone with (force)").await;
+}
+
+async fn the_report_names_tables_that_have_moved(eu: &Client, us: &Client) {
+    for table in ["left_alone", "left_empty", "left_in_block"] {
+        run(eu, &format!("create table {table} (id int primary key)")).await;
+    }
+    run(eu, "insert into left_alone values (1); insert into left_in_block values (1)").await;
+    let leave = |table: &str| format!(r#"alter table {table} set locality regional by table in "us-east""#);
+    run(us, &leave("left_alone")).await;
+    run(us, &leave("left_empty")).await;
+    run(eu, &format!("begin; {}; commit", leave("left_in_block"))).await;
+
+    let all = crossed(eu).await;
+    let left: Vec<&str> = all.lines().filter(|line| line.contains("left_")).collect();
+    assert_eq!(left, ["public.left_alone|remains", "public.left_in_block|remains"]);
+}
+
+/// Release 0.10 has made both kinds without being asked to.
+async fn the_report_names_omissions(eu: &Client) {
+    let omissions = "select meridian_residency_report()->'subject'->>'omissions'";
+    assert_eq!(rows(eu, omissions).await, "NULL");
+    let setup = "set local check_function_bodies = off;
+        create policy module misspelt from builtin 'by-country' with (otherwise = 'eu-west', stay = 'ibna');
+        create table years (year int, country text) partition by list (year);
+        create table years_1 partition of years for values in (1) residency misspelt(country);
+        create table years_2 partition of years for values in (2)";
+    run(eu, setup).await;
+    let expected = r#"[{"partition":{"table":"public.years_2"}},{"name":{"module":"misspelt"}}]"#;
+    assert_eq!(rows(eu, omissions).await.replace(' ', ""), expected);
+    assert_eq!(rows(eu, "select meridian_residency_report()->'summary'->>'verdict'").await, "violated");
+    run(eu, "drop table years").await;
+}
+
+async fn the_region_type_is_listed_only_if_the_application_uses_it(eu: &Client) {
+    let schema = "select typnamespace::regnamespace from pg_type where typname = 'meridian_internal_region'";
+    assert_eq!(rows(eu, schema).await, "pg_catalog");
+    run(eu, "begin; set local meridian.plain_dump = on").await;
+    assert_eq!(rows(eu, schema).await, "public");
+    run(eu, "rollback; begin; create table visible (region pg_catalog.meridian_internal_region)").await;
+    assert_eq!(rows(eu, schema).await, "public");
+    run(eu, "rollback").await;
 }
 
 async fn supplied_keys_are_checked_or_refused(eu: &Client, us: &Client) {
@@ -240,6 +333,11 @@ async fn new_tables_get_the_placement_of_their_model(eu: &Client) {
         refused(eu, &format!("select iban from events where year = {year}"), "42501", "iban").await;
     }
     refused(eu, "alter table events attach partition plain default", "42P16", "no residency policy").await;
+
+    let interleaved = "create table firms (country text, id int, primary key (country, id)) residency homes(country);
+        create table firms_desks (country text, id int, n int, primary key (country, id, n)) interleave in firms";
+    run(eu, interleaved).await;
+    assert_eq!(placements(eu, "firms%").await, BY_POLICY);
 
     run(eu, "alter table events rename country to land").await;
     run(eu, "create table later partition of events default").await;

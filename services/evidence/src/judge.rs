@@ -1,7 +1,7 @@
 //! The findings and the verdict that follow from a subject and its attestations. The router and every later check call the same code.
 
 use crate::attestation::{Attestation, Find, Place, Scan};
-use crate::subject::{CopyKind, Crossed, CrossedKind, SeparatedMember, Subject, SuperRegion};
+use crate::subject::{CopyKind, Crossed, CrossedKind, Omission, SeparatedMember, Subject, SuperRegion};
 use crate::traffic::{self, Counters, Traffic};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -47,6 +47,14 @@ pub enum Finding {
     /// The table has a residency policy, but every region stores the rows of a region without a border.
     UnconfinedPolicy {
         table: String,
+    },
+    /// See `Omission::Partition`.
+    UnprotectedPartition {
+        table: String,
+    },
+    /// See `Omission::Name`.
+    UnknownName {
+        module: String,
     },
     SilentCell {
         cell: u64,
@@ -97,9 +105,11 @@ pub enum Finding {
 impl Finding {
     pub fn verdict(&self) -> Verdict {
         match self {
-            Finding::Stray { .. } | Finding::MisplacedView { .. } | Finding::UnconfinedPolicy { .. } => {
-                Verdict::Violated
-            }
+            Finding::Stray { .. }
+            | Finding::MisplacedView { .. }
+            | Finding::UnconfinedPolicy { .. }
+            | Finding::UnprotectedPartition { .. }
+            | Finding::UnknownName { .. } => Verdict::Violated,
             Finding::SilentCell { .. }
             | Finding::RegionWithoutCells { .. }
             | Finding::NoCells
@@ -195,6 +205,10 @@ pub(crate) fn summarize(subject: &Subject, attestations: &[Attestation], format:
             CrossedKind::Acknowledged => None,
         },
     ));
+    findings.extend(subject.omissions.iter().cloned().map(|omission| match omission {
+        Omission::Partition { table } => Finding::UnprotectedPartition { table },
+        Omission::Name { module } => Finding::UnknownName { module },
+    }));
     findings.extend(missing_borders(subject));
     findings.retain(|finding| finding.first_format() <= format);
     findings.sort_by_key(|finding| Reverse(finding.verdict()));

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 /// The newest format. A report has the oldest one that can express it, so that earlier releases can verify it.
 ///
-/// Format 2 adds `Subject::unverified`, slots, super regions and storage classes. Format 3 adds `Subject::crossed`, and the findings about missing borders.
+/// Format 2 adds `Subject::unverified`, slots, super regions and storage classes. Format 3 adds `Subject::crossed`,
+/// `Subject::omissions`, and the findings about missing borders.
 pub const FORMAT: u32 = 3;
 
 /// Why the router has no attestation of a cell.
@@ -47,7 +48,7 @@ impl Report {
         let summary = judge::summarize(&subject, &attestations, FORMAT);
         let seal = Signature { certificates: Vec::new(), value: String::new() };
         let has_classes = attestations.iter().any(|signed| signed.scan.storage_class.is_some());
-        let of_fields = match subject.crossed.is_empty() {
+        let of_fields = match subject.crossed.is_empty() && subject.omissions.is_empty() {
             true => 1 + u32::from(has_classes || subject.needs_format_2()),
             false => 3,
         };

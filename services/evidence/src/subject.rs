@@ -119,6 +119,19 @@ pub struct Subject {
     /// Needs format 3.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub crossed: Vec<Crossed>,
+    /// Needs format 3.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omissions: Vec<Omission>,
+}
+
+/// A gap in the rules that leaves rows unprotected. Releases before 0.11 made such gaps without an error.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Omission {
+    /// The partition has neither a policy nor a locality of its own, although another one of its table has a policy.
+    Partition { table: String },
+    /// The module's settings name a column or a region that does not exist.
+    Name { module: String },
 }
 
 /// Rows of a table, or values of them, have crossed a border. Cells search for keys, and cannot recognize those.

@@ -111,6 +111,7 @@ fn subject() -> Subject {
         unverified: None,
         slots: Vec::new(),
         crossed: Vec::new(),
+        omissions: Vec::new(),
     }
 }
 

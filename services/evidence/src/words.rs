@@ -79,6 +79,14 @@ pub fn describe(report: &Report, finding: &Finding) -> String {
             "The table {table} has a residency policy, but rows of regions without a border are stored in every region. \
              Use PLACEMENT RESTRICTED, or put each region into a super region. Then run PURGE DATABASE."
         ),
+        Finding::UnprotectedPartition { table } => format!(
+            "The partition {table} has no residency policy, although another one of its table has. \
+             Run ALTER TABLE ... SET RESIDENCY on the partitioned table, or give the partition a LOCALITY with a region."
+        ),
+        Finding::UnknownName { module } => format!(
+            "The policy module {module} names a column or a region that does not exist, so that rule protects nothing. \
+             Find the name in meridian_catalog.policy_warnings, and correct it with ALTER POLICY MODULE ... REPLACE."
+        ),
         Finding::OldRows { table, domicile } => format!(
             "{} keeps old rows of {}, whose values belong in other regions. Run PURGE DATABASE.",
             domicile_name(premises, *domicile),

@@ -56,6 +56,8 @@ export function describeFinding({ subject: { premises }, silences }, finding) {
     stray: `${cell} has ${held}, which it may not store. Remove a stray file; otherwise repeat the report, then restart or replace the cell.`,
     leaving: `${cell} still has ${held}. Wait until the replicas have moved, then run PURGE DATABASE.`,
     misplaced_view: `The materialized view "${about.table}" holds rows that must stay in another region. Drop it, or refresh it WITH NO DATA.`,
+    unprotected_partition: `The partition "${about.table}" has no residency policy. Run ALTER TABLE ... SET RESIDENCY on the partitioned table.`,
+    unknown_name: `The policy module "${about.module}" names a column or a region that does not exist. Correct it with ALTER POLICY MODULE ... REPLACE.`,
     unconfined_policy: `"${about.table}" has a residency policy, but some of its rows are stored in every region. Give each region a border, then run PURGE DATABASE.`,
     old_rows: `${domicile(about.domicile)} keeps old rows of ${about.table ? `"${about.table}"` : 'a dropped table'}, whose values belong in other regions. Run PURGE DATABASE.`,
     export: `"${about.table}" has got values of other regions. Drop it, or accept that with ALTER TABLE ... SET (exports_acknowledged).`,
@@ -71,7 +73,7 @@ export function describeFinding({ subject: { premises }, silences }, finding) {
     unlisted_ranges: `The ranges of ${domicile(about.domicile)} could not be listed. Start the cells that store them.`,
   };
   return {
-    level: ['stray', 'misplaced_view', 'unconfined_policy'].includes(kind) ? 'error' : 'warning',
+    level: ['stray', 'misplaced_view', 'unconfined_policy', 'unprotected_partition', 'unknown_name'].includes(kind) ? 'error' : 'warning',
     text: texts[kind] ?? JSON.stringify(finding),
   };
 }
