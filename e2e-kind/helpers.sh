@@ -26,6 +26,17 @@ is_settled() {
   [ "$generation" = "$observed" ] && [ "$progressing" = False ] && [ "$degraded" = False ]
 }
 settled() { until_true "database $1 settles" "$2" is_settled "$1"; }
+# widening NAME TEXT: prints the hash of the waiting plan that widens a border, and whose change contains the text.
+widening() {
+  local plans='{range .status.plans[?(@.kind=="WidenBorder")]}{.hash} {.change}{"\n"}{end}'
+  kubectl get database "$1" -o "jsonpath=$plans" | grep -F -- "$2" | grep -o '^[0-9a-f]\{16\}'
+}
+approve() { kubectl patch database "$1" --type=merge -p "{\"spec\": {\"approvedPlans\": [\"$2\"]}}" >/dev/null; }
+# approve_widening NAME TEXT: waits for such a plan, and approves it.
+approve_widening() {
+  until_true "$2 waits for approval" 180 widening "$1" "$2"
+  approve "$1" "$(widening "$1" "$2")"
+}
 secret() { kubectl get secret "$1" -o "jsonpath={.data.$2}" | base64 -d; }
 # client [REGION]: a pod with psql, on any node or one of that region. in_pod URL SQL: through it.
 # shellcheck disable=SC2120 # The region is optional.

@@ -119,6 +119,6 @@ pub enum MoveKind {
     RemoveCells,
     /// Another number of copies.
     SetReplicas,
-    /// A statement that lets rows into a region that may not store them now, or drops a super region. It always needs approval.
+    /// A statement that lets further regions store confined rows, or read protected columns. It always needs approval.
     WidenBorder,
 }

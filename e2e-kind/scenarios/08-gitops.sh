@@ -38,8 +38,8 @@ ok "a commit changes it, and a revert brings it back"
 client
 url=$(secret shop-app uri)
 in_pod "$url" "create table prices (id int primary key); create table people (id int primary key, country text)"
-tables() { write "${small%\}}, databases: [{name: app, owner: app, primaryRegion: local, tables: [$1]}]}"; }
-tables '{name: prices, locality: Global}'
+tables() { write "${small%\}}, databases: [{name: app, owner: app, primaryRegion: local, placement: ${2:-Restricted}, tables: [$1]}]}"; }
+tables '{name: prices, locality: Global}' Default
 commit "prices are read everywhere"
 places() {
   [ "$(in_pod "$url" "select string_agg(concat_ws(' ', table_name, locality, residency), ', ' order by table_name)

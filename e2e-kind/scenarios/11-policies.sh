@@ -1,15 +1,19 @@
 # Policies by manifest: a PolicyModule from a ConfigMap says where the rows of a table live. A bad one changes nothing and says why; a right
-# replacement moves rows; what somebody changes in SQL is put back.
+# replacement moves rows; what somebody changes in SQL is put back. No edit widens a border without an approval.
 # shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 # On any nodes: what matters here is which cells have a row, not where they are.
 cells='cells: 3, nodeSelector: {kubernetes.io/os: linux}, resources: {requests: {cpu: 20m, memory: 128Mi}}'
 people='{name: people, locality: RegionalByRow, residency: {module: by_country, columns: [country]}}'
-database shop "{regions: [{name: eu-west, $cells}, {name: us-east, $cells}], schema: [{configMapName: shop-schema}], databases: [
-  {name: app, owner: app, primaryRegion: eu-west, placement: Restricted, tables: [$people]}]}"
+# shop PRIMARY PLACEMENT TABLE
+shop() {
+  database shop "{regions: [{name: eu-west, $cells}, {name: us-east, $cells}], schema: [{configMapName: shop-schema}], databases: [
+    {name: app, owner: app, primaryRegion: $1, placement: $2, tables: [$3]}]}"
+}
+shop eu-west Restricted "$people"
 kubectl create configmap shop-schema --from-literal=001.sql="
-  create table people (id uuid primary key default gen_random_uuid(), n int, country text not null);
+  create table people (id uuid primary key default gen_random_uuid(), n int, country text not null, iban text);
   insert into people (n, country) values (1, 'DE'), (2, 'US')" >/dev/null
 # by_country SETTINGS [MORE]
 by_country() {
@@ -74,19 +78,35 @@ is "rows go by the settings of before" "1 eu-west, 2 us-east, 3 eu-west, 4 us-ea
 
 # A right replacement is taken over, for rows that are there too.
 by_country '{eu-west: DE, us-east: US FR JP}'
-until_true "new settings are taken over" 60 is_module True "policy module by_country"
+until_true "settings that move a country abroad wait" 60 is_module False "rows of eu-west may move to us-east"
+is "and no row moves meanwhile" "1 eu-west, 2 us-east, 3 eu-west, 4 us-east, 5 eu-west" "$(where)"
+approve shop "$(of_module '.conditions[?(@.type=="Ready")].message' | cut -d' ' -f2)"
+until_true "new settings are taken over" 150 is_module True "policy module by_country"
 sql "insert into people (n, country) values (6, 'JP')"
 moved() { [ "$(where)" = "1 eu-west, 2 us-east, 3 us-east, 4 us-east, 5 us-east, 6 us-east" ]; }
 until_true "stored rows move to where the new settings say" 120 moved
 ok "a right replacement is taken over, and stored rows move"
 
-# A slip in the settings is told, and forgotten when it is mended.
-are_known() { [ "$(of_module '.conditions[?(@.type=="SettingsKnown")].status')" = "$1" ]; }
 by_country '{eu-west: DE, us-east: US FR JP, ap-suth: IN}'
-until_true "a region that is not there is a condition" 60 are_known False
-ok "a slip: $(of_module '.conditions[?(@.type=="SettingsKnown")].message')"
-by_country '{eu-west: DE, us-east: US FR JP}'
-until_true "mended, it is gone" 60 are_known True
+until_true "a region that is not there is refused" 60 is_module False "ap-suth"
+ok "a slip: $(of_module '.conditions[0].message' | cut -c1-160)"
+
+# Stricter settings need no approval. Looser ones wait, and taking them back ends the wait.
+strict='{eu-west: DE, otherwise: us-east, stay: iban}'
+by_country "$strict"
+until_true "a longer stay is taken over at once" 90 is_module True "policy module by_country"
+by_country '{eu-west: AT, otherwise: us-east, stay: iban}'
+until_true "a country that falls to otherwise waits" 60 is_module False "rows of eu-west may move to us-east"
+by_country '{eu-west: DE, otherwise: us-east}'
+until_true "a shorter stay waits" 60 is_module False "every region may read iban"
+by_country "$strict" ', mode: Monitor'
+until_true "monitoring an enforced policy waits" 120 widening shop "MODE MONITOR"
+is "the policy stays in force" "$call" "$(policy residency)"
+moved || fail "no row has moved"
+by_country "$strict"
+has_no_plan() { [ -z "$(status shop '.plans[*].hash')" ]; }
+until_true "the plan goes with the edit" 120 has_no_plan
+ok "looser settings and mode: Monitor wait for approval"
 
 # The table's policy belongs to the manifest.
 sql "alter table people drop residency"
@@ -95,3 +115,27 @@ ok "a policy that somebody has dropped in SQL is put back"
 kubectl delete policymodule by-country --timeout=10s >/dev/null || fail "a PolicyModule goes at once"
 is "without its PolicyModule the policy stays in force, and is the database owner's" "by_country {people} app" \
   "$(sql "select concat_ws(' ', name, used_by, owner) from meridian_catalog.policy_modules")"
+
+# Each of these edits of the Database waits, and runs once it is approved.
+gives() { [ "$("${@:2}")" = "$1" ]; }
+layout() { sql "select primary_region || ' ' || placement from meridian_catalog.databases where name = 'app'"; }
+global='{name: people, locality: Global}'
+shop eu-west Restricted "$global"
+until_true "locality: Global waits" 120 widening shop "DROP RESIDENCY"
+is "and leaves the policy in force" "$call" "$(policy residency)"
+approve_widening shop "DROP RESIDENCY"
+approve_widening shop "SET LOCALITY GLOBAL"
+until_true "the table becomes GLOBAL" 120 gives GLOBAL policy locality
+
+shop us-east Restricted "$global"
+until_true "another primary region waits" 120 widening shop "SET PRIMARY REGION"
+is "and changes nothing" "eu-west restricted" "$(layout)"
+approve_widening shop "SET PRIMARY REGION"
+until_true "the primary region moves" 120 gives "us-east restricted" layout
+
+shop us-east Default "$global"
+until_true "placement: Default waits" 120 widening shop "PLACEMENT DEFAULT"
+is "and leaves the restriction" "us-east restricted" "$(layout)"
+approve_widening shop "PLACEMENT DEFAULT"
+until_true "the restriction ends" 120 gives "us-east default" layout
+ok "Global, another primary region and Default each run only after an approval"

@@ -45,6 +45,38 @@ pub fn is_statement(plan: &MovePlan) -> bool {
     matches!(plan.kind, MoveKind::Statement | MoveKind::WidenBorder)
 }
 
+/// How the dry run of a statement has ended.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Known,
+    /// `why` begins with the code, like the text of a statement's own error.
+    Refused {
+        code: String,
+        why: String,
+    },
+    DependsOnJob,
+    /// Routers before release 0.11 do not say.
+    Untold,
+}
+
+impl Outcome {
+    /// Reads it from the node "Plan" of `EXPLAIN (FORMAT JSON)` of a schema change.
+    pub fn of(node: &Value) -> Outcome {
+        match node["Outcome"].as_str() {
+            Some("known") => Outcome::Known,
+            Some("depends on a job") => Outcome::DependsOnJob,
+            Some("refused") => {
+                let [code, message, hint] =
+                    ["Code", "Message", "Hint"].map(|key| node["Error"][key].as_str());
+                let (code, message) = (code.unwrap_or_default(), message.unwrap_or_default());
+                let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
+                Outcome::Refused { code: code.to_owned(), why: format!("{code} {message}{hint}") }
+            }
+            _ => Outcome::Untold,
+        }
+    }
+}
+
 /// What a change would move.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Estimate {
@@ -57,22 +89,22 @@ pub struct Estimate {
 impl Estimate {
     /// Of the node "Plan" of `EXPLAIN (FORMAT JSON)` of a schema change. `None`: it is known to move nothing.
     pub fn of_explain(node: &Value) -> Option<Estimate> {
-        let mut effects = texts(&node["Forecast"]);
-        // Sessions come and go.
-        effects.retain(|line| !line.starts_with("Waits for"));
-
-        let moves = &node["Moves"];
+        let (effects, moves) = (Estimate::effects_of(node), &node["Moves"]);
         let Some(digest) = moves["Digest"].as_str() else {
             // As during an upgrade, SQL has no plan. So a person decides.
-            let rows =
-                effects.iter().filter_map(|line| line.split(' ').find_map(|word| word.parse::<u64>().ok()));
-            let rows: u64 = rows.sum();
-            return Some(Estimate::of_rows(effects, rows));
+            return Some(Estimate { effects, totals: String::new() });
         };
 
-        let is_blind = texts(&moves["Notes"]).iter().any(|note| note.contains("not known"));
-        let is_harmless = moves["Moves Data"] == false && texts(&moves["Refusals"]).is_empty() && !is_blind;
+        // A note says that the plan is not exact.
+        let is_harmless = moves["Moves Data"] == false
+            && texts(&moves["Refusals"]).is_empty()
+            && texts(&moves["Notes"]).is_empty();
         (!is_harmless).then(|| Estimate { effects, totals: digest.to_owned() })
+    }
+
+    /// The lines of that node for people. Routers before release 0.11 also list the sessions that the statement would wait for.
+    pub fn effects_of(node: &Value) -> Vec<String> {
+        texts(node.get("Effects").unwrap_or(&node["Forecast"]))
     }
 
     pub fn of_rows(effects: Vec<String>, rows: u64) -> Estimate {
@@ -82,11 +114,6 @@ impl Estimate {
     /// Of a change for which nothing is counted.
     pub fn uncounted(effect: String) -> Estimate {
         Estimate { effects: vec![effect], totals: String::new() }
-    }
-
-    /// Whether EXPLAIN could not tell, because a running job decides the outcome.
-    pub fn depends_on_a_job(&self) -> bool {
-        self.effects.iter().any(|line| line.starts_with("Depends on what a running job"))
     }
 
     pub fn into_plan(self, kind: MoveKind, change: String) -> MovePlan {
@@ -121,7 +148,7 @@ mod tests {
     }
 
     fn moving(line: &str, digest: &str) -> Value {
-        json!({ "Forecast": [line, "Waits for nobody"], "Moves": { "Moves Data": true, "Digest": digest } })
+        json!({ "Forecast": [line, "Waits for nobody"], "Effects": [line], "Moves": { "Moves Data": true, "Digest": digest } })
     }
 
     #[test]
@@ -141,15 +168,10 @@ mod tests {
             let moves = json!({ "Moves Data": false, "Digest": "moves nothing", "Refusals": refusals, "Notes": notes });
             plan("a", &json!({ "Forecast": [], "Moves": moves }))
         };
-        assert_eq!(still(json!([]), json!(["2 changes of replicas will come first"])), None);
+        assert_eq!(still(json!([]), json!([])), None);
         assert!(still(json!(["no place"]), json!([])).is_some());
         assert!(still(json!([]), json!(["app/eu does not answer, so its ranges are not known"])).is_some());
-
-        let unplanned = |rows: u64| {
-            plan("a", &json!({ "Forecast": [format!("Rewrites about {rows} rows of \"t\"")] })).unwrap().hash
-        };
-        assert_eq!(unplanned(0), unplanned(100_000));
-        assert_ne!(unplanned(100_000), unplanned(200_000));
+        assert!(plan("a", &json!({ "Forecast": ["Changes only the catalog"] })).is_some());
     }
 
     #[test]

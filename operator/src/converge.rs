@@ -239,16 +239,9 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
         failed = sql::run_scripts(&server, &admin, &work.logins, &texts).await?;
     }
     places::place_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
-    residency::place_by_policy(
-        &server,
-        &admin,
-        &work.kubernetes,
-        &work.names,
-        &work.spec,
-        &mut work.refusals,
-        &mut places,
-    )
-    .await?;
+    let policies = || residency::policies(&work.kubernetes, &work.names, &work.spec);
+    residency::place_by_policy(&server, &admin, policies, &work.spec, &mut work.refusals, &mut places)
+        .await?;
     columnar::copy_tables(&server, &admin, &work.spec, &mut work.refusals, &mut places).await?;
     let reshards = shard_keys.keep(Pass::Begin, &mut work.refusals, &mut places).await?;
     let super_regions = Some(layout::super_regions(&admin).await.map_err(not_now)?);

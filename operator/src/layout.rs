@@ -1,7 +1,6 @@
 //! The regions, super regions, goal and placement of a database, as the catalog has them or as a statement would leave them.
 //!
-//! The operator applies each [`Change`] to a copy of the [`Layout`] before it sends the statement. A comparison of both shows whether
-//! rows could then be stored where they cannot be now, whichever statement causes that.
+//! The operator applies each [`Change`] to a copy of the [`Layout`], to find the statements that must follow it.
 
 use crate::sql::quoted;
 use crds::{SuperRegionStatus, Survive};
@@ -177,38 +176,6 @@ impl Layout {
         }
         let border = Border { members: new.members.clone(), goal: new.goal.or(old.goal) };
         self.super_regions.insert(name.to_owned(), border);
-    }
-
-    /// Describes the rows that `changes` would let into further regions.
-    pub fn widened_by(&self, changes: &[Change]) -> Vec<String> {
-        let mut after = self.clone();
-        changes.iter().for_each(|change| after.apply(change));
-
-        let gained = |old_home: &str, new_home: &str| {
-            // A new, restricted database gets its super regions without an approval.
-            let is_guarded = self.has_tables || self.super_region_of(old_home).is_some();
-            let old = self.reach(old_home).filter(|_| is_guarded)?;
-            match after.reach(new_home) {
-                Some(new) => (!new.is_subset(&old)).then(|| listed(&(&new - &old))),
-                None => Some("every region".to_owned()),
-            }
-        };
-        let mut effects = Vec::new();
-        for home in self.regions.iter().filter(|home| after.regions.contains(home)) {
-            effects.extend(gained(home, home).map(|regions| format!("Lets rows of {home} into {regions}")));
-            // This counts under either placement, because policies `WITHIN SUPER REGION` rest on the border.
-            if let (Some((name, _)), None) = (self.super_region_of(home), after.super_region_of(home)) {
-                effects.push(format!("Ends the border of super region {name} for rows of {home}"));
-            }
-        }
-        if let (Some(old), Some(new)) = (&self.primary, &after.primary)
-            && old != new
-        {
-            effects.extend(
-                gained(old, new).map(|regions| format!("Lets tables of the primary region into {regions}")),
-            );
-        }
-        effects
     }
 }
 

@@ -19,6 +19,10 @@ mod load;
 mod approval;
 mod report;
 
+pub use approval::{Version, check as check_version};
+pub use load::find as find_module;
+pub use wanted::{Code, Wanted};
+
 use crate::apply::params;
 use crate::approval::Approvals;
 use crate::error::{OperatorError, Problem};
@@ -57,7 +61,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_postgres::error::SqlState;
 use tokio_util::sync::CancellationToken;
-use wanted::{Code, Wanted};
 
 /// Modules at a time. One that tables use is busy for as long as SQL looks at their rows.
 const AT_ONCE: u16 = 16;
@@ -259,18 +262,17 @@ impl Modules {
         if let Some(found) = found.clone().filter(|found| found.is(&wanted)) {
             return Ok(found);
         }
-        let used = found.as_ref().filter(|found| approvals.are_needed() && !found.used_by.is_empty());
-        if let Some(used) = used
-            && matches!(approval::check(sql, &name, &wanted, used, approvals).await?, approval::Version::Same)
-        {
-            return Ok(used.clone());
-        }
         let before = self.refused.lock().get(&uid).cloned();
         if let Some((same, at, Problem { reason, message })) = before
             && same == wanted
             && at.elapsed() < REFUSED_AGAIN
         {
             return Err(SqlProblem::Refused { reason, message });
+        }
+        if let Some(found) = &found
+            && check_version(sql, &name, (&wanted, code.as_deref()), found, approvals).await? == Version::Same
+        {
+            return Ok(found.clone());
         }
         let done = {
             let mut loading = pin!(load::load(sql, &name, &wanted, code.as_deref(), found.as_ref()));

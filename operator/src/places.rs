@@ -8,10 +8,9 @@ mod order;
 use crate::approval::Approvals;
 use crate::decide::Homes;
 use crate::error::Problem;
-use crate::gate::{Gate, Measure, Move};
+use crate::gate::{Admission, Gate, Measure, Move};
 use crate::layout::{self, Change, Layout};
 use crate::sql::{Server, SqlProblem, explain, passes, quoted};
-use crate::widening::Widening;
 use crate::zones::COLUMNAR;
 use crds::{DatabaseSpec, Locality, LogicalDatabase, Placement, Table};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +32,17 @@ const DROP_POLICY: &str = "DROP RESIDENCY";
 
 /// What was refused, by database and statement, with the time and the reason.
 pub type Refusals = BTreeMap<(String, String), (Instant, String)>;
+
+/// Opens the operator's sessions in a database.
+pub trait Sessions: Sync {
+    fn open(&self, database: &str) -> impl Future<Output = Result<Client, tokio_postgres::Error>> + Send;
+}
+
+impl Sessions for Server<'_> {
+    async fn open(&self, database: &str) -> Result<Client, tokio_postgres::Error> {
+        self.connect_as_operator(database).await
+    }
+}
 
 /// What came of a look.
 #[derive(Debug, Default)]
@@ -167,6 +177,23 @@ pub async fn attempt(
     Ok(None)
 }
 
+/// As `attempt`, for a statement that places rows. It does not run while the gate holds it.
+///
+/// # Errors
+/// `Busy`: to be tried again soon.
+pub async fn attempt_if_admitted(
+    client: &Client,
+    wanted: Move<'_>,
+    gate: &mut Gate,
+    refusals: &mut Refusals,
+) -> Result<Option<String>, SqlProblem> {
+    match gate.admit(client, wanted).await? {
+        Admission::Run(sql) => attempt(client, wanted.database, &sql, refusals).await,
+        Admission::Held => Ok(None),
+        Admission::Refused(why) => Ok(Some(why)),
+    }
+}
+
 /// Gives databases their regions, goals and placement.
 ///
 /// # Errors
@@ -211,18 +238,20 @@ async fn run_steps(
     let name = &database.name;
     let has_super_regions = database.super_regions.is_some() || !found.super_regions.is_empty();
     for step in steps {
-        let sql = match admitted_sql(admin, name, step, &mut out.gate).await {
-            Err(SqlProblem::Busy(why)) if has_super_regions => {
-                postpone(name, &why, out);
-                break;
-            }
-            other => other?,
+        let statements: Vec<String> =
+            step.iter().map(|change| format!("ALTER DATABASE {} {change}", quoted(name))).collect();
+        let Some((last, earlier)) = statements.split_last() else { continue };
+        let (sql, earlier) = (statements.join("; "), earlier.join("; "));
+        let measure = match step[..] {
+            [_] => Measure::Placement,
+            [Change::SetFirstRegions(..), ..] => Measure::FirstRegions,
+            _ => Measure::Transaction { earlier: &earlier, last },
         };
-        let Some(sql) = sql else { break };
+        let wanted = Move { database: name, table: None, sql: &sql, measure };
 
         // No region may be added that must not have replicas.
         let is_prerequisite = has_super_regions || step.contains(&Change::Restrict);
-        let refused = match attempt(admin, name, &sql, refusals).await {
+        let refused = match attempt_if_admitted(admin, wanted, &mut out.gate, refusals).await {
             Err(SqlProblem::Busy(why)) if has_super_regions => {
                 postpone(name, &why, out);
                 break;
@@ -235,6 +264,9 @@ async fn run_steps(
             }
             other => other?,
         };
+        if out.gate.holds(name) {
+            break;
+        }
         if let Some(why) = refused {
             out.problems.push(Problem { reason: "PlacementRefused", message: format!("{sql}: {why}") });
             if is_prerequisite {
@@ -253,33 +285,6 @@ fn postpone(database: &str, why: &str, out: &mut Places) {
         let message = format!("the regions of database {database} cannot change yet: {why}");
         out.problems.push(Problem { reason: "PlacementWaits", message });
     }
-}
-
-/// Returns the text of a step's transaction, unless the gate holds it.
-async fn admitted_sql(
-    admin: &Client,
-    database: &str,
-    step: &[Change],
-    gate: &mut Gate,
-) -> Result<Option<String>, SqlProblem> {
-    let not_now = |e: tokio_postgres::Error| SqlProblem::Busy(explain(&e));
-    let statements: Vec<String> =
-        step.iter().map(|change| format!("ALTER DATABASE {} {change}", quoted(database))).collect();
-    let sql = statements.join("; ");
-
-    // Somebody may have narrowed a border in SQL while earlier steps ran.
-    let current = layout::read(admin, database).await.map_err(not_now)?;
-    let widening = Widening::of(admin, database, current.widened_by(step)).await.map_err(not_now)?;
-
-    let measure = if step.len() == 1 { Measure::Explain } else { Measure::Transaction };
-    if !gate.admits_with(admin, Move { database, table: None, sql: &sql, measure }, widening.as_ref()).await?
-    {
-        return Ok(None);
-    }
-    Ok(Some(match widening {
-        Some(widening) => widening.recorded(&sql),
-        None => sql,
-    }))
 }
 
 /// Enough for the copies of its rows, or as many as it will ever have.
@@ -320,7 +325,7 @@ async fn live_cells(admin: &Client) -> Result<BTreeMap<String, i64>, tokio_postg
 /// # Errors
 /// `Busy`: to be tried again soon.
 pub async fn place_tables(
-    server: &Server<'_>,
+    sessions: &impl Sessions,
     admin: &Client,
     spec: &DatabaseSpec,
     refusals: &mut Refusals,
@@ -353,17 +358,14 @@ pub async fn place_tables(
             }
             let client = match owner.take() {
                 Some(client) => client,
-                None => server.connect_as_operator(&database.name).await.map_err(not_now)?,
+                None => sessions.open(&database.name).await.map_err(not_now)?,
             };
             let has_policy = row.get::<_, Option<&str>>(4).is_some();
             let change = set_locality(&wanted, has_policy);
             let sql = format!("ALTER TABLE {}.{} {change}", quoted(schema), quoted(name));
-            let measure = if change == DROP_POLICY { Measure::Before(&wanted) } else { Measure::Explain };
+            let measure = if change == DROP_POLICY { Measure::Before(&wanted) } else { Measure::Placement };
             let step = Move { database: &database.name, table: Some(&table.name), sql: &sql, measure };
-            let refused = match places.gate.admits(&client, step).await? {
-                true => attempt(&client, &database.name, &sql, refusals).await?,
-                false => None,
-            };
+            let refused = attempt_if_admitted(&client, step, &mut places.gate, refusals).await?;
             owner = Some(client);
             if let Some(why) = refused {
                 let message = format!("{sql} in database {}: {why}", database.name);

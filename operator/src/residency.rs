@@ -4,8 +4,8 @@
 use crate::error::{OperatorError, Problem};
 use crate::gate::{Measure, Move};
 use crate::names::{Names, module_name};
-use crate::places::{Places, Refusals, attempt};
-use crate::sql::{Server, SqlProblem, explain, quoted};
+use crate::places::{Places, Refusals, Sessions, attempt_if_admitted};
+use crate::sql::{SqlProblem, explain, quoted};
 use crds::{DatabaseSpec, LogicalDatabase, Mode, PolicyModule, Residency, Table};
 use kube::Api;
 use std::collections::BTreeMap;
@@ -19,9 +19,9 @@ pub type Policies = BTreeMap<(String, String), Policy>;
 /// A module that tables may wait for. One that is loaded anew differs from the one of before: what was refused may be taken then.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Policy {
-    mode: Mode,
+    pub mode: Mode,
     /// Digest of its code, and the generation of the spec with its settings.
-    loaded: (Option<String>, Option<i64>),
+    pub loaded: (Option<String>, Option<i64>),
 }
 
 fn residencies(database: &LogicalDatabase) -> impl Iterator<Item = (&Table, &Residency)> {
@@ -55,15 +55,14 @@ pub async fn policies(
     Ok(all.into_iter().filter(|m| m.spec.database_ref == names.database).map(policy).collect())
 }
 
-/// Gives tables their residency policies.
+/// Gives tables their residency policies. `read_policies` is as `policies`.
 ///
 /// # Errors
 /// `Busy`: to be tried again soon. `Operator`: Kubernetes does not answer.
-pub async fn place_by_policy(
-    server: &Server<'_>,
+pub async fn place_by_policy<F: Future<Output = Result<Policies, OperatorError>>>(
+    sessions: &impl Sessions,
     admin: &Client,
-    kubernetes: &kube::Client,
-    names: &Names,
+    read_policies: impl Fn() -> F,
     spec: &DatabaseSpec,
     refusals: &mut Refusals,
     places: &mut Places,
@@ -75,15 +74,19 @@ pub async fn place_by_policy(
         }
         let found = Found::read(admin, &database.name).await.map_err(not_now)?;
         // Read last: a module that has come to SQL from a PolicyModule is not taken for one that has none.
-        let policies = policies(kubernetes, names, spec).await?;
+        let policies = read_policies().await?;
         let statements = statements(database, &found, &policies, places);
         if statements.is_empty() {
             continue;
         }
-        let client = server.connect_as_operator(&database.name).await.map_err(not_now)?;
+        let client = sessions.open(&database.name).await.map_err(not_now)?;
         for (table, sql) in statements {
-            let measure = if sql.ends_with("MODE ENFORCE") { Measure::Explain } else { Measure::Nothing };
-            let step = Move { database: &database.name, table: Some(&table), sql: &sql, measure };
+            let step = Move {
+                database: &database.name,
+                table: Some(&table),
+                sql: &sql,
+                measure: Measure::Placement,
+            };
             // Why it was refused a short while ago is known better here than from the job.
             let is_known = refusals.contains_key(&(database.name.clone(), sql.clone()));
             let refused = match job(&client, &sql).await.map_err(not_now)? {
@@ -92,10 +95,7 @@ pub async fn place_by_policy(
                     None
                 }
                 Some(Job::Failed(why)) if !is_known => Some(why),
-                _ => match places.gate.admits(&client, step).await? {
-                    true => attempt(&client, &database.name, &sql, refusals).await?,
-                    false => None,
-                },
+                _ => attempt_if_admitted(&client, step, &mut places.gate, refusals).await?,
             };
             if let Some(why) = refused {
                 places

@@ -104,7 +104,7 @@ impl ShardKeys<'_> {
             Step::Stop(problem) => return Ok(Some(problem)),
             Step::Steer(verb) if pass != Pass::Watch => (format!("RESHARD {verb}"), None),
             Step::Begin(clause) if pass == Pass::Begin && !places.waiting.contains(database) => {
-                (format!("{clause} REST BEFORE COMPLETE"), Some(Measure::Explain))
+                (format!("{clause} REST BEFORE COMPLETE"), Some(Measure::Reshard))
             }
             Step::Rest | Step::Begin(_) => return Ok(None),
             Step::Wait | Step::Steer(_) => {

@@ -1,9 +1,12 @@
 //! A policy module in SQL: what is there, and how it is made what the spec says.
 
 use super::wanted::Wanted;
+use crate::gate::top_node;
 use crate::sql::{SqlProblem, explain, passes, quoted};
 use crds::PolicyKind;
-use tokio_postgres::{Client, GenericClient, Transaction, error::SqlState, types::ToSql};
+use serde_json::Value;
+use tokio_postgres::types::{FromSql, ToSql, Type};
+use tokio_postgres::{Client, GenericClient, Transaction, error::SqlState};
 
 /// A module as SQL has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,6 +128,28 @@ pub async fn digest_of_builtin(sql: &mut Client, wanted: &Wanted) -> Result<Opti
     Ok(found.map(|found| found.sha256))
 }
 
+/// The top node of EXPLAIN of a statement that replaces a module.
+///
+/// # Errors
+/// As [`load`].
+pub async fn explained(sql: &Client, statement: &str, code: Option<&[u8]>) -> Result<Value, SqlProblem> {
+    let row = sql.query_one(&format!("EXPLAIN (FORMAT JSON) {statement}"), &parameters(&code)).await;
+    row.and_then(|row| row.try_get(0)).map(|TopNode(node)| node).map_err(refused)
+}
+
+/// Reads the column of EXPLAIN (FORMAT JSON), whose binary form is its text.
+struct TopNode(Value);
+
+impl FromSql<'_> for TopNode {
+    fn from_sql(_: &Type, raw: &[u8]) -> Result<TopNode, Box<dyn std::error::Error + Send + Sync>> {
+        Ok(TopNode(top_node(std::str::from_utf8(raw)?)))
+    }
+
+    fn accepts(ty: &Type) -> bool {
+        *ty == Type::JSON
+    }
+}
+
 /// A new module belongs to the database's owner, who can drop it when its PolicyModule is gone.
 async fn become_owner(sql: &Transaction<'_>) -> Result<(), tokio_postgres::Error> {
     let text = "select r.rolname from pg_database d join pg_roles r on r.oid = d.datdba
@@ -138,8 +163,11 @@ async fn run(
     statement: &str,
     code: Option<&[u8]>,
 ) -> Result<(), SqlProblem> {
-    let parameters: Vec<&(dyn ToSql + Sync)> = code.iter().map(|c| c as &(dyn ToSql + Sync)).collect();
-    sql.execute(statement, &parameters).await.map(drop).map_err(refused)
+    sql.execute(statement, &parameters(&code)).await.map(drop).map_err(refused)
+}
+
+fn parameters<'a>(code: &'a Option<&[u8]>) -> Vec<&'a (dyn ToSql + Sync)> {
+    code.iter().map(|code| code as &(dyn ToSql + Sync)).collect()
 }
 
 fn other_kind(wanted: &Wanted, kind: Option<PolicyKind>, why: &str) -> SqlProblem {

@@ -1,4 +1,4 @@
-//! The order of statements for super regions, and which of them need approval.
+//! The order of statements for super regions.
 
 use super::steps;
 use crate::layout::{Change, Layout};
@@ -6,7 +6,7 @@ use crds::{DatabaseSpec, LogicalDatabase};
 use serde_json::{Value, from_value, json};
 use std::collections::BTreeMap;
 
-/// Brings a layout to a manifest. Returns the steps without quotes, with `!` before those that widen a border.
+/// Brings a layout to a manifest. Returns the steps without quotes.
 fn converge(layout: &mut Layout, regions: &str, mut fields: Value) -> Vec<String> {
     let spec: DatabaseSpec = from_value(
         json!({ "regions": [{ "name": "w", "cells": 1, "witness": true }, { "name": "lu", "cells": 2 }] }),
@@ -20,9 +20,8 @@ fn converge(layout: &mut Layout, regions: &str, mut fields: Value) -> Vec<String
 
     let mut texts = Vec::new();
     for step in steps(&spec, &database, &regions, layout, &live) {
-        let mark = if layout.widened_by(&step).is_empty() { "" } else { "!" };
         let text = step.iter().map(Change::to_string).collect::<Vec<_>>().join("; ");
-        texts.push(format!("{mark}{}", text.replace('"', "")));
+        texts.push(text.replace('"', ""));
         step.iter().for_each(|change| layout.apply(change));
     }
     assert!(steps(&spec, &database, &regions, layout, &live).is_empty(), "steps remain after {texts:?}");
@@ -86,17 +85,17 @@ fn with_tables_new_members_join_one_by_one_and_a_witness_last() {
         [
             "ADD SUPER REGION eu VALUES de SURVIVE ZONE FAILURE",
             "PLACEMENT RESTRICTED",
-            "!ALTER SUPER REGION eu VALUES de, fr SURVIVE ZONE FAILURE",
-            "!ALTER SUPER REGION eu VALUES de, fr, w SURVIVE REGION FAILURE",
+            "ALTER SUPER REGION eu VALUES de, fr SURVIVE ZONE FAILURE",
+            "ALTER SUPER REGION eu VALUES de, fr, w SURVIVE REGION FAILURE",
             "ADD REGION us",
         ]
     );
 }
 
 #[test]
-fn a_super_region_widens_the_borders_of_restricted_regions() {
+fn restricted_regions_join_in_one_statement() {
     let mut layout = with_tables("de fr", json!({ "placement": "Restricted" }));
-    assert_eq!(converge(&mut layout, "de fr", eu("de fr")), ["!ADD SUPER REGION eu VALUES de, fr"]);
+    assert_eq!(converge(&mut layout, "de fr", eu("de fr")), ["ADD SUPER REGION eu VALUES de, fr"]);
 }
 
 #[test]
@@ -105,7 +104,7 @@ fn a_member_is_replaced_without_losing_the_goal_or_freeing_its_rows() {
     assert_eq!(
         converge(&mut layout, "de fr it", strict_eu("de fr it")),
         [
-            "!ALTER SUPER REGION eu VALUES de, fr, it, uk SURVIVE REGION FAILURE",
+            "ALTER SUPER REGION eu VALUES de, fr, it, uk SURVIVE REGION FAILURE",
             "SET PRIMARY REGION de",
             "ALTER SUPER REGION eu VALUES de, fr, it SURVIVE REGION FAILURE",
             "DROP REGION uk",
@@ -114,48 +113,48 @@ fn a_member_is_replaced_without_losing_the_goal_or_freeing_its_rows() {
 }
 
 #[test]
-fn a_region_leaves_at_once_and_an_old_manifest_needs_approval_to_let_it_back_in() {
+fn a_region_leaves_and_joins_again_in_one_statement_each() {
     let mut layout = with_tables("de uk", eu("de uk"));
     let apart = json!({ "superRegions": [named("eu", "de"), named("uk", "uk")] });
     assert_eq!(converge(&mut layout, "de uk", apart), ["ALTER SUPER REGION eu VALUES de"]);
-    assert_eq!(converge(&mut layout, "de uk", eu("de uk")), ["!ALTER SUPER REGION eu VALUES de, uk"]);
+    assert_eq!(converge(&mut layout, "de uk", eu("de uk")), ["ALTER SUPER REGION eu VALUES de, uk"]);
 }
 
 #[test]
-fn freeing_the_rows_of_a_former_member_needs_approval() {
+fn a_former_member_is_freed_in_a_step_of_its_own() {
     assert_eq!(
         converge(&mut with_tables("de uk", eu("de uk")), "de uk", eu("de")),
-        ["ALTER SUPER REGION eu VALUES de", "!DROP SUPER REGION uk"]
+        ["ALTER SUPER REGION eu VALUES de", "DROP SUPER REGION uk"]
     );
 }
 
 #[test]
-fn dropping_needs_approval_even_without_tables_or_foreign_regions() {
+fn super_regions_are_dropped_only_if_the_manifest_has_the_field() {
     let mut layout = Layout { has_tables: false, ..with_tables("de fr", eu("de fr")) };
     assert!(converge(&mut layout, "de fr", json!({})).is_empty());
-    assert_eq!(converge(&mut layout, "de fr", json!({ "superRegions": [] })), ["!DROP SUPER REGION eu"]);
+    assert_eq!(converge(&mut layout, "de fr", json!({ "superRegions": [] })), ["DROP SUPER REGION eu"]);
 }
 
 #[test]
-fn a_new_primary_region_and_the_default_placement_need_approval() {
+fn the_primary_region_moves_before_the_restriction_ends() {
     let loosened = |fields: Value| {
         converge(&mut with_tables("de fr ie us", fields), "us de fr ie", json!({ "placement": "Default" }))
     };
-    assert_eq!(loosened(strict_eu("de fr ie")), ["!SET PRIMARY REGION us", "!PLACEMENT DEFAULT"]);
+    assert_eq!(loosened(strict_eu("de fr ie")), ["SET PRIMARY REGION us", "PLACEMENT DEFAULT"]);
     assert_eq!(
         loosened(json!({ "placement": "Restricted" })),
-        ["!SET PRIMARY REGION us", "!PLACEMENT DEFAULT"]
+        ["SET PRIMARY REGION us", "PLACEMENT DEFAULT"]
     );
 }
 
 #[test]
-fn a_restricted_placement_is_no_way_around_the_approval_of_a_drop() {
+fn the_restriction_ends_before_a_super_region_is_dropped() {
     let dropped = |placement: &str| {
         let mut layout = with_tables("de fr ie", strict_eu("de fr ie"));
         converge(&mut layout, "de fr ie", json!({ "superRegions": [], "placement": placement }))
     };
-    assert_eq!(dropped("Restricted"), ["!DROP SUPER REGION eu"]);
-    assert_eq!(dropped("Default"), ["PLACEMENT DEFAULT", "!DROP SUPER REGION eu"]);
+    assert_eq!(dropped("Restricted"), ["DROP SUPER REGION eu"]);
+    assert_eq!(dropped("Default"), ["PLACEMENT DEFAULT", "DROP SUPER REGION eu"]);
 }
 
 #[test]
@@ -172,7 +171,7 @@ fn a_region_leaves_one_super_region_before_it_joins_another() {
     let both = |west: &str, east: &str| json!({ "superRegions": [named("west", west), named("eu", east)] });
     assert_eq!(
         converge(&mut with_tables("de uk us", both("us", "de uk")), "de uk us", both("uk us", "de")),
-        ["ALTER SUPER REGION eu VALUES de", "!ALTER SUPER REGION west VALUES uk, us"]
+        ["ALTER SUPER REGION eu VALUES de", "ALTER SUPER REGION west VALUES uk, us"]
     );
 }
 
