@@ -86,16 +86,17 @@ async fn check_modules(client: &Client) {
         |rest: &str| format!("alter policy module denied replace from builtin 'deny-list' with ({rest})");
     assert_eq!(widened(client, &replace("'us-east' = 'DE FR'")).await, "");
     assert_eq!(widened(client, &replace("")).await, "place eu-west [us-east] [guests]");
-    let other_code =
-        format!("alter policy module homes replace from builtin 'by-column' with ({})", "stay = 'iban name'");
-    assert_eq!(widened(client, &other_code).await.matches("place").count(), 2);
+    let other_code = "alter policy module homes replace from builtin 'by-column' with (stay = 'iban name')";
+    run(client, "begin read only").await;
+    assert_eq!(widened(client, other_code).await.matches("place").count(), 2);
+    run(client, "commit").await;
 }
 
 async fn check_database(client: &Client) {
     let join = r#"add super region west values "eu-west", "us-east""#;
     for (change, expected) in [
         (r#"set primary region "us-east""#, "store eu-west [us-east] [notes]"),
-        (r#"add region "ap-south""#, ""),
+        (r#"add region "ap-south""#, "place eu-west [ap-south] [guests]; place us-east [ap-south] [guests]"),
         (r#"add super region west values "eu-west""#, ""),
         (
             join,

@@ -193,7 +193,9 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     forget_code(edit, &module.descriptor).await
 }
 async fn forget_code(edit: &Editor<'_>, gone: &PolicyModuleDescriptor) -> SqlResult<()> {
-    if edit.snapshot().policy_modules().any(|(_, m)| m.descriptor.needs_code(&gone.sha256)) {
+    if edit.is_dry_run()
+        || edit.snapshot().policy_modules().any(|(_, m)| m.descriptor.needs_code(&gone.sha256))
+    {
         return Ok(());
     }
     Ok(edit.txn.delete(reserved::policy_code_key(&gone.sha256)).await?)
@@ -241,7 +243,9 @@ async fn store(
     for line in &loaded.log {
         edit.notice(format!("policy module \"{}\": {line}", new.name));
     }
-    edit.txn.put(reserved::policy_code_key(&new.sha256), code.into_owned()).await?;
+    if !edit.is_dry_run() {
+        edit.txn.put(reserved::policy_code_key(&new.sha256), code.into_owned()).await?;
+    }
     modules.keep(new.clone(), Ok(loaded.policy));
     Ok(new)
 }

@@ -43,7 +43,7 @@ pub fn between(before: &CatalogSnapshot, after: &CatalogSnapshot, database_id: u
         let Some((_, old)) = before.loaded(id).and_then(|entry| table_in(entry, database_id)) else {
             continue;
         };
-        if is_same_database && Arc::ptr_eq(old, new) && planner::policy::module_ids(old).next().is_none() {
+        if is_same_database && Arc::ptr_eq(old, new) && planner::policy::residency(old).is_none() {
             continue;
         }
 
