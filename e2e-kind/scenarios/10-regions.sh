@@ -26,6 +26,32 @@ settled old 180
 is "a running region whose label no node has keeps its pods" "$before" "$(placed_pods)"
 kubectl delete database old >/dev/null
 
+# without_routers DATABASE REGION: stops them, until with_routers.
+without_routers() {
+  cordoned=$(kubectl get nodes -l "$label=$2" -o jsonpath='{.items[*].metadata.name}')
+  xargs kubectl cordon <<<"$cordoned" >/dev/null
+  kubectl delete pod -l "meridiandb.dev/database=$1,app.kubernetes.io/component=router,meridiandb.dev/region=$2" >/dev/null
+}
+with_routers() { xargs kubectl uncordon <<<"$cordoned" >/dev/null && cordoned=; }
+
+# Without a border the shared Service fails over, and back. The Secrets of a region go with it.
+client eu-west
+open() { database open "{regions: [{name: eu-west, $cells}$1], databases: [{name: app, owner: app, primaryRegion: eu-west, regions: [eu-west]}]}"; }
+leads_to() { [ "$(in_pod "$(secret open-app uri)" "select gateway_region()")" = "$1" ]; }
+open ', {name: us-east, cells: 1}'
+ready open 300
+settled open 180
+without_routers open eu-west
+until_true "the shared Service fails over" 60 leads_to us-east
+with_routers
+until_true "the shared Service returns" 90 leads_to eu-west
+ok "without a border, the shared Service fails over and back"
+kubectl get secret open-app.us-east >/dev/null
+open ''
+kubectl wait --for=delete secret/open-app.us-east --timeout=90s >/dev/null || fail "the Secrets of a region go with it"
+ok "the Secrets of a region go with it"
+kubectl delete database open >/dev/null
+
 regions="[{name: eu-west, $cells}, {name: us-east, $cells}, {name: ap-south, $cells}]"
 # shop TABLES: all that this scenario changes are the localities of tables.
 shop() {
@@ -40,7 +66,6 @@ kubectl create configmap shop-schema --from-literal=001.sql="
 shop '{name: people, locality: RegionalByRow}, {name: prices, locality: Global}, {name: sales.orders, locality: Global}'
 ready shop 300
 
-client eu-west
 url=$(secret shop-app uri)
 sql() { in_pod "$url" "$1"; }
 # Empty while the table moves.
@@ -124,16 +149,13 @@ is "tables that the manifest does not name are left alone" GLOBAL "$(locality fr
 
 # The primary region has no router. Behind a border the shared Service does not fail over, but the operator still reaches SQL.
 us=$(secret shop-app.us-east uri)
-cordoned=$(kubectl get nodes -l $label=eu-west -o jsonpath='{.items[*].metadata.name}')
-xargs kubectl cordon <<<"$cordoned" >/dev/null
-kubectl delete pod -l meridiandb.dev/database=shop,app.kubernetes.io/component=router,meridiandb.dev/region=eu-west >/dev/null
+without_routers shop eu-west
 kubectl patch database shop --type=merge -p '{"spec": {"users": [{"name": "late"}]}}' >/dev/null
 logs_in() { kubectl get secret shop-user-late.us-east && in_pod "$(secret shop-user-late.us-east uri)" "select 1"; }
 until_true "a new user logs in with the Secret of us-east" 120 logs_in
 refuses "the shared Service stores no row in another region" "refused|timeout" in_pod "$url&connect_timeout=5" "insert into people (name) values ('x')"
 is "the Secret of another region works meanwhile" us-east "$(in_pod "$us" "select gateway_region()")"
-xargs kubectl uncordon <<<"$cordoned" >/dev/null
-cordoned=
+with_routers
 settled shop 180
 
 # An edit cannot move a region's cells to the nodes of another.
