@@ -128,6 +128,19 @@ pub(crate) fn has_one_spelling(column: &ColumnDescriptor) -> bool {
     plain.contains(&TypeId(column.type_oid))
 }
 
+/// Whether a column only identifies rows: it is the region, or an integer or a UUID of the primary key or of a foreign key.
+pub fn is_id_column(table: &TableDescriptor, id: u32) -> bool {
+    let is_in_key =
+        table.primary_key().is_some_and(|key| key.columns.iter().any(|part| part.column_id == id))
+            || table.foreign_keys.iter().any(|key| key.column_ids.contains(&id));
+    let has_id_type = |column: &ColumnDescriptor| {
+        [TypeId::INT2, TypeId::INT4, TypeId::INT8, TypeId::UUID].contains(&TypeId(column.type_oid))
+    };
+    table
+        .column(id)
+        .is_some_and(|column| id == table.primary.region_column_id || is_in_key && has_id_type(column))
+}
+
 /// The residency policy of a table's rows, or of its new partitions.
 pub fn residency(table: &TableDescriptor) -> Option<Use> {
     uses(table)

@@ -11,9 +11,9 @@ use super::{for_each_rel_mut, node_scalars_mut};
 use crate::bind::Binder;
 use crate::bind::steps::Part;
 use crate::plan::*;
-use crate::pure;
 use crate::scalar::{Scalar, SubqueryKind};
 use crate::view::TableRef;
+use crate::{policy, pure};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ struct Trace<'a> {
     scans: Vec<(Option<usize>, Option<Column>)>,
 }
 
-/// A call of `set_config`, whose value any other part of the statement may read.
+/// A call of `set_config`, or of a routine that may call it, whose value any other part of the statement may read.
 struct Assignment {
     operator: Rel,
     call: Scalar,
@@ -70,8 +70,8 @@ fn assignments(binder: &mut Binder<'_>, kind: &mut PlanKind) -> Vec<Assignment> 
             let mut calls = Vec::new();
             for scalar in node_scalars_mut(rel) {
                 scalar.any(&mut |part| {
-                    let is_it =
-                        matches!(part, Scalar::Call { function, .. } if function.name == "set_config");
+                    let is_it = matches!(part, Scalar::Routine { .. })
+                        || matches!(part, Scalar::Call { function, .. } if function.name == "set_config");
                     calls.extend(is_it.then(|| part.clone()));
                     false
                 });
@@ -265,10 +265,6 @@ impl<'a> Trace<'a> {
                 continue;
             };
 
-            // A trigger of the table, or of a partition, may put anything into the row.
-            self.found.has_routines |=
-                !table.descriptor.triggers.is_empty() || table.descriptor.all_child_ids().next().is_some();
-
             self.define(source);
             let ids = written_columns(write);
             let is_upsert = matches!(write, PlanKind::Insert(insert) if insert.on_conflict.is_some());
@@ -285,6 +281,14 @@ impl<'a> Trace<'a> {
                 let is_indirect = |at: &usize| is_upsert && *at >= ids.len() || is_generated(*at);
                 if returning.query.is_some() || positions.iter().any(is_indirect) {
                     positions = (0..source.columns.len()).collect();
+                }
+
+                // A trigger of the table, or of a partition, may put anything into the row.
+                let stored = &table.descriptor;
+                if !stored.triggers.is_empty() || stored.all_child_ids().next().is_some() {
+                    let is_id = |at: &usize| ids.get(*at).is_some_and(|id| policy::is_id_column(stored, *id));
+                    self.found.has_routines |=
+                        policy::residency(stored).is_some() || !positions.iter().all(is_id);
                 }
 
                 for at in positions {

@@ -10,7 +10,6 @@ use crate::error::{SqlError, SqlState};
 use crate::policy::{self, Border, Purpose};
 use crate::snapshot::CatalogSnapshot;
 use catalog::{DatabaseDescriptor, Feature, TableDescriptor};
-use datum::TypeId;
 use datum::functions::string_any::quote_ident;
 use kv::DomicileId;
 use planner::plan::TableSource;
@@ -98,18 +97,9 @@ pub(crate) fn rule_against_copy(
         .then_some(Rule::Policy)
 }
 
-/// Whether the columns only identify rows: the region, and integers and UUIDs of the primary key or of a foreign key.
 fn are_ids(table: &TableDescriptor, columns: &[String]) -> bool {
-    let is_in_key = |id: u32| {
-        table.primary_key().is_some_and(|key| key.columns.iter().any(|part| part.column_id == id))
-            || table.foreign_keys.iter().any(|key| key.column_ids.contains(&id))
-    };
     columns.iter().all(|name| {
-        table.column_by_name(name).is_some_and(|column| {
-            let has_id_type =
-                [TypeId::INT2, TypeId::INT4, TypeId::INT8, TypeId::UUID].contains(&TypeId(column.type_oid));
-            column.id == table.primary.region_column_id || has_id_type && is_in_key(column.id)
-        })
+        table.column_by_name(name).is_some_and(|column| planner::policy::is_id_column(table, column.id))
     })
 }
 
