@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import psycopg
-
 from backup.location import LOCATION, Job, create_location, folder_site
+
 from cluster import Cluster, Failure, until
 
 from .markers import marker, search
@@ -254,7 +254,8 @@ def crossings(work: Path) -> None:
         step("alter table far set locality regional by table in eu", "leaving", {"moved"})
         step(purge, "clean", set())
 
-        step(f"{EXPORT}; create table copied locality regional by table in us as table people", "exported", set(markers))
+        cluster.ask(f"create table copied {COLUMNS} locality regional by table in us", "bank")
+        step(f"{EXPORT}; insert into copied select * from people", "exported", set(markers))
         create_location(cluster, [folder_site(work / "sites", region) for region in ("eu", "us")])
         Job(cluster, f"backup database bank into location {LOCATION}").succeed()
         Job(cluster, f"restore database bank from location {LOCATION}", "new_db_name = 'restored'").succeed()

@@ -24,9 +24,11 @@ const SCHEMA: &str = r#"
     create function of_far() returns text language plpgsql as 'begin return (select v from far); end';
     create function count_far() returns bigint language plpgsql as 'begin return (select count(*) from far); end';
     create table defaulted (id int, v text default of_far());
-    create table stamped (v text) locality regional by table in "us-east";
+    create table stamped (v text, id serial primary key) locality regional by table in "us-east";
     create function fill() returns trigger language plpgsql as 'begin select v into new.v from far; return new; end';
     create trigger fill before insert on stamped for each row execute function fill();
+    create function set_from_far() returns bool language plpgsql
+        as $$ begin perform set_config('a.z', v, true) from far; return true; end $$;
     create table noted (v text);
     create function note() returns trigger language plpgsql as $$ begin new.v := current_setting('a.z'); return new; end $$;
     create trigger note before insert on noted for each row execute function note()"#;
@@ -103,6 +105,7 @@ async fn every_kind_of_copy_is_refused(us: &Client) {
         "with w as (delete from near using far where far.id = near.id returning far.v) insert into near select 2, v from w",
         "with s as materialized (select set_config('a.z', v, true) from far) insert into near select 2, current_setting('a.z') from s",
         &block("perform set_config('a.z', v, true) from far; insert into noted values (null)"),
+        "insert into near select 2, current_setting('a.z') where set_from_far()",
         "insert into near values (2, of_far())",
         "with w as (insert into stamped values (null) returning v) insert into near select 2, v from w",
         &block("insert into stamped values (null) returning v into x; insert into near values (2, x)"),
@@ -134,11 +137,18 @@ async fn a_handler_cannot_store_an_error_that_quotes_a_row_from_abroad(eu: &Clie
         ("update far set id = 100 where id = 1", detail),
         ("insert into far values (1) on conflict (id) do update set id = far.v::int", message),
         ("perform from far where v::int = 1", message),
+        ("alter table far alter v type int using v::int", message),
         ("select count(*) into n from far, near where far.v::int = near.id", message),
         ("begin delete from far where v::int = 1; exception when others then raise; end", message),
     ] {
         for client in [eu, us] {
-            refused(client, &block(&format!("{failing}; exception when others then {handler}")), "42501", ABROAD).await;
+            refused(
+                client,
+                &block(&format!("{failing}; exception when others then {handler}")),
+                "42501",
+                ABROAD,
+            )
+            .await;
         }
     }
 }
@@ -149,6 +159,7 @@ async fn harmless_writes_are_allowed(eu: &Client) {
         "insert into near select id + 1, 'constant' from far where v = 'abroad'",
         "insert into near select 2, count(*) from far",
         "insert into near values (2, count_far())",
+        "with w as (insert into stamped values (null) returning id) insert into near select id + 1 from w",
         "update near set v = near.v || '!' from far where far.id = near.id and far.v <> ''",
         "update people set name = upper(name)",
         "merge into near n using far f on n.id = f.id when matched then update set v = n.v || f.id",
@@ -219,34 +230,52 @@ async fn the_report_names_moves_and_exports(eu: &Client) {
         insert into followers values ('US')";
     run(eu, cascade).await;
     run(eu, "update lands set code = 'DE'").await;
+    run(eu, "create table undone (v text)").await;
+    run(eu, "begin; set local meridian.may_export = on; insert into undone select v from far; rollback")
+        .await;
     run(eu, "update movers set country = 'DE'; alter table near set (exports_acknowledged)").await;
     assert_eq!(
         crossed(eu).await,
-        "public.everywhere|exported\npublic.filled|exported\npublic.followers|remains\npublic.movers|remains\npublic.near|acknowledged"
+        "public.everywhere|exported\npublic.filled|exported\npublic.followers|remains\npublic.movers|remains\npublic.near|acknowledged\npublic.undone|exported"
     );
     assert_eq!(rows(eu, "select meridian_residency_report()->'summary'->>'verdict'").await, "exported");
 }
 
 async fn a_clone_keeps_the_marks_of_exports(demo: &Demo, eu: &Client) {
     run(eu, "create database vault_clone template vault").await;
-    let exports = "public.everywhere|exported\npublic.filled|exported\npublic.near|acknowledged";
+    let exports = "public.everywhere|exported\npublic.filled|exported\npublic.near|acknowledged\npublic.undone|exported";
     assert_eq!(crossed(&session(demo, 0, "vault_clone").await.0).await, exports);
     run(eu, "drop database vault_clone with (force)").await;
 }
 
 async fn the_report_names_tables_that_have_moved(eu: &Client, us: &Client) {
-    for table in ["left_alone", "left_empty", "left_in_block"] {
+    for table in ["left_alone", "left_empty", "left_in_block", "left_undone"] {
         run(eu, &format!("create table {table} (id int primary key)")).await;
     }
-    run(eu, "insert into left_alone values (1); insert into left_in_block values (1)").await;
+    run(eu, "insert into left_alone values (1); insert into left_in_block values (1); insert into left_undone values (1)").await;
     let leave = |table: &str| format!(r#"alter table {table} set locality regional by table in "us-east""#);
     run(us, &leave("left_alone")).await;
     run(us, &leave("left_empty")).await;
     run(eu, &format!("begin; {}; commit", leave("left_in_block"))).await;
+    run(eu, &format!("begin; {}; rollback", leave("left_undone"))).await;
+
+    let failing =
+        "create table left_failed (id uuid primary key default gen_random_uuid(), home text not null);
+        insert into left_failed (home) values ('us-east'), ('nowhere')";
+    run(eu, failing).await;
+    assert!(eu.simple_query("alter table left_failed set locality regional by row as home").await.is_err());
 
     let all = crossed(eu).await;
     let left: Vec<&str> = all.lines().filter(|line| line.contains("left_")).collect();
-    assert_eq!(left, ["public.left_alone|remains", "public.left_in_block|remains"]);
+    assert_eq!(
+        left,
+        [
+            "public.left_alone|remains",
+            "public.left_failed|remains",
+            "public.left_in_block|remains",
+            "public.left_undone|remains"
+        ]
+    );
 }
 
 /// Release 0.10 has made both kinds without being asked to.

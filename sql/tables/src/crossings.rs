@@ -67,6 +67,42 @@ impl Marks {
         Ok(txn.put(key, Mark { at: txn.read_ts(), purge_id: 0 }.encode_to_vec()).await?)
     }
 
+    /// Commits a mark at once. Call it before values are sent abroad, because they stay in the files there after a rollback.
+    ///
+    /// # Errors
+    /// The domicile does not answer.
+    pub async fn commit(self, db: &Db, table_id: u32) -> SqlResult<()> {
+        let txn = db.begin(Default::default());
+        self.add(&txn, table_id).await?;
+        txn.commit().await?;
+        Ok(())
+    }
+
+    /// Commits a mark that `withdraw` can remove, for a job whose rows are misplaced only if it fails.
+    ///
+    /// # Errors
+    /// The domicile does not answer.
+    pub async fn commit_for_job(self, db: &Db, table_id: u32, job_id: u64) -> SqlResult<()> {
+        let txn = db.begin(Default::default());
+        txn.put(self.job_key(table_id, job_id), Mark { at: txn.read_ts(), purge_id: 0 }.encode_to_vec())
+            .await?;
+        txn.commit().await?;
+        Ok(())
+    }
+
+    /// # Errors
+    /// The domicile does not answer.
+    pub async fn withdraw(self, db: &Db, table_id: u32, job_id: u64) -> SqlResult<()> {
+        let txn = db.begin(Default::default());
+        txn.delete(self.job_key(table_id, job_id)).await?;
+        txn.commit().await?;
+        Ok(())
+    }
+
+    fn job_key(self, table_id: u32, job_id: u64) -> Vec<u8> {
+        [&self.prefix_of(table_id)[..], &job_id.to_be_bytes()].concat()
+    }
+
     /// The ids of the tables that have marks. It reads one mark of each.
     ///
     /// # Errors

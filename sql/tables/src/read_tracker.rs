@@ -142,6 +142,8 @@ pub struct ReadTracker {
     pub has_computed_cursor: bool,
     /// The client's statement is an EXECUTE, whose arguments routines may have computed.
     pub has_computed_arguments: bool,
+    /// A schema change may have failed on a stored row. Its job reports no reads.
+    pub has_untraced_error: bool,
     recipients: Vec<Weak<Recipient>>,
     value_recipients: Vec<Weak<Recipient>>,
     fills: Vec<Weak<Fill>>,
@@ -166,7 +168,7 @@ impl ReadTracker {
     /// Call it when a statement of the client begins.
     pub fn begin_statement(&mut self) {
         (self.statement, self.settings, self.has_computed_cursor, self.values) = Default::default();
-        self.has_computed_arguments = false;
+        (self.has_computed_arguments, self.has_untraced_error) = (false, false);
         self.last_number += 1;
         self.statement_number = self.last_number;
         self.returned.reset();
@@ -212,6 +214,15 @@ impl ReadTracker {
     /// Call it before a handler reads the text of an error. That can quote a row which a filter or a constraint has seen.
     pub fn admit_error(&mut self, catalog: &SessionCatalog) {
         let mut reads = self.statement.clone();
+        if self.has_untraced_error {
+            self.returned.start();
+            self.returned.note_unknown();
+            for table in
+                catalog.snapshot.tables(catalog.database_id).filter_map(|(id, _)| catalog.snapshot.table(id))
+            {
+                reads.add(&table, table.descriptor.domiciles());
+            }
+        }
         for (id, domicile) in self.returned.places(self.returns().since) {
             catalog.snapshot.table(id).iter().for_each(|table| reads.add(table, vec![domicile]));
         }

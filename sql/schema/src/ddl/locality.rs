@@ -5,8 +5,9 @@
 
 use super::{bordered_keys, borders, draft, index};
 use crate::attached;
+use crate::domiciles::home_region_sql;
 use crate::editor::Editor;
-use crate::jobs::kinds::left_rows;
+use crate::jobs::kinds::left_rows::Sides;
 use catalog::{
     ClusterVersion, ColumnDescriptor, DatabaseDescriptor, Feature, IndexDescriptor, Locality, LocalityKind,
     TableDescriptor,
@@ -19,15 +20,9 @@ use datum::{Datum, EnumType, TypeId};
 use planner::parse::ddl::LocalityClause;
 use planner::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE};
 use std::sync::Arc;
-use tables::crossings::{Crossing, Marks};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
 use tables::residency::Rule;
-
-/// What the region column holds unless a statement says otherwise.
-pub fn home_region_sql(ty: TypeId) -> String {
-    format!("default_to_database_primary_region(gateway_region())::{ty}")
-}
 
 /// The locality that a clause asks for. Adds the hidden region column, in `state`, if it needs one and there is none.
 ///
@@ -366,12 +361,10 @@ pub async fn set(
         let old = edit.table_to_edit(id)?;
         draft::begin(edit, id).await?;
         put_in(edit, id, edit.table_to_edit(id)?, locality).await?;
-        if old.columns.len() == columns_before && !index::is_empty(edit, &old, id).await? {
-            for domicile in left_rows::domiciles(&database, &old.primary, &edit.table_to_edit(id)?.primary) {
-                Marks { kind: Crossing::Move, database_id: old.database_id, domicile }.add(&edit.txn, id).await?;
-            }
-        }
         borders::check(edit)?;
+        if old.columns.len() == columns_before {
+            Box::pin(mark_move(edit, id, &old)).await?;
+        }
         return draft::end_statement(edit, id).await;
     }
 
@@ -402,6 +395,23 @@ pub async fn set(
     let job = edit.add_job(JobDetails::BuildIndex(details)).await?;
     table.job_ids.push(job);
     edit.put_table(id, table).await
+}
+
+/// Marks both sides of a move across a border, because a commit leaves old rows on one and a rollback on the other.
+async fn mark_move(edit: &Editor<'_>, id: u32, old: &TableDescriptor) -> SqlResult<()> {
+    let (database, new) = (edit.database()?, edit.table_to_edit(id)?);
+    let Sides { left, entered } = Sides::between(&database, old, &old.primary, &new.primary);
+    if edit.run.is_dry || left.is_empty() && entered.is_empty() || index::is_empty(edit, old, id).await? {
+        return Ok(());
+    }
+
+    for marks in left {
+        marks.add(edit.txn, id).await?;
+    }
+    for marks in entered {
+        marks.commit(edit.db, id).await?;
+    }
+    Ok(())
 }
 
 /// Gives a locality to a table whose indexes have no entries yet.

@@ -19,11 +19,12 @@ use catalog::DatabaseDescriptor;
 use catalog::descriptor::ElementState;
 use datum::Datum;
 use kv::DomicileId;
+use parking_lot::Mutex;
 use planner::TableRef;
 use planner::plan::Sources;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use txn::Transaction;
+use txn::{Db, Transaction};
 
 /// Whether the statement may store values abroad.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,6 +42,7 @@ enum Passed {
 
 /// The session's share of a guard.
 pub struct GuardContext {
+    pub db: Db,
     pub catalog: Arc<SessionCatalog>,
     pub database: Arc<DatabaseDescriptor>,
     /// Present within a trigger whose rows are confined to their region. Only that trigger's function can declare an export of these.
@@ -59,7 +61,8 @@ pub struct WriteGuard {
     /// These have returned rows, and any of their columns may be stored.
     inherited: Reads,
     export: Export,
-    has_exported: Arc<AtomicBool>,
+    /// The tables and domiciles that have got a declared export.
+    exported: Arc<Mutex<BTreeSet<(u32, DomicileId)>>>,
 }
 
 /// Some columns of a table's rows in one domicile.
@@ -96,7 +99,7 @@ impl WriteGuard {
             .system_views
             .extend(sources.system_views.iter().filter_map(|name| residency::view_of_values(name)));
         let export = context.export;
-        WriteGuard { context: Arc::new(context), scanned, inherited, export, has_exported: Arc::default() }
+        WriteGuard { context: Arc::new(context), scanned, inherited, export, exported: Arc::default() }
     }
 
     /// Whether the guard has no source, and so accepts every row.
@@ -107,7 +110,7 @@ impl WriteGuard {
 
     /// Whether a row has passed only because the export was declared.
     pub fn has_exported(&self) -> bool {
-        self.has_exported.load(Relaxed)
+        !self.exported.lock().is_empty()
     }
 
     fn region_positions(&self) -> impl Iterator<Item = usize> {
@@ -192,8 +195,11 @@ impl WriteGuard {
             let domicile = kv::key::domicile_of(&key).map_err(SqlError::internal)?;
             if checked.replace(domicile) != Some(domicile)
                 && self.check(&table.name, domicile)? == Passed::AsExport
+                && self.exported.lock().insert((codec.table.id, domicile))
             {
                 let marks = Marks { kind: Crossing::Export, database_id: table.database_id, domicile };
+                Box::pin(marks.commit(&self.context.db, codec.table.id)).await?;
+                // A purge may remove that mark while a new table is still uncommitted.
                 marks.add(txn, codec.table.id).await?;
             }
         }
@@ -231,7 +237,6 @@ impl WriteGuard {
             return Ok(Passed::Freely);
         }
         let Some(leak) = leak.filter(|_| self.export == Export::Forbidden) else {
-            self.has_exported.store(true, Relaxed);
             return Ok(Passed::AsExport);
         };
 

@@ -89,6 +89,7 @@ impl Session {
 
         let may_export = identity::may_export(&self.shared.settings.lock(), &catalog);
         Some(GuardContext {
+            db: self.services.db.clone(),
             catalog,
             database,
             origin,

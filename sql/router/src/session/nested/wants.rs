@@ -35,6 +35,11 @@ impl Session {
                     Err(error) => served = Err(error),
                 }
             }
+            if let Err(error) = &served {
+                // Errors of syntax, names and privileges come before any row is read.
+                self.reads.has_untraced_error |=
+                    self.frames.history().has_changed_schema && !error.code().as_str().starts_with("42");
+            }
             answer = served.unwrap_or_else(|error| Answer::Failed(self.failure(error)));
         }
     }

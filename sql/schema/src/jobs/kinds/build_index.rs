@@ -7,7 +7,7 @@
 //! If the table becomes REGIONAL BY ROW for a policy, that is first asked about all rows.
 
 use super::fill_index::{self, Fill};
-use super::left_rows;
+use super::left_rows::{self, Sides};
 use super::move_rows::{self, Candidate};
 use super::place_rows;
 use crate::jobs::context::Context;
@@ -47,6 +47,9 @@ impl JobKind for BuildIndex {
             {
                 place_rows::ask_everywhere(worker, self, table.primary.domiciles()).await?;
             }
+            for marks in Box::pin(Sides::of_job(cx, self)).await?.entered {
+                Box::pin(marks.commit_for_job(&cx.db, id, worker.job.id)).await?;
+            }
             worker.step_table(id, |table| let_writers_fill(table, self)).await?;
 
             let table = cx.table(id).await?.ok_or_else(|| failure::table_gone(id))?;
@@ -67,8 +70,12 @@ impl JobKind for BuildIndex {
         Box::pin(async move {
             let id = self.table_id;
             let table = cx.table(id).await?.ok_or_else(|| failure::table_gone(id))?;
-            if table.primary.id == self.index_id && left_rows::of_job(cx, self).await?.contains(&part.domicile) {
-                return left_rows::mark(cx, id, &table, part.domicile).await;
+            if table.primary.id == self.index_id {
+                let left = Sides::of_job(cx, self).await?.left;
+                let Some(marks) = left.into_iter().find(|own| own.domicile == part.domicile) else {
+                    return Ok(());
+                };
+                return left_rows::mark(cx, id, &table, marks).await;
             }
             if let Some(policy) = policy_to_ask(&table, self) {
                 let catalog = cx.cache.with_database(table.database_id).await?;
@@ -166,9 +173,12 @@ fn remove_unfinished(table: &mut TableDescriptor, build: &BuildIndex) {
 
 async fn remove_replaced(worker: &Worker, build: &BuildIndex) -> SqlResult<()> {
     worker.wait_for_older(&build.objects()).await?;
-    let left = left_rows::of_job(&worker.cx, build).await?;
+    let Sides { left, entered } = Box::pin(Sides::of_job(&worker.cx, build)).await?;
     if !left.is_empty() {
-        Box::pin(everywhere(worker, build, left)).await?;
+        Box::pin(everywhere(worker, build, left.iter().map(|marks| marks.domicile).collect())).await?;
+    }
+    for marks in entered {
+        Box::pin(marks.withdraw(&worker.cx.db, build.table_id, worker.job.id)).await?;
     }
 
     let remove = |all: &mut Descriptors| {

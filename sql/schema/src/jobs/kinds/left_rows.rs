@@ -1,4 +1,6 @@
-//! Marks the rows that a table leaves behind when SET LOCALITY takes it across a border, for residency reports (`tables::crossings`).
+//! Marks the rows that SET LOCALITY leaves behind a border, for residency reports (`tables::crossings`).
+//!
+//! A move that succeeds leaves old rows in the table's former domiciles. One that fails or is cancelled leaves its copies in the new ones.
 
 use crate::jobs::context::Context;
 use catalog::job::BuildIndex;
@@ -8,46 +10,69 @@ use tables::crossings::{Crossing, Marks};
 use tables::error::SqlResult;
 use txn::{ScanOptions, Values};
 
-/// The domiciles of the primary index `old` that may not keep all rows of the one that replaces it.
-pub fn domiciles(database: &DatabaseDescriptor, old: &IndexDescriptor, new: &IndexDescriptor) -> Vec<DomicileId> {
-    let mut left = old.domiciles();
-    left.retain(|from| new.domiciles().into_iter().any(|to| !database.reach(to).covers(database.reach(*from))));
-    left
+/// The marks of the domiciles on both sides of a move.
+#[derive(Default)]
+pub struct Sides {
+    /// They may not keep all rows after the move.
+    pub left: Vec<Marks>,
+    /// They could not store all rows before it.
+    pub entered: Vec<Marks>,
 }
 
-/// As `domiciles`, from the time that a job has swapped the primary indexes until it forgets the old one.
-///
-/// # Errors
-/// The catalog does not answer.
-pub async fn of_job(cx: &Context, build: &BuildIndex) -> SqlResult<Vec<DomicileId>> {
-    // A new region column leaves each row in its region.
-    if build.old_locality.is_none() || build.added_column_id != 0 {
-        return Ok(Vec::new());
+impl Sides {
+    /// `old` and `new` are primary indexes of `table`.
+    pub fn between(
+        database: &DatabaseDescriptor,
+        table: &TableDescriptor,
+        old: &IndexDescriptor,
+        new: &IndexDescriptor,
+    ) -> Sides {
+        let beyond = |own: &IndexDescriptor, other: &IndexDescriptor| -> Vec<Marks> {
+            let is_beyond = |own: &DomicileId| {
+                other.domiciles().into_iter().any(|other| !database.reach(other).covers(database.reach(*own)))
+            };
+            let marks = |domicile| Marks { kind: Crossing::Move, database_id: table.database_id, domicile };
+            own.domiciles().into_iter().filter(is_beyond).map(marks).collect()
+        };
+        Sides { left: beyond(old, new), entered: beyond(new, old) }
     }
-    let table = cx.table(build.table_id).await?.filter(|table| table.primary.id == build.index_id);
-    let Some(table) = table else { return Ok(Vec::new()) };
 
-    let old = table.new_primary.as_ref().filter(|old| old.id < build.index_id);
-    let both = old.zip(cx.database(table.database_id).await?);
-    Ok(both.map_or_else(Vec::new, |(old, database)| domiciles(&database, old, &table.primary)))
+    /// Both are empty once the job has forgotten the old primary index.
+    ///
+    /// # Errors
+    /// The catalog does not answer.
+    pub async fn of_job(cx: &Context, build: &BuildIndex) -> SqlResult<Sides> {
+        // A new region column leaves each row in its region.
+        if build.old_locality.is_none() || build.added_column_id != 0 {
+            return Ok(Sides::default());
+        }
+        let Some(table) = cx.table(build.table_id).await? else { return Ok(Sides::default()) };
+        let (old, new) = match table.new_primary.as_deref() {
+            Some(new) if new.id == build.index_id => (&table.primary, new),
+            Some(old) if table.primary.id == build.index_id && old.id < build.index_id => {
+                (old, &table.primary)
+            }
+            _ => return Ok(Sides::default()),
+        };
+        let database = cx.database(table.database_id).await?;
+        Ok(database.map_or_else(Sides::default, |database| Sides::between(&database, &table, old, new)))
+    }
 }
 
-/// Marks a domicile if the replaced primary index has a row there. Call it where those rows may be read, once nobody writes them.
+/// Marks a left domicile if the replaced primary index has a row there. Call it where those rows may be read, once nobody writes them.
 ///
 /// # Errors
 /// The domicile does not answer.
-pub async fn mark(cx: &Context, id: u32, table: &TableDescriptor, domicile: DomicileId) -> SqlResult<()> {
+pub async fn mark(cx: &Context, id: u32, table: &TableDescriptor, marks: Marks) -> SqlResult<()> {
     let Some(old) = &table.new_primary else { return Ok(()) };
-    let one = ScanOptions { keys_max: 1, values: Values::None, ..Default::default() };
-    let (txn, mut unread) = (cx.db.begin(Default::default()), Some(key::index_span(domicile, id, old.id)));
+    let mut unread = Some(key::index_span(marks.domicile, id, old.id));
     while let Some(span) = unread {
-        let page = txn.scan(span, one.clone()).await?;
+        let page =
+            cx.db.scan(span, ScanOptions { keys_max: 1, values: Values::None, ..Default::default() }).await?;
         if !page.rows.is_empty() {
-            Marks { kind: Crossing::Move, database_id: table.database_id, domicile }.add(&txn, id).await?;
-            break;
+            return marks.commit(&cx.db, id).await;
         }
         unread = page.resume;
     }
-    txn.commit().await?;
     Ok(())
 }
