@@ -12,7 +12,7 @@ mod policy;
 
 pub use gain::{Access, Gain, Regions, Widening, named_tables};
 
-use catalog::{DatabaseDescriptor, LocalityKind, TableDescriptor};
+use catalog::{ColumnDescriptor, DatabaseDescriptor, LocalityKind, TableDescriptor};
 use gain::Borders;
 use policy::{Comparisons, Enforced};
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,10 +107,15 @@ fn of_locality(borders: Borders<'_>, old: &TableDescriptor, new: &TableDescripto
         Placement::Region(home) => vec![home],
         Placement::ByRow { .. } => borders.staying().collect(),
     };
+    let is_implicit = |column: &ColumnDescriptor| {
+        let default = crate::domiciles::home_region_sql(datum::TypeId(column.type_oid));
+        column.default_sql == Some(default) || planner::policy::used_by(column).is_some()
+    };
     let is_first_placement = |column_id| {
         matches!(before, Placement::Region(_))
             && old.locality.region.is_empty()
             && old.column(column_id).is_none()
+            && new.column(column_id).is_none_or(is_implicit)
     };
 
     let gain = |home| match after {
