@@ -3,7 +3,7 @@
 # shellcheck shell=bash source=e2e-kind/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-# On any nodes: what matters here is which cells have a row, not where they are.
+# The selector adds to the label of each region.
 cells='cells: 3, nodeSelector: {kubernetes.io/os: linux}, resources: {requests: {cpu: 20m, memory: 128Mi}}'
 people='{name: people, locality: RegionalByRow, residency: {module: by_country, columns: [country]}}'
 # shop PRIMARY PLACEMENT TABLE
