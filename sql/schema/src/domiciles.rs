@@ -10,6 +10,11 @@ use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
 
+/// The value of the hidden region column, unless a statement says otherwise.
+pub(crate) fn home_region_sql(ty: datum::TypeId) -> String {
+    format!("default_to_database_primary_region(gateway_region())::{ty}")
+}
+
 /// All databases, by their name rows. These are complete once the upgrade is finished.
 ///
 /// # Errors

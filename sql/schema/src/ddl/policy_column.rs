@@ -3,6 +3,7 @@
 
 use super::policy::{check_names, undefined, version_must_rest};
 use super::{index, locality};
+use crate::domiciles::home_region_sql;
 use crate::editor::Editor;
 use catalog::job::{JobDetails, PlaceRows};
 use catalog::partitioning::PartitionsByRow;
@@ -189,7 +190,7 @@ pub async fn drop_residency(
     let Some(region) = table.columns.iter_mut().find(|c| Some(c.id) == in_force) else {
         return edit.put_table(id, table).await;
     };
-    let default_sql = Some(locality::home_region_sql(TypeId(region.type_oid)));
+    let default_sql = Some(home_region_sql(TypeId(region.type_oid)));
     if edit.schema.has_made(id) {
         (region.generated_sql, region.default_sql) = (None, default_sql);
         table.is_residency_within_super_region = false;
