@@ -368,6 +368,16 @@ async fn new_tables_get_the_placement_of_their_model(eu: &Client) {
     run(eu, interleaved).await;
     assert_eq!(placements(eu, "firms%").await, BY_POLICY);
 
+    let referring = "create table visits (n int, person uuid, region meridian_internal_region not null,
+            foreign key (region, person) references people (meridian_region, id))
+            partition by list (n) locality regional by row as region;
+        create table visits_1 partition of visits for values in (1);
+        insert into visits select 1, id, meridian_region from people";
+    run(eu, referring).await;
+    refused(eu, "create table visits_2 partition of visits default locality global", "42P16", "foreign key")
+        .await;
+    run(eu, "drop table visits").await;
+
     run(eu, "alter table events rename country to land").await;
     run(eu, "create table later partition of events default").await;
     assert_eq!(placements(eu, "later").await, BY_POLICY.replace("country", "land"));

@@ -100,9 +100,14 @@ pub fn check_key_confinement(
 
 /// A table has two places while a job moves it, and may end in either.
 fn places<'d>(database: &'d DatabaseDescriptor, table: &TableDescriptor) -> impl Iterator<Item = Place<'d>> {
-    let place = |index: &IndexDescriptor| match index.partitions.is_empty() {
-        true => database.region_of(DomicileId(index.domicile_id)).map_or(Place::Everywhere, Place::Region),
-        false => Place::ByRow(index.region_column_id),
+    let of_partitions = table.partitions_by_row().map(|by_row| Place::ByRow(by_row.column_id));
+    let place = move |index: &IndexDescriptor| {
+        of_partitions.unwrap_or_else(|| match index.partitions.is_empty() {
+            true => {
+                database.region_of(DomicileId(index.domicile_id)).map_or(Place::Everywhere, Place::Region)
+            }
+            false => Place::ByRow(index.region_column_id),
+        })
     };
     std::iter::once(&table.primary).chain(table.new_primary.as_deref()).map(place)
 }

@@ -350,7 +350,8 @@ pub fn check_names(
     columns: &[&ColumnDescriptor],
 ) -> SqlResult<()> {
     const HINT: &str = "Names are as \\d shows them. Add the column or the region first, \
-        or correct the settings with ALTER POLICY MODULE ... REPLACE.";
+        or correct the settings with ALTER POLICY MODULE ... REPLACE. \
+        To name a column before it is renamed, SET check_function_bodies = off.";
     let catalog = edit.snapshot();
     let Some(module) = catalog.policy_module(id) else { return Ok(()) };
     let unmatched =

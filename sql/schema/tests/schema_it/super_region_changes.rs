@@ -253,9 +253,6 @@ fn a_refused_or_explained_change_changes_nothing() {
 
         let hint = client.hint(&alter("DROP SUPER REGION uk")).await;
         assert_eq!(hint, "The database has these super regions: \"eu\".");
-        client.lines("CREATE TABLE u (id int) LOCALITY REGIONAL BY TABLE IN eu").await;
-        assert!(client.lines("SHOW CREATE TABLE u").await.concat().contains("REGIONAL BY TABLE IN \"fra\""));
-        client.lines("DROP TABLE u").await;
 
         let plan = client.lines(&format!("EXPLAIN {}", alter(LONDON_LEAVES))).await.join("\n");
         assert!(plan.contains("rows of \"lon\" may now be stored in \"lon\" and nowhere else"), "{plan}");
@@ -263,6 +260,9 @@ fn a_refused_or_explained_change_changes_nothing() {
         client.lines("SET ROLE guest").await;
         assert_eq!(client.refusal(&alter("DROP SUPER REGION eu")).await, "42501");
         assert_eq!(world.descriptors().await, before);
+
+        client.lines("RESET ROLE; CREATE TABLE u (id int) LOCALITY REGIONAL BY TABLE IN eu").await;
+        assert!(client.lines("SHOW CREATE TABLE u").await.concat().contains("REGIONAL BY TABLE IN \"fra\""));
     });
 }
 
