@@ -125,7 +125,8 @@ async fn exports(cx: &Context, step: &Step) -> SqlResult<Vec<Export>> {
     let history = cx.histories.read(&cx.db, step.about.database_id, step.start(), step.window.to).await?;
     let mut marks = Vec::new();
     for (database_id, database) in history.bordered_databases() {
-        let domiciles = domiciles_of(database).into_iter().filter(|own| step.about.homes.contains_key(&own.0));
+        let domiciles =
+            domiciles_of(database).into_iter().filter(|own| step.about.homes.contains_key(&own.0));
         marks.extend(domiciles.map(|domicile| Marks { kind: Crossing::Export, database_id, domicile }));
     }
 
