@@ -42,7 +42,7 @@ test('stray rows are named with their cell and their domicile', () => {
 });
 
 test('every finding and every place of the format has a sentence', async () => {
-  const about = { cell: 4, table: 't', region: 'r', super_region: 's', job: 1, count: 1, domicile: 18 };
+  const about = { cell: 4, table: 't', module: 'm', region: 'r', super_region: 's', job: 1, count: 1, domicile: 18 };
   for (const kind of await variants('judge.rs', 'Finding')) {
     for (const place of await variants('attestation.rs', 'Place')) {
       const { text } = describeFinding(REPORT, { [kind]: { ...about, find: { domicile: 18, place, count: 1 } } });
