@@ -368,9 +368,9 @@ async fn new_tables_get_the_placement_of_their_model(eu: &Client) {
     run(eu, interleaved).await;
     assert_eq!(placements(eu, "firms%").await, BY_POLICY);
 
-    let referring = "create table visits (n int, person uuid, region meridian_internal_region not null,
-            foreign key (region, person) references people (meridian_region, id))
+    let referring = "create table visits (n int, person uuid, region meridian_internal_region not null)
             partition by list (n) locality regional by row as region;
+        alter table visits add foreign key (region, person) references people (meridian_region, id);
         create table visits_1 partition of visits for values in (1);
         insert into visits select 1, id, meridian_region from people";
     run(eu, referring).await;
