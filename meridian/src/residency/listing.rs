@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::crossings::{Crossing, Marks, are_exports_acknowledged};
 use tables::policy::{self, Purpose};
 use tables::snapshot::CatalogSnapshot;
-use tables::{SqlResult, residency};
+use tables::{SqlResult, SqlState, residency};
 use txn::Db;
 
 /// By name. `catalog` has all of the database.
@@ -41,8 +41,11 @@ pub fn tables(catalog: &CatalogSnapshot, database_id: u32, database: &DatabaseDe
     all
 }
 
-/// Sorted. `catalog` has all of the database.
-pub fn omissions(catalog: &CatalogSnapshot, database_id: u32) -> Vec<Omission> {
+/// Lists the gaps in a database's rules, sorted. `catalog` has all of the database.
+///
+/// # Errors
+/// 54000: the names in a module's settings cannot be checked in time.
+pub fn omissions(catalog: &CatalogSnapshot, database_id: u32) -> SqlResult<Vec<Omission>> {
     let (mut all, mut protected_roots, mut asked) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let root_id = |id: u32| {
         std::iter::successors(Some(id), |id| catalog.table(*id)?.descriptor.parent_id()).last().unwrap_or(id)
@@ -53,9 +56,12 @@ pub fn omissions(catalog: &CatalogSnapshot, database_id: u32) -> Vec<Omission> {
         let Some(module) = catalog.policy_module(used.module).filter(|_| asked.insert(used.module)) else {
             continue;
         };
-        // A module that cannot be asked lets no row be written or leave.
         let columns: Vec<_> = used.columns.iter().filter_map(|name| table.column_by_name(name)).collect();
-        let unmatched = policy::unmatched_names(catalog, module, table, &columns).unwrap_or_default();
+        let unmatched = match policy::unmatched_names(catalog, module, table, &columns) {
+            Err(error) if error.code() == SqlState::PROGRAM_LIMIT_EXCEEDED => return Err(error),
+            // A module that cannot be loaded lets no row be written or leave.
+            found => found.unwrap_or_default(),
+        };
         if unmatched.iter().any(|name| name.is_unknown) {
             all.insert(Omission::Name { module: module.descriptor.name.clone() });
         }
@@ -67,7 +73,7 @@ pub fn omissions(catalog: &CatalogSnapshot, database_id: u32) -> Vec<Omission> {
             all.insert(Omission::Partition { table: qualified_name(catalog, table) });
         }
     }
-    all.into_iter().collect()
+    Ok(all.into_iter().collect())
 }
 
 fn qualified_name(catalog: &CatalogSnapshot, table: &TableDescriptor) -> String {

@@ -127,7 +127,7 @@ impl Reporter {
             unverified,
             slots,
             crossed,
-            omissions: listing::omissions(catalog, database_id),
+            omissions: listing::omissions(catalog, database_id)?,
         })
     }
 
