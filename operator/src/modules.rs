@@ -180,6 +180,7 @@ impl Modules {
             }
             Some(database) => (self.stewards.charge(&database), Approvals::of(&database.spec)),
         };
+
         let silent = |why: String| {
             tracing::info!(module = module.name_any(), why, "the database is asked again soon");
             waits("DatabaseSilent", format!("Database {} does not answer now", names.database))
@@ -196,6 +197,7 @@ impl Modules {
             }
             Err(error) => return Ok(silent(explain(&error))),
         };
+
         let kept = match pulled_before(&sql, module).await.transpose() {
             Some(found) => found,
             None if charge.converges() => charge.run(self.keep(&mut sql, module, &approvals, said)).await,
@@ -204,6 +206,7 @@ impl Modules {
         if kept.is_ok() {
             self.artifacts.forget(module);
         }
+
         match kept {
             Err(SqlProblem::Operator(error)) => Err(error),
             Err(SqlProblem::Refused { reason, message }) => {

@@ -340,6 +340,7 @@ pub async fn place_tables(
         let sql = "select schema_name, table_name, locality, state, residency from meridian_catalog.tables
             where database = $1";
         let found = admin.query(sql, &[&database.name]).await.map_err(not_now)?;
+
         let mut owner = None;
         for table in database.tables.iter().flatten() {
             let (schema, name) = table.name.split_once('.').unwrap_or(("public", &table.name));
@@ -356,6 +357,7 @@ pub async fn place_tables(
             if row.get::<_, Option<&str>>(2) == Some(&wanted) {
                 continue;
             }
+
             let client = match owner.take() {
                 Some(client) => client,
                 None => sessions.open(&database.name).await.map_err(not_now)?,

@@ -182,9 +182,9 @@ pub fn explain(error: &tokio_postgres::Error) -> String {
 /// The routers that a connection may use.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Route {
-    /// Those of the shared Service. A script needs them, because it may insert rows.
+    /// The routers behind the shared Service. A script needs them, because it may insert rows.
     Shared,
-    /// Also those of other regions, if the shared Service does not answer.
+    /// The routers of other regions too, if the shared Service does not answer.
     AnyRegion,
 }
 
@@ -356,6 +356,7 @@ pub async fn run_scripts(
     if texts.is_empty() {
         return Ok(None);
     }
+
     let done = admin.query(SCRIPTS_DONE, &[]).await.map_err(|e| SqlProblem::NotServing(explain(&e)))?;
     for text in texts {
         if text.has_run(&done) {
@@ -369,11 +370,13 @@ pub async fn run_scripts(
         if let Some(statement) = transaction_statement(&text.sql) {
             return failed(format!("it has `{statement}`, and each script is one transaction: remove that"));
         }
+
         let Some(login) = logins.iter().find(|l| l.role == text.owner) else { continue };
         let owner = match server.connect(&login.role, &login.password, &text.database, Route::Shared).await {
             Err(e) if is_shut_out(&e) => return failed(explain(&e)),
             other => other.map_err(|e| SqlProblem::NotServing(explain(&e)))?,
         };
+
         let (database, name) = (quoted(&text.database), literal(&text.name));
         let record = format!("alter database {database} record script {name} hash '{hash}'");
         let whole = format!("begin;\n{}\n;{record};\ncommit", text.sql);

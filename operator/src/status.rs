@@ -53,6 +53,7 @@ pub fn status(seen: &Seen<'_>, now: Time) -> DatabaseStatus {
     let regions: Vec<RegionStatus> = spec.regions.iter().map(region).collect();
     let (ready, wanted) =
         (regions.iter().map(|r| r.ready).sum::<i32>(), regions.iter().map(|r| r.cells).sum());
+
     let overview = match seen.cluster {
         Cluster::Running(overview) => Some(overview),
         _ => None,
@@ -80,6 +81,7 @@ pub fn status(seen: &Seen<'_>, now: Time) -> DatabaseStatus {
         backups: seen.backups.restorable(seen.database),
         ..Default::default()
     };
+
     let old = seen.database.status.as_ref().map(|s| s.conditions.as_slice()).unwrap_or_default();
     let new = [
         (CONDITION_READY, serves(seen, ready, wanted)),

@@ -60,7 +60,7 @@ pub struct Caller {
     pub watch: OnceLock<Watch>,
     /// The reads of its routines so far.
     pub reads: SharedReads,
-    /// Those of them that can reach the results of the routines.
+    /// The part of `reads` that can reach the results of the routines.
     pub values: SharedReads,
     /// A handler may keep its rows after a routine has failed, so each row must arrive before the next call.
     pub keeps_partial_rows: bool,

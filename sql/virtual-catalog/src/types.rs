@@ -188,6 +188,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             );
         }
     }
+
     for (ty, d) in enums(catalog) {
         let selected = &rows.selected;
         let is_wanted =
@@ -197,6 +198,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         array_row(rows, ty, &d.name, schema, d.owner);
     }
     super::user_types::pg_type(rows, catalog);
+
     for (id, table) in rows.selected.tables_and_views(catalog) {
         let (ty, name, schema, owner) =
             (TypeKind::TableRow.type_id(id), &table.name, table.schema_id, table.owner);

@@ -52,7 +52,7 @@ mod key_layout;
 mod distribution;
 mod interleave;
 mod isolation;
-pub(crate) mod locality;
+mod locality;
 pub use locality::{check_by_row, settle_and_check as settle_unique_keys};
 mod partitions;
 mod policy;

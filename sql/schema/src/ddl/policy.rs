@@ -224,6 +224,7 @@ async fn store(
         );
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
     }
+
     let mut new = PolicyModuleDescriptor {
         sha256: Sha256::digest(&code).to_vec(),
         code_bytes: u32::try_from(code.len()).unwrap_or(u32::MAX),
@@ -240,6 +241,7 @@ async fn store(
         Policy::ShardKey(_) => PolicyKind::ShardKey,
         Policy::Residency(_) => PolicyKind::Residency,
     } as i32;
+
     for line in &loaded.log {
         edit.notice(format!("policy module \"{}\": {line}", new.name));
     }
