@@ -133,6 +133,15 @@ impl DatabaseDescriptor {
         })
     }
 
+    /// As a home, a super region's name means one member: the primary region if it belongs, or else the first.
+    pub fn home_named<'a>(&'a self, name: &'a str) -> &'a str {
+        match self.super_region(name).filter(|_| self.region(name).is_none()) {
+            Some(named) if named.contains(&self.primary_region) => &self.primary_region,
+            Some(named) => named.regions.first().map_or(name, String::as_str),
+            None => name,
+        }
+    }
+
     /// The survival goal of rows whose home is `region`.
     pub fn survival_goal_of(&self, region: &str) -> SurvivalGoal {
         let with_own_goal = self.super_region_of(region).filter(|it| it.survival.is_some());

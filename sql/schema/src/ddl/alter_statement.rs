@@ -62,6 +62,7 @@ pub async fn alter(
     };
     edit.covered(id)?;
     edit.let_jobs_end(id)?;
+    edit.run.has_several_actions = actions.len() > 1;
     let actions = &super::not_null::resolve(edit, &table, actions)?;
     if table.is_in_partition_tree() {
         return Box::pin(super::partitions::alter_table(edit, id, name, actions)).await;

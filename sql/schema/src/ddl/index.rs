@@ -420,14 +420,21 @@ pub async fn is_unfilled(edit: &Editor<'_>, table: &TableDescriptor, table_id: u
 pub async fn is_empty(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<bool> {
     Ok(stored_rows(edit, table, table_id).await? == Rows::None)
 }
+
+pub fn may_have_written(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> bool {
+    table.domiciles().into_iter().any(|d| edit.txn.may_have_written(&kv::key::table_span(d, table_id)))
+}
+
 pub async fn stored_rows(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<Rows> {
     let (database, region) = (edit.database()?, edit.txn.gateway_region());
     let is_new = edit.schema.has_made(table_id);
     let table = table.rewrite.as_ref().filter(|_| table.is_draft()).map_or(table, |rewrite| &rewrite.other);
     // It must see what it has written itself.
-    let has_written =
-        table.domiciles().into_iter().any(|d| edit.txn.may_have_written(&kv::key::table_span(d, table_id)));
-    let reader = if is_new || has_written { edit.txn.clone() } else { edit.outside_reader() };
+    let reader = if is_new || may_have_written(edit, table, table_id) {
+        edit.txn.clone()
+    } else {
+        edit.outside_reader()
+    };
     let looks = table.primary.domiciles().into_iter().map(|domicile| {
         let (reader, is_hidden) = (&reader, !is_new && database.hides(domicile, region));
         let span = kv::key::index_span(domicile, table_id, table.primary.id);

@@ -3,10 +3,12 @@
 //! Another locality is another place in the keyspace: a table with rows gets a new primary index there, which is built while others
 //! write and takes the old one's place (`jobs::kinds::build_index`).
 
-use super::{bordered_keys, borders, draft, index};
+use super::index::{self, Rows};
+use super::{bordered_keys, borders, draft};
 use crate::attached;
 use crate::domiciles::home_region_sql;
 use crate::editor::Editor;
+use crate::inspect::Inspector;
 use crate::jobs::kinds::left_rows::Sides;
 use catalog::{
     ClusterVersion, ColumnDescriptor, DatabaseDescriptor, Feature, IndexDescriptor, Locality, LocalityKind,
@@ -48,7 +50,7 @@ pub fn resolve(
     match clause {
         LocalityClause::Global => Ok(Locality::global()),
         LocalityClause::ByTable { region: None } => Ok(Locality::by_table("")),
-        LocalityClause::ByTable { region: Some(name) } => match database.region(home_in(database, name)) {
+        LocalityClause::ByTable { region: Some(name) } => match database.region(database.home_named(name)) {
             Some(region) if !region.closed => Ok(Locality::by_table(&region.name)),
             _ => Err(unknown_region(database, name)),
         },
@@ -107,15 +109,6 @@ pub fn of_temporary(edit: &Editor<'_>, schema_id: u32) -> SqlResult<Option<Local
     let region =
         database.region(own).filter(|region| !region.closed && region.name != database.primary_region);
     Ok(region.map(|region| LocalityClause::ByTable { region: Some(region.name.clone()) }))
-}
-
-/// As a home, a super region's name means one member: the primary region if it belongs, or else the first.
-fn home_in<'a>(database: &'a DatabaseDescriptor, name: &'a str) -> &'a str {
-    match database.super_region(name).filter(|_| database.region(name).is_none()) {
-        Some(named) if named.contains(&database.primary_region) => &database.primary_region,
-        Some(named) => named.regions.first().map_or(name, String::as_str),
-        None => name,
-    }
 }
 
 fn unknown_region(database: &DatabaseDescriptor, region: &str) -> SqlError {
@@ -279,7 +272,7 @@ pub enum Move {
 impl Move {
     /// A job follows the commit only if its failure leaves nothing of the transaction behind.
     pub fn of(edit: &Editor<'_>) -> Move {
-        let is_all = attached::is_lone(edit) && !edit.schema.has_changes();
+        let is_all = attached::is_lone(edit) && !edit.run.has_several_actions && !edit.schema.has_changes();
         if is_all || !attached::is_allowed(edit) { Move::AfterCommit } else { Move::WithStatement }
     }
 }
@@ -359,12 +352,15 @@ pub async fn set(
         table.columns[columns_before..].iter_mut().for_each(|column| column.set_state(ElementState::Public));
         edit.put_table(id, table).await?;
         let old = edit.table_to_edit(id)?;
+        let sides = match old.columns.len() == columns_before {
+            true => Box::pin(crossed_sides(edit, id, &old, &locality)).await?,
+            false => Sides::default(),
+        };
+
         draft::begin(edit, id).await?;
         put_in(edit, id, edit.table_to_edit(id)?, locality).await?;
         borders::check(edit)?;
-        if old.columns.len() == columns_before {
-            Box::pin(mark_move(edit, id, &old)).await?;
-        }
+        Box::pin(mark_move(edit, id, sides)).await?;
         return draft::end_statement(edit, id).await;
     }
 
@@ -397,14 +393,42 @@ pub async fn set(
     edit.put_table(id, table).await
 }
 
-/// Marks both sides of a move across a border, because a commit leaves old rows on one and a rollback on the other.
-async fn mark_move(edit: &Editor<'_>, id: u32, old: &TableDescriptor) -> SqlResult<()> {
-    let (database, new) = (edit.database()?, edit.table_to_edit(id)?);
-    let Sides { left, entered } = Sides::between(&database, old, &old.primary, &new.primary);
-    if edit.run.is_dry || left.is_empty() && entered.is_empty() || index::is_empty(edit, old, id).await? {
-        return Ok(());
+/// The domiciles between which a move takes rows across a border. An empty table has none, and is held so that it stays empty.
+async fn crossed_sides(
+    edit: &mut Editor<'_>,
+    id: u32,
+    table: &TableDescriptor,
+    to: &Locality,
+) -> SqlResult<Sides> {
+    let (database, mut moved) = (edit.database()?, table.primary.clone());
+    place(&database, to, table, &mut moved)?;
+    let sides = Sides::between(&database, table, &table.primary, &moved);
+    if edit.run.is_dry || sides.left.is_empty() && sides.entered.is_empty() {
+        return Ok(Sides::default());
+    }
+    if has_rows(edit, id, table).await? {
+        return Ok(sides);
     }
 
+    attached::hold(edit, &[id]).await?;
+    Ok(if has_rows(edit, id, table).await? { sides } else { Sides::default() })
+}
+
+/// Rows that this region may not read are counted in their own.
+async fn has_rows(edit: &Editor<'_>, id: u32, table: &TableDescriptor) -> SqlResult<bool> {
+    match index::stored_rows(edit, table, id).await? {
+        Rows::None => Ok(false),
+        Rows::Some => Ok(true),
+        Rows::Hidden if index::may_have_written(edit, table, id) => Ok(true),
+        Rows::Hidden => {
+            let inspector = Inspector { db: edit.db, catalog: &edit.catalog };
+            Ok(inspector.estimate(id, &table.primary).await?.iter().any(|rows| *rows > 0))
+        }
+    }
+}
+
+/// Marks both sides of a move across a border, because a commit leaves old rows on one and a rollback on the other.
+async fn mark_move(edit: &Editor<'_>, id: u32, Sides { left, entered }: Sides) -> SqlResult<()> {
     for marks in left {
         marks.add(edit.txn, id).await?;
     }

@@ -50,6 +50,8 @@ pub struct Run {
     pub has_failed: bool,
     /// A lone statement has filled or converted a small table. Its next attempt leaves that to a job, which needs the same keys.
     pub has_written_rows: bool,
+    /// The statement is an ALTER TABLE with a list of actions, which succeed or fail together.
+    pub has_several_actions: bool,
     /// The statement is only explained.
     pub is_dry: bool,
     /// What a dry run would have done to the rows of tables in its own transaction.
@@ -69,6 +71,7 @@ impl Run {
             jobs_ended: Vec::new(),
             has_failed: false,
             has_written_rows: false,
+            has_several_actions: false,
             is_dry: false,
             skipped_work: Vec::new(),
             loads: Default::default(),
