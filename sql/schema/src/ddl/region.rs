@@ -484,7 +484,7 @@ fn refuse_side_effects(
 ) -> SqlResult<()> {
     let is_declared =
         edit.session.may_export || matches!(change, RegionChange::Place { .. } | RegionChange::Super(_));
-    if is_declared || edit.is_dry_run() || edit.snapshot().tables(id).next().is_none() {
+    if is_declared || edit.is_dry_run() {
         return Ok(());
     }
 

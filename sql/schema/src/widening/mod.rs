@@ -32,8 +32,8 @@ pub fn between(before: &CatalogSnapshot, after: &CatalogSnapshot, database_id: u
 
     let mut found: BTreeMap<Gain, BTreeSet<String>> = BTreeMap::new();
     for (home, new_home) in homes(borders) {
-        // A new database gets its first borders freely.
-        if !tables.is_empty() || old.super_region_of(home).is_some() {
+        // A new database gets its first borders freely. But a database without tables may store the rows of dropped ones.
+        if !tables.is_empty() || home != new_home || old.super_region_of(home).is_some() {
             found.extend(borders.moved(Access::Store, home, [new_home]).map(|gain| (gain, BTreeSet::new())));
         }
     }
