@@ -275,10 +275,10 @@ impl History {
         all
     }
 
-    /// The databases that have a border between their regions at the end of the window, with their ids.
+    /// The databases that have a border at the end of the window, with their ids.
     pub fn bordered_databases(&self) -> impl Iterator<Item = (u32, &DatabaseDescriptor)> {
         self.objects.iter().filter_map(|(id, stages)| match stages.last()?.kind()? {
-            DescriptorKind::Database(own) if is_open(own) && own.has_inner_border() => Some((*id, own)),
+            DescriptorKind::Database(own) if is_open(own) && own.confines_any() => Some((*id, own)),
             _ => None,
         })
     }

@@ -8,7 +8,7 @@ use catalog::{TableDescriptor, reserved};
 use datum::text_format::parse_bool;
 use kv::{DomicileId, Span, Timestamp, encoding, key};
 use prost::Message;
-use txn::{Db, ScanOptions, Transaction};
+use txn::{Db, ScanOptions, Transaction, TxnError};
 
 /// The storage parameter by which the owner of a table accepts that it holds exported values.
 pub const ACKNOWLEDGED: &str = "exports_acknowledged";
@@ -47,6 +47,10 @@ pub fn are_exports_acknowledged(table: &TableDescriptor) -> bool {
     parameters.any(|(name, value)| name == ACKNOWLEDGED && parse_bool(value).is_ok_and(|is_on| is_on))
 }
 
+async fn put_mark(txn: &Transaction, key: Vec<u8>) -> Result<(), TxnError> {
+    txn.put(key, Mark { at: txn.read_ts(), purge_id: 0 }.encode_to_vec()).await
+}
+
 impl Marks {
     fn prefix(self) -> Vec<u8> {
         let mut prefix = key::index_prefix(self.domicile, reserved::TABLE_CROSSINGS, self.kind as u32);
@@ -62,9 +66,8 @@ impl Marks {
 
     /// # Errors
     /// As `Transaction::put`.
-    pub async fn add(self, txn: &Transaction, table_id: u32) -> SqlResult<()> {
-        let key = [&self.prefix_of(table_id)[..], &txn.id().0].concat();
-        Ok(txn.put(key, Mark { at: txn.read_ts(), purge_id: 0 }.encode_to_vec()).await?)
+    pub async fn add(self, txn: &Transaction, table_id: u32) -> Result<(), TxnError> {
+        put_mark(txn, [&self.prefix_of(table_id)[..], &txn.id().0].concat()).await
     }
 
     /// Commits a mark at once. Call it before values are sent abroad, because they stay in the files there after a rollback.
@@ -72,10 +75,7 @@ impl Marks {
     /// # Errors
     /// The domicile does not answer.
     pub async fn commit(self, db: &Db, table_id: u32) -> SqlResult<()> {
-        let txn = db.begin(Default::default());
-        self.add(&txn, table_id).await?;
-        txn.commit().await?;
-        Ok(())
+        Ok(db.run(Default::default(), |txn| async move { self.add(&txn, table_id).await }).await?)
     }
 
     /// Commits a mark that `withdraw` can remove, for a job whose rows are misplaced only if it fails.
@@ -83,20 +83,15 @@ impl Marks {
     /// # Errors
     /// The domicile does not answer.
     pub async fn commit_for_job(self, db: &Db, table_id: u32, job_id: u64) -> SqlResult<()> {
-        let txn = db.begin(Default::default());
-        txn.put(self.job_key(table_id, job_id), Mark { at: txn.read_ts(), purge_id: 0 }.encode_to_vec())
-            .await?;
-        txn.commit().await?;
-        Ok(())
+        let put = |txn: Transaction| async move { put_mark(&txn, self.job_key(table_id, job_id)).await };
+        Ok(db.run(Default::default(), put).await?)
     }
 
     /// # Errors
     /// The domicile does not answer.
     pub async fn withdraw(self, db: &Db, table_id: u32, job_id: u64) -> SqlResult<()> {
-        let txn = db.begin(Default::default());
-        txn.delete(self.job_key(table_id, job_id)).await?;
-        txn.commit().await?;
-        Ok(())
+        let delete = |txn: Transaction| async move { txn.delete(self.job_key(table_id, job_id)).await };
+        Ok(db.run(Default::default(), delete).await?)
     }
 
     fn job_key(self, table_id: u32, job_id: u64) -> Vec<u8> {

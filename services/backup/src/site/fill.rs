@@ -290,16 +290,11 @@ impl<'a> Filling<'a> {
             Medium::Database(db) => old.table_ids(&records::reader(db, self.part.moment)).await?,
         };
         let ids: BTreeSet<u32> = ids.into_iter().filter_map(|id| self.transplant.new_id(id)).collect();
-        if ids.is_empty() {
-            return Ok(());
-        }
 
         let new = Marks { database_id: destination.database_id, domicile: self.new, ..old };
-        let txn = self.cx.db.begin(Default::default());
         for id in ids {
-            new.add(&txn, id).await?;
+            new.commit(&self.cx.db, id).await?;
         }
-        txn.commit().await?;
         Ok(())
     }
 

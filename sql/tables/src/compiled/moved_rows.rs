@@ -32,7 +32,7 @@ impl TableCodec {
         }
         let marks =
             Marks { kind: Crossing::Move, database_id: self.descriptor().database_id, domicile: from };
-        Box::pin(marks.add(txn, self.table.id)).await
+        Ok(Box::pin(marks.add(txn, self.table.id)).await?)
     }
 
     fn domicile_of(&self, row: &[Datum]) -> SqlResult<DomicileId> {
