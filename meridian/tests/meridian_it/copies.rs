@@ -53,6 +53,7 @@ pub async fn check(demo: &Demo) {
     the_report_names_moves_and_exports(&eu).await;
     a_clone_keeps_the_marks_of_exports(demo, &eu).await;
     the_report_names_tables_that_have_moved(&eu, &us).await;
+    a_trigger_cannot_store_what_a_moved_row_has_left_behind(&eu).await;
     the_report_names_omissions(&eu).await;
     the_region_type_is_listed_only_if_the_application_uses_it(&eu).await;
     supplied_keys_are_checked_or_refused(&eu, &us).await;
@@ -249,15 +250,21 @@ async fn a_clone_keeps_the_marks_of_exports(demo: &Demo, eu: &Client) {
 }
 
 async fn the_report_names_tables_that_have_moved(eu: &Client, us: &Client) {
-    for table in ["left_alone", "left_empty", "left_in_block", "left_undone"] {
+    for table in ["left_alone", "left_empty", "left_in_block", "left_undone", "left_unseen", "left_checked"] {
         run(eu, &format!("create table {table} (id int primary key)")).await;
     }
     run(eu, "insert into left_alone values (1); insert into left_in_block values (1); insert into left_undone values (1)").await;
     let leave = |table: &str| format!(r#"alter table {table} set locality regional by table in "us-east""#);
     run(us, &leave("left_alone")).await;
     run(us, &leave("left_empty")).await;
-    run(eu, &format!("begin; {}; commit", leave("left_in_block"))).await;
+    run(us, &format!("begin; {}; commit", leave("left_in_block"))).await;
+    run(us, &format!("begin; {}; commit", leave("left_unseen"))).await;
     run(eu, &format!("begin; {}; rollback", leave("left_undone"))).await;
+
+    run(eu, "insert into left_checked values (1)").await;
+    refused(eu, &format!("{}, add check (id > 1)", leave("left_checked")), "23514", "check").await;
+    let locality = "select locality from meridian_catalog.tables where name = 'left_checked'";
+    assert_eq!(rows(eu, locality).await, "REGIONAL BY TABLE IN PRIMARY REGION");
 
     let failing =
         "create table left_failed (id uuid primary key default gen_random_uuid(), home text not null);
@@ -271,11 +278,33 @@ async fn the_report_names_tables_that_have_moved(eu: &Client, us: &Client) {
         left,
         [
             "public.left_alone|remains",
+            "public.left_checked|remains",
             "public.left_failed|remains",
             "public.left_in_block|remains",
             "public.left_undone|remains"
         ]
     );
+}
+
+async fn a_trigger_cannot_store_what_a_moved_row_has_left_behind(eu: &Client) {
+    let setup = "create table patients (id uuid, country text, diagnosis text) residency homes(country);
+        create table history (old text, r meridian_region not null default gateway_region()) locality regional by row as r;
+        create function log_row() returns trigger language plpgsql as 'begin insert into history values (old::text); return null; end';
+        create function log_all() returns trigger language plpgsql as 'begin insert into history select o::text from o; return null; end';
+        insert into patients values (null, 'DE', 'secret')";
+    run(eu, setup).await;
+
+    for kind in
+        ["for each row execute function log_row()", "referencing old table o execute function log_all()"]
+    {
+        run(eu, &format!("create trigger log after update on patients {kind}")).await;
+        refused(eu, "update patients set country = 'US', diagnosis = null", "42501", "several regions").await;
+        run(eu, "begin; update patients set diagnosis = null; update patients set country = 'US'").await;
+        let stored = rows(eu, "select r, old like '%secret%' from history order by 1").await;
+        assert_eq!(stored, "eu-west|t\nus-east|f");
+        run(eu, "rollback; drop trigger log on patients").await;
+    }
+    run(eu, "drop table history").await;
 }
 
 /// Release 0.10 has made both kinds without being asked to.

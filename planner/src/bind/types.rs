@@ -127,6 +127,11 @@ impl Binder<'_> {
         {
             g.sql = format!("({})::{}", g.sql, c.ty);
         }
+        if let Some(sql) = c.default_sql.as_mut().filter(|_| self.is_region(c.ty))
+            && crate::parse::parse_expr(sql).is_ok_and(|expr| matches!(expr.kind, ExprKind::Call(_)))
+        {
+            *sql = format!("{sql}::{}", c.ty);
+        }
         Ok(())
     }
     fn casts_to(&self, expr: &Expr, to: SqlType) -> bool {

@@ -73,6 +73,11 @@ impl Origin {
         }
     }
 
+    /// As `mixed_with`, but this origin keeps its region.
+    pub fn with_values_of(&self, other: &Origin) -> Origin {
+        Origin { region: self.region.clone(), ..self.mixed_with(other) }
+    }
+
     /// As `mixed_with`, for the rows so far and one more.
     pub fn of_both(so_far: Option<Arc<Origin>>, next: &Arc<Origin>) -> Arc<Origin> {
         match so_far {
@@ -122,7 +127,14 @@ impl Origin {
                     Some(region) if has_place => format!("outside of region \"{region}\""),
                     _ => "with values that may come from several regions".to_owned(),
                 };
-                Err(confinement.refusal(&format!("write to table \"{table}\" {place}")))
+                let refusal = confinement.refusal(&format!("write to table \"{table}\" {place}"));
+                if has_place || self.region.is_none() {
+                    return Err(refusal);
+                }
+                Err(refusal.with_hint(format!(
+                    "If the statement moves a row across a border, change the row's other columns in a statement of their own. \
+                     Or declare the function with SET {MAY_EXPORT} = on."
+                )))
             }
             _ => Ok(()),
         }

@@ -293,13 +293,13 @@ impl Firing {
         let queue = &mut *self.queue.lock();
         let start = queue.packed.len();
         rows.into_iter().flatten().for_each(|row| table.pack(row, &mut queue.packed));
-        let (origin, end) = (rows[1].or(rows[0]).and_then(|row| table.origin_of(row)), queue.packed.len());
+        let (origin, end) = (table.origin_after(rows), queue.packed.len());
         queue.events.extend(due.into_iter().map(|trigger| Event {
             table: table.clone(),
             trigger,
             operation: target.operation,
             rows: start..end,
-            origin: origin.cloned(),
+            origin: origin.clone(),
         }));
         queue.check_memory(self.memory_bytes)
     }
@@ -347,10 +347,10 @@ impl Firing {
             let fields: Vec<Datum> = named.positions.iter().map(field).collect();
             captured.push(named.record_of(fields.clone()));
 
-            // A row that moves takes its old values with it.
-            let (holder, row) = rows[1].unwrap_or((holder, row));
-            if let Some(origin) = self.triggers.with_homes(holder)?.origin_of(row) {
-                pass.origin = Some(Origin::of_both(pass.origin.take(), origin));
+            let in_holder = |own: Option<_>| own.filter(|(table, _): &(&TableRef, _)| table.id == holder.id);
+            let versions = [Some(row), in_holder(rows[1]).map(|(_, new)| new)];
+            if let Some(origin) = self.triggers.with_homes(holder)?.origin_after(versions) {
+                pass.origin = Some(Origin::of_both(pass.origin.take(), &origin));
             }
             queue.count_captured(&fields);
         }

@@ -1,8 +1,10 @@
 //! The triggers of a table at one catalog: their functions looked up, and their conditions bound.
 
+use crate::compiled::rewrite::draft::is_same;
 use crate::compiled::stored::bound_insert;
 use crate::error::{SqlError, SqlResult};
 use crate::origin::Origin;
+use crate::residency::are_open_ids;
 use crate::session_catalog::SessionCatalog;
 use catalog::partitioning::is_bound_check;
 use catalog::trigger::{BuiltIn, Moment, Operation, Trigger};
@@ -11,6 +13,7 @@ use datum::{Datum, value_format};
 use parking_lot::Mutex;
 use planner::bind::views::{BoundCondition, bind_condition};
 use planner::callee::Callee;
+use planner::parse::{parse_expr, stored::column_names};
 use planner::plan::Check;
 use planner::{CatalogView, Scalar, TableRef, routine};
 use std::collections::HashMap;
@@ -32,6 +35,8 @@ pub(super) struct TableTriggers {
     /// Of a partition whose triggers may change new rows.
     pub bound: Option<Check>,
     homes: Homes,
+    /// The positions of the fields whose old values must not follow a row across a border: all but ids and the region's inputs.
+    private: Vec<usize>,
 }
 
 pub(super) struct Prepared {
@@ -96,13 +101,20 @@ impl TableTriggers {
         let positions = columns.filter(|(_, column)| column.is_public() && !column.hidden).map(|(at, _)| at);
 
         let prepare = |stored| Prepared::new(stored, table, &row_type, catalog);
+        let positions: Vec<usize> = positions.collect();
+        let homes = Homes::of(table, catalog);
+        let private = match homes {
+            Homes::Same(_) => Vec::new(),
+            Homes::ByRow(region, ..) => private_fields(table, region, &positions, catalog),
+        };
         Ok(TableTriggers {
             table: table.clone(),
-            positions: positions.collect(),
+            positions,
             all: descriptor.triggers.iter().map(prepare).collect::<SqlResult<_>>()?,
             row_type,
             bound: bound_of(table)?,
-            homes: Homes::of(table, catalog),
+            homes,
+            private,
         })
     }
 
@@ -144,6 +156,34 @@ impl TableTriggers {
             }
         }
     }
+
+    /// The origin of a row after its change. A row that moves takes its values along, but not those that the same update replaces.
+    pub fn origin_after(&self, [old, new]: [Option<&[Datum]>; 2]) -> Option<Arc<Origin>> {
+        let own = self.origin_of(new.or(old)?)?;
+        let Some((old, new)) = old.zip(new) else { return Some(own.clone()) };
+
+        let is_replaced = |at: &usize| !old[*at].is_null() && !is_same(&old[*at], &new[*at]);
+        match self.origin_of(old) {
+            Some(left) if !Arc::ptr_eq(left, own) && self.private.iter().any(is_replaced) => {
+                Some(Arc::new(own.with_values_of(left)))
+            }
+            _ => Some(own.clone()),
+        }
+    }
+}
+
+/// See `TableTriggers::private`. `region` is the position of the region column.
+fn private_fields(table: &TableRef, region: usize, fields: &[usize], catalog: &SessionCatalog) -> Vec<usize> {
+    let own = &*table.descriptor;
+    let computed = own.columns[region].generated_sql.as_deref().and_then(|sql| parse_expr(sql).ok());
+    let inputs = computed.as_ref().map(column_names).unwrap_or_default();
+
+    let is_private = |at: &usize| {
+        let name = &own.columns[*at].name;
+        let is_open = |domicile| are_open_ids(&catalog.snapshot, (own, domicile), std::slice::from_ref(name));
+        *at != region && !inputs.contains(name) && !own.primary.domiciles().into_iter().all(is_open)
+    };
+    fields.iter().copied().filter(is_private).collect()
 }
 
 fn bound_of(table: &TableRef) -> SqlResult<Option<Check>> {
