@@ -31,6 +31,9 @@ pub struct ClientOptions {
     token_keys: Option<PathBuf>,
     #[command(flatten)]
     pub proxied: ProxyOptions,
+    /// Says that one address leads to routers of several regions; only those of a database's primary region then write its REGIONAL BY ROW tables
+    #[arg(long, env = "MERIDIAN_SHARED_ADDRESS")]
+    shared_address: bool,
     /// Logs each log-in; refused ones are always logged
     #[arg(long, env = "MERIDIAN_LOG_CONNECTIONS")]
     log_connections: bool,
@@ -54,6 +57,7 @@ impl ClientOptions {
             tls: Some(tls),
             tls_required: self.require_tls,
             superuser_certificate_required: self.require_superuser_certificate,
+            has_shared_address: self.shared_address,
             log_connections: self.log_connections,
             key_access: KeyAccess { https: None, folder: self.token_keys.clone() },
             auto_analyze: self.auto_analyze,

@@ -10,7 +10,7 @@ use crate::names::Names;
 use crate::observe::Observed;
 use crate::secrets::Keys;
 use crate::sql::Server;
-use crate::zones::routers;
+use crate::zones::has_routers_in_several_regions;
 use crds::{DatabaseSpec, LogicalDatabase, Placement};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,7 +28,7 @@ struct Placed {
 
 /// Returns the region, or `None` for all routers. `spec` has the regions of this Kubernetes cluster.
 pub async fn region(spec: &DatabaseSpec, names: &Names, observed: &Observed, keys: &Keys) -> Option<String> {
-    if routers(spec).iter().filter(|(_, replicas)| *replicas > 0).count() < 2 {
+    if !has_routers_in_several_regions(spec) {
         return None;
     }
 

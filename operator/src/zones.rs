@@ -60,6 +60,10 @@ pub fn routers(spec: &DatabaseSpec) -> Vec<(&Region, i32)> {
         .collect()
 }
 
+pub fn has_routers_in_several_regions(spec: &DatabaseSpec) -> bool {
+    routers(spec).iter().filter(|(_, replicas)| *replicas > 0).count() > 1
+}
+
 /// The region label of nodes that a region's `nodeSelector` gives in place of the region's name.
 pub fn mapped_label(region: &Region) -> Option<&str> {
     region.node_selector.as_ref()?.get(LABEL_NODE_REGION).map(String::as_str)

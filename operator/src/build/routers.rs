@@ -6,6 +6,7 @@ use super::{
     with_clock_source, with_traces,
 };
 use crate::names::{CONSOLE_VARIABLE, LABEL_POD, LABEL_REGION, LEASEHOLDER, Names, PROXIED};
+use crate::zones::has_routers_in_several_regions;
 use crate::{ports, sites};
 use crds::{Database, DatabaseSpec, Region, Routers, ServiceType};
 use serde_json::{Value, json};
@@ -159,8 +160,11 @@ pub fn client_rules(routers: &Routers) -> Vec<Value> {
 }
 
 /// Options that are no arguments, because an older image does not know them.
-fn environment(routers: &Routers) -> Vec<Value> {
+fn environment(input: &Input<'_>) -> Vec<Value> {
+    let (spec, routers) = (&input.database.spec, &input.database.spec.routers);
+    let is_shared = input.shared_region.is_none() && has_routers_in_several_regions(spec);
     let own = variables([
+        ("MERIDIAN_SHARED_ADDRESS", is_shared.then(|| true.to_string())),
         ("MERIDIAN_POLICY_CACHE", Some("/tmp/policy-cache".to_owned())),
         ("MERIDIAN_LINGER", routers.linger_seconds.map(|seconds| seconds.to_string())),
     ]);
@@ -282,7 +286,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                             "--spill-dir=/tmp/spill",
                             format!("--drain-timeout={DRAIN_SECONDS}"),
                         ],
-                        "env": with_traces(with_clock_source(environment(&spec.routers), input), input, region),
+                        "env": with_traces(with_clock_source(environment(input), input), input, region),
                         "ports": [
                             { "name": "postgresql", "containerPort": ports::SQL },
                             { "name": "http", "containerPort": ports::HTTP },

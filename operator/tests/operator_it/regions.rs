@@ -71,3 +71,15 @@ fn only_the_operator_has_a_service_of_all_regions() {
         ])
     );
 }
+
+#[test]
+fn routers_know_while_the_service_leads_to_several_regions() {
+    let (eu, us) = (json!({ "name": "eu", "cells": 3 }), json!({ "name": "us", "cells": 3 }));
+    let told = |regions: Value, shared_region| {
+        let objects = built(&json!({ "regions": regions }), &BTreeMap::new(), shared_region);
+        objects.iter().filter(|object| object.to_string().contains("MERIDIAN_SHARED_ADDRESS")).count()
+    };
+    assert_eq!(told(json!([eu, us]), None), 2);
+    assert_eq!(told(json!([eu, us]), Some("us")), 0);
+    assert_eq!(told(json!([eu]), None), 0);
+}

@@ -46,6 +46,8 @@ pub struct RouterOptions {
     pub router_id: u64,
     /// Where it stands (`gateway_region()`); empty: not told.
     pub region: String,
+    /// Its clients may as well have reached a router of another region, so its region says nothing about their rows.
+    pub has_shared_address: bool,
     /// Absent: no TLS.
     pub tls: Option<Arc<proto::TlsFiles>>,
     /// Refuse clients without TLS.
@@ -88,6 +90,7 @@ impl Default for RouterOptions {
         RouterOptions {
             router_id: 1,
             region: String::new(),
+            has_shared_address: false,
             tls: None,
             tls_required: false,
             superuser_certificate_required: false,

@@ -28,6 +28,7 @@ impl Session {
         table: &TableRef,
         ctx: &EvalContext,
     ) -> SqlResult<(Option<Scope>, Changes)> {
+        self.refuse_random_region(catalog, table)?;
         if planner::partitions::is_widened(&table.descriptor) {
             let scope = self.scope(catalog, ctx.clone());
             let mut changes = Changes::of_partitions(&scope.links);

@@ -1,10 +1,10 @@
-//! Gives each write its `WriteGuard`.
+//! Decides where a write may store its rows, and gives it its `WriteGuard`.
 
 use super::run::Bound;
 use crate::session::Session;
 use crate::session::config::identity;
-use planner::Plan;
 use planner::plan::Sources;
+use planner::{Plan, TableRef};
 use std::sync::Arc;
 use tables::compiled::modify::{Write, WriteContext};
 use tables::compiled::write_guard::{Export, GuardContext, WriteGuard};
@@ -13,6 +13,7 @@ use tables::host::Host;
 use tables::origin::Origin;
 use tables::reads::Reads;
 use tables::residency::may_confine;
+use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 
 impl Session {
     /// Call it before a write reads. Returns the earlier reads whose values it may store.
@@ -69,6 +70,31 @@ impl Session {
             false => confined::reads_of(plan, plan.kind.source(), &context.catalog, env),
         };
         Some(Arc::new(WriteGuard::new(context, sources, &reads, inherited)))
+    }
+
+    /// A new row takes its router's region, which is a matter of chance behind an address that several regions share.
+    ///
+    /// # Errors
+    /// 55000.
+    pub(super) fn refuse_random_region(&self, catalog: &SessionCatalog, table: &TableRef) -> SqlResult<()> {
+        if !self.services.options.has_shared_address {
+            return Ok(());
+        }
+
+        let is_by_row = |own: &TableRef| !own.descriptor.primary.partitions.is_empty();
+        let database = catalog.snapshot.database_by_id(catalog.database_id);
+        let Some(primary) = database.map(|own| &own.primary_region) else { return Ok(()) };
+        if **primary == *catalog.gateway_region || !catalog.snapshot.subtree(table.id).iter().any(is_by_row) {
+            return Ok(());
+        }
+
+        let text = format!(
+            "cannot write to REGIONAL BY ROW table \"{}\" in region \"{}\", because this router shares its address with other regions",
+            table.descriptor.name, catalog.gateway_region
+        );
+        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(format!(
+            "Connect to a router in region \"{primary}\". On Kubernetes, wait until the operator has restarted the routers."
+        )))
     }
 
     /// A foreign key action has no sources but its triggers and defaults.
