@@ -1,4 +1,4 @@
-// The contract (../wit/policy.wit) for shard keys in C, without a C library: what the host calls, and what it finds in memory.
+// The contract (../wit/policy.wit) in C, without a C library: what the host calls, and what it finds in memory.
 //
 // The host copies arguments into memory from `cabi_realloc`, and reads an answer where the returned pointer says. An instance
 // serves one block of rows and is thrown away, so nothing is ever freed.
@@ -9,6 +9,7 @@
 
 #define SETUP(name) __attribute__((export_name("meridian:policy/setup@1.0.0#" name)))
 #define SHARD_KEY(name) __attribute__((export_name("meridian:policy/shard-key@1.0.0#" name)))
+#define RESIDENCY(name) __attribute__((export_name("meridian:policy/residency@1.0.0#" name)))
 
 typedef struct { const char *start; size_t len; } text;
 
@@ -27,6 +28,13 @@ typedef struct { text name, value; } setting;
 typedef struct { bool refused; text answer; } result;
 typedef struct { bool refused; uint32_t passed; size_t reason_len; } test_result;
 typedef struct { uint8_t width; bool unique, ordered; uint32_t buckets; } shape;
+typedef struct { const result *start; size_t len; } results;
+
+// A module exports the SETUP functions, as prefix.c does, and either the SHARD_KEY functions or these:
+//
+//   RESIDENCY("place-rows") results *place_rows(uint32_t columns, const value *values, size_t len, const text *regions, size_t count);
+//   RESIDENCY("may-transfer") result *may_transfer(const text *columns, size_t len, const char *source, size_t source_len,
+//                                                  const char *destination, size_t destination_len);
 
 #define REFUSE(reason) ((result){true, {reason, sizeof(reason) - 1}})
 
