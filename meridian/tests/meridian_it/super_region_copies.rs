@@ -53,6 +53,7 @@ async fn copies_stay_within_the_super_region_under_both_placements() {
     run(&eu.0, POLICIES).await;
     the_clause_of_a_policy_is_shown(&eu.0).await;
     a_policy_narrows_triggers_unless_it_is_within(&eu.0).await;
+    a_policy_may_name_a_super_region_as_a_home(&eu.0).await;
 
     let before = rows(&eu.0, "select now()::text").await;
     run(&eu.0, "drop table child; create materialized view kept as table member").await;
@@ -88,6 +89,24 @@ async fn a_deny_list_warns_when_the_super_region_is_added(eu: &Hearing) {
     let complete = source("'ap-south' = 'DE', 'eu-west' = 'DE'");
     assert_eq!(eu.warnings(&format!("alter policy module deny replace {complete}")).await, "");
     assert!(eu.warnings(&format!("alter policy module deny replace {partial}")).await.contains(warning));
+}
+
+async fn a_policy_may_name_a_super_region_as_a_home(eu: &Client) {
+    let setup = "create policy module worlds from builtin 'by-country' with (old_world = 'DE', otherwise = 'us-east');
+        create policy module banned from builtin 'deny-list' with (old_world = 'US');
+        create table citizens (land text) residency worlds (land);
+        insert into citizens values ('DE'), ('US')";
+    run(eu, setup).await;
+    let replace =
+        "alter policy module worlds replace from builtin 'by-country' with (otherwise = 'old_world')";
+    let homes = "select meridian_region from citizens order by land";
+    assert_eq!(rows(eu, homes).await, "eu-west\nus-east");
+    run(eu, replace).await;
+    assert_eq!(rows(eu, homes).await, "eu-west\neu-west");
+
+    let denied = "create table denied (r text, land text) residency banned (r, land)";
+    refused(eu, denied, "42704", r#"names region "old_world""#).await;
+    run(eu, "drop table citizens; drop policy module worlds, banned").await;
 }
 
 async fn the_clause_of_a_policy_is_shown(client: &Client) {

@@ -3,6 +3,7 @@
 
 use kv::Timestamp;
 use prost::Message;
+use std::collections::BTreeMap;
 
 /// What a module decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, prost::Enumeration)]
@@ -45,6 +46,9 @@ pub struct PolicyModuleDescriptor {
     /// The reshard that moves the rows of its tables from one version to the other; 0: none. No further table may use it meanwhile.
     #[prost(uint64, tag = "560")]
     pub reshard_id: u64,
+    /// The member that each super region in the settings stands for. An entry never changes, because rows are stored by it.
+    #[prost(btree_map = "string, string", tag = "1100")]
+    pub homes: BTreeMap<String, String>,
 }
 
 /// All that decides what a module computes.

@@ -125,6 +125,8 @@ pub enum Feature {
     BackupReferences,
     /// Unique keys behind a border that contain the inputs of a computed region. Older routers would not check them while rows move.
     DeterminingKeys,
+    /// `PolicyModuleDescriptor::homes`. Older routers would drop them from the descriptor.
+    SuperRegionHomes,
     /// An older router that adopts the job would delete the whole series.
     DropOlderBackups,
     /// `Partitioning::by_row`. Older routers would create partitions without it.
@@ -236,6 +238,7 @@ impl Feature {
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::BackupReferences => (ClusterVersion::V0_11, "references to large values in backups"),
             Feature::DeterminingKeys => (ClusterVersion::V0_11, "keys that determine their region"),
+            Feature::SuperRegionHomes => (ClusterVersion::V0_11, "a super region's name in the settings of a policy"),
             Feature::PartitionsByRow => {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }

@@ -51,7 +51,9 @@ pub enum Grouping {
 pub struct Unmatched {
     pub columns: BTreeSet<String>,
     pub domiciles: BTreeSet<String>,
-    /// The time ran out before all names were tried.
+    /// Those of `domiciles` by which the module keeps rows out, instead of placing them there.
+    pub denied: BTreeSet<String>,
+    /// Not all names were tried, because the time ran out or the module did not start.
     pub is_partial: bool,
 }
 
@@ -182,8 +184,9 @@ impl Residency {
         let words: Vec<[&str; 2]> = words.collect();
         let (begun, mut seen) = (Instant::now(), BTreeSet::new());
         for some in words.chunks(WORDS_PER_INSTANCE) {
-            // One that fails has nothing to say here, and is not held up for it.
-            let Ok(mut instance) = self.module.start() else { break };
+            let Ok(mut instance) = self.module.start() else {
+                return Unmatched { is_partial: true, ..unmatched };
+            };
             for (setting, name) in some.iter().flat_map(|setting| setting.map(|name| (setting, name))) {
                 if begun.elapsed() > time_max {
                     return Unmatched { is_partial: true, ..unmatched };
@@ -201,8 +204,15 @@ impl Residency {
                     let renamed = setting.map(|word| if word == name { called } else { word });
                     self.lives_in(&mut instance, called, &rows_of(asked, renamed), domiciles)
                 };
-                if !domiciles.contains(&name) && lives(name) != lives(UNHEARD_OF) {
+                if domiciles.contains(&name) {
+                    continue;
+                }
+                let (named, unnamed) = (lives(name), lives(UNHEARD_OF));
+                if named != unnamed {
                     unmatched.domiciles.insert(name.to_owned());
+                }
+                if named.iter().zip(&unnamed).any(|(named, unnamed)| *unnamed && !named) {
+                    unmatched.denied.insert(name.to_owned());
                 }
             }
         }

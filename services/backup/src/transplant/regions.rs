@@ -173,6 +173,10 @@ fn rename_in_settings(module: &mut PolicyModuleDescriptor, names: &Names) {
         setting.value = setting.value.split_inclusive(is_gap).map(renamed).collect();
     }
     module.settings.sort();
+
+    // The keys follow the words of the settings.
+    let homes = std::mem::take(&mut module.homes);
+    module.homes = homes.iter().map(|(name, home)| (renamed(name), renamed(home))).collect();
 }
 
 /// Renames regions in the texts of one object.

@@ -81,8 +81,8 @@ pub async fn replace(
             .with_detail(described(edit, &users, name)));
     }
     regions_must_rest(&*edit.database()?)?;
-    let (old_version, new) = (old.version(), new.version());
-    let both = PolicyModuleDescriptor { other: Some(new.clone()), ..old };
+    let (old_version, homes, new) = (old.version(), new.homes.clone(), new.version());
+    let both = PolicyModuleDescriptor { other: Some(new.clone()), homes, ..old };
     edit.put(id, DescriptorKind::PolicyModule(both)).await?;
     modules.provide(edit.snapshot(), policy::Reader::Transaction(edit.txn)).await?;
     let mut reshards = pace != Pace::THROUGH;
@@ -242,6 +242,10 @@ async fn store(
         Policy::Residency(_) => PolicyKind::Residency,
     } as i32;
 
+    if new.policy_kind() == Some(PolicyKind::Residency) {
+        fix_homes(edit, &mut new)?;
+    }
+
     for line in &loaded.log {
         edit.notice(format!("policy module \"{}\": {line}", new.name));
     }
@@ -251,6 +255,22 @@ async fn store(
     modules.keep(new.clone(), Ok(loaded.policy));
     Ok(new)
 }
+
+/// Chooses a member for each super region that the settings name for the first time.
+fn fix_homes(edit: &Editor<'_>, module: &mut PolicyModuleDescriptor) -> SqlResult<()> {
+    let database = edit.database()?;
+    for setting in &module.settings {
+        for word in setting.value.split([',', ' ']).chain([setting.name.as_str()]) {
+            let home = database.home_named(word);
+            if home != word && !module.homes.contains_key(word) {
+                edit.snapshot().cluster_version.require(Feature::SuperRegionHomes)?;
+                module.homes.insert(word.to_owned(), home.to_owned());
+            }
+        }
+    }
+    Ok(())
+}
+
 fn code(source: &PolicySource) -> SqlResult<Cow<'_, [u8]>> {
     match &source.code {
         PolicyCode::Bytes(bytes) => Ok(Cow::Borrowed(bytes)),

@@ -101,7 +101,8 @@ impl<'a> Enforced<'a> {
             let named = vec![Value::Text(Cow::Borrowed(*region)); leading];
             let rows: Vec<Vec<Value<'_>>> =
                 values.iter().map(|value| named.iter().chain([value]).cloned().collect()).collect();
-            for (homes, decision) in homes.iter_mut().zip(self.policy()?.place_rows(&rows, regions).ok()?) {
+            let decisions = self.module.place_rows(self.policy()?, &rows, regions).ok()?;
+            for (homes, decision) in homes.iter_mut().zip(decisions) {
                 if let Decision::Live(at) = decision {
                     homes.insert(regions[at].to_owned());
                 }

@@ -76,8 +76,9 @@ pub fn unmatched_names(
     let found = unmatched(catalog, module, &[table], columns, NAME_CHECK_TIME_MAX)?;
     if found.is_partial {
         let (name, seconds) = (&module.descriptor.name, NAME_CHECK_TIME_MAX.as_secs());
-        let text =
-            format!("the names in the settings of policy \"{name}\" cannot be checked in {seconds} seconds");
+        let text = format!(
+            "the names in the settings of policy \"{name}\" cannot be checked: the module does not start, or needs over {seconds} seconds"
+        );
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
             .with_hint("Give the module fewer settings, or make it start faster."));
     }
@@ -129,7 +130,14 @@ fn unmatched(
     let Policy::Residency(policy) = module.policy()? else { return Ok(Unmatched::default()) };
     let columns = tables.iter().flat_map(|t| &t.columns).filter(|c| !c.hidden);
     let names: Vec<&str> = columns.map(|c| c.name.as_str()).collect();
-    Ok(policy.unmatched(&value::columns(asked)?, &names, &regions(catalog, module), time_max))
+    let regions = regions(catalog, module);
+    let mut found = policy.unmatched(&value::columns(asked)?, &names, &regions, time_max);
+
+    // A list of what one member must not store would leave the other members open.
+    let is_home =
+        |name: &String| module.descriptor.homes.get(name).is_some_and(|home| regions.contains(&&**home));
+    found.domiciles.retain(|name| !is_home(name) || found.denied.contains(name));
+    Ok(found)
 }
 
 /// What a module promises of its shard keys.
@@ -269,7 +277,7 @@ pub fn place(
 ) -> Result<Vec<Result<Datum, String>>, DatumError> {
     let regions = regions(catalog, module);
     let policy = residency(module)?;
-    let decisions = ask(rows, |rows| policy.place_rows(rows, &regions))?;
+    let decisions = ask(rows, |rows| module.place_rows(policy, rows, &regions))?;
     let region = |decision| match decision {
         Decision::Live(at) => Ok(Datum::text(regions[at])),
         Decision::Deny(reason) => Err(reason),

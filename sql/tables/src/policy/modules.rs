@@ -3,7 +3,7 @@
 use crate::error::{SqlError, SqlResult};
 use catalog::{PolicyModuleDescriptor, PolicyVersion, reserved};
 use parking_lot::Mutex;
-use policies::{Error, Host, Loaded, Policy};
+use policies::{Decision, Error, Host, Loaded, Policy, Residency, Value};
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
@@ -38,6 +38,28 @@ impl PolicyModule {
     pub fn policy(&self) -> policies::Result<&Policy> {
         let missing = || Error::Unavailable { reason: format!("{} is not loaded", self.descriptor.name) };
         self.policy.get().ok_or_else(missing)?.as_ref().map_err(Clone::clone)
+    }
+
+    /// Asks the module's `policy` in which of `regions` each row lives. It may also answer with a super region of its settings.
+    ///
+    /// # Errors
+    /// The module failed.
+    pub fn place_rows<'v>(
+        &self,
+        policy: &Residency,
+        rows: &[impl AsRef<[Value<'v>]>],
+        regions: &[&str],
+    ) -> policies::Result<Vec<Decision>> {
+        let position = |home: &str| regions.iter().position(|region| *region == home);
+        let homes = self.descriptor.homes.iter().filter(|(name, _)| position(name).is_none());
+        let (names, members): (Vec<&str>, Vec<usize>) =
+            homes.filter_map(|(name, home)| Some((name.as_str(), position(home)?))).unzip();
+
+        let in_member = |decision| match decision {
+            Decision::Live(at) if at >= regions.len() => Decision::Live(members[at - regions.len()]),
+            other => other,
+        };
+        Ok(policy.place_rows(rows, &[regions, &names].concat())?.into_iter().map(in_member).collect())
     }
 }
 
