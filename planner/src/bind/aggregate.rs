@@ -54,6 +54,14 @@ impl Binder<'_> {
         self.in_plain_place(place, |binder| binder.expr(e))
     }
 
+    /// As `plain_expr`, but set-returning functions are allowed.
+    pub(super) fn expr_with_sets(&mut self, e: &Expr, place: &'static str) -> Result<Scalar> {
+        self.in_plain_place(place, |binder| {
+            binder.state().no_sets = None;
+            binder.expr(e)
+        })
+    }
+
     /// Binds expressions in which aggregates, window functions and sets are refused.
     pub(super) fn in_plain_place<T>(&mut self, place: &'static str, bind: impl FnOnce(&mut Self) -> T) -> T {
         let state = self.state();
@@ -267,14 +275,15 @@ impl Binder<'_> {
             let args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
             self.set_call(name, args, &exprs, at)?
         };
-        let (id, ty) = (self.fresh(), set.value_type());
+        let earlier = super::sets::equal_call(&set, &self.state().sets);
+        let (id, ty) = (earlier.unwrap_or_else(|| self.fresh()), set.value_type());
         if let (SetFunction::Table(function), TypeId::RECORD) = (set.function, ty.id) {
             let names = function.columns.iter().map(|(name, _)| (*name).into()).collect();
             let declared = RowType::anonymous(names, set.types.clone());
             self.record_fields.insert(id, json::row_type_of(name, &set.args).unwrap_or(declared));
         }
         self.note_result(id, &set.args);
-        self.state().sets.push((id, set));
+        self.state().sets.extend(earlier.is_none().then_some((id, set)));
         let value = Scalar::Placeholder { index: id, ty };
         if json::makes_rows(name) { self.checked(value, ty) } else { Ok(value) }
     }

@@ -4,6 +4,7 @@ use super::direct_arguments::Calls;
 use super::query::{Target, named_target};
 use super::same::same;
 use super::scope::Scope;
+use super::sets::has_other_calls;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, GroupItem};
@@ -127,9 +128,9 @@ impl Binder<'_> {
         };
         let bound = match named {
             Some(i) => targets[i].expr.clone(),
-            None => self.plain_expr(e, "GROUP BY")?,
+            None => self.expr_with_sets(e, "GROUP BY")?,
         };
-        if bound.any(&mut |s| matches!(s, Scalar::Placeholder { .. })) {
+        if has_other_calls(&bound, &self.state().sets) {
             let what = "aggregate functions are not allowed in GROUP BY".to_string();
             return error(PlanErrorKind::GroupingError(what), e.at);
         }

@@ -53,6 +53,7 @@ mod scope;
 mod search;
 mod search_cycle;
 mod select;
+mod sets;
 mod shown_default;
 mod sql_json;
 mod statement;
