@@ -264,7 +264,7 @@ fn describe(rel: &Rel, node: &mut Node) {
             let kind = match &a.kind {
                 ApplyKind::Lateral { left: true, .. } => "Lateral Left",
                 ApplyKind::Lateral { .. } => "Lateral",
-                ApplyKind::Scalar => "Scalar",
+                ApplyKind::Scalar | ApplyKind::Lock(_) => "Scalar",
                 ApplyKind::Exists => "Exists",
                 ApplyKind::Array => "Array",
                 ApplyKind::Quantified { all: false, .. } => "Any",

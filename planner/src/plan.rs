@@ -292,6 +292,21 @@ pub enum ApplyKind {
     Array,
     /// One column, boolean: `test` over input row ++ subplan row, combined by OR (ANY) or AND (ALL) with NULLs as in SQL.
     Quantified { all: bool, test: Scalar },
+    /// Marks the step at which rows are locked. No finished plan has it (`rules::lock_step`).
+    Lock(LockStep),
+}
+
+/// The step above the joins and the sort of a query at which PostgreSQL locks rows.
+#[derive(Clone, Default)]
+pub struct LockStep {
+    /// A LIMIT follows.
+    pub is_limited: bool,
+    /// A condition names a row by its `ctid`, which means the version that was read.
+    pub is_by_version: bool,
+    /// Each locked scan as it was bound, with its columns. Empty until the recheck has been derived.
+    pub tables: Vec<(Scan, Vec<Scalar>)>,
+    /// The columns that the recheck computes again.
+    pub values: Vec<Scalar>,
 }
 
 #[derive(Clone)]
@@ -768,6 +783,13 @@ impl Rel {
     /// One row without columns.
     pub fn one_row() -> Rel {
         Rel { rows: 1.0, ..Rel::new(RelKind::Values(vec![Vec::new()]), Vec::new()) }
+    }
+
+    /// Puts a lock step on top.
+    pub fn with_lock_step(self, step: LockStep) -> Rel {
+        let columns = self.columns.clone();
+        let apply = Apply { input: self, subplan: Rel::one_row(), kind: ApplyKind::Lock(step), guard: None };
+        Rel::new(RelKind::Apply(Box::new(apply)), columns)
     }
 
     /// Yields these of its columns, followed by computed ones.

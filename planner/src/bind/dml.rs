@@ -4,6 +4,7 @@ use super::generated::retain_changed;
 use super::query::filter;
 use super::row_security::Writing;
 use super::scope::{Scope, ScopeColumn, ScopeTable, column_named};
+use super::sets::{add_sets, fill_placeholders};
 use super::views::WriteTarget;
 use super::whole_row::Presence;
 use super::{Binder, error};
@@ -21,7 +22,6 @@ use catalog::row_security::Command;
 use catalog::trigger::Operation;
 use datum::{CastContext, Datum, SqlType, TypeId};
 use kv::mvcc::LockStrength;
-use kv::request::WaitPolicy;
 
 /// The columns that writes touch, in the descriptor's order.
 pub(super) fn written(table: &TableRef) -> Vec<ColumnDescriptor> {
@@ -360,7 +360,10 @@ impl Binder<'_> {
                     continue;
                 }
                 Self::check_insertable(c, s)?;
-                let value = self.plain_expr(e, "VALUES")?;
+                let value = match rows {
+                    [_] => self.expr_with_sets(e, "VALUES")?,
+                    _ => self.plain_expr(e, "VALUES")?,
+                };
                 if let Some(i) = columns.iter().position(|x| x.id == c.id) {
                     given[i] =
                         Some(self.inserted(given[i].take(), s.part(place), (value, e.location()), c)?);
@@ -375,8 +378,18 @@ impl Binder<'_> {
             }
             out.push(full);
         }
-        Ok(self.values_rel(out, columns))
+
+        let (calls, mut rel) = (std::mem::take(&mut self.state().sets), self.values_rel(out, columns));
+        if !calls.is_empty()
+            && let RelKind::Values(rows) = &mut rel.kind
+        {
+            let mut exprs = rows.swap_remove(0);
+            exprs.iter_mut().for_each(|expr| fill_placeholders(expr, &|_| true));
+            rel.kind = RelKind::Project { input: Box::new(add_sets(Rel::one_row(), calls)), exprs };
+        }
+        Ok(rel)
     }
+
     fn insert_query(
         &mut self,
         s: &ast::Insert,
@@ -530,7 +543,7 @@ impl Binder<'_> {
                 source: Some((table.id, c.id)),
             })
             .collect();
-        let lock = RowLock { strength, wait: WaitPolicy::Block, is_of_write: true };
+        let lock = RowLock::of_write(strength);
         let (mut rel, _) = self.scan(table, alias, Some(lock));
         if let RelKind::Scan(s) = &mut rel.kind {
             s.fetch = columns.iter().map(|c| c.id).collect();

@@ -9,7 +9,7 @@ use super::{Binder, COLUMNS_MAX, CteEntry, error};
 use crate::budget::bounded;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::*;
-use crate::plan::{Column, Rel, RelKind, RowLock, SetOpKind, SortKey};
+use crate::plan::{Column, LockStep, Rel, RelKind, RowLock, SetOpKind, SortKey};
 use crate::scalar::Scalar;
 
 use datum::{CastContext, TypeId};
@@ -349,9 +349,13 @@ impl Binder<'_> {
         }
     }
 
-    /// FOR UPDATE and its weaker forms: locks the rows of this query's tables.
-    pub(super) fn lock(&mut self, rel: &mut Rel, clauses: &[LockClause]) -> Result<()> {
-        for c in clauses {
+    /// FOR UPDATE and its weaker forms: locks the rows of this query's tables. Returns the step that must follow the query's sort,
+    /// unless the scans can do without one.
+    pub(super) fn lock(&mut self, rel: &mut Rel, q: &Query) -> Result<Option<LockStep>> {
+        let is_limited = q.limit.is_some();
+        let may_pass_rows = is_limited && (!q.order_by.is_empty() || q.offset.is_some());
+        let has_step = may_pass_rows || !crate::rules::is_filtered_scan(rel);
+        for c in &q.locks {
             let wait = if c.nowait {
                 WaitPolicy::Error
             } else if c.skip_locked {
@@ -365,7 +369,7 @@ impl Binder<'_> {
                 LockLevel::Share => LockStrength::Share,
                 LockLevel::KeyShare => LockStrength::KeyShare,
             };
-            let lock = RowLock { strength, wait, is_of_write: false };
+            let lock = RowLock { has_step, ..RowLock::new(strength, wait) };
             let names: Vec<&str> = c.of.iter().map(|n| n.name.as_str()).collect();
             let mut found = Vec::new();
             self.lock_scans(rel, lock, &names, &mut found)?;
@@ -380,7 +384,7 @@ impl Binder<'_> {
                 }
             }
         }
-        Ok(())
+        Ok(has_step.then(|| LockStep { is_limited, ..LockStep::default() }))
     }
     fn lock_scans(
         &mut self,

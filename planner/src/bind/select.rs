@@ -5,12 +5,11 @@ use super::collate::Purpose;
 use super::group::check_equality;
 use super::query::{Target, filter, named_target, sort, sort_key};
 use super::same::same;
+use super::sets::{LateSets, add_sets, fill_placeholders, names_set, take_needed};
 use super::{Binder, error};
 use crate::error::{PlanErrorKind, Result};
 use crate::parse::ast::*;
-use crate::plan::{
-    AggregateCall, Column, ProjectItem, Rel, RelKind, SetCall, SortKey, WindowCall, WindowRel,
-};
+use crate::plan::{AggregateCall, Column, Rel, RelKind, SetCall, SortKey, WindowCall, WindowRel};
 use crate::scalar::Scalar;
 use datum::TypeId;
 use std::collections::HashSet;
@@ -75,18 +74,40 @@ impl Clauses {
             .collect()
     }
 
+    /// Adds some of the set-returning functions to `rel`, and lets all clauses and `others` name their columns.
+    fn expand<'e>(
+        &mut self,
+        rel: Rel,
+        calls: Vec<(usize, SetCall)>,
+        others: impl IntoIterator<Item = &'e mut Scalar>,
+    ) -> Rel {
+        let ids: HashSet<usize> = calls.iter().map(|(id, _)| *id).collect();
+        let fill = |e: &mut Scalar| fill_placeholders(e, &|id| ids.contains(&id));
+        self.targets.iter_mut().for_each(|t| fill(&mut t.expr));
+        self.besides_targets().for_each(|(e, _)| fill(e));
+        others.into_iter().for_each(fill);
+        add_sets(rel, calls)
+    }
+
     /// Replaces the placeholders by the columns that `rel` now has for them.
     fn fill_placeholders(&mut self, rel: &mut Rel) {
-        let mut fill = |e: &mut Scalar| {
-            e.transform(&mut |s| {
-                if let Scalar::Placeholder { index, ty } = s {
-                    *s = Scalar::Column { index: *index, ty: *ty };
-                }
-            });
-        };
+        let mut fill = |e: &mut Scalar| fill_placeholders(e, &|_| true);
         self.targets.iter_mut().for_each(|t| fill(&mut t.expr));
         self.besides_targets().for_each(|(e, _)| fill(e));
         crate::rules::for_each_scalar_mut(rel, &mut fill);
+    }
+}
+
+impl LateSets {
+    /// As in PostgreSQL, sets are expanded after a sort, unless a key of that or of DISTINCT needs one of them.
+    fn take(clauses: &mut Clauses, s: &Select) -> LateSets {
+        let keys =
+            clauses.order.iter().map(|item| &item.key.expr).chain(clauses.distinct_on.iter().map(|(e, _)| e));
+        let is_needed = keys.into_iter().any(|key| names_set(key, &clauses.set_calls));
+        if is_needed || clauses.order.is_empty() || matches!(s.distinct, Some(Distinct::All)) {
+            return LateSets::default();
+        }
+        LateSets::of(std::mem::take(&mut clauses.set_calls), &mut clauses.targets)
     }
 }
 
@@ -128,26 +149,50 @@ impl Binder<'_> {
         let mut clauses = self.clauses(s, q, untyped)?;
         let mut known = rel.columns.clone();
 
-        let grouping = clauses.grouping.take();
+        let mut grouping = clauses.grouping.take();
         let is_grouped = grouping.is_some();
+        if let Some(grouping) = &mut grouping {
+            let calls = take_needed(&mut clauses.set_calls, &grouping.groups);
+            let having = grouping.having.iter_mut().map(|(condition, _)| condition);
+            let of_groupings = grouping.groupings.iter_mut().flat_map(|(_, args, _)| args);
+            rel = clauses.expand(rel, calls, grouping.groups.iter_mut().chain(having).chain(of_groupings));
+        }
         if let Some(grouping) = grouping {
             rel = self.group_rows(rel, grouping, &mut clauses)?;
         }
+
+        let of_windows = clauses
+            .windows
+            .iter()
+            .flat_map(|(_, _, partition, order)| partition.iter().chain(order.iter().map(|key| &key.expr)));
+        let calls = take_needed(&mut clauses.set_calls, of_windows);
+        rel = clauses.expand(rel, calls, []);
         rel = add_windows(rel, std::mem::take(&mut clauses.windows));
+
+        let late = LateSets::take(&mut clauses, s);
         rel = add_sets(rel, std::mem::take(&mut clauses.set_calls));
         clauses.fill_placeholders(&mut rel);
 
-        let is_bare =
-            s.distinct.is_none() && q.order_by.is_empty() && q.limit.is_none() && q.offset.is_none();
+        let is_bare = s.distinct.is_none()
+            && q.order_by.is_empty()
+            && q.limit.is_none()
+            && q.offset.is_none()
+            && q.locks.is_empty();
         let literals = if is_bare { Vec::new() } else { clauses.take_untyped() };
         known.extend(rel.columns.iter().cloned());
         let (mut rel, output) = self.project_targets(rel, s, &clauses, &known)?;
+        late.pass_inputs(&mut rel);
+        let mut lock_step = None;
         if let Some(first) = q.locks.first() {
             check_lockable(s, first, is_grouped)?;
-            self.lock(&mut rel, &q.locks)?;
+            lock_step = self.lock(&mut rel, q)?;
         }
 
         rel = self.distinct_and_sort(rel, s, &output)?;
+        if let Some(step) = lock_step {
+            rel = rel.with_lock_step(step);
+        }
+        rel = self.add_late_sets(rel, late);
         rel = self.limit(rel, q, output.order)?;
         Ok(self.put_untyped(first_columns(rel, clauses.targets.len()), literals))
     }
@@ -353,27 +398,6 @@ fn add_windows(mut rel: Rel, mut windows: Vec<Window>) -> Rel {
         let calls = calls.into_iter().map(|(_, c)| c).collect();
         let window = WindowRel { input: rel, partition, order, calls, is_sorted: false };
         rel = Rel::new(RelKind::Window(Box::new(window)), columns);
-    }
-    rel
-}
-
-/// Adds the set-returning functions. Those over the rows of others come after these.
-fn add_sets(mut rel: Rel, mut set_calls: Vec<(usize, SetCall)>) -> Rel {
-    while !set_calls.is_empty() {
-        let open: HashSet<usize> = set_calls.iter().map(|(id, _)| *id).collect();
-        let is_open = |s: &Scalar| matches!(s, Scalar::Placeholder { index, .. } if open.contains(index));
-        let is_nested = |c: &SetCall| c.args.iter().any(|a| a.any(&mut |s| is_open(s)));
-        let (later, ready): (Vec<_>, Vec<_>) = set_calls.into_iter().partition(|(_, c)| is_nested(c));
-        set_calls = later;
-
-        let mut columns = rel.columns.clone();
-        let mut exprs: Vec<ProjectItem> =
-            rel.columns.iter().map(|c| ProjectItem::Scalar(Scalar::column(c.id, c.ty))).collect();
-        for (id, call) in ready {
-            columns.push(Column { id, name: "set".into(), ty: call.value_type(), source: None });
-            exprs.push(ProjectItem::Set(call));
-        }
-        rel = Rel::new(RelKind::ProjectSet { input: Box::new(rel), exprs }, columns);
     }
     rel
 }

@@ -19,7 +19,8 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     let back = if scan.reverse { " Backward" } else { "" };
     let names: Vec<&str> = scan.reads().map(|(id, _)| t.index(id).map_or("?", |i| i.name.as_str())).collect();
     let index_name = names.join(", ");
-    let lock = if scan.lock.is_some() { " (locking)" } else { "" };
+    let lock =
+        if scan.lock.is_some_and(|lock| lock != crate::plan::RowLock::SEARCH) { " (locking)" } else { "" };
     if scan.store == Store::Columns {
         node.name("Columnar Scan", format!("Columnar Scan on {}{label}", t.name));
     } else if full && scan.index_id == t.primary.id && !scan.ordered {

@@ -139,9 +139,27 @@ pub struct RowLock {
     pub wait: WaitPolicy,
     /// The scan is the target of an UPDATE, DELETE or MERGE, so no LIMIT or cursor stops it early.
     pub is_of_write: bool,
+    /// The nearest `ApplyKind::Lock` above the scan may take this lock over. False in a finished plan.
+    pub has_step: bool,
 }
 
 impl RowLock {
+    /// How the candidates of SKIP LOCKED are read: without a lock and past intents. The commit need not prove such a read.
+    pub const SEARCH: RowLock = RowLock::new(LockStrength::None, WaitPolicy::Skip);
+
+    pub const fn new(strength: LockStrength, wait: WaitPolicy) -> RowLock {
+        RowLock { strength, wait, is_of_write: false, has_step: false }
+    }
+
+    pub const fn of_write(strength: LockStrength) -> RowLock {
+        RowLock { is_of_write: true, ..RowLock::new(strength, WaitPolicy::Block) }
+    }
+
+    /// Whether it skips the rows of every writer, so that its candidates may be found by `SEARCH`.
+    pub fn skips_writers(self) -> bool {
+        self.wait == WaitPolicy::Skip && self.strength.covers(LockStrength::Share)
+    }
+
     /// The lock of a table that two clauses name: the stronger one, and NOWAIT before SKIP LOCKED before waiting.
     pub fn and(self, other: RowLock) -> RowLock {
         let wait = match (self.wait, other.wait) {

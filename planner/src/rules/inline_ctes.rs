@@ -169,8 +169,13 @@ impl Rules<'_, '_> {
                 });
             }
         });
-        for_each_rel_mut(rel, &mut |r| node_scalars_mut(r).into_iter().for_each(|e| rename(e, &new)));
+        rename_uses(rel, &new);
     }
+}
+
+/// Lets the expressions of a tree name other columns.
+pub(super) fn rename_uses(rel: &mut Rel, new: &HashMap<usize, usize>) {
+    for_each_rel_mut(rel, &mut |r| node_scalars_mut(r).into_iter().for_each(|e| rename(e, new)));
 }
 
 fn rename(e: &mut Scalar, new: &HashMap<usize, usize>) {

@@ -31,6 +31,8 @@ mod key_conditions;
 mod leakproof;
 mod lift_calls;
 mod limit_windows;
+mod lock_recheck;
+mod lock_step;
 mod look_up;
 mod look_up_ctids;
 pub(crate) mod nearest;
@@ -60,6 +62,7 @@ pub use fold::fold;
 pub(crate) use fold::is_foldable;
 pub use implication::implies;
 pub(crate) use leakproof::barrier;
+pub(crate) use lock_recheck::is_filtered_scan;
 pub use number_columns::number_scalar;
 pub use probes::Probes;
 
@@ -124,10 +127,14 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
         }
         RelKind::Apply(a) => {
             let mut out: Vec<&mut Scalar> = a.guard.iter_mut().collect();
-            if let ApplyKind::Lateral { on: Some(e), .. } | ApplyKind::Quantified { test: e, .. } =
-                &mut a.kind
-            {
-                out.push(e);
+            match &mut a.kind {
+                ApplyKind::Lateral { on: Some(e), .. } | ApplyKind::Quantified { test: e, .. } => out.push(e),
+                ApplyKind::Lock(step) => {
+                    out.extend(
+                        step.tables.iter_mut().flat_map(|(_, columns)| columns).chain(&mut step.values),
+                    );
+                }
+                _ => {}
             }
             out
         }
@@ -312,11 +319,20 @@ pub fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar>
 /// only if each key names at most one row, and no such condition is volatile, since a row security policy may be among those.
 pub fn locks_singly(scan: &Scan) -> bool {
     let Some(lock) = scan.lock else { return false };
-    let has_points = scan
-        .index()
-        .is_some_and(|index| scan.spans.iter().all(|span| span.is_point(&scan.table.descriptor, index)));
-    !lock.is_of_write
+    let has_points = reads_points(scan);
+    !lock.is_of_write && !locks_by_key(scan)
         || scan.filter.iter().any(|filter| is_volatile(filter) || names_left(filter) && !has_points)
+}
+
+/// Whether a scan waits for the locks of rows that their keys alone have chosen. One request then takes the locks of many, in order.
+pub fn locks_by_key(scan: &Scan) -> bool {
+    let waits = scan.lock.is_some_and(|lock| lock.wait == kv::request::WaitPolicy::Block);
+    waits && scan.filter.is_none() && scan.index_id == scan.table.descriptor.primary.id && reads_points(scan)
+}
+
+fn reads_points(scan: &Scan) -> bool {
+    let are_points = |index| scan.spans.iter().all(|span| span.is_point(&scan.table.descriptor, index));
+    scan.index().is_some_and(are_points)
 }
 
 fn names_left(condition: &Scalar) -> bool {
@@ -390,6 +406,8 @@ pub(crate) struct Rules<'b, 'a> {
     reductions_left: usize,
     reorderings_left: usize,
     subplans_left: usize,
+    /// The tree at hand is a subquery that runs only if its value is needed.
+    is_deferred: bool,
     /// Absent unless the plan is a generic one whose values will be looked at.
     probes: Option<&'b mut Probes>,
 }
@@ -402,6 +420,7 @@ impl Rules<'_, '_> {
 
     fn run_for(&mut self, mut rel: Rel, wanted: Wanted) -> Result<Rel> {
         self.inline_ctes(&mut rel);
+        for_each_rel_mut(&mut rel, &mut |rel| self.derive_recheck(rel));
         skip_unread::skip_unread(&mut rel);
         for_each_scalar_mut(&mut rel, &mut effects::limit_exists);
         let has_calls = lift_calls::tree_suspends(&mut rel);
@@ -439,6 +458,7 @@ impl Rules<'_, '_> {
         self.read_ends(&mut rel)?;
         let has_searches = nearest::branch(&mut rel, &self.methods);
         rel = self.choose(rel, wanted)?.plan;
+        self.plan_lock_steps(&mut rel)?;
         if has_searches {
             nearest::settle(&mut rel);
         }
@@ -526,12 +546,14 @@ fn run_kind(r: &mut Rules<'_, '_>, kind: &mut PlanKind) -> Result<Vec<Column>> {
         }
         PlanKind::Update(u) => {
             u.assignments.iter_mut().for_each(|(_, e)| r.fold(e));
+            lock_recheck::add_step_of_write(&mut u.source);
             u.source = r.run(std::mem::replace(&mut u.source, empty()))?;
             r.only_slots(u.returning.iter_mut().flat_map(|x| &mut x.exprs).collect())?;
             run_view_checks(r, &mut u.view_checks)?;
             columns = u.returning.as_ref().map_or(vec![], |x| x.columns.clone());
         }
         PlanKind::Delete(d) => {
+            lock_recheck::add_step_of_write(&mut d.source);
             d.source = r.run(std::mem::replace(&mut d.source, empty()))?;
             r.only_slots(d.returning.iter_mut().flat_map(|x| &mut x.exprs).collect())?;
             columns = d.returning.as_ref().map_or(vec![], |x| x.columns.clone());
@@ -586,6 +608,7 @@ pub(crate) fn finish(
         reductions_left: REDUCTIONS_MAX,
         reorderings_left: REORDERINGS_MAX,
         subplans_left: SUBPLANS_MAX,
+        is_deferred: false,
         probes,
     };
     r.hold_steps();

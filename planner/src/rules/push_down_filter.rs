@@ -191,6 +191,10 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             let input = ids(&a.input);
             let all: HashSet<usize> = rel.columns.iter().map(|c| c.id).collect();
             let down = take(&mut predicates, &all, &input);
+            if matches!(a.kind, ApplyKind::Lock(_)) {
+                // They must also hold for the version that is locked.
+                predicates.splice(0..0, down.iter().cloned());
+            }
             a.input = push_down(a.input, down);
             a.subplan = push_down(a.subplan, vec![]);
             rel.kind = RelKind::Apply(a);

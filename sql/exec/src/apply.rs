@@ -131,6 +131,7 @@ async fn one(
             }
             value.unwrap_or(Datum::Null)
         }
+        ApplyKind::Lock(_) => return Err(ExecError::Internal("a lock step was not planned".into())),
         ApplyKind::Exists => Datum::Bool(rows.try_next().await?.is_some()),
         ApplyKind::Array => {
             let all = scope.gather(rows, "array").await?;

@@ -61,6 +61,8 @@ pub(crate) struct Scope {
     pub key_filters: Vec<Promise>,
     /// An operator above may stop early or ask a sequence, and so would notice values that are drawn ahead.
     pub is_watched: bool,
+    /// A limit above takes so many rows, unless a filter between them discards some.
+    pub rows_wanted: Option<usize>,
 }
 
 /// A filter that is there once its join has read the build side.
@@ -98,6 +100,7 @@ impl Scope {
             working: self.working.clone(),
             key_filters: Vec::new(),
             is_watched: false,
+            rows_wanted: None,
         }
     }
     /// The scope of a recursion's next round.
@@ -111,6 +114,7 @@ impl Scope {
             working,
             key_filters: Vec::new(),
             is_watched: false,
+            rows_wanted: None,
         }
     }
     /// Whether its operators run again for each outer row, or in each round of a recursion.

@@ -3,12 +3,14 @@
 //! `nextval` gives the keys of large inserts. It keeps its batches unless an operator above could tell.
 
 use crate::ExecError;
+use crate::order::row_count;
 use crate::rows::{Node, Row, RowStream, each, only};
 use crate::scope::Scope;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
-use planner::plan::{Rel, RelKind};
+use planner::plan::{Join, JoinStrategy, Rel, RelKind};
 use planner::rules::effects::{acts, has_effect, reads_sequence};
+use planner::rules::is_volatile;
 
 /// Whether an operator must compute this expression one row at a time.
 pub(crate) fn is_needed_by(scalar: &Scalar, scope: &Scope) -> bool {
@@ -23,8 +25,17 @@ pub(crate) fn yields_singly(rel: &Rel, scope: &Scope) -> bool {
             exprs.iter().any(|expr| is_needed_by(expr, scope)) || yields_singly(input, scope)
         }
         RelKind::Limit { input, .. } | RelKind::ProjectSet { input, .. } => yields_singly(input, scope),
+        RelKind::Apply(apply) => scope.rows_wanted.is_some() && yields_singly(&apply.input, scope),
+        RelKind::Join(join) => scope.rows_wanted.is_some() && looks_up_with_locks(join),
         _ => false,
     }
+}
+
+pub(crate) fn looks_up_with_locks(join: &Join) -> bool {
+    fn locks(rel: &Rel) -> bool {
+        matches!(&rel.kind, RelKind::Scan(scan) if scan.lock.is_some()) || rel.inputs().into_iter().any(locks)
+    }
+    join.strategy == JoinStrategy::Lookup && locks(&join.right)
 }
 
 /// The scope of an operator's inputs.
@@ -36,7 +47,21 @@ pub(crate) fn scope_below(rel: &Rel, scope: &Scope) -> Scope {
         RelKind::Project { exprs, .. } => scope.is_watched || exprs.iter().any(reads_sequence),
         _ => scope.is_watched,
     };
-    Scope { is_watched, ..scope.clone() }
+
+    // The limit itself reports an invalid count.
+    let count =
+        |count: &Option<Scalar>| row_count(scope, count.as_ref(), ExecError::NegativeLimit).ok().flatten();
+    let rows_wanted = match &rel.kind {
+        RelKind::Limit { limit, offset, .. } if limit.iter().chain(offset).any(is_volatile) => Some(1),
+        RelKind::Limit { limit, offset, .. } => {
+            count(limit).map(|rows| rows.saturating_add(count(offset).unwrap_or(0)))
+        }
+        RelKind::Filter { .. } | RelKind::Project { .. } | RelKind::Apply(_) | RelKind::Join(_) => {
+            scope.rows_wanted
+        }
+        _ => None,
+    };
+    Scope { is_watched, rows_wanted, ..scope.clone() }
 }
 
 pub(crate) fn filter(rel: &Rel, input: &Rel, predicate: &Scalar, scope: &Scope) -> Result<Node, ExecError> {

@@ -576,7 +576,7 @@ fn apply(own: &Apply, columns: &[Column], row: Row, env: &Frame<'_>, sink: Sink<
             })?;
             return if *left && !has_match { sink(padded()) } else { Ok(wants) };
         }
-        ApplyKind::Scalar => value_of(&own.subplan, SlotKind::Scalar, ty, inner)?,
+        ApplyKind::Scalar | ApplyKind::Lock(_) => value_of(&own.subplan, SlotKind::Scalar, ty, inner)?,
         ApplyKind::Exists => value_of(&own.subplan, SlotKind::Exists, ty, inner)?,
         ApplyKind::Array => value_of(&own.subplan, SlotKind::Array, ty, inner)?,
         ApplyKind::Quantified { all, test } => {

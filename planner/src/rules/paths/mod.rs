@@ -18,6 +18,7 @@ mod vector_index;
 use super::Rules;
 use super::estimate::Price;
 use super::goal::{Goal, Wanted, known_order};
+use super::lock_step;
 use super::path::{Path, quickest, useful};
 use crate::partitions::AppendOrder;
 use crate::plan::*;
@@ -52,6 +53,7 @@ impl Rules<'_, '_> {
                 paths
             }
             RelKind::Limit { .. } => vec![self.limit_path(rel, goal)],
+            RelKind::Apply(apply) if matches!(apply.kind, ApplyKind::Lock(_)) => self.lock_paths(rel, goal),
             RelKind::Apply(_) => self.apply_paths(rel, goal),
             RelKind::Sort { .. } => self.sort_paths(rel, goal),
             RelKind::Aggregate(_) | RelKind::Distinct { .. } => self.group_paths(rel, goal),
@@ -110,6 +112,20 @@ impl Rules<'_, '_> {
 
         let (shell, input) = Shell::open(rel, 0);
         shell.around_each(self.paths(input, &below), |price, rows| price.applied(subplan_ns, rows))
+    }
+
+    /// A path whose scans lock no other rows than the step would does without it.
+    fn lock_paths(&mut self, mut rel: Rel, goal: &Goal) -> Vec<Path> {
+        let place = rel.inputs_mut().swap_remove(1);
+        *place = self.best_path(std::mem::replace(place, Rel::one_row()), Wanted::All).plan;
+
+        let below = goal.of_input(&rel, 0);
+        let (shell, input) = Shell::open(rel, 0);
+        let with_step = |path: Path| Path {
+            plan: lock_step::remove_if_needless(shell.clone().around(path.plan), goal),
+            price: path.price,
+        };
+        self.paths(input, &below).into_iter().map(with_step).collect()
     }
 
     fn limit_path(&mut self, rel: Rel, goal: &Goal) -> Path {

@@ -156,6 +156,7 @@ impl TreeWriter {
             ApplyKind::Scalar => self.bare_variant(0),
             ApplyKind::Exists => self.bare_variant(1),
             ApplyKind::Array => self.bare_variant(2),
+            ApplyKind::Lock(_) => None,
             ApplyKind::Lateral { left, on } => {
                 self.variant(3).out.flag(*left);
                 self.optional(on, Self::scalar)

@@ -88,6 +88,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         working: Vec::new(),
         key_filters: Vec::new(),
         is_watched: false,
+        rows_wanted: None,
     }
 }
 

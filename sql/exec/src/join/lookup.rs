@@ -4,7 +4,7 @@
 //! A left row gets a scan of its own if `Batched::of` rejects the join, or if its key has too many rows to hold.
 
 use crate::meter::Meter;
-use crate::rows::{BATCH_ROWS, Node, Row, RowStream, only, rows_then};
+use crate::rows::{BATCH_ROWS, Node, Row, RowStream, chunks, only, rows_then};
 use crate::scope::Scope;
 use crate::source::{Lookup, LookupBounds, Matches};
 use crate::{ExecError, ScanEnv};
@@ -12,7 +12,7 @@ use datum::value::row_bytes;
 use datum::{Datum, TypeId};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream, stream::FuturesUnordered};
 use planner::plan::{Join, JoinKind, Rel, RelKind};
-use planner::rules::{locks_singly, node_scalars_mut, take_conditions_on_pairs};
+use planner::rules::{locks_by_key, locks_singly, node_scalars_mut, take_conditions_on_pairs};
 use planner::{Env, Scalar, eval_in};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -40,6 +40,7 @@ pub(super) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
     let batched = Batched::of(join, scope)?;
     let meter = scope.run.ctx.profile.as_ref().map(|profile| Meter::new(profile, &join.right));
     let joiner = Arc::new(Joiner { join: join.clone(), batched, scope: scope.clone(), meter });
+    let rows_wanted = scope.rows_wanted.filter(|_| crate::singly::looks_up_with_locks(join));
     scope.node("LookupJoin", rel, &[&join.left], move |inputs| {
         let blocks = Blocks {
             joiner: joiner.clone(),
@@ -48,6 +49,7 @@ pub(super) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
             block_rows: BLOCK_ROWS_FIRST,
             done_rows: 0,
             has_overflowed: false,
+            rows_wanted,
         };
         let blocks = stream::try_unfold(blocks, |mut blocks| async move {
             Ok::<_, ExecError>(blocks.next().await?.map(|rows| (rows, blocks)))
@@ -75,7 +77,7 @@ impl Batched {
     /// Returns `None` unless the right side is an unordered scan that reads all its matches, calls no routine and may lock in batches.
     fn of(join: &Join, scope: &Scope) -> Result<Option<Batched>, ExecError> {
         let RelKind::Scan(scan) = &join.right.kind else { return Ok(None) };
-        let is_locking = scan.lock.is_some();
+        let (is_locking, is_by_key) = (scan.lock.is_some(), locks_by_key(scan));
         let is_limited = scan.limit.is_some() || is_locking && is_decided_by_one(join.kind);
         // Only a scan can wait for a routine.
         let has_calls = scan.filter.iter().any(planner::calls::suspends);
@@ -112,7 +114,7 @@ impl Batched {
         let env =
             ScanEnv { params: ctx.params.clone(), slots: scope.run.slots.clone(), eval: ctx.eval.clone() };
         let lookup = ctx.source.lookup(scan, env).map_err(|e| ExecError::Source(e.into()))?;
-        let rows_min = if is_locking { SCANS_MAX + 1 } else { 1 };
+        let rows_min = if is_locking && !is_by_key { SCANS_MAX + 1 } else { 1 };
         Ok(lookup.map(|lookup| Batched {
             lookup,
             columns,
@@ -169,18 +171,21 @@ struct Blocks {
     done_rows: usize,
     /// A block has found more than fits. From then on blocks grow slowly.
     has_overflowed: bool,
+    /// The rows that a limit above still needs. Present if the join locks rows, because it must lock no others.
+    rows_wanted: Option<usize>,
 }
 
 impl Blocks {
     /// The join's rows for the next block; `None` at the end.
     async fn next(&mut self) -> Result<Option<RowStream>, ExecError> {
+        let block_rows = self.rows_wanted.map_or(self.block_rows, |rows| rows.clamp(1, self.block_rows));
         // Waiting for no more rows than are done at most doubles the work that a LIMIT leaves unused.
-        while self.waiting.len() < self.block_rows.min(self.done_rows.max(1))
+        while self.waiting.len() < block_rows.min(self.done_rows.max(1))
             && let Some(rows) = self.input.try_next().await?
         {
             self.waiting.extend(rows);
         }
-        let asked = self.waiting.len().min(self.block_rows);
+        let asked = self.waiting.len().min(block_rows);
         if asked == 0 {
             return Ok(None);
         }
@@ -203,7 +208,12 @@ impl Blocks {
         self.block_rows = block_rows.min(fitting_rows).clamp(1, BLOCK_ROWS_MAX);
 
         let block = self.waiting.drain(..found.len()).zip(found).collect();
-        Ok(Some(self.joiner.clone().rows_of(block)))
+        let rows = self.joiner.clone().rows_of(block);
+        let Some(wanted) = &mut self.rows_wanted else { return Ok(Some(rows)) };
+
+        let rows: Vec<Row> = rows.try_concat().await?;
+        *wanted = wanted.saturating_sub(rows.len());
+        Ok(Some(chunks(rows)))
     }
 }
 

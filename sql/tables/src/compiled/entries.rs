@@ -12,7 +12,6 @@
 
 use super::buckets;
 use super::postings::Postings;
-use super::skip_locked::SEARCH;
 use super::span::{Sieve, Target};
 use crate::error::SqlResult;
 use catalog::row::IndexCodec;
@@ -322,9 +321,10 @@ impl Entries {
                 }
                 let options = match options.lock_spans {
                     _ if lane.sieve.is_none() => options,
-                    lock => {
-                        PageOptions { lock_spans: lock.filter(|lock| *lock == SEARCH), ..PageOptions::all() }
-                    }
+                    lock => PageOptions {
+                        lock_spans: lock.filter(|lock| *lock == RowLock::SEARCH),
+                        ..PageOptions::all()
+                    },
                 };
                 let limits = limits(self.reverse, self.page_rows, &self.values, options);
                 self.page_rows = (self.page_rows * 4).min(PAGE_ROWS_MAX);
@@ -449,7 +449,7 @@ impl Entries {
 
     /// Reads a page of each region that has nothing at hand, then gives out what can be given.
     async fn next_of_all(&mut self, txn: &Transaction, options: PageOptions) -> SqlResult<Option<Page>> {
-        let lock_spans = options.lock_spans.filter(|lock| *lock == SEARCH);
+        let lock_spans = options.lock_spans.filter(|lock| *lock == RowLock::SEARCH);
         let options = PageOptions { lock_keys: None, lock_spans, ..options };
         let limits = limits(self.reverse, self.page_rows, &self.values, options);
         self.page_rows = (self.page_rows * 4).min(PAGE_ROWS_MAX);

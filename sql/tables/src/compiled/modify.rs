@@ -214,8 +214,7 @@ impl Locks {
         if rows == 1 || matches!(self, Locks::Absent) {
             return self.read(txn, keys, values).await.map(Some);
         }
-        let lock =
-            RowLock { strength: LockStrength::NoKeyUpdate, wait: WaitPolicy::Block, is_of_write: true };
+        let lock = RowLock::of_write(LockStrength::NoKeyUpdate);
         Ok(get_page(txn, &keys, &values, Some(lock)).await?.map(HashMap::from_iter))
     }
 }

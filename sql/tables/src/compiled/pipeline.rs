@@ -15,7 +15,7 @@ pub use single::SingleRow;
 use super::entries::{Entries, Entry, PageKeys, PageOptions, get, get_first};
 use super::eval::{Env, eval, is_compilable, passes, passes_hosted};
 use super::postings::Postings;
-use super::skip_locked::{SEARCH, Search};
+use super::skip_locked::Search;
 use super::span;
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
@@ -695,11 +695,13 @@ impl Cursor {
     async fn page(&mut self, pipeline: &Pipeline, scan: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
         let op = self.progress.current(scan);
         let State::Reading(Some(entries)) = &mut self.state else { return Ok(()) };
-        let lock = op.lock.filter(|_| op.index == 0);
+        // A search locks nothing, so it need not wait for the filter.
+        let search = op.lock.filter(|lock| *lock == RowLock::SEARCH);
+        let lock = op.lock.filter(|_| op.index == 0).or(search);
         let options = PageOptions {
             wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left },
             lock_keys: lock,
-            lock_spans: lock.filter(|_| op.filter.is_none()),
+            lock_spans: lock.filter(|_| op.filter.is_none()).or(search),
         };
         let of_rows = entries.values_of(&op.row_columns);
         // `locked`: whether rows were read with their lock already.
@@ -738,7 +740,7 @@ impl Cursor {
         }
 
         if op.index_join {
-            let direct = op.lock.filter(|_| op.filter.is_none());
+            let direct = op.lock.filter(|_| op.filter.is_none()).or(search);
             locked = direct.is_some();
             primary_rows =
                 get_first(&self.txn, &mut self.unjoined, &mut self.joined_keys, &of_rows, direct).await?;
@@ -746,7 +748,7 @@ impl Cursor {
 
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
-        match op.lock.filter(|_| !locked) {
+        match op.lock.filter(|_| !locked && search.is_none()) {
             Some(lock) => {
                 let granted =
                     op.lock_admitted(&self.txn, primary_rows, self.scan_left, lock, &of_rows, env).await?;
@@ -773,7 +775,11 @@ impl Cursor {
         };
         let (of_entries, of_rows) =
             (entries.values_of(&op.entry_columns), entries.values_of(&op.row_columns));
-        let options = PageOptions { lock_keys: Some(SEARCH), lock_spans: Some(SEARCH), ..PageOptions::all() };
+        let options = PageOptions {
+            lock_keys: Some(RowLock::SEARCH),
+            lock_spans: Some(RowLock::SEARCH),
+            ..PageOptions::all()
+        };
         let Some(mut page) = entries.next(&self.txn, options).await? else { return self.end_read(scan) };
 
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
@@ -790,7 +796,7 @@ impl Cursor {
         let mut passed = HashMap::new();
         if op.filter.is_some() {
             let rows = match op.index_join {
-                true => get(&self.txn, candidates, &of_rows, Some(SEARCH)).await?,
+                true => get(&self.txn, candidates, &of_rows, Some(RowLock::SEARCH)).await?,
                 false => page.entries,
             };
             let rows = op.admitted(rows, &passed, &mut full, env).await?;

@@ -9,13 +9,12 @@ mod term_ranges;
 use super::entries::{Entry, get};
 use super::eval::{Env, eval};
 use super::row_entries::{inverted_class, stored_term, with_room_for_terms};
-use super::skip_locked::SEARCH;
 use super::table::{IndexEntry, TableCodec};
 use crate::error::SqlResult;
 use datum::inverted::{Class, Group, Groups, TermRange, any_of};
 use datum::{Datum, TypeId};
 use kv::{Key, Span};
-use planner::plan::{ColumnConstraint, IndexSpan};
+use planner::plan::{ColumnConstraint, IndexSpan, RowLock};
 use std::collections::{BTreeMap, VecDeque};
 use term_ranges::{Allowance, Beginning, Sweep, terms_in};
 use txn::{ScanOptions, Transaction};
@@ -273,7 +272,7 @@ impl Postings {
         rows.dedup();
 
         let (mut probes, mut room) = (Vec::new(), ROUND_KEYS_MAX);
-        let lock = (options.wait == SEARCH.wait).then_some(SEARCH);
+        let lock = (options.wait == RowLock::SEARCH.wait).then_some(RowLock::SEARCH);
         let others = self.lists.iter_mut().enumerate().filter(|(at, _)| *at != rarest);
         for list in others.flat_map(|(_, group)| &mut group.all) {
             let Some(from) = list.first_unread_row() else { continue };

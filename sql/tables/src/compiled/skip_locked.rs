@@ -13,9 +13,6 @@ use kv::{Key, Span, Timestamp, mvcc::LockStrength, request::WaitPolicy};
 use planner::plan::RowLock;
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
-/// How candidates are read.
-pub const SEARCH: RowLock =
-    RowLock { strength: LockStrength::None, wait: WaitPolicy::Skip, is_of_write: false };
 /// Candidates of the first request beyond those that are wanted. Each further request names four times as many.
 const SPARE_FIRST: usize = 16;
 const SPARE_MAX: usize = 1_024;
@@ -34,7 +31,7 @@ impl Search {
     /// # Errors
     /// As reads of the transaction.
     pub async fn begin(txn: &Transaction, lock: RowLock) -> SqlResult<Option<Search>> {
-        if lock.wait != WaitPolicy::Skip || !lock.strength.covers(LockStrength::Share) {
+        if !lock.skips_writers() {
             return Ok(None);
         }
         match txn.refresh("SKIP LOCKED reads the present").await {

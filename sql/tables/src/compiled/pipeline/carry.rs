@@ -96,7 +96,7 @@ fn passed_input(kind: &mut RelKind, at: usize) -> Option<(&mut Rel, usize)> {
             let test = match &*kind {
                 ApplyKind::Lateral { on, .. } => on.as_ref(),
                 ApplyKind::Quantified { test, .. } => Some(test),
-                ApplyKind::Scalar | ApplyKind::Exists | ApplyKind::Array => None,
+                ApplyKind::Scalar | ApplyKind::Exists | ApplyKind::Array | ApplyKind::Lock(_) => None,
             };
             let is_used = any_reads(guard.iter().chain(test), at) || reads_outer(subplan, at);
             (at < input.columns.len() && !is_used).then_some((input, at))

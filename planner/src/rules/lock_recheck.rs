@@ -1,0 +1,296 @@
+//! Derives the recheck of a lock step (`super::lock_step`).
+//!
+//! A row may have changed between its read and its lock. As in PostgreSQL, the statement then tests its conditions and computes its
+//! values again. It uses the locked version of that row, and the same rows of all other tables:
+//!
+//! ```text
+//! SELECT j.n + a.n FROM job j JOIN acct a ON a.id = j.acct WHERE a.active AND j.state = 'new' FOR UPDATE OF j
+//!
+//! recheck: CASE WHEN a.id = j.acct AND j.state = 'new' THEN ROW(true, j.n + a.n) ELSE ROW(false) END
+//! ```
+//! It leaves out the expressions that name only keys and other tables, so their subqueries and effects are not repeated.
+//!
+//! Source: PostgreSQL's `src/backend/executor/README`, "EvalPlanQual".
+
+use super::{Rules, for_each_rel_mut, free_columns, ids, node_scalars_mut, used_by, wrap};
+use crate::bind::ctid::key_of_ctid;
+use crate::plan::*;
+use crate::scalar::{Scalar, SubqueryKind};
+use datum::TypeId;
+use std::collections::{HashMap, HashSet};
+
+/// Whether all conditions of a tree will be part of its only scan.
+pub(crate) fn is_filtered_scan(rel: &Rel) -> bool {
+    match &rel.kind {
+        RelKind::Scan(_) => true,
+        RelKind::Filter { input, predicate } => !predicate.has_subquery() && is_filtered_scan(input),
+        RelKind::Project { input, .. } => is_filtered_scan(input),
+        _ => false,
+    }
+}
+
+/// Adds the step to the source of an UPDATE or DELETE. New values are computed above it, and so only for rows that are written.
+pub(super) fn add_step_of_write(source: &mut Rel) {
+    if let RelKind::Project { input, .. } = &mut source.kind {
+        return add_step_of_write(input);
+    }
+    if is_filtered_scan(source) {
+        return;
+    }
+
+    for_each_lock(source, &mut |lock| lock.iter_mut().for_each(|own| own.has_step |= own.is_of_write));
+    *source = std::mem::replace(source, Rel::one_row()).with_lock_step(LockStep::default());
+}
+
+pub(super) fn is_step(rel: &Rel) -> bool {
+    matches!(&rel.kind, RelKind::Apply(apply) if matches!(apply.kind, ApplyKind::Lock(_)))
+}
+
+/// Visits the locks of all scans of a tree that no step within it covers.
+pub(super) fn for_each_lock(rel: &mut Rel, visit: &mut dyn FnMut(&mut Option<RowLock>)) {
+    if let RelKind::Scan(scan) = &mut rel.kind {
+        visit(&mut scan.lock);
+    } else if !is_step(rel) {
+        rel.inputs_mut().into_iter().for_each(|input| for_each_lock(input, visit));
+    }
+}
+
+/// Leaves the locks of a step's input to the scans.
+pub(super) fn without_step(mut input: Rel) -> Rel {
+    for_each_lock(&mut input, &mut |lock| lock.iter_mut().for_each(|own| own.has_step = false));
+    input
+}
+
+/// Whether the step above a tree locks some of its rows.
+pub(super) fn has_locks(rel: &Rel) -> bool {
+    match &rel.kind {
+        RelKind::Scan(scan) => scan.lock.is_some_and(|lock| lock.has_step),
+        _ => !is_step(rel) && rel.inputs().into_iter().any(has_locks),
+    }
+}
+
+/// The positions in `Scan::fetch` of the columns by which a row is found again.
+pub(super) fn key_positions(scan: &Scan) -> Vec<usize> {
+    let (table, primary) = (&scan.table.descriptor, &scan.table.descriptor.primary);
+    let region = (!primary.partitions.is_empty()).then_some(primary.region_column_id);
+    let is_key = |id: u32| Some(id) == region || primary.key_columns().any(|key| key.column_id == id);
+    let is_given = |id: u32| table.column(id).is_some_and(|column| column.not_null);
+    (0..scan.fetch.len()).filter(|at| is_key(scan.fetch[*at]) && is_given(scan.fetch[*at])).collect()
+}
+
+#[derive(Default)]
+struct Recheck {
+    tables: Vec<(Scan, Vec<Scalar>)>,
+    keys: Vec<Scalar>,
+    /// The columns of the locked rows that may have changed.
+    varying: HashSet<usize>,
+    /// The columns that are computed from these, with expressions over columns that are not.
+    computed: HashMap<usize, Scalar>,
+    conditions: Vec<Scalar>,
+    is_by_version: bool,
+}
+
+impl Recheck {
+    /// Collects the expressions of the operators above the locked scans. `None`: one of them cannot be repeated for a single row.
+    fn follow(&mut self, rel: &Rel) -> Option<()> {
+        if !has_locks(rel) {
+            return Some(());
+        }
+        rel.inputs().into_iter().try_for_each(|input| self.follow(input))?;
+
+        match &rel.kind {
+            RelKind::Scan(scan) => return self.add_table(scan, &rel.columns),
+            RelKind::Filter { predicate, .. } => self.add_conditions(Some(predicate)),
+            RelKind::Sort { .. } | RelKind::Limit { limit: None, offset: None, .. } => {}
+            RelKind::Project { exprs, .. } => {
+                for (column, expr) in rel.columns.iter().zip(exprs) {
+                    let is_passed = matches!(expr, Scalar::Column { index, .. } if *index == column.id);
+                    if !is_passed && self.varies(expr) {
+                        self.computed.insert(column.id, self.expanded(expr));
+                    }
+                }
+            }
+            RelKind::Join(join) => return self.add_join(join),
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn add_table(&mut self, scan: &Scan, columns: &[Column]) -> Option<()> {
+        let (table, key) = (&scan.table.descriptor, key_positions(scan));
+        let has_no_key =
+            crate::partitions::spans_children(table) || table.is_partitioned() && table.has_hidden_primary();
+        if has_no_key || key.is_empty() || columns.len() != scan.fetch.len() {
+            return None;
+        }
+
+        let values = super::goal::values(columns);
+        self.keys.extend(key.iter().map(|at| values[*at].clone()));
+        self.varying.extend((0..columns.len()).filter(|at| !key.contains(at)).map(|at| columns[at].id));
+        self.tables.push((scan.clone(), values));
+        self.add_conditions(scan.filter.as_ref());
+        Some(())
+    }
+
+    fn add_join(&mut self, join: &Join) -> Option<()> {
+        let of_left = &free_columns(&join.right) & &ids(&join.left);
+        if !of_left.is_empty() && (has_locks(&join.right) || of_left.iter().any(|id| self.is_varying(*id))) {
+            return None;
+        }
+
+        match join.kind {
+            JoinKind::Inner => self.add_conditions(join.residual.as_ref()),
+            JoinKind::Left if !has_locks(&join.right) => {
+                // A right row that no longer matches becomes NULL.
+                let Some(on) = join.residual.as_ref().filter(|on| self.varies(on)) else { return Some(()) };
+                let on = self.expanded(on);
+                for Column { id, ty, .. } in &join.right.columns {
+                    let whens = vec![(on.clone(), Scalar::column(*id, *ty))];
+                    let otherwise = Box::new(Scalar::Const { value: datum::Datum::Null, ty: *ty });
+                    self.computed.insert(*id, Scalar::Case { whens, otherwise, ty: *ty });
+                }
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn add_conditions(&mut self, predicate: Option<&Scalar>) {
+        for condition in predicate.cloned().into_iter().flat_map(Scalar::conjuncts) {
+            let keys: HashSet<usize> = self.keys.iter().flat_map(used_by).collect();
+            let is_own_ctid =
+                |part: &Scalar| key_of_ctid(part).is_some() && !used_by(part).is_disjoint(&keys);
+            self.is_by_version |= condition.any(&mut |part| is_own_ctid(part));
+            if self.varies(&condition) {
+                self.conditions.push(self.expanded(&condition));
+            }
+        }
+    }
+
+    fn is_varying(&self, id: usize) -> bool {
+        self.varying.contains(&id) || self.computed.contains_key(&id)
+    }
+
+    fn varies(&self, expr: &Scalar) -> bool {
+        used_by(expr).into_iter().any(|id| self.is_varying(id))
+    }
+
+    fn expanded(&self, expr: &Scalar) -> Scalar {
+        let mut expr = expr.clone();
+        self.expand(&mut expr);
+        expr
+    }
+
+    fn expand(&self, expr: &mut Scalar) {
+        expr.transform(&mut |part| match part {
+            Scalar::Column { index, .. } => {
+                if let Some(value) = self.computed.get(index) {
+                    *part = value.clone();
+                }
+            }
+            Scalar::Subquery(sub) => {
+                super::for_each_scalar_mut(&mut sub.rel, &mut |inner| self.expand(inner));
+                if let SubqueryKind::Quantified { right, .. } = &mut sub.kind {
+                    right.iter_mut().for_each(|inner| self.expand(inner));
+                }
+            }
+            _ => {}
+        });
+    }
+
+    /// The expression in the module's example, for these columns of `computed`.
+    fn verdict(&self, values: &[Column]) -> Scalar {
+        let failed = Scalar::Row(vec![Scalar::bool(false)]);
+        if self.is_by_version {
+            return failed;
+        }
+
+        let values = values.iter().map(|column| self.computed[&column.id].clone());
+        let passed = Scalar::Row(std::iter::once(Scalar::bool(true)).chain(values).collect());
+        match Scalar::conjunction(self.conditions.clone()) {
+            Some(all) => Scalar::Case {
+                whens: vec![(all, passed)],
+                otherwise: Box::new(failed),
+                ty: TypeId::RECORD.plain(),
+            },
+            None => passed,
+        }
+    }
+}
+
+impl Rules<'_, '_> {
+    /// Gives a step its recheck as a subplan, or removes the step if there can be none. Runs before subqueries are taken out.
+    pub(super) fn derive_recheck(&mut self, rel: &mut Rel) {
+        let RelKind::Apply(apply) = &mut rel.kind else { return };
+        let Apply { input, kind: ApplyKind::Lock(step), subplan, .. } = &mut **apply else { return };
+        if !step.tables.is_empty() {
+            return;
+        }
+        let mut recheck = Recheck::default();
+        if recheck.follow(input).is_none() || recheck.tables.is_empty() {
+            *rel = without_step(std::mem::replace(input, Rel::one_row()));
+            return;
+        }
+
+        let is_computed = |column: &&Column| recheck.computed.contains_key(&column.id);
+        let values: Vec<Column> = input.columns.iter().filter(is_computed).cloned().collect();
+        let ty = TypeId::RECORD.plain();
+        let verdict = Column { id: self.binder.fresh(), name: "recheck".into(), ty, source: None };
+        let computed = (Column { id: self.binder.fresh(), ..verdict.clone() }, recheck.verdict(&values));
+        *subplan = Rel::one_row().project(Vec::new(), vec![computed]);
+        self.renumber(subplan);
+        correlate_subqueries(subplan, &recheck.keys[0]);
+
+        let mut wanted = free_columns(subplan);
+        wanted.extend(recheck.keys.iter().flat_map(used_by));
+        if recheck.is_by_version {
+            wanted.extend(&recheck.varying);
+        }
+        pass_up(input, &wanted);
+
+        (step.tables, step.is_by_version) = (recheck.tables, recheck.is_by_version);
+        step.values = super::goal::values(&values);
+        let all = input.columns.iter().cloned().chain([verdict]).collect();
+        let shown = std::mem::replace(&mut rel.columns, all);
+        *rel = std::mem::replace(rel, Rel::one_row()).project(shown, Vec::new());
+    }
+}
+
+/// Lets each subquery name a column of the row. It would otherwise become a slot, and run although no row has changed.
+fn correlate_subqueries(recheck: &mut Rel, key: &Scalar) {
+    for_each_rel_mut(recheck, &mut |rel| {
+        for expr in node_scalars_mut(rel) {
+            expr.transform(&mut |part| {
+                if let Scalar::Subquery(sub) = part
+                    && free_columns(&sub.rel).is_empty()
+                {
+                    let rows = std::mem::replace(&mut sub.rel, Rel::one_row());
+                    sub.rel = wrap(rows, vec![Scalar::is_absent(key.clone(), true)]);
+                }
+            });
+        }
+    });
+}
+
+/// Makes the operators between the locked scans and their step pass these columns on.
+fn pass_up(rel: &mut Rel, wanted: &HashSet<usize>) {
+    if !has_locks(rel) || matches!(rel.kind, RelKind::Scan(_)) {
+        return;
+    }
+    rel.inputs_mut().into_iter().for_each(|input| pass_up(input, wanted));
+
+    let below: Vec<Column> = rel.inputs().into_iter().flat_map(|input| input.columns.clone()).collect();
+    let own = ids(rel);
+    match &mut rel.kind {
+        RelKind::Project { exprs, .. } => {
+            for column in
+                below.into_iter().filter(|column| wanted.contains(&column.id) && !own.contains(&column.id))
+            {
+                exprs.push(Scalar::column(column.id, column.ty));
+                rel.columns.push(column);
+            }
+        }
+        RelKind::Join(join) => (join.output, rel.columns) = ((0..below.len()).collect(), below),
+        _ => rel.columns = below,
+    }
+}
