@@ -301,6 +301,10 @@ impl ScanSource for Rows {
         Ok(result)
     }
 
+    fn failed_slot(&self, slot: &planner::plan::Slot, error: &ExecError) -> Option<Datum> {
+        tables::query::failed_slot(slot, &query_error(error.clone()).into())
+    }
+
     fn keeps_partial_rows(&self) -> bool {
         let host = self.client.as_ref().and_then(|client| tables::host::Host::of(&client.query.eval));
         host.is_some_and(|host| host.caller.keeps_partial_rows)

@@ -2,6 +2,7 @@
 //! evaluation is exec's; a test runs every expression down both roads.
 
 pub mod calls;
+pub mod failed_slot;
 pub(crate) mod incomparable;
 pub mod window;
 
@@ -102,7 +103,9 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
         Scalar::Param { index, .. } => {
             env.params.get(*index).cloned().ok_or_else(|| missing("parameter", *index))
         }
-        Scalar::Slot { index, .. } => env.slots.get(*index).cloned().ok_or_else(|| missing("slot", *index)),
+        Scalar::Slot { index, .. } => {
+            failed_slot::read(env.slots.get(*index).ok_or_else(|| missing("slot", *index))?)
+        }
         Scalar::Call { function, args, spread: true, .. } => {
             let mut values = args.iter().map(go).collect::<Result<Vec<_>>>()?;
             match values.pop() {

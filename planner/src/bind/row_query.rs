@@ -62,10 +62,28 @@ impl Binder<'_> {
             }
         }
 
+        if computed.is_empty() {
+            exprs.iter_mut().for_each(|expr| self.take_effects(expr, &mut computed));
+        }
+
         let ids: Vec<usize> =
             computed.iter().map(|(column, _)| column.id).chain(row.iter().copied()).collect();
         exprs.into_iter().try_for_each(|expr| number_scalar(expr, &ids))?;
         Ok((!computed.is_empty()).then(|| self.row_query(computed, row, &named)))
+    }
+
+    /// Moves the subqueries with effects into `computed`. As slots they would run even if no row is written.
+    fn take_effects(&mut self, expr: &mut Scalar, computed: &mut Vec<(Column, Scalar)>) {
+        expr.transform(&mut |part| {
+            if let Scalar::Subquery(sub) = part
+                && !matches!(sub.kind, SubqueryKind::Quantified { .. })
+                && rules::effects::tree_acts(&mut sub.rel)
+            {
+                let column = Column { id: self.fresh(), name: "value".into(), ty: sub.ty, source: None };
+                let value = std::mem::replace(part, Scalar::column(column.id, column.ty));
+                computed.push((column, value));
+            }
+        });
     }
 
     fn row_query(

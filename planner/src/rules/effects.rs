@@ -78,6 +78,15 @@ pub(super) fn tree_has_effect(rel: &mut Rel) -> bool {
     found
 }
 
+/// Whether a tree has an effect or locks rows.
+pub(crate) fn tree_acts(rel: &mut Rel) -> bool {
+    let mut locks = false;
+    for_each_rel_mut(rel, &mut |rel| {
+        locks |= matches!(&rel.kind, RelKind::Scan(scan) if scan.lock.is_some())
+    });
+    locks || tree_has_effect(rel)
+}
+
 /// Gives each EXISTS with effects a LIMIT 1. As in PostgreSQL, its select list is not computed.
 pub(super) fn limit_exists(scalar: &mut Scalar) {
     scalar.transform(&mut |part| {

@@ -1,7 +1,9 @@
 //! Replaces the subqueries in the expressions of one operator by slots, and by columns that its input is made to yield.
 
+use super::effects::tree_acts;
 use super::goal::Wanted;
 use super::group_subqueries::Outer;
+use super::lift_calls::tree_has_calls;
 use super::{Rules, is_correlated, is_volatile, node_scalars_mut, used_by};
 use crate::bind::same::same;
 use crate::error::{PlanError, Result};
@@ -23,6 +25,8 @@ pub struct Hoisting {
     absent: HashSet<usize>,
     /// Conditions beside the expressions that will be pushed into the input.
     conditions: Vec<Scalar>,
+    /// The expressions are conditions. PostgreSQL may run their subqueries before the first row, as the keys of an index scan.
+    are_conditions: bool,
     /// The expressions have no operator below them.
     needs_slots: bool,
 }
@@ -37,7 +41,7 @@ impl Hoisting {
     }
 
     pub fn beside(conditions: Vec<Scalar>) -> Hoisting {
-        Hoisting { conditions, ..Hoisting::default() }
+        Hoisting { conditions, are_conditions: true, ..Hoisting::default() }
     }
 
     /// The guards that can be evaluated ahead of their expression with the same result.
@@ -212,10 +216,14 @@ impl Rules<'_, '_> {
         // Several values at once do not fit a slot.
         let is_row = matches!(&kind, SubqueryKind::Quantified { right, .. }
             if right.len() != 1 || right[0].ty().id.array().is_none());
-        // A slot is evaluated whatever its guard says, and a recursive routine would never end.
-        let must_wait = guard.is_some() && !state.needs_slots && super::lift_calls::tree_has_calls(&mut rel);
-        if !is_row && !must_wait && !is_correlated(&mut rel) {
-            return self.slot(kind, rel, ty);
+        if !is_correlated(&mut rel) {
+            if !state.needs_slots && self.must_wait(&mut rel, input, state) {
+                let rel = self.deferred(rel, &kind)?;
+                return self.for_each_row(input, kind, rel, ty, guard);
+            }
+            if !is_row {
+                return self.slot(kind, rel, ty);
+            }
         }
 
         // A copy of it may stand elsewhere in the tree. Its own subqueries are taken out once, for both ways to compute it.
@@ -236,6 +244,36 @@ impl Rules<'_, '_> {
         let guard = Scalar::conjunction([failed.clone()].into_iter().chain(guard).collect());
         let own = self.for_each_row(input, kind, rel, ty, guard)?;
         Ok(Scalar::Case { whens: vec![(failed, own)], otherwise: Box::new(value), ty })
+    }
+
+    /// Whether somebody could notice that an uncorrelated subquery has run as a slot, although no row needs its value.
+    fn must_wait(&self, rel: &mut Rel, input: &Rel, state: &Hoisting) -> bool {
+        let has_one_row =
+            input.columns.is_empty() && matches!(&input.kind, RelKind::Values(rows) if rows.len() == 1);
+        if !state.guards.is_empty() {
+            // A recursive routine would never end.
+            return tree_has_calls(rel) || tree_acts(rel);
+        }
+        (self.is_deferred || !has_one_row && !state.are_conditions) && tree_acts(rel)
+    }
+
+    /// Plans a subquery as a common table expression, which its first reader computes once, and returns a scan of that.
+    fn deferred(&mut self, rel: Rel, kind: &SubqueryKind) -> Result<Rel> {
+        let (columns, is_exists) = (rel.columns.clone(), matches!(kind, SubqueryKind::Exists));
+        let limit = is_exists.then(|| Scalar::constant(datum::Datum::Int8(1), TypeId::INT8));
+        let mut rel = match limit {
+            Some(_) => Rel::new(
+                RelKind::Limit { input: Box::new(rel), limit, offset: None, ties: Vec::new() },
+                columns.clone(),
+            ),
+            None => rel,
+        };
+        self.renumber(&mut rel);
+
+        let was_deferred = std::mem::replace(&mut self.is_deferred, true);
+        let planned = self.run(rel);
+        self.is_deferred = was_deferred;
+        Ok(self.held("subquery", planned?, columns))
     }
 
     /// Computes a subquery for each row of the input that passes the guard.

@@ -32,18 +32,23 @@ impl Rules<'_, '_> {
             return;
         }
         let columns = rel.columns.clone();
-        let scan = RelKind::CteScan { cte: self.binder.ctes.len(), fetch: (0..columns.len()).collect() };
-        let held =
-            std::mem::replace(rel, Rel { rows: rel.rows, cost: rel.cost, ..Rel::new(scan, columns.clone()) });
+        *rel = self.held("materialize", std::mem::replace(rel, Rel::one_row()), columns);
+    }
+
+    /// Makes a planned tree a common table expression, and returns a scan that shows its columns as `columns`.
+    pub(super) fn held(&mut self, name: &str, rel: Rel, columns: Vec<Column>) -> Rel {
+        let kind = RelKind::CteScan { cte: self.binder.ctes.len(), fetch: (0..columns.len()).collect() };
+        let scan = Rel { rows: rel.rows, cost: rel.cost, ..Rel::new(kind, columns) };
         self.binder.ctes.push(CteEntry {
-            name: "materialize".into(),
-            rel: Some(held),
-            columns,
+            name: name.into(),
+            columns: rel.columns.clone(),
+            rel: Some(rel),
             references: 1,
             materialized: Some(true),
             planned: true,
             working: false,
         });
+        scan
     }
 }
 

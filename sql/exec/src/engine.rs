@@ -40,7 +40,9 @@ impl Engine {
                 for index in needed_slots(plan, rel) {
                     let scope = scope(plan, &ctx, values.clone().into(), &ctes, &task);
                     let slot = &plan.slots[index];
-                    values[index] = slot_value(&scope, slot.kind, &slot.rel, slot.ty).await?;
+                    let result = slot_value(&scope, slot.kind, &slot.rel, slot.ty).await;
+                    values[index] =
+                        result.or_else(|error| ctx.source.failed_slot(slot, &error).ok_or(error))?;
                 }
                 let top = lower_output(rel, &scope(plan, &ctx, values.into(), &ctes, &task))?;
                 rows::execute(&top, &rows::types(rel), &task, ctx.memory_limit_bytes)
@@ -88,6 +90,7 @@ pub(crate) fn scope(
         working: Vec::new(),
         key_filters: Vec::new(),
         is_watched: false,
+        rows_wanted: None,
     }
 }
 

@@ -9,6 +9,7 @@ use crate::set_functions::{Opened, project_set, set_rows};
 use crate::{ExecError, ScanEnv, aggregate, apply, join, key, project, recursive, set, singly, window};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
+use planner::eval::failed_slot;
 use planner::partitions::AppendOrder;
 use planner::plan::*;
 use planner::program::Chain;
@@ -28,7 +29,8 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
 
 /// Lowers an operator that runs in this process, without a meter of its own.
 fn lower_here(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
-    match Chain::ending_in(rel) {
+    // A program has the values of slots as constants, and no constant stands for an error.
+    match Chain::ending_in(rel).filter(|_| !scope.run.slots.iter().any(failed_slot::is_failure)) {
         Some(chain) => crate::scan::lower(rel, &chain, scope),
         None => lower_operator(rel, scope),
     }
@@ -218,6 +220,7 @@ async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecErr
         working: Vec::new(),
         key_filters: Vec::new(),
         is_watched: false,
+        rows_wanted: None,
     };
     let task =
         AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(datum::budget::carried(async move {

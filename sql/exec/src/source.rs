@@ -69,6 +69,11 @@ pub trait ScanSource: Send + Sync {
         Err("this source has no session".into())
     }
 
+    /// The value that stands for a slot's error until an expression reads it. `None`: the query fails now.
+    fn failed_slot(&self, _slot: &planner::plan::Slot, _error: &crate::ExecError) -> Option<Datum> {
+        None
+    }
+
     /// Whether the rows of this query may be written to the local disk.
     ///
     /// # Errors

@@ -6,8 +6,9 @@ use crate::session_catalog::SessionCatalog;
 use async_trait::async_trait;
 use datum::{Datum, DatumError, EvalContext};
 use futures::stream::BoxStream;
+use planner::eval::failed_slot;
 use planner::explain::Profile;
-use planner::plan::{Plan, Rel};
+use planner::plan::{Plan, Rel, Slot};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use txn::{Transaction, TxnError};
@@ -114,4 +115,15 @@ pub trait QueryRunner: Send + Sync {
         ctx: QueryContext,
         txn: &Transaction,
     ) -> Result<RowStream, QueryError>;
+}
+
+/// The value that stands for a slot's error until an expression reads it. `None`: the statement must fail now, because the error does not
+/// follow from the slot's rows and expressions alone.
+pub fn failed_slot(slot: &Slot, error: &SqlError) -> Option<Datum> {
+    const CLASSES: [&str; 4] = ["21", "22", "42704", "P0"];
+    let own = &error.0;
+    let is_of_data = CLASSES.iter().any(|class| own.code.as_str().starts_with(class));
+    let [detail, hint] = [&own.detail, &own.hint].map(|text| text.as_deref().unwrap_or_default());
+    (is_of_data && failed_slot::may_defer(slot))
+        .then(|| failed_slot::holding([own.code.as_str(), &own.message, detail, hint]))
 }

@@ -45,4 +45,27 @@ SELECT current_setting('app.x') FROM (SELECT set_config('app.x', id::text, true)
 CREATE TABLE tried (n bigint)
 BEGIN; INSERT INTO tried SELECT 0 WHERE NOT EXISTS (SELECT FROM chores WHERE pg_try_advisory_xact_lock(7707, id)); INSERT INTO tried SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND classid = 7707; COMMIT
 SELECT n FROM tried
+-- A subquery runs when it is first needed, and only once.
+CREATE TABLE charges (n serial); CREATE TABLE carts (id int PRIMARY KEY, charge bigint); INSERT INTO carts VALUES (1), (2), (3)
+CREATE FUNCTION charge() RETURNS bigint LANGUAGE sql AS 'INSERT INTO charges DEFAULT VALUES RETURNING n'
+UPDATE carts SET charge = (SELECT charge()) WHERE id = 99
+UPDATE carts SET charge = (SELECT (SELECT charge())) WHERE id = 99
+UPDATE carts SET charge = (SELECT max(id) FROM carts WHERE id > (SELECT charge())) WHERE id = 99
+UPDATE carts SET charge = 0 WHERE id = 99 RETURNING (SELECT charge())
+INSERT INTO carts VALUES (4) ON CONFLICT (id) DO UPDATE SET charge = (SELECT charge())
+INSERT INTO carts VALUES (4) ON CONFLICT (id) DO UPDATE SET charge = (SELECT charge()) WHERE carts.id < 0
+INSERT INTO carts SELECT 1, (SELECT charge()) WHERE NOT EXISTS (SELECT FROM carts WHERE id = 1)
+SELECT (SELECT charge()), EXISTS (SELECT FROM carts WHERE charge() > 0), ARRAY(SELECT charge()) FROM carts WHERE id < 0
+SELECT CASE WHEN id < 0 THEN (SELECT charge()) END, coalesce(id, (SELECT charge())) FROM carts
+SELECT count(*) FROM carts WHERE id > 0 OR id IN (SELECT charge())
+SELECT count(*) FROM charges
+UPDATE carts SET charge = (SELECT charge()) RETURNING id, charge
+INSERT INTO carts VALUES (1), (2), (5) ON CONFLICT (id) DO UPDATE SET charge = carts.id + (SELECT charge()) RETURNING id, charge
+UPDATE carts SET charge = 0 WHERE id < 3 RETURNING id, (SELECT charge())
+SELECT id, CASE WHEN id > 1 THEN (SELECT charge()) END FROM carts
+SELECT count(*) FROM charges
+ALTER SEQUENCE tickets RESTART
+SELECT CASE WHEN id < 0 THEN (SELECT setval('tickets', 50)) END FROM carts
+SELECT id, (SELECT nextval('tickets')) FROM carts
+SELECT nextval('tickets')
 DROP TABLE chores, tried; DROP SEQUENCE tickets

@@ -28,4 +28,20 @@ SELECT sum(EXISTS (SELECT FROM shares s WHERE s.k = a.k AND s.amount::numeric(5,
 SELECT sum((SELECT count(*) FROM shares s, shares t WHERE s.k = a.k AND s.id + 1 = t.id)) FROM askers a
 UPDATE askers a SET k = (SELECT sum(10 / amount) FROM shares s WHERE s.k = a.k)
 SELECT k, count(*) FROM askers GROUP BY k
+-- The error of an uncorrelated subquery is raised when its value is used.
+SELECT CASE WHEN id < 0 THEN (SELECT id FROM shares) ELSE 0 END FROM shares
+SELECT CASE WHEN id < 2 THEN (SELECT id FROM shares) ELSE 0 END FROM shares
+SELECT coalesce(id, (SELECT 1 / amount FROM shares WHERE id = 1)) FROM shares WHERE id = 2
+SELECT coalesce(amount, (SELECT 1 / amount FROM shares WHERE id = 1)) FROM shares WHERE id = 4
+SELECT count(*) FROM shares WHERE id > 0 OR k = (SELECT k FROM shares)
+SELECT count(*) FROM shares WHERE id > 1 OR k = (SELECT k FROM shares)
+SELECT sum(k + (SELECT k FROM shares)) FROM shares WHERE k < 0
+SELECT sum(k + (SELECT k FROM shares)) FROM shares
+SELECT id FROM shares WHERE id = (SELECT k FROM shares)
+SELECT (SELECT (SELECT k FROM shares))
+SELECT a.id, (SELECT k FROM shares) FROM shares a JOIN shares b ON a.k = b.id + 9 ORDER BY 1
+UPDATE shares SET k = (SELECT k FROM shares) WHERE id = 99
+UPDATE shares SET k = (SELECT k FROM shares) WHERE id = 1
+UPDATE shares SET k = k WHERE id = 99 RETURNING (SELECT k FROM shares)
+UPDATE shares SET k = k WHERE id = 1 RETURNING (SELECT k FROM shares)
 DROP VIEW known_shares, tenths; DROP TABLE shares, askers

@@ -7,7 +7,8 @@ use crate::session::Session;
 use datum::{Datum, value_format};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use planner::{Plan, PlanKind};
+use planner::plan::RelKind;
+use planner::{Plan, PlanKind, Scalar};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tables::compiled::row_checks::CheckQueries;
@@ -28,6 +29,8 @@ struct Queries {
     before_statement: Transaction,
     /// By the address of the query and its encoded parameters. Most rows of a write belong to few owners.
     answers: Mutex<HashMap<Vec<u8>, bool>>,
+    /// The rows of the queries that consist of uncorrelated subqueries, which run once for all written rows.
+    constants: Mutex<HashMap<usize, Vec<Datum>>>,
 }
 
 impl Session {
@@ -45,6 +48,7 @@ impl Session {
             query,
             before_statement,
             answers: Mutex::default(),
+            constants: Mutex::default(),
         })
     }
 }
@@ -95,6 +99,10 @@ impl CheckQueries for Queries {
 
     fn values(&self, cte: usize, inputs: Vec<Datum>) -> BoxFuture<'_, SqlResult<Vec<Datum>>> {
         Box::pin(async move {
+            if let Some(row) = self.constants.lock().get(&cte) {
+                return Ok(row.clone());
+            }
+
             let params: Arc<[Datum]> = self.query.params.iter().cloned().chain(inputs).collect();
             let (query, rel) = (QueryContext { params, ..self.query.clone() }, &self.plan.ctes[cte].rel);
             let rows = self.services.runner.run(&self.plan, rel, query, &self.before_statement).await?;
@@ -103,7 +111,13 @@ impl CheckQueries for Queries {
             while let Some(mut batch) = source.next().await? {
                 row = row.or(batch.pop());
             }
-            row.ok_or_else(|| SqlError::internal("the query for a written row has no row"))
+            let row = row.ok_or_else(|| SqlError::internal("the query for a written row has no row"))?;
+
+            let is_slot = |expr: &Scalar| matches!(expr, Scalar::Slot { .. });
+            if matches!(&rel.kind, RelKind::Project { exprs, .. } if exprs.iter().all(is_slot)) {
+                self.constants.lock().insert(cte, row.clone());
+            }
+            Ok(row)
         })
     }
 }

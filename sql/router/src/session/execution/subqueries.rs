@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tables::compiled::pipeline::Cursor;
 use tables::compiled::{Compiled, Reader};
 use tables::error::SqlResult;
-use tables::query::{QueryContext, QueryError};
+use tables::query::{QueryContext, QueryError, failed_slot};
 use txn::Transaction;
 
 /// The values of all slots, by position. Those that wait for none before them are read at once: each may ask another region.
@@ -120,6 +120,11 @@ fn mark_slots(scalar: &Scalar, needed: &mut [bool]) {
 }
 
 async fn value(reading: &Reading<'_>, at: usize, known: &Arc<[Datum]>) -> SqlResult<Datum> {
+    let result = run(reading, at, known).await;
+    result.or_else(|error| failed_slot(&reading.plan.slots[at], &error).ok_or(error))
+}
+
+async fn run(reading: &Reading<'_>, at: usize, known: &Arc<[Datum]>) -> SqlResult<Datum> {
     let slot = &reading.plan.slots[at];
     let mut source = reading.open(&slot.rel, &reading.compiled.slots[at].reader, known).await?;
     if let (SlotKind::Exists, Source::Cursor(rows)) = (&slot.kind, &mut source) {
