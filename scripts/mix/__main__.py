@@ -123,6 +123,7 @@ class Run:
                     generator.scenario()
                 generator.step()
             generator.nested_transactions()
+            generator.locks_and_calls()
             generator.audit()
             if not options.no_dump:
                 generator.dump()

@@ -18,6 +18,7 @@ from .reshards import beginning, move
 from .scenarios import lasting_wrappers, scenario
 from .script import HOMES, ROLE, SEVERAL_ROWS, Unit, busy, listed, ours, theirs
 from .sessions import atomic, session
+from .steps import locks_and_calls
 from .tables import create_table, database, if_placement_allows
 from .views import view_kind
 from .writes import MUST_BE_SHOWN, draw_target, rows, whole, write
@@ -241,6 +242,9 @@ class Generator:
 
     def nested_transactions(self) -> None:
         self.run_scenario(lambda: nested_removals(self.draw))
+
+    def locks_and_calls(self) -> None:
+        self.run_scenario(lambda: locks_and_calls(self.draw))
 
     def run_scenario(self, draw_units: Callable[[], list[Unit]]) -> None:
         draw = self.draw

@@ -39,6 +39,7 @@ from .script import (
     ONCE,
     PLAIN,
     REGIONS,
+    RIVAL,
     WRAPPED,
     Server,
     Unit,
@@ -185,6 +186,11 @@ class Runner:
             raise Interrupted(answer)
         return answer
 
+    def ask_rival(self, client: Client, statement: str) -> Answer:
+        with client:
+            ask(client, "set default_transaction_isolation = 'read committed'")
+            return ask_in_time(client, statement, self.servers.timeout_s)
+
     def statement(self, server: Server, line: str) -> str:
         text = text_for(server, line)
         for home, marker in self.markers.items():
@@ -207,6 +213,10 @@ class Runner:
         for cell, _, _ in parts[1:]:
             with suppress(Interrupted):
                 self.session(cell)
+
+        # A killed cell may lose locks.
+        if any(RIVAL in line for line in unit):
+            self.faults.wait()
 
         self.others.busy = busy_rows(unit)
         outcomes = [self.on_meridian(*part) for part in parts]
@@ -253,7 +263,10 @@ class Runner:
                 client = self.session(cell)
                 for line, copied in zip(lines, data):
                     text = self.statement("meridian", line)
-                    answers.append(self.ask_meridian(client, text, copied) if text else Answer())
+                    if RIVAL in line:
+                        answers.append(self.ask_rival(self.servers.meridian(1, self.database), text))
+                    else:
+                        answers.append(self.ask_meridian(client, text, copied) if text else Answer())
                 if client.info.transaction_status != psycopg.pq.TransactionStatus.IDLE:
                     ask_in_time(client, "rollback", self.servers.timeout_s)
                 return answers, True
@@ -314,7 +327,10 @@ class Runner:
         if not text:
             return self.judge_alone(line, ours or Answer())
 
-        theirs = ask(self.postgres, text, copied)
+        if RIVAL in line:
+            theirs = self.ask_rival(self.servers.postgres(self.database), text)
+        else:
+            theirs = ask(self.postgres, text, copied)
         if ours and text_for("meridian", line):
             if found := difference(line, ours, theirs):
                 raise Failure(f"{found}\nin: {line}")

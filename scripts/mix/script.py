@@ -10,6 +10,7 @@ statement on each line. Comments say what is not the same for both servers:
     /*once*/              it changes only what Meridian alone has, and a repetition fails
     /*no conflict*/       only a stopped cell excuses a 40001 in this transaction
     /*plain*/             Meridian must give this statement and the next one with /*wrapped*/ the same rows, error and warnings
+    /*rival*/             another session runs it, at READ COMMITTED, while the transaction stays open
     /*busy t1 5 9*/       other clients read and write the rows of this table with the ids 5 to 9
     <us-east>             the marker of this region, which is new in each database
     <us-east reversed>    the same marker, spelled backwards
@@ -39,6 +40,7 @@ NO_CONFLICT = "/*no conflict*/"
 PLAIN, WRAPPED = "/*plain*/", "/*wrapped*/"
 SEVERAL_ROWS = "/*several rows*/"
 ONCE = "/*once*/"
+RIVAL = "/*rival*/"
 # Columns with this prefix hold values that each server draws for itself, so no answer may show them.
 OWN_PREFIX = "own_"
 # Every table has this column, and only the other clients write it.
