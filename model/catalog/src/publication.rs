@@ -60,7 +60,9 @@ impl DatabaseDescriptor {
 impl Publication {
     /// The position in `lineage` of the table under whose name the first one's changes are published. `None`: they are not.
     pub fn level_in(&self, lineage: &Lineage<'_>) -> Option<usize> {
-        lineage.first().filter(|(_, table)| table.view.is_none() && !table.dropped)?;
+        lineage
+            .first()
+            .filter(|(_, table)| table.view.is_none() && !table.dropped && !table.is_unlogged())?;
         let topmost = lineage.iter().rposition(|(id, table)| {
             self.is_for_all_tables
                 || self.tables.contains_key(id)

@@ -1,7 +1,7 @@
 //! What PostgreSQL is told about storing a table: parameters, the index to cluster on, the replica identity, options of columns.
 //!
-//! The catalog keeps it for tools and dumps, publications use the replica identity, and the scheduler uses the options of
-//! expiry. Nothing here changes how rows are stored or read.
+//! The catalog keeps it for tools and dumps, publications use the replica identity and UNLOGGED, and the scheduler uses the
+//! options of expiry. Nothing here changes how rows are stored or read.
 
 use crate::descriptor::{ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use crate::expiry::Expiry;
@@ -47,6 +47,9 @@ pub struct TableStorage {
     /// It has a field of its own so that no parameter stored by an earlier release starts deleting rows.
     #[prost(message, optional, tag = "1840")]
     pub expiry: Option<Expiry>,
+    /// UNLOGGED. The rows are as durable as any others, but no publication covers them.
+    #[prost(bool, tag = "1841")]
+    pub is_unlogged: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -96,6 +99,10 @@ impl TableDescriptor {
     pub fn identity_columns(&self) -> impl Iterator<Item = &ColumnDescriptor> {
         let keys = self.identity_index().into_iter().flat_map(|index| &index.columns);
         keys.filter_map(|key| self.column(key.declared_column_id()))
+    }
+
+    pub fn is_unlogged(&self) -> bool {
+        self.storage.as_ref().is_some_and(|storage| storage.is_unlogged)
     }
 
     pub fn expiry(&self) -> Option<&Expiry> {

@@ -131,6 +131,8 @@ pub enum Feature {
     DropOlderBackups,
     /// `Partitioning::by_row`. Older routers would create partitions without it.
     PartitionsByRow,
+    /// `TableStorage::is_unlogged`. Older routers would drop it, and publish the table.
+    UnloggedTables,
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
@@ -242,6 +244,7 @@ impl Feature {
             Feature::PartitionsByRow => {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }
+            Feature::UnloggedTables => (ClusterVersion::V0_11, "unlogged tables"),
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
@@ -393,6 +396,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.has_references() {
         used.push(Feature::ForeignKeys);
     }
+    used.extend(table.is_unlogged().then_some(Feature::UnloggedTables));
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
     if table.checks.iter().any(|check| check.not_enforced)
         || table.foreign_keys.iter().any(|key| key.not_enforced)
