@@ -142,6 +142,7 @@ pub struct Select {
     pub items: Vec<SelectItem>,
     /// INTO: the statement makes this table.
     pub into: Option<super::ddl::ObjectName>,
+    pub is_into_unlogged: bool,
     pub from: Vec<TableExpr>,
     pub filter: Option<Expr>,
     pub group_by: Vec<GroupItem>,

@@ -189,6 +189,7 @@ impl Parser<'_> {
             };
             let Some(name) = select.into.take() else { return self.query_or_citus_call(query, first) };
             // SELECT INTO is CREATE TABLE AS.
+            let is_unlogged = select.is_into_unlogged;
             let query = Box::new(Statement {
                 text: self.text_since(start).into(),
                 offset: at - 1,
@@ -204,6 +205,7 @@ impl Parser<'_> {
             let create = ddl::CreateTableAs {
                 name,
                 if_not_exists,
+                is_unlogged,
                 column_names,
                 storage_parameters,
                 on_commit: ddl::OnCommit::PreserveRows,

@@ -216,7 +216,7 @@ impl Parser<'_> {
                 self.pos += 1;
             }
             if !is_temporary {
-                self.eat("unlogged");
+                s.is_into_unlogged = self.eat("unlogged");
             } else if !self.eat("temp") {
                 self.expect("temporary")?;
             }
@@ -530,6 +530,7 @@ impl Select {
             distinct: None,
             items: vec![],
             into: None,
+            is_into_unlogged: false,
             from: vec![],
             filter: None,
             group_by: vec![],

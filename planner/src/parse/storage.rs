@@ -23,7 +23,9 @@ pub enum StorageAction {
     /// With the name of the index, for that kind.
     ReplicaIdentity(ReplicaIdentity, Option<String>),
     Column(String, ColumnOption),
-    /// SET LOGGED, SET UNLOGGED, SET WITHOUT OIDS and SET ACCESS METHOD heap.
+    SetLogged,
+    SetUnlogged,
+    /// SET WITHOUT OIDS and SET ACCESS METHOD heap.
     NoEffect,
 }
 
@@ -126,12 +128,8 @@ impl Parser<'_> {
 
     /// An action about a table's storage, if one follows.
     pub(super) fn table_storage_action(&mut self) -> Result<Option<StorageAction>> {
-        const WITHOUT_EFFECT: [&[&str]; 4] = [
-            &["set", "logged"],
-            &["set", "unlogged"],
-            &["set", "without", "oids"],
-            &["set", "access", "method", "heap"],
-        ];
+        const WITHOUT_EFFECT: [&[&str]; 2] =
+            [&["set", "without", "oids"], &["set", "access", "method", "heap"]];
         if self.are(&["set", "with"]) {
             return Err(self.unexpected_at(self.pos + 1));
         }
@@ -142,6 +140,10 @@ impl Parser<'_> {
             Some(StorageAction::ClusterOn(None))
         } else if self.eat_all(&["replica", "identity"]) {
             Some(self.replica_identity()?)
+        } else if self.eat_all(&["set", "logged"]) {
+            Some(StorageAction::SetLogged)
+        } else if self.eat_all(&["set", "unlogged"]) {
+            Some(StorageAction::SetUnlogged)
         } else if WITHOUT_EFFECT.iter().any(|words| self.eat_all(words)) {
             Some(StorageAction::NoEffect)
         } else {

@@ -48,7 +48,7 @@ impl Parser<'_> {
             Persistence::Unsaid | Persistence::Unlogged => name,
         };
         if ["using", "with", "without", "on", "tablespace", "as"].into_iter().any(|word| self.is(word)) {
-            return self.create_table_as(name, if_not_exists, vec![]);
+            return self.create_table_as(name, if_not_exists, persistence, vec![]);
         }
         let of_type = if self.eat("of") { Some(self.object_name()?) } else { None };
         let is_partition = of_type.is_none() && self.eat_all(&["partition", "of"]);
@@ -61,11 +61,12 @@ impl Parser<'_> {
         if may_be_names && self.is_name() && matches!(self.peek_at(1), Tok::Punct(',' | ')')) {
             let column_names = self.name_list()?;
             self.expect_punct(')')?;
-            return self.create_table_as(name, if_not_exists, column_names);
+            return self.create_table_as(name, if_not_exists, persistence, column_names);
         }
         let mut table = CreateTable {
             name,
             if_not_exists,
+            is_unlogged: matches!(persistence, Persistence::Unlogged),
             columns: vec![],
             likes: vec![],
             inherits: vec![],
@@ -174,6 +175,7 @@ impl Parser<'_> {
         &mut self,
         name: ObjectName,
         if_not_exists: bool,
+        persistence: Persistence,
         column_names: Vec<String>,
     ) -> Result<Ddl> {
         let (storage_parameters, on_commit) = self.storage_clauses(&name)?;
@@ -193,6 +195,7 @@ impl Parser<'_> {
         Ok(Ddl::CreateTableAs(CreateTableAs {
             name,
             if_not_exists,
+            is_unlogged: matches!(persistence, Persistence::Unlogged),
             column_names,
             storage_parameters,
             on_commit,

@@ -41,6 +41,11 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
     }
     let statistics = Shown(rows.statistics.clone());
+    let persistence = |is_temporary, is_unlogged| match (is_temporary, is_unlogged) {
+        (true, _) => b't',
+        (false, true) => b'u',
+        (false, false) => b'p',
+    };
     for (id, t) in rows.selected.tables_and_views(catalog) {
         let has_rows = !t.is_plain_view() && !t.is_partitioned();
         let (tuples, pages) = statistics.size(id, t);
@@ -53,7 +58,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relhassubclass: t.all_child_ids().next().is_some(),
 
             relpages: pages, reltuples: tuples.clone(), relhasindex: shown_indexes(t).next().is_some(),
-            relpersistence: if temporary { b't' } else { b'p' },
+            relpersistence: persistence(temporary, t.is_unlogged()),
             relkind: views::relation_kind(t),
             relnatts: attnum(last_column_number(t)), relchecks: count(t.declared_checks().count()),
 
@@ -66,7 +71,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for index in shown_indexes(t) {
             row!(rows, {
                 oid: index.oid, relname: &index.name, relnamespace: t.schema_id, relowner: t.owner, relam: index.method().oid(),
-                relfilenode: if has_rows { index.oid } else { 0 }, reltuples: tuples.clone(), relpersistence: if temporary { b't' } else { b'p' },
+                relfilenode: if has_rows { index.oid } else { 0 }, reltuples: tuples.clone(), relpersistence: persistence(temporary, t.is_unlogged()),
                 relkind: if has_rows { b'i' } else { b'I' }, relhassubclass: partitions::has_attached(catalog, t, index.oid),
                 relispartition: partitions::parent_element(catalog, t, index.oid).is_some(),
                 relnatts: count(index.columns.len() + index.stored_column_ids.len()), relispopulated: true,
@@ -75,9 +80,11 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
     for (id, s) in rows.selected.sequences(catalog) {
+        let is_unlogged = s.owned_by_table != 0
+            && snapshot.table(s.owned_by_table).is_some_and(|owner| owner.descriptor.is_unlogged());
         row!(rows, {
             oid: id, relname: &s.name, relnamespace: s.schema_id, relowner: s.owner, relfilenode: id,
-            reltuples: Datum::Float4(1.0), relpersistence: if snapshot.is_temporary(s.schema_id) { b't' } else { b'p' },
+            reltuples: Datum::Float4(1.0), relpersistence: persistence(snapshot.is_temporary(s.schema_id), is_unlogged),
             relkind: b'S', relnatts: 3i16, relispopulated: true,
             relreplident: b'n', relacl: print::access_list(snapshot, rights::Object::sequence(s)),
         });

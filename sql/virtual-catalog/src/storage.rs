@@ -85,6 +85,7 @@ fn table_actions(table: &TableDescriptor) -> Vec<String> {
     let Some(storage) = &table.storage else { return Vec::new() };
     let set = |parameters: &[String]| (!parameters.is_empty()).then(|| format!("SET ({})", list(parameters)));
     let mut actions = Vec::from_iter(set(&parameters(storage)));
+    actions.extend(storage.is_unlogged.then(|| "SET UNLOGGED".to_owned()));
     match storage.replica_identity() {
         ReplicaIdentity::Full => actions.push("REPLICA IDENTITY FULL".to_owned()),
         ReplicaIdentity::Nothing => actions.push("REPLICA IDENTITY NOTHING".to_owned()),

@@ -148,3 +148,12 @@ SELECT pg_describe_object(classid, objid, 0), deptype FROM pg_shdepend WHERE ref
 DROP OWNED BY slt_publisher_heir
 DROP ROLE slt_publisher, slt_publisher_heir
 SELECT pubname, tablename FROM pg_publication LEFT JOIN pg_publication_tables USING (pubname)
+CREATE UNLOGGED TABLE scratch (id serial PRIMARY KEY); CREATE UNLOGGED TABLE scratch_as AS SELECT 1 AS n; SELECT 1 AS n INTO UNLOGGED scratch_into
+CREATE TABLE scratch_set (n int); ALTER TABLE scratch_set SET UNLOGGED; CREATE PUBLICATION of_logged FOR ALL TABLES
+SELECT relname, relpersistence FROM pg_class WHERE relname LIKE 'scratch%' ORDER BY 1
+SELECT count(*) FROM pg_publication_tables WHERE tablename LIKE 'scratch%'
+UPDATE scratch_as SET n = 2
+CREATE PUBLICATION of_scratch FOR TABLE scratch
+ALTER TABLE scratch SET LOGGED; CREATE PUBLICATION of_scratch FOR TABLE scratch
+SELECT pubname, tablename FROM pg_publication_tables WHERE pubname IN ('of_logged', 'of_scratch') AND tablename LIKE 'scratch%' ORDER BY 1
+ALTER TABLE scratch SET UNLOGGED

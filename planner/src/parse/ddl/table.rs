@@ -16,6 +16,7 @@ use datum::operator_class::OperatorClass;
 pub struct CreateTable {
     pub name: ObjectName,
     pub if_not_exists: bool,
+    pub is_unlogged: bool,
     pub columns: Vec<ColumnDef>,
     pub likes: Vec<Like>,
     /// The parents in INHERITS.
@@ -47,6 +48,7 @@ pub enum OnCommit {
 pub struct CreateTableAs {
     pub name: ObjectName,
     pub if_not_exists: bool,
+    pub is_unlogged: bool,
     /// Instead of the query's own, from the first.
     pub column_names: Vec<String>,
     pub storage_parameters: Parameters,

@@ -7,7 +7,7 @@ use super::wishes;
 use crate::editor::{Editor, undefined_table};
 use catalog::index::Method;
 use catalog::storage::{COMPRESSIONS, STRATEGIES, letter};
-use catalog::{IndexDescriptor, TableDescriptor};
+use catalog::{Feature, IndexDescriptor, TableDescriptor};
 use planner::parse::ddl::ObjectName;
 use planner::parse::storage::{ColumnOption, IndexAction, IndexColumnName, StorageAction};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -58,9 +58,34 @@ pub fn alter_table(
             });
         }
         StorageAction::Column(name, option) => return alter_column(edit, table, name, option),
+        StorageAction::SetLogged => table.edit_storage(|storage| storage.is_unlogged = false),
+        StorageAction::SetUnlogged if table.is_partitioned() || table.view.is_some() => {}
+        StorageAction::SetUnlogged => {
+            refuse_listed(edit, table)?;
+            set_unlogged(edit, table);
+        }
         StorageAction::NoEffect => {}
     }
     Ok(())
+}
+
+/// Records UNLOGGED for a table with rows of its own. Until an upgrade is finished the clause is ignored, as release 0.10 does.
+pub fn set_unlogged(edit: &Editor<'_>, table: &mut TableDescriptor) {
+    let is_allowed = edit.snapshot().cluster_version.allows(Feature::UnloggedTables);
+    table.edit_storage(|storage| storage.is_unlogged = is_allowed);
+}
+
+/// A publication that lists a table must not lose it unnoticed.
+fn refuse_listed(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
+    let catalog = edit.snapshot();
+    let id = catalog.relation(table.database_id, table.schema_id, &table.name).map_or(0, |entry| entry.id);
+    if catalog.publications(table.database_id).iter().all(|own| !own.tables.contains_key(&id)) {
+        return Ok(());
+    }
+    let text =
+        format!("cannot change table \"{}\" to unlogged because it is part of a publication", table.name);
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_detail("Unlogged relations cannot be replicated."))
 }
 
 /// The OID of the index of CLUSTER ON.

@@ -52,6 +52,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     let holder = if create.partitioning.by.is_some() { Holder::PartitionedTable } else { Holder::Table };
     let (of_expiry, parameters) = super::expiry::partition(&create.storage_parameters);
     super::storage::set_parameters(&mut table, holder, &parameters)?;
+    if create.is_unlogged && create.partitioning.by.is_none() {
+        super::storage::set_unlogged(edit, &mut table);
+    }
     edit.schema.created.insert(id);
     let parents = Inherited::of(edit, create, &mut table)?;
     let mut copied = Vec::new();

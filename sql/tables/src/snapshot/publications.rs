@@ -15,7 +15,7 @@ impl CatalogSnapshot {
     }
 
     pub fn is_publishable(&self, table: &TableDescriptor) -> bool {
-        table.view.is_none() && !self.is_temporary(table.schema_id)
+        table.view.is_none() && !table.is_unlogged() && !self.is_temporary(table.schema_id)
     }
 
     /// The tables of a database that can be published.

@@ -144,6 +144,7 @@ impl Session {
             of_type: None,
             name: create.name.clone(),
             if_not_exists: create.if_not_exists,
+            is_unlogged: create.is_unlogged,
             columns,
             likes: Vec::new(),
             inherits: Vec::new(),
