@@ -12,6 +12,9 @@ use std::fmt;
 
 pub const TABLE_NAMES: u32 = 65;
 
+/// As a TEMPLATE these names mean an empty database, so no new database may have them.
+pub const EMPTY_TEMPLATES: [&str; 2] = ["template0", "template1"];
+
 /// Objects of one kind share their names. The numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum NameKind {

@@ -9,15 +9,16 @@ use super::ddl::{CreateDatabase, DatabaseOptions, Ddl, RegionOptions, Session};
 use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
+use catalog::names::EMPTY_TEMPLATES;
 use datum::{Datum, EvalContext, TypeId, text_format};
 use std::time::Duration;
 
-const EMPTY_TEMPLATES: [&str; 3] = ["template0", "template1", "default"];
 const LIFETIME_MAX: Duration = Duration::from_secs(3_660 * 86_400);
 
 /// Returns the statement for a parsed CREATE DATABASE, which begins at `at`.
 pub(super) fn statement_of(mut create: Box<CreateDatabase>, at: usize) -> Result<StatementKind> {
-    let Some(source) = create.template.take().filter(|name| !EMPTY_TEMPLATES.contains(&name.as_str())) else {
+    create.template.take_if(|name| name == "default");
+    let Some(source) = create.template.take_if(|name| !EMPTY_TEMPLATES.contains(&name.as_str())) else {
         if create.as_of.is_some() || create.retention != Retention::default() {
             let clause = if create.as_of.is_some() { "AS OF SYSTEM TIME" } else { "WITH (expires, backup)" };
             return Err(syntax_error(format!("{clause} needs a TEMPLATE that names a database"), at));

@@ -52,6 +52,7 @@ pub async fn create(
     if records::is_taken(&cx.db, &statement.name).await? {
         return name_taken(statement);
     }
+    schema::check_database_name(&statement.name)?;
 
     let (source_id, source) = find_source(cx, session, &statement.source, as_of).await?;
     check_text_options(statement, &source)?;

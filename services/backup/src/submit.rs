@@ -87,7 +87,7 @@ async fn check(cx: &Context, work: &Work) -> SqlResult<()> {
                 new_name,
                 "the option new_db_name gives it another name, and into_db adds TABLES to it",
             )),
-            false => Ok(()),
+            false => schema::check_database_name(new_name),
         },
         _ => Ok(()),
     }

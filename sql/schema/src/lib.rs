@@ -18,6 +18,8 @@
 //! Two versions of a descriptor are in use together only if neither misreads what the other writes. Source: F1's online schema
 //! change (Rae et al., VLDB 2013).
 
+#![recursion_limit = "256"] // the futures of schema changes hold plans, which are deep
+
 mod options;
 mod change;
 pub mod domiciles;
@@ -62,8 +64,8 @@ pub use change::DescriptorChange;
 pub use ddl::truncate::tables_of as truncated_tables;
 pub use ddl::wishes::{checked_class, checked_copies};
 pub use ddl::{
-    check_by_row, check_database_drop, check_database_rename, check_encoding, check_key_confinement,
-    checked_limit, column_position, public_database, settle_unique_keys,
+    check_by_row, check_database_drop, check_database_name, check_database_rename, check_encoding,
+    check_key_confinement, checked_limit, column_position, public_database, settle_unique_keys,
 };
 pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;

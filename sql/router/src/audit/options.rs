@@ -236,13 +236,6 @@ pub fn may_revoke(kind: &StatementKind) -> bool {
 /// The databases whose rows a backup, a backup schedule, a restore or a clone copies.
 pub fn copied_databases(kind: &StatementKind) -> Option<Scope> {
     match kind {
-        StatementKind::Ddl(ddl) => match &**ddl {
-            Ddl::CreateDatabase(create) => {
-                let is_empty = |name: &String| matches!(name.as_str(), "template0" | "template1");
-                create.template.clone().filter(|name| !is_empty(name)).map(Scope::Database)
-            }
-            _ => None,
-        },
         StatementKind::Session(command) => match &**command {
             Command::Backup { statement, .. } => match &**statement {
                 BackupStatement::Clone(clone) => Some(Scope::Database(clone.source.clone())),

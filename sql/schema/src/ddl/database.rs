@@ -3,7 +3,7 @@
 use crate::editor::Editor;
 use crate::options::DomicileMaker;
 use crate::rows::locks::{Fact, Lock};
-use catalog::names::Name;
+use catalog::names::{EMPTY_TEMPLATES, Name};
 use catalog::pg_cron;
 use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
@@ -67,6 +67,25 @@ pub async fn create(
     edit.put(schema_id, DescriptorKind::Schema(public_schema(id, owner))).await?;
     super::region::name_regions(edit, Some(schema_id), &mut database).await?;
     edit.put(id, DescriptorKind::Database(database)).await
+}
+
+/// # Errors
+/// 42P04: the name is that of a built-in template.
+pub fn check_database_name(name: &str) -> SqlResult<()> {
+    if !EMPTY_TEMPLATES.contains(&name) {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::DUPLICATE_DATABASE, format!("database \"{name}\" already exists"))
+        .with_hint("This name stands for an empty template. Choose another one."))
+}
+
+/// Refuses a built-in template whose name an earlier release has given to a real database.
+pub fn check_empty_template(edit: &Editor<'_>, name: &str) -> SqlResult<()> {
+    if edit.snapshot().database(name).is_none() {
+        return Ok(());
+    }
+    Err(SqlError::unsupported(format!("cannot copy database \"{name}\", whose name is reserved"))
+        .with_hint("Rename it with ALTER DATABASE. For an empty database, omit TEMPLATE."))
 }
 
 /// # Errors
@@ -154,6 +173,7 @@ pub fn check_database_rename(
     if catalog.snapshot.database(to).is_some() {
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, format!("database \"{to}\" already exists")));
     }
+    check_database_name(to)?;
     if id == catalog.database_id {
         return Err(SqlError::unsupported("current database cannot be renamed"));
     }

@@ -238,6 +238,10 @@ async fn create_database(
 ) -> SqlResult<()> {
     let name = &create.name;
     let is_new = edit.snapshot().database(name).is_none();
+    if is_new {
+        database::check_database_name(name)?;
+        create.template.iter().try_for_each(|template| database::check_empty_template(edit, template))?;
+    }
     let level = create.isolation.as_deref().filter(|_| is_new).map(isolation::checked_level).transpose()?;
     create.options.connection_limit.filter(|_| is_new).map(database::checked_limit).transpose()?;
     let locale = if is_new { collation::of_database(edit, &create.locale)? } else { None };

@@ -7,7 +7,8 @@ mod postgres_version;
 mod not_null;
 pub use alter::position as column_position;
 pub use database::{
-    check_database_drop, check_database_rename, check_encoding, checked_limit, public_database, public_schema,
+    check_database_drop, check_database_name, check_database_rename, check_encoding, checked_limit,
+    public_database, public_schema,
 };
 pub use foreign_key_regions::check_key_confinement;
 mod publication;
