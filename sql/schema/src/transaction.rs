@@ -7,6 +7,7 @@ use crate::change::DescriptorChange;
 use crate::publish::{DeferredLocks, Manner};
 use crate::rows::locks::{self, Lock};
 use catalog::job::Job;
+use catalog::trigger::Trigger;
 use catalog::view::FillSources;
 use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
 use futures::future::BoxFuture;
@@ -211,6 +212,7 @@ impl SchemaTransaction {
             && !own.is_plain_view()
             && (stored.name != own.name
                 || stored.foreign_keys != own.foreign_keys
+                || triggers(stored).ne(triggers(own))
                 || stored.shape() != own.shape())
     }
 
@@ -305,6 +307,11 @@ async fn move_sequence(txn: &Transaction, change: &mut DescriptorChange, domicil
         move_counter(txn, change.id, &old, sequence::key(change.id, new)).await?;
     }
     Ok(())
+}
+
+/// The triggers of a table as its writers see them.
+fn triggers(table: &TableDescriptor) -> impl Iterator<Item = Trigger> {
+    table.triggers.iter().map(|trigger| Trigger { comment: None, ..trigger.clone() })
 }
 
 pub(crate) fn without_scaffolding(table: &TableDescriptor) -> TableDescriptor {

@@ -42,7 +42,11 @@ impl Session {
         let description = format!("hold the writers of {}", names.join(", "));
         let (txn, session) =
             (self.transaction(), self.ddl_session(&self.shared.catalog(), &description.into()));
-        self.services.catalog.hold_tables(&txn, &mut self.txn.schema, &session, &ids).await
+        self.services.catalog.hold_tables(&txn, &mut self.txn.schema, &session, &ids).await?;
+
+        // The snapshot must include the rows of the writers that the hold has waited for.
+        self.txn.reading.altered_at = self.services.db.clock().now().to_timestamp().max(txn.read_ts());
+        Ok(())
     }
 
     /// Waits for the transaction that holds a table which a statement writes. A transaction that has written there before goes on,
