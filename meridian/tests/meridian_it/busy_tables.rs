@@ -22,15 +22,15 @@ const COPIES: [(&str, &str); 10] = [
     ("refresh materialized view plain", "plain"),
     ("refresh materialized view concurrently plain", "plain"),
     ("refresh materialized view called", "called"),
-    (
-        "refresh materialized view plain; refresh materialized view stacked; insert into log values (0)",
-        "stacked",
-    ),
+    ("refresh materialized view plain; refresh materialized view stacked", "stacked"),
     ("do 'begin refresh materialized view plain; end'", "plain"),
     ("create materialized view # as table t", "#"),
     ("create table # as table t", "#"),
     ("select total() as n into temp #", "#"),
-    ("create table # as table t; insert into log values (0)", "#"),
+    (
+        "set transaction isolation level read committed; create table # as table t; insert into log values (0)",
+        "#",
+    ),
     (
         "create table # as table t; create index on # (n); alter table # add primary key (id); analyze #; table #",
         "#",
@@ -91,8 +91,8 @@ async fn other_writes_stay_serializable(scene: &Scene) {
         "create table old as with w as (insert into log select n from t where id = 1) table t",
         "create table old as table t; insert into t values (0, 0)",
         "refresh materialized view plain; insert into log table plain",
-        "set transaction isolation level serializable; create table old as table t; insert into log values (0)",
-        "create trigger mirror after insert on t execute function mirror(); create table new as table t",
+        "create table old as table t; insert into log values (0)",
+        "create table new as table t; create trigger mirror after insert on t execute function mirror()",
         "create table new as table t; drop table t cascade",
         "insert into log select n from t where id = 1; refresh materialized view plain",
         "do 'begin insert into log select n from t where id = 1; refresh materialized view plain; end'",
@@ -155,6 +155,13 @@ async fn a_database_can_refuse_connections(demo: &Demo) {
     run(&admin, "create database closed allow_connections false").await;
     run(&admin, "create database closed_copy template closed allow_connections = off").await;
     run(&admin, "create database open_copy template closed").await;
+    for reserved in [
+        "create database template1",
+        "create database template0 template closed",
+        "alter database closed rename to template1",
+    ] {
+        refused(&admin, reserved, "42P04", "already exists").await;
+    }
     let listed = "select datallowconn from pg_database where datname ~ '^closed|^open_copy' order by datname";
     assert_eq!(rows(&admin, listed).await, "f\nf\nt");
 

@@ -95,10 +95,7 @@ impl TxnContext {
     }
 
     /// Spares the commit the validation of snapshots that the transaction has only copied.
-    pub(super) fn end_copies(&mut self) {
-        if self.wants_snapshot {
-            self.copies.assume_dependents();
-        }
+    pub(super) fn end_copies(&self) {
         if let Some(txn) = self.txn.as_ref().filter(|_| self.schema.has_changes()) {
             self.copies.before_commit(txn, &self.schema, &self.uses.held());
         }
