@@ -1,8 +1,8 @@
 //! Makes ALTER SEQUENCE and RESTART IDENTITY hold in every session, and roll back with their transaction.
 //!
 //! Such a change gives the descriptor a new *generation*, and a session drops its blocks when its catalog shows another one. A
-//! restarted generation counts in the memory of its session until the commit writes the counter. So the transaction holds no lock
-//! for which `nextval` would wait, and a rollback to a savepoint finds the counter that belongs to the restored descriptor.
+//! restarted generation counts in the memory of its session until the commit writes the counter. So a rollback to a savepoint finds the
+//! counter that belongs to the restored descriptor. Meanwhile a table lock of the session keeps others from the shared counter.
 
 use super::row::Stand;
 use super::{CACHE_OF_0_8, Sequences, key, position};
@@ -13,6 +13,7 @@ use futures::future::BoxFuture;
 use kv::request::WaitPolicy;
 use kv::{Bytes, Key, KvError, Span};
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use txn::{Db, Transaction, TxnError};
 
 /// A counter that only its transaction sees.
@@ -39,6 +40,11 @@ impl Sequences {
 
     pub fn has_restarts(&self) -> bool {
         !self.restarted.is_empty()
+    }
+
+    /// The id and the generation of each counter that only this transaction sees.
+    pub fn restarts(&self) -> BTreeSet<(u32, u64)> {
+        self.restarted.keys().copied().collect()
     }
 
     /// Forgets the counters of a transaction that has rolled back.

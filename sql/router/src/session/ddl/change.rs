@@ -93,7 +93,11 @@ impl Session {
             fired = Some(Box::pin(self.before_truncate(&truncated, plan)).await?);
         }
         let retyped = Retyped::of(ddl, catalog);
+        let earlier_restarts = self.shared.sequences.lock().restarts();
         let tag = self.carry_out(wire, catalog, ddl, (bound, &plan.parameters)).await?;
+        if !mode.autocommit {
+            Box::pin(self.lock_restarted(&earlier_restarts, &catalog.snapshot)).await?;
+        }
         if self.frames.is_nested() {
             Box::pin(self.refuse_changed_targets(catalog, &tag)).await?;
         }

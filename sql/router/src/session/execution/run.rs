@@ -328,11 +328,9 @@ impl Session {
     /// # Errors
     /// 2200H at the limit of the sequence; 40001, which asks for another attempt, if it has changed.
     pub(crate) async fn fetch_block(&mut self, id: u32) -> SqlResult<()> {
-        // Counters move between regions while nobody uses them, and a plan does not list a sequence whose name it computes.
+        // Counters move and restart while nobody uses them, and a plan does not list a sequence whose name it computes.
         let (catalog, used) = (self.shared.catalog(), schema::Use::read(id));
-        let may_move =
-            catalog.snapshot.database_by_id(self.database_id).is_some_and(|own| !own.regions.is_empty());
-        if may_move && !self.txn.schema.has_changed(id) && !self.txn.uses.held().contains(&used) {
+        if !self.txn.schema.has_changed(id) && !self.txn.uses.held().contains(&used) {
             Box::pin(self.enter(&[used], &catalog.snapshot)).await?;
         }
 
@@ -454,6 +452,9 @@ impl Session {
             self.warn_of_key(&catalog, explained);
         }
         self.read_past(time, &compiled.plan, &catalog).await?;
+        if self.fixes_unread_snapshot(&compiled.plan) {
+            Box::pin(self.pass_acknowledged_commits()).await;
+        }
         self.shared.read_only.store(self.txn.read_only, std::sync::atomic::Ordering::Relaxed);
         // `use_plan` holds these tables too. Notices do not depend on this earlier call.
         if self.txn.schema.has_changes() && !matches!(compiled.kind, CompiledKind::Other) {

@@ -9,8 +9,10 @@ use planner::bind::views::locked_below;
 use planner::parse::ddl::ObjectName;
 use planner::{CatalogView, Relation};
 use schema::Use;
+use std::collections::BTreeSet;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::CatalogSnapshot;
 
 /// The uses by which a lock makes schema changes wait. They keep out no lock that its mode lets in.
 fn uses_of(table_id: u32, mode: LockMode) -> Vec<Use> {
@@ -103,6 +105,36 @@ impl Session {
         self.txn.uses.note_only_locked(&uses);
         self.shared.locks.lock().counts.lock(lock, Scope::Transaction, patience);
         Ok(true)
+    }
+
+    /// Locks the shared sequences that the transaction has restarted since `earlier`. Until it ends, other sessions would allocate
+    /// values from the old counter, which the new one can repeat.
+    ///
+    /// # Errors
+    /// 55P03, 40P01.
+    pub(crate) async fn lock_restarted(
+        &self,
+        earlier: &BTreeSet<(u32, u64)>,
+        snapshot: &CatalogSnapshot,
+    ) -> SqlResult<()> {
+        // The transaction may still be prepared, together with its locks.
+        if !snapshot.cluster_version.allows(Feature::PreparedChanges) {
+            return Ok(());
+        }
+
+        let (restarts, mode) = (self.shared.sequences.lock().restarts(), LockMode::AccessExclusive);
+        for &(id, _) in restarts.difference(earlier) {
+            let lock = (LockTag::table(id), mode);
+            let loaded = snapshot.loaded(id).and_then(|_| snapshot.sequence(id));
+            let is_private = self.txn.schema.has_made(id)
+                || loaded.is_some_and(|(_, own)| snapshot.is_temporary(own.schema_id));
+            if is_private || self.shared.locks.lock().counts.is_counted(lock) {
+                continue;
+            }
+            self.own_table(id, mode, Patience::Wait).await?;
+            self.shared.locks.lock().counts.lock(lock, Scope::Transaction, Patience::Wait);
+        }
+        Ok(())
     }
 
     /// Takes the lock's turn in the queue, and then sees the conflicting statements of others out.

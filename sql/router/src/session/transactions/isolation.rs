@@ -11,7 +11,7 @@ use catalog::{DatabaseDescriptor, RoleDescriptor};
 use kv::Timestamp;
 use planner::parse::ddl::IsolationLevel;
 use planner::plan::{Plan, PlanKind, Rel, RelKind};
-use schema::Use;
+use schema::{Publisher, Use};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::host::Host;
 use txn::{Isolation, Transaction};
@@ -136,6 +136,26 @@ impl Session {
             if version.allows(catalog::Feature::Of0_10("short transactions without stored locks")) {
                 txn.keep_short_locks_in_memory();
             }
+        }
+    }
+
+    /// Whether `plan` would fix the snapshot of a whole block without reading a table. No uncertain value could then move that
+    /// snapshot above the commits that routers with faster clocks have acknowledged.
+    pub(crate) fn fixes_unread_snapshot(&self, plan: &Plan) -> bool {
+        self.txn.txn.is_none()
+            && self.txn.block == Block::Explicit
+            && self.txn.as_of.is_none()
+            && matches!(plan.kind, PlanKind::Query(_))
+            && plan.versions.is_empty()
+            && !plan.calls.has_routines()
+            && self.services.db.clock().max_offset_ns() > 0
+            && self.isolation() == Isolation::RepeatableRead
+    }
+
+    /// Moves the clock above all commits that any router has acknowledged.
+    pub(crate) async fn pass_acknowledged_commits(&self) {
+        if let Some(lease) = self.services.catalog.lease() {
+            Publisher::new(lease.clone()).after_acknowledged_commits().await;
         }
     }
 
