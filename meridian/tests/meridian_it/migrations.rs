@@ -18,6 +18,9 @@ async fn read_committed_migrations_wait_instead_of_failing() {
     undone_changes_do_not_fail_the_commit(&scene).await;
     changes_commit_beside_other_sessions(&scene).await;
     a_new_foreign_key_keeps_its_parents(&scene).await;
+    a_row_meets_either_the_trigger_or_the_backfill(&scene).await;
+    a_restarted_sequence_repeats_no_value(&scene).await;
+    a_validation_waits_for_no_writer(&scene).await;
 }
 
 /// Runs `first` in a block, and commits it once `second` waits at another router.
@@ -46,6 +49,8 @@ async fn truncate_waits_for_writers(scene: &Scene) {
 
     in_turn(scene, "insert into log values (3); delete from leaf", "truncate log, leaf").await;
     assert_eq!(rows(&scene.one, "select count(*) from log").await, "0");
+
+    in_turn(scene, "table log", "truncate log").await;
 }
 
 async fn undone_changes_do_not_fail_the_commit(scene: &Scene) {
@@ -87,4 +92,63 @@ async fn a_new_foreign_key_keeps_its_parents(scene: &Scene) {
     )
     .await;
     tokio::join!(refused(&scene.two, "delete from t", "23503", "copy"), scene.commit_when_waited_for());
+}
+
+async fn a_row_meets_either_the_trigger_or_the_backfill(scene: &Scene) {
+    const CREATE: &str =
+        "create trigger mirror after insert on source for each row execute function mirror()";
+    const BACKFILL: &str = "delete from mirrored; insert into mirrored table source";
+    const INSERT: &str = "insert into source values (1)";
+    const MISSING: &str = "select (select count(*) from source) - count(*) from mirrored";
+    let tables = "create table source (n int); create table mirrored (n int);
+        create function mirror() returns trigger language plpgsql as
+            'begin insert into mirrored values (new.n); return null; end'";
+    run(&scene.one, tables).await;
+
+    for (level, change, undo) in [
+        ("read committed", CREATE, "alter table source disable trigger mirror"),
+        ("repeatable read", "alter table source enable trigger mirror", "drop trigger mirror on source"),
+    ] {
+        let migration = format!("set transaction isolation level {level}; {change}; {BACKFILL}");
+        in_turn(scene, &migration, INSERT).await;
+        assert_eq!(rows(&scene.one, MISSING).await, "0", "{level}, a later writer");
+
+        run(&scene.one, "alter table source disable trigger mirror").await;
+        let enable = "alter table source enable trigger mirror";
+        in_turn(scene, INSERT, &format!("begin isolation level {level}; {enable}; {BACKFILL}; commit")).await;
+        assert_eq!(rows(&scene.one, MISSING).await, "0", "{level}, an open writer");
+        run(&scene.one, undo).await;
+    }
+}
+
+async fn a_restarted_sequence_repeats_no_value(scene: &Scene) {
+    run(&scene.one, "create sequence numbers").await;
+    for name in ["'numbers'", "(select 'numbers')::regclass"] {
+        let restart = "alter sequence numbers restart with 2; select nextval('numbers')";
+        in_turn(scene, restart, &format!("select nextval({name})")).await;
+        assert_eq!(rows(&scene.two, "select currval('numbers')").await, "3", "{name}");
+    }
+}
+
+async fn a_validation_waits_for_no_writer(scene: &Scene) {
+    let tables = "create table parent (id int primary key); insert into parent values (1);
+        create table small (id int); insert into small values (1);
+        create table large as select 1 as id from generate_series(1, 1001)";
+    run(&scene.one, tables).await;
+
+    for (table, begin, commit) in [("small", "", ""), ("large", "", ""), ("small", "begin;", "; commit")] {
+        let add = "add constraint k foreign key (id) references parent not valid, add constraint c check (id > 0) not valid";
+        run(&scene.one, &format!("alter table {table} {add}")).await;
+        run(&scene.one, &format!("begin; insert into {table} values (1); delete from parent where id = 2"))
+            .await;
+        for name in ["k", "c"] {
+            run(&scene.two, &format!("{begin} alter table {table} validate constraint {name} {commit}"))
+                .await;
+        }
+
+        let validated = "select count(*) from pg_constraint where conname in ('k', 'c') and convalidated";
+        assert_eq!(rows(&scene.two, validated).await, "2");
+        refused(&scene.one, &format!("insert into {table} values (2)"), "23503", "\"k\"").await;
+        run(&scene.one, &format!("rollback; alter table {table} drop constraint k, drop constraint c")).await;
+    }
 }

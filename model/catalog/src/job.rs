@@ -337,6 +337,9 @@ pub struct FitRows {
     /// The settings under which the checks are evaluated.
     #[prost(message, required, tag = "8")]
     pub settings: crate::rewrite::StepSettings,
+    /// All writers enforce the constraints already, so the job waits for none of them. Release 0.10 ignores this, and waits.
+    #[prost(bool, tag = "9")]
+    pub is_enforced: bool,
 }
 
 impl FitRows {

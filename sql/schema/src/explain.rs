@@ -162,7 +162,11 @@ fn of_jobs(edit: &Editor<'_>, before: &SchemaTransaction) -> (BTreeMap<u32, RowW
             .chain(edit.touched.iter().copied().filter(is_rewritten));
         work.extend(tables.map(|id| (id, kind.row_work())));
 
-        let awaited = if kind.awaited_users() == Users::All { Use::read } else { Use::write };
+        let awaited = match kind.awaited_users() {
+            Users::None => continue,
+            Users::Writers => Use::write,
+            Users::All => Use::read,
+        };
         uses.extend(kind.objects().into_iter().map(awaited));
     }
 

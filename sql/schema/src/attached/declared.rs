@@ -205,7 +205,10 @@ async fn few_rows(edit: &mut Editor<'_>, id: u32) -> SqlResult<Option<Vec<Row>>>
 
 async fn run_attached(edit: &mut Editor<'_>, mut fit: FitRows, tables: &BTreeSet<u32>) -> SqlResult<()> {
     let own = own_table(edit, fit.table_id)?.descriptor;
-    let scaffold = online_scaffold(edit, &fit, &own).unwrap_or_else(|| Scaffold {
+    let online = online_scaffold(edit, &fit, &own);
+    fit.is_enforced = online.is_some() && is_enforced(edit, &fit);
+    let online = if fit.is_enforced { Some(Scaffold::default()) } else { online };
+    let scaffold = online.unwrap_or_else(|| Scaffold {
         holds_writers: true,
         indexes: fit.index_ids.iter().filter_map(|id| own.index(*id)).cloned().collect(),
         ..Default::default()
@@ -221,6 +224,19 @@ async fn run_attached(edit: &mut Editor<'_>, mut fit: FitRows, tables: &BTreeSet
     }
     fit.settings = tables::compiled::rewrite::settings::capture(&edit.session.eval);
     attach::run_behind(edit, fit, scaffolds).await
+}
+
+/// Whether the needs are only constraints that all writers enforce already, as NOT VALID ones.
+fn is_enforced(edit: &Editor<'_>, fit: &FitRows) -> bool {
+    let Some(stored) = edit.schema.stored_table(fit.table_id) else { return false };
+    let has_check = |oid: &u32| {
+        stored.declared_checks().any(|check| check.oid == *oid && check.not_valid && !check.not_enforced)
+    };
+    let has_key = |oid: &u32| stored.foreign_key(*oid).is_some_and(|key| key.not_valid && !key.not_enforced);
+    fit.index_ids.is_empty()
+        && fit.not_null_column_ids.is_empty()
+        && fit.check_oids.iter().all(has_check)
+        && fit.foreign_key_oids.iter().all(has_key)
 }
 
 /// The scaffold that lets other writers go on, if there is one.

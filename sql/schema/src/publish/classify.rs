@@ -5,6 +5,7 @@
 use crate::change::DescriptorChange;
 use crate::lease::Use;
 use catalog::rights::{self, Acl};
+use catalog::scaffold::Scaffold;
 use catalog::{DatabaseDescriptor, DescriptorKind as Kind, ForeignKey, SequenceDescriptor, TableDescriptor};
 use std::collections::BTreeSet;
 use tables::snapshot::{CatalogSnapshot, Object};
@@ -87,6 +88,8 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
             }
 
             // The writers of a parent enforce a foreign key too, and its descriptor may stay as it is.
+            let validated = validated_like(old, new);
+            let old = validated.as_ref().unwrap_or(old);
             let is_kept =
                 |key: &&ForeignKey| old.foreign_keys.contains(key) && new.foreign_keys.contains(key);
             let changed = old.foreign_keys.iter().chain(&new.foreign_keys).filter(|key| !is_kept(key));
@@ -168,9 +171,27 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
     if is_compatible { Conflict::None } else { Conflict::All }
 }
 
+/// Returns `old` with the constraints marked valid that `new` has validated, if there are any. Writers enforce them either way.
+fn validated_like(old: &TableDescriptor, new: &TableDescriptor) -> Option<TableDescriptor> {
+    let checks = new.checks.iter().filter(|check| !check.not_valid).map(|check| check.oid);
+    let keys = new.foreign_keys.iter().filter(|key| !key.not_valid).map(|key| key.oid);
+    let valid: BTreeSet<u32> = checks.chain(keys).collect();
+
+    let mut validated = old.clone();
+    validated.checks.iter_mut().for_each(|check| check.not_valid &= !valid.contains(&check.oid));
+    validated.foreign_keys.iter_mut().for_each(|key| key.not_valid &= !valid.contains(&key.oid));
+    (validated.checks != old.checks || validated.foreign_keys != old.foreign_keys).then_some(validated)
+}
+
 fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
-    let mut both = [old, new].map(|table| TableDescriptor { owner: 0, grants: Vec::new(), ..table.clone() });
+    let validated = validated_like(old, new);
+    let mut both = [validated.as_ref().unwrap_or(old), new].map(|table| TableDescriptor {
+        owner: 0,
+        grants: Vec::new(),
+        ..table.clone()
+    });
     for table in &mut both {
+        table.scaffolds.retain(|own| *own != Scaffold { job_id: own.job_id, ..Default::default() });
         (table.comments, table.index_comments, table.constraint_comments) = Default::default();
         table.defined_statistics.clear();
         table.forget_storage_options();
@@ -242,5 +263,16 @@ mod tests {
         assert_eq!(of(|t| drop(t.indexes[0].retire())), Conflict::All);
         assert_eq!(of(|t| t.columns.push(Default::default())), Conflict::All);
         assert_eq!(of(|t| t.dropped = true), Conflict::All);
+    }
+
+    #[test]
+    fn writers_are_waited_for_when_a_constraint_is_enforced_but_not_when_it_is_validated() {
+        let with = |not_valid, not_enforced| TableDescriptor {
+            foreign_keys: vec![ForeignKey { not_valid, not_enforced, ..Default::default() }],
+            ..Default::default()
+        };
+        assert_eq!(table_conflict(&with(true, false), &with(false, false)), Conflict::None);
+        assert_eq!(table_conflict(&with(true, true), &with(false, false)), Conflict::Writers);
+        assert_eq!(table_conflict(&with(false, false), &with(true, false)), Conflict::Writers);
     }
 }

@@ -39,6 +39,7 @@ pub enum Manner {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Users {
+    None,
     Writers,
     All,
 }
@@ -201,6 +202,7 @@ impl Publisher {
 
         let database_of = |id| catalog.loaded(id).and_then(Entry::database_id).unwrap_or(id);
         let uses = match users {
+            Users::None => Vec::new(),
             Users::Writers => sorted(ids.iter().copied().map(Use::write)),
             Users::All => sorted(ids.iter().flat_map(|&id| [Use::read(id), Use::read_all(database_of(id))])),
         };
@@ -242,6 +244,22 @@ impl Publisher {
             return Ok(Vec::new());
         }
         Ok(ask::all(&self.lease, &Question { uses, ..Default::default() }, waiter.own).await?.users)
+    }
+
+    /// Waits until the transactions have ended that have one of these uses now.
+    ///
+    /// # Errors
+    /// 55P03, 40P01.
+    pub fn wait_for_present<'a>(
+        &'a self,
+        uses: Vec<Use>,
+        waiter: &'a Waiter,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (uses, wait) = (sorted(uses.into_iter()), Wait::for_routers(&self.lease, waiter));
+            let draining = Box::pin(wait.during(drain::present_users(&self.lease, &uses, &wait)));
+            waiter.within_lock_timeout(draining).await.map(drop)
+        })
     }
 
     /// Runs `work`, in which a client waits for jobs on these objects, and counts it as waiting for whoever holds these jobs up.

@@ -3,6 +3,8 @@
 //! A scan cannot find their rows, which are buffered at their routers until they commit. Table locks would wait for them, but cost
 //! several requests for each table. The statement therefore asks all routers once for the writers of all its tables, and can usually do
 //! without the locks. A writer that starts later is ordered after the TRUNCATE, or conflicts with its reads.
+//!
+//! Open readers are waited for too, so that a table does not become empty between two of their statements. Later readers are not blocked.
 
 use crate::session::Session;
 use crate::session::execution::run::Mode;
@@ -12,7 +14,7 @@ use datum::functions::advisory::Patience;
 use futures::FutureExt;
 use planner::parse::ddl::Ddl;
 use planner::{CatalogView, Relation};
-use schema::{Publisher, Use};
+use schema::{Publisher, Use, User, Waiter};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -68,22 +70,29 @@ impl Session {
             && snapshot.table(id).is_some_and(|table| !snapshot.is_temporary(table.descriptor.schema_id))
     }
 
-    /// Returns whether another open transaction has written one of the tables. Meanwhile it waits for the prepared transactions that
-    /// use them, since a scan would push their rows past the TRUNCATE.
+    /// Returns whether another open transaction may have written one of the tables. Meanwhile it waits for their readers, and for the
+    /// prepared transactions that use them, since a scan would push their rows past the TRUNCATE.
     async fn check_other_writers(&mut self, ids: &[u32]) -> SqlResult<bool> {
         let Some(lease) = self.services.catalog.lease().cloned() else { return Ok(false) };
         let (publisher, waiter) = (Publisher::new(lease), self.waiter());
         let reads: Vec<Use> = ids.iter().copied().map(Use::read).collect();
         let writes: Vec<Use> = ids.iter().copied().map(Use::write).collect();
 
-        let asking = publisher.would_wait_for(&[], writes, &waiter).boxed();
-        let (writers, has_waited) =
+        // After its first attempt the transaction is a writer itself, and two such would wait for each other.
+        let held = self.txn.uses.held();
+        let awaited: Vec<Use> =
+            reads.iter().copied().filter(|read| !held.contains(&Use::write(read.id))).collect();
+
+        let asking = publisher.would_wait_for(&[], [&awaited[..], &writes[..]].concat(), &waiter).boxed();
+        let (users, has_waited) =
             futures::future::try_join(asking, publisher.wait_for_prepared(reads, &waiter)).await?;
+        let has_writers = !users.is_empty()
+            && Box::pin(outwait_readers(&publisher, &waiter, &users, awaited, writes)).await?;
         if has_waited {
             self.transaction().refresh("a prepared transaction has changed what this one has read").await?;
         }
         // More writers may have started during the wait.
-        Ok(has_waited || !writers.is_empty())
+        Ok(has_waited || has_writers)
     }
 
     /// Waits for the writers of the tables, and makes later ones wait until the transaction ends.
@@ -112,6 +121,28 @@ impl Session {
         self.read_present().await;
         Ok(())
     }
+}
+
+/// Waits for the present `reads` if one of the `users` only reads. Writers and holders of row locks alone are left to the locks, in
+/// whose queues the TRUNCATE keeps its turn. Returns whether the tables may have writers.
+async fn outwait_readers(
+    publisher: &Publisher,
+    waiter: &Waiter,
+    users: &[User],
+    reads: Vec<Use>,
+    writes: Vec<Use>,
+) -> SqlResult<bool> {
+    let row_locks = writes.iter().map(|write| Use::lock_rows(write.id)).collect();
+    let ask = |uses| publisher.would_wait_for(&[], uses, waiter).boxed();
+    let (writers, lockers) = futures::future::try_join(ask(writes), ask(row_locks)).await?;
+
+    let identity = |user: &User| (user.router_id, user.number);
+    let locking: BTreeSet<_> = writers.iter().chain(&lockers).map(identity).collect();
+    if users.iter().all(|user| locking.contains(&identity(user))) {
+        return Ok(!writers.is_empty());
+    }
+    publisher.wait_for_present(reads, waiter).await?;
+    Ok(true)
 }
 
 /// The tables that the statement would empty under CASCADE, and the partitioned tables above them that foreign keys refer to.

@@ -41,7 +41,7 @@ impl JobKind for FitRows {
     }
 
     fn awaited_users(&self) -> Users {
-        Users::Writers
+        if self.is_enforced { Users::None } else { Users::Writers }
     }
 
     fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {

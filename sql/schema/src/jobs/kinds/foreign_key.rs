@@ -43,8 +43,9 @@ impl JobKind for ValidateForeignKey {
         })
     }
 
+    /// The commit that added a NOT VALID constraint has waited for the writers that did not enforce it.
     fn awaited_users(&self) -> Users {
-        Users::Writers
+        if self.is_new { Users::Writers } else { Users::None }
     }
 
     fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {

@@ -31,8 +31,9 @@ impl JobKind for Validate {
         RowWork::Read
     }
 
+    /// The commit that added a NOT VALID constraint has waited for the writers that did not enforce it.
     fn awaited_users(&self) -> Users {
-        Users::Writers
+        if self.keeps_constraint { Users::None } else { Users::Writers }
     }
 
     fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
