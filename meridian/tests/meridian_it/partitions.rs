@@ -162,6 +162,11 @@ async fn a_look_up_asks_only_the_region_of_its_partition(demo: &Demo) {
     };
     assert!(asks_us("US").await);
     assert!(!asks_us("DE").await);
+
+    // The key of a moved partition still belongs to its parent's.
+    run(&client, r#"alter table eu set locality regional by table in "us-east""#).await;
+    assert_eq!(rows(&client, "select indisvalid from pg_index where indrelid = 't'::regclass").await, "t");
+    run(&client, "create table later (land text, id int, foreign key (land, id) references t)").await;
 }
 
 /// The second router has not loaded the named objects before.

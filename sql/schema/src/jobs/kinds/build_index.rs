@@ -195,6 +195,10 @@ pub fn swap_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
     let Some(new) = table.new_primary.take_if(|p| p.id == index_id) else { return false };
     let mut old = std::mem::replace(&mut table.primary, *new);
     let old_id = old.id;
+    // A key that only moves keeps its OID, by which partitioned parents, comments and options refer to it.
+    if old.constraint == table.primary.constraint && old.name == table.primary.name {
+        std::mem::swap(&mut old.oid, &mut table.primary.oid);
+    }
     old.retire();
     table.domicile_id = table.primary.domicile_id;
     table.primary.state = ElementState::Public as i32;
