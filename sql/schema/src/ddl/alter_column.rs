@@ -22,6 +22,7 @@ pub async fn set_default(
     sql: &str,
 ) -> SqlResult<()> {
     let at = position(&table, column)?;
+    not_identity(&table, at)?;
     not_generated(&table, at)?;
     table.columns[at].default_sql = Some(sql.to_owned());
     edit.put_table(id, table).await
@@ -34,6 +35,8 @@ pub async fn drop_default(
     column: &str,
 ) -> SqlResult<()> {
     let at = position(&table, column)?;
+    not_identity(&table, at)
+        .map_err(|e| e.with_hint("Use ALTER TABLE ... ALTER COLUMN ... DROP IDENTITY instead."))?;
     not_generated(&table, at)
         .map_err(|e| e.with_hint("Use ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION instead."))?;
     table.columns[at].default_sql = None;
@@ -152,12 +155,7 @@ pub async fn drop_not_null(
             format!("column \"{column}\" is in index used as replica identity"),
         ));
     }
-    if table.columns[at].identity != 0 {
-        return Err(SqlError::new(
-            SqlState::SYNTAX_ERROR,
-            format!("column \"{column}\" of relation \"{}\" is an identity column", table.name),
-        ));
-    }
+    not_identity(&table, at)?;
     if says_region(&table, column_id) {
         return Err(SqlError::new(
             SqlState::INVALID_TABLE_DEFINITION,
@@ -305,6 +303,15 @@ pub async fn rename(
         (table.row_security, table.triggers) = (followed.row_security, followed.triggers);
     }
     edit.put_table(id, table).await
+}
+
+fn not_identity(table: &TableDescriptor, at: usize) -> SqlResult<()> {
+    let c = &table.columns[at];
+    if c.identity == 0 {
+        return Ok(());
+    }
+    let what = format!("column \"{}\" of relation \"{}\" is an identity column", c.name, table.name);
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, what))
 }
 
 fn not_generated(table: &TableDescriptor, at: usize) -> SqlResult<()> {

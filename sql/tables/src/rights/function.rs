@@ -10,7 +10,7 @@ use planner::callee::Callee;
 use std::sync::Arc;
 
 /// PostgreSQL reserves more parameters, which have no effect here.
-pub const SUPERUSER_PARAMETERS: [&str; 30] = [
+pub const SUPERUSER_PARAMETERS: [&str; 31] = [
     "auto_explain.log_analyze",
     "auto_explain.log_buffers",
     "auto_explain.log_format",
@@ -23,6 +23,7 @@ pub const SUPERUSER_PARAMETERS: [&str; 30] = [
     "auto_explain.log_verbose",
     "auto_explain.log_wal",
     "auto_explain.sample_rate",
+    "deadlock_timeout",
     "log_min_duration_statement",
     "log_statement",
     "meridian.snapshot_region",

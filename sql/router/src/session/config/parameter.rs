@@ -130,7 +130,7 @@ parameters! {
     "cpu_tuple_cost" = "0.01", COST, false, "Accepted; of no effect.";
     "data_checksums" = "on", Kind::Fixed, false, "Shows whether data checksums are turned on for this cluster.";
     "data_directory_mode" = "0700", Kind::Fixed, false, "Shows the mode that pg_recvlogical gives its files.";
-    "deadlock_timeout" = "1s", Kind::Fixed, false, "Sets the time to wait on a lock before checking for deadlock.";
+    "deadlock_timeout" = "1s", Kind::Int { min: 1, max: i32::MAX as i64, unit: Unit::Ms }, false, "Accepted; of no effect.";
     "debug_parallel_query" = "off", Kind::Enum(&["off", "on", "regress"]), false, "Only in a database of PostgreSQL 18. Accepted; of no effect.";
     "default_statistics_target" = "100", Kind::Int { min: 1, max: 10_000, unit: Unit::None }, false, "Accepted; of no effect.";
     "default_table_access_method" = "heap", Kind::Text, false, "Accepted; of no effect.";
@@ -234,6 +234,7 @@ parameters! {
     "meridian.region_round_trip" = "0", Kind::Int { min: 0, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region; 0 takes the measured ones.";
     "meridian.slot_retention" = "1d", Kind::Int { min: 1, max: 30 * 86_400, unit: Unit::Seconds }, false, "Sets how far a new replication slot may fall behind before it is lost.";
     "meridian.snapshot_region" = "", Kind::Text, false, "Limits READ ONLY transactions to the rows of one region, for the initial copy of a change stream.";
+    "min_parallel_index_scan_size" = "512kB", BLOCKS, false, "Accepted; of no effect.";
     "min_parallel_table_scan_size" = "8MB", BLOCKS, false, "Accepted; of no effect.";
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";
     "parallel_tuple_cost" = "0.1", COST, false, "Accepted; of no effect.";
