@@ -328,6 +328,27 @@ def an_update_truncates_no_value(scene: Scene) -> None:
 
 
 @case()
+def values_are_read_by_input_functions_and_not_by_casts(scene: Scene) -> None:
+    """Single changes and batches pass their values differently, and a row without a key is found by them."""
+    schema = """
+        create type mood as enum ('Low', 'low');
+        create function to_mood(text) returns mood immutable language sql as $$ select enum_last(null::public.mood) $$;
+        create function to_day(text) returns date immutable language sql as $$ select date '2000-01-01' $$;
+        create cast (text as mood) with function to_mood(text) as assignment;
+        create cast (text as date) with function to_day(text) as assignment;
+        create table t (d date, m mood, ms mood[], v int, primary key (d, m));
+        create table keyless (like t); alter table keyless replica identity full"""
+    pair = Pair(source := scene.postgres(), scene.meridian(), schema)
+    source.run("insert into t select date '2026-03-04' + g, 'Low', '{Low}', g from generate_series(1, 20) g")
+    source.run("insert into keyless table t")
+    pair.subscribe()
+    pair.agree("t", "keyless")
+    for condition in ("v = 1", "true"):
+        source.run(f"update t set v = -v where {condition}; update keyless set v = -v where {condition}")
+        pair.agree("t", "keyless")
+
+
+@case()
 def a_row_without_a_key_is_found_by_its_exact_text(scene: Scene) -> None:
     """The rows differ only in trailing spaces, in their scale, or in being NULL instead of empty."""
     schema = "create table t (word bpchar, n numeric); alter table t replica identity full"

@@ -1,6 +1,5 @@
 //! Binds the SET clause of UPDATE and of ON CONFLICT DO UPDATE.
 
-use super::resolve::can_coerce;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{self, Expr, ExprKind};
@@ -150,7 +149,7 @@ impl Binder<'_> {
         wanted: SqlType,
         column: &str,
     ) -> Result<Scalar> {
-        if !can_coerce(new.ty().id, wanted.id, CastContext::Assignment) {
+        if !self.can_cast(new.ty().id, wanted.id, CastContext::Assignment) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
                 "subscripted assignment to \"{column}\" requires type {} but expression is of type {}",
                 wanted.id,

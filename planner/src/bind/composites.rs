@@ -67,7 +67,7 @@ impl Binder<'_> {
         let mut fields = Vec::with_capacity(given.len());
         for (field, ty) in given.into_iter().zip(&row_type.types) {
             let (from, column) = (field.ty(), fields.len() + 1);
-            if !can_coerce(from.id, ty.id, context) {
+            if !self.can_cast(from.id, ty.id, context) {
                 let (from, ty) = (from.declared().id, ty.declared().id);
                 return Err(
                     refusal().with_detail(format!("Cannot cast type {from} to {ty} in column {column}."))

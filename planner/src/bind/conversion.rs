@@ -58,6 +58,11 @@ pub fn is_plain_cast(view: &dyn CatalogView, sql: &str, column: &str, ty: SqlTyp
     })
 }
 
+/// Whether a cast of CREATE CAST converts between two types. A rewrite applies it only where USING names it.
+pub fn has_own_cast(view: &dyn CatalogView, from: TypeId, to: TypeId) -> bool {
+    Binder::new(view, vec![]).own_cast(from, to).is_some_and(|own| own.is_usable(CastContext::Assignment))
+}
+
 /// The text of a column's default once the column has the type `to`. USING does not apply to it.
 ///
 /// # Errors

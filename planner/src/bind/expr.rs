@@ -135,6 +135,9 @@ impl Binder<'_> {
             }
             ExprKind::NullIf(left, right) => {
                 let (l, r) = (self.expr(left)?, self.expr(right)?);
+                if let Some(value) = self.own_null_if([&l, &r], at)? {
+                    return Ok(value);
+                }
                 let (equal, s) =
                     self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
                 let left = Box::new(self.coerce(l, s.args[0].plain(), CastContext::Implicit, left.at)?);
@@ -414,6 +417,9 @@ impl Binder<'_> {
         self.operator_between(op, Some(l), r, at, [left.at, right.at])
     }
     fn distinct(&mut self, l: Scalar, r: Scalar, negated: bool, at: usize) -> Result<Scalar> {
+        if let Some(test) = self.own_distinct([&l, &r], at)? {
+            return Ok(if negated { Scalar::Not(Box::new(test)) } else { test });
+        }
         let (l, r) = self.align_rows(l, r, at)?;
         let (equal, s) = self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
         let left = Box::new(self.coerce(l, s.args[0].plain(), CastContext::Implicit, at)?);
@@ -602,7 +608,20 @@ impl Binder<'_> {
         };
         check_width(&rel, lefts.len(), at)?;
         let (mut tests, mut ls, mut rs) = (vec![], vec![], vec![]);
-        for (l, c) in lefts.into_iter().zip(&rel.columns) {
+        for (l, c) in lefts.into_iter().zip(rel.columns.clone()) {
+            if let Some(own) = self.own_operator(op, &[l.ty(), c.ty], at)? {
+                if rel.columns.len() > 1 {
+                    return Err(no_row_comparison(op, at));
+                }
+                let Some(array) = c.ty.id.array().filter(|_| !super::arrays::is_stacked(c.ty.id)) else {
+                    let refusal =
+                        PlanError::not_supported(format!("operator {op} over a subquery of type {}", c.ty));
+                    return Err(refusal.with_hint("Compare the values within EXISTS.").at(at));
+                };
+                let values = self.subquery_value(SubqueryKind::Array, rel, array.plain());
+                let test = self.quantify_operator(&own, all, [l, values], at)?;
+                return Ok(if negated { Scalar::Not(Box::new(test)) } else { test });
+            }
             let (test, s) = self.find_operator(op, Some(l.ty().id), c.ty.id, at)?;
             if s.result != TypeId::BOOL {
                 let what = format!("operator {op} must return type boolean, not type {}", s.result);

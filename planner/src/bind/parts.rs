@@ -1,6 +1,5 @@
 //! Assignments to a part of a column that fields and subscripts lead to: `c.f`, `c.f[1]`, `c[1].f`.
 
-use super::resolve::can_coerce;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
@@ -124,7 +123,7 @@ impl Binder<'_> {
 
     fn field_value(&mut self, (new, at): (Scalar, usize), wanted: SqlType, name: &str) -> Result<Scalar> {
         let (from, to) = (new.ty().id, wanted.declared().id);
-        if !can_coerce(from, wanted.id, CastContext::Assignment) {
+        if !self.can_cast(from, wanted.id, CastContext::Assignment) {
             let what = format!("subfield \"{name}\" is of type {to} but expression is of type {from}");
             let refusal = PlanError::new(PlanErrorKind::DatatypeMismatch(what));
             return Err(refusal.with_hint("You will need to rewrite or cast the expression.").at(at));

@@ -66,9 +66,10 @@ fn find_path(from: TypeId, to: TypeId, context: CastContext) -> Option<Path> {
             _ => None,
         };
     }
-    // Through text: to a string by assignment, from a string explicitly.
+    // Through text: to a string by assignment, from a string explicitly. No user can define a cast from `cstring`, so subscriptions
+    // reach the input function of any type through it.
     let to_string = category(to) == 'S' && context >= CastContext::Assignment;
-    let from_string = category(from) == 'S' && context == CastContext::Explicit;
+    let from_string = (category(from) == 'S' || from == TypeId::CSTRING) && context == CastContext::Explicit;
     (to_string || from_string).then_some(Path::ViaText)
 }
 
@@ -485,13 +486,16 @@ impl Binder<'_> {
         };
         let is_of_18 = explicit && self.view.postgres_version().is_18();
         let of_18 = is_of_18.then(|| datum::cast::of_18::find(from.id, to.id)).flatten();
-        let path = of_18.map(Path::Cast).or_else(|| find_path(from.id, to.id, context));
-        if matches!(path, None | Some(Path::ViaText))
-            && let Some(value) = self.by_own_cast(&expr, to, context, at)?
+        if of_18.is_none()
+            && let Some(own) = self.own_cast(from.id, to.id)
         {
-            return Ok(value);
+            return if own.is_usable(context) {
+                self.by_own_cast(&own, expr, to, context, at)
+            } else {
+                Err(fail())
+            };
         }
-        let path = path.ok_or_else(fail)?;
+        let path = of_18.map(Path::Cast).or_else(|| find_path(from.id, to.id, context)).ok_or_else(fail)?;
         let arg = Box::new(expr);
         let out = match path {
             Path::Same if from.typmod == to.typmod || to.typmod < 0 => {

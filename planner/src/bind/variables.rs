@@ -1,7 +1,6 @@
 //! What the languages of routines need of the binder: variables in statements, expressions that need no plan, declared types, and
 //! assignments.
 
-use super::resolve::can_coerce;
 use super::{BindAs, Binder, error, unfinished};
 use crate::budget::bounded;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -157,7 +156,7 @@ pub fn conversion(from: SqlType, to: SqlType, view: &dyn CatalogView) -> Result<
     bounded(|| {
         let mut binder = Binder::new(view, vec![Some(from)]);
         let value = Scalar::Param { index: 0, ty: from };
-        let converted = if can_coerce(from.id, to.id, CastContext::Assignment) {
+        let converted = if binder.can_cast(from.id, to.id, CastContext::Assignment) {
             binder.coerce(value, to, CastContext::Assignment, 0)?
         } else {
             binder.load_row_type(to.id);

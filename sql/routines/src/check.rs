@@ -5,7 +5,7 @@ use crate::code::{Code, Instruction, Item, Op, Source, VariableId};
 use crate::error::{Error, FEATURE_NOT_SUPPORTED, INVALID_FUNCTION_DEFINITION, Result};
 use crate::machine::{Compiled, refusal_in_sql, sql_result};
 use datum::record::RowType;
-use datum::{SqlType, TypeId};
+use datum::{CastContext, SqlType, TypeId};
 use planner::bind::variables::fields_of;
 use planner::parse::ast::StatementKind;
 use planner::routine::{Cause, Definition, Failure, Impure, Kind, Level, Prepare};
@@ -169,17 +169,20 @@ pub fn expressions(
         bindings.of_sites[site].find_or_add(|_| false, || Ok::<_, String>(Bound { typed, evaluation }))?;
     }
 
-    let checks = domain_checks(&bindings, catalog).map_err(|error| unbound(&error.described(*describe)))?;
-    all.extend(checks.ok_or("Its body uses a domain whose constraint needs a session.")?);
+    let checks = conversions(&bindings, catalog).map_err(|error| unbound(&error.described(*describe)))?;
+    all.extend(
+        checks.ok_or("Its body uses a domain whose constraint, or a type whose cast, needs a session.")?,
+    );
     Ok(all)
 }
 
-/// Binds the checks of the domains that variables, their fields and the result have. `None`: one needs a session.
-fn domain_checks(bindings: &Bindings, catalog: &dyn CatalogView) -> Result<Option<Vec<Scalar>>> {
+/// Binds the checks of the domains that variables, their fields and the result have, and the functions of the casts that assign to
+/// them. `None`: one needs a session.
+fn conversions(bindings: &Bindings, catalog: &dyn CatalogView) -> Result<Option<Vec<Scalar>>> {
     let layout = bindings.layout();
     let mut pending: Vec<SqlType> =
         layout.shapes.iter().chain([&layout.result]).map(|shape| shape.ty).collect();
-    let (mut seen, mut checks) = (Vec::new(), Vec::new());
+    let (mut seen, mut checks, casts) = (Vec::new(), Vec::new(), catalog.casts());
     while let Some(to) = pending.pop() {
         if seen.contains(&to) {
             continue;
@@ -188,6 +191,17 @@ fn domain_checks(bindings: &Bindings, catalog: &dyn CatalogView) -> Result<Optio
         pending.extend(to.element());
         if to.id.is_composite() {
             pending.extend(&fields_of(to, catalog)?.types);
+        }
+        for routine in casts.iter().map(|cast| &cast.descriptor).filter(|own| own.result.declared() == to.id)
+        {
+            let is_assigned =
+                routine.cast.as_ref().is_some_and(|cast| cast.context() <= CastContext::Assignment);
+            let Some(from) = routine.parameters.first().filter(|_| is_assigned) else { continue };
+            match Conversion::between(from.sql_type(), to.base(), catalog)?.cast {
+                Cast::Simple(cast) => checks.push(cast),
+                Cast::Statement(_) => return Ok(None),
+                Cast::Fields(_) => {}
+            }
         }
         if to.domain.0 != 0 {
             let conversion = bindings

@@ -122,3 +122,26 @@ CREATE AGGREGATE br_rows(*) (sfunc = int8inc, stype = int8, initcond = '0'); CRE
 SELECT br_mean(n), br_spread(n), br_exact(n), br_rows(*), br_total(n), br_last(ARRAY[n, 1]), br_least(n) FROM (VALUES (NULL), (2), (9), (4)) v(n)
 SELECT br_mean(n), br_spread(n), br_exact(n), br_rows(*), br_total(n) FROM (SELECT 1 WHERE false) v(n)
 CREATE AGGREGATE br_unfit(int8) (sfunc = array_append, stype = int2[])
+-- A cast comes before the conversion through text, also in arrays and in assignments to variables.
+CREATE TABLE br_days (id int, written text, shown text GENERATED ALWAYS AS (id) STORED, d date, ds date[]); INSERT INTO br_days VALUES (1, '04/03/2026'); CREATE VIEW br_earlier AS SELECT written::date FROM br_days
+CREATE FUNCTION br_dmy(text) RETURNS date IMMUTABLE LANGUAGE sql AS $$ SELECT to_date($1, 'DD/MM/YYYY') $$; CREATE CAST (text AS date) WITH FUNCTION br_dmy(text) AS ASSIGNMENT
+CREATE VIEW br_later AS SELECT written::date, ARRAY[written, NULL]::text[]::date[] AS days FROM br_days
+SELECT '04/03/2026'::text::date, '04/03/2026'::date, '04/03/2026'::varchar::date, '{{04/03/2026},{NULL}}'::text[]::date[], * FROM br_earlier, br_later
+UPDATE br_days SET d = written, ds[1] = written RETURNING d, ds
+CREATE FUNCTION br_assigned(t text) RETURNS date IMMUTABLE LANGUAGE plpgsql AS $$ DECLARE d date := t; BEGIN RETURN d; END $$
+CREATE FUNCTION br_written(t text) RETURNS date IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RETURN t::date; END $$
+SELECT br_assigned(written), br_written(written) FROM br_days
+CREATE FUNCTION br_hash(int) RETURNS text IMMUTABLE LANGUAGE sql AS $$ SELECT concat('#', $1) $$; CREATE CAST (int AS text) WITH FUNCTION br_hash(int)
+INSERT INTO br_days (id) VALUES (2) RETURNING id::text, id::varchar, shown
+UPDATE br_days SET written = id
+DROP VIEW br_later; DROP CAST (int AS text); DROP CAST (text AS date)
+-- The user's = also decides IN, IS DISTINCT FROM and NULLIF.
+CREATE TYPE br_amount AS (cents int, note text); CREATE FUNCTION br_eq(a br_amount, b br_amount) RETURNS bool LANGUAGE sql IMMUTABLE AS 'SELECT a.cents = b.cents'; CREATE OPERATOR = (leftarg = br_amount, rightarg = br_amount, function = br_eq)
+CREATE TABLE br_paid (id int, a br_amount, b br_amount); INSERT INTO br_paid VALUES (1, (1, 'x'), (1, 'y')), (2, (2, 'x'), (3, 'x')), (3, NULL, (1, 'x')), (4, NULL, NULL), (5, (NULL, 'x'), (1, 'x'))
+SELECT id, a IS DISTINCT FROM b, a IS NOT DISTINCT FROM b, a IS DISTINCT FROM NULL, nullif(a, b), nullif((SELECT a), b), (SELECT a) IS DISTINCT FROM b FROM br_paid
+SELECT id, a IN (SELECT b FROM br_paid WHERE id < 3), a NOT IN (SELECT b FROM br_paid WHERE id < 3), a = ALL (SELECT b FROM br_paid o WHERE o.id = p.id), a IN (SELECT b FROM br_paid WHERE false) FROM br_paid p
+SELECT (a, id) IN (SELECT b, id FROM br_paid) FROM br_paid
+CREATE VIEW br_changed AS SELECT id FROM br_paid WHERE a IS DISTINCT FROM b OR a NOT IN (SELECT b FROM br_paid WHERE id = 1)
+SELECT * FROM br_changed
+ALTER TABLE br_paid ADD CHECK (id < 6 OR a IS DISTINCT FROM b)
+INSERT INTO br_paid VALUES (6, (1, 'x'), (1, 'y'))

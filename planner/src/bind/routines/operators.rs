@@ -3,17 +3,16 @@
 
 use super::candidates::{Calling, Candidate, NoChoice, Notation, choose};
 use super::polymorphism::Implied;
-use super::support::parameters;
+use super::support::{composed, parameters};
 use crate::bind::{Binder, error};
 use crate::callee::RoutineRef;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::OperatorName;
-use crate::pure::{Body, Pure, Reads};
+use crate::pure::Body;
+use crate::rules::{is_too_large_to_copy, is_volatile};
 use crate::scalar::Scalar;
 use catalog::built_routines::Support;
-use datum::function::Volatility;
 use datum::{CastContext, Datum, DatumError, EvalContext, SqlType, TypeId};
-use std::sync::Arc;
 
 /// An operator that has been chosen for some operands.
 pub(in crate::bind) struct OwnOperator {
@@ -119,6 +118,88 @@ impl Binder<'_> {
         self.support_call(own.function()?, args, at)
     }
 
+    /// `left IS DISTINCT FROM right`. `None`: the built-in `=` is meant.
+    pub(in crate::bind) fn own_distinct(
+        &mut self,
+        operands: [&Scalar; 2],
+        at: usize,
+    ) -> Result<Option<Scalar>> {
+        // As in PostgreSQL, this is a test for NULL.
+        if operands.iter().any(|operand| operand.as_const().is_some_and(Datum::is_null)) {
+            return Ok(None);
+        }
+        self.with_own_equality(operands, "IS DISTINCT FROM", at, |[left, right], equal| {
+            let whens = vec![
+                (Scalar::is_absent(left, false), Scalar::is_absent(right.clone(), true)),
+                (Scalar::is_absent(right, false), Scalar::bool(true)),
+            ];
+            Scalar::Case {
+                whens,
+                otherwise: Box::new(Scalar::Not(Box::new(equal))),
+                ty: TypeId::BOOL.plain(),
+            }
+        })
+    }
+
+    /// `NULLIF(left, right)`. `None`: the built-in `=` is meant.
+    pub(in crate::bind) fn own_null_if(
+        &mut self,
+        operands: [&Scalar; 2],
+        at: usize,
+    ) -> Result<Option<Scalar>> {
+        self.with_own_equality(operands, "NULLIF", at, |[left, right], equal| {
+            let ty = left.ty();
+            let has_null =
+                Scalar::Or(vec![Scalar::is_absent(left.clone(), false), Scalar::is_absent(right, false)]);
+            let whens = vec![(has_null, left.clone()), (equal, Scalar::null(ty))];
+            Scalar::Case { whens, otherwise: Box::new(left), ty }
+        })
+    }
+
+    /// Builds an expression of two operands and their equality. It may repeat the operands, which are still evaluated once.
+    fn with_own_equality(
+        &mut self,
+        [left, right]: [&Scalar; 2],
+        what: &str,
+        at: usize,
+        build: impl FnOnce([Scalar; 2], Scalar) -> Scalar,
+    ) -> Result<Option<Scalar>> {
+        const USES_MAX: usize = 4;
+
+        let Some(own) = self.own_operator(&OperatorName::plain("="), &[left.ty(), right.ty()], at)? else {
+            return Ok(None);
+        };
+        if own.routine.descriptor.result_type().id != TypeId::BOOL {
+            return error(
+                PlanErrorKind::DatatypeMismatch(format!("{what} requires = operator to yield boolean")),
+                at,
+            );
+        }
+        let mut operands = [
+            self.coerce(left.clone(), own.types[0], CastContext::Implicit, at)?,
+            self.coerce(right.clone(), own.types[1], CastContext::Implicit, at)?,
+        ];
+
+        let mut shared = None;
+        if operands
+            .iter()
+            .any(|own| is_volatile(own) || own.has_subquery() || is_too_large_to_copy(own, USES_MAX))
+        {
+            let pair = Scalar::Row(operands.to_vec());
+            let arg = Box::new(Scalar::Operand { ty: pair.ty() });
+            operands =
+                [0, 1].map(|index| Scalar::Field { arg: arg.clone(), index, ty: operands[index].ty() });
+            shared = Some(Box::new(pair));
+        }
+
+        let equal = self.support_call(own.function()?, operands.to_vec(), at)?;
+        let body = build(operands, equal);
+        Ok(Some(match shared {
+            Some(value) => Scalar::Let { value, body: Box::new(body) },
+            None => body,
+        }))
+    }
+
     /// `value op ANY (array)`, or with ALL.
     pub(in crate::bind) fn quantify_operator(
         &mut self,
@@ -150,18 +231,9 @@ impl Binder<'_> {
         };
         let ([test], reads) =
             self.pure_bodies(&format!("operator {} with ANY or ALL", routine.name), None, test)?;
-        let routine = Arc::new(Pure {
-            name: format!("{} {}", routine.name, if all { "ALL" } else { "ANY" }),
-            volatility: if reads == Reads::Chance { Volatility::Volatile } else { Volatility::Stable },
-            reads,
-            is_strict: false,
-            is_leakproof: false,
-            cost: 100,
-            fields: None,
-            fingerprint: u64::from(own.routine.id) << 1 | u64::from(all),
-            calls_wasm: false,
-            body: Box::new(Quantified { test, all }),
-        });
+        let name = format!("{} {}", routine.name, if all { "ALL" } else { "ANY" });
+        let fingerprint = u64::from(own.routine.id) << 1 | u64::from(all);
+        let routine = composed(name, reads, fingerprint, Quantified { test, all });
         Ok(Scalar::Pure { routine, args, ty: TypeId::BOOL.plain() })
     }
 }

@@ -6,10 +6,12 @@ use crate::bind::Binder;
 use crate::bind::resolve::{can_coerce, is_binary_coercible, is_polymorphic};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ddl::ObjectName;
+use crate::pure::{Body, Pure, Reads};
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::built_routines::Support;
 use catalog::routine::{Mode, RoutineKind};
+use datum::function::Volatility;
 use datum::{CastContext, Function, SqlType, TypeId};
 use std::sync::Arc;
 
@@ -178,4 +180,20 @@ impl Binder<'_> {
 /// Parameters of these types.
 pub(super) fn parameters(types: impl IntoIterator<Item = SqlType>) -> Vec<Scalar> {
     types.into_iter().enumerate().map(|(index, ty)| Scalar::Param { index, ty }).collect()
+}
+
+/// A routine that the binder has made, to apply an operator or a cast to the elements of an array.
+pub(super) fn composed(name: String, reads: Reads, fingerprint: u64, body: impl Body + 'static) -> Arc<Pure> {
+    Arc::new(Pure {
+        name,
+        volatility: if reads == Reads::Chance { Volatility::Volatile } else { Volatility::Stable },
+        reads,
+        is_strict: false,
+        is_leakproof: false,
+        cost: 100,
+        fields: None,
+        fingerprint,
+        calls_wasm: false,
+        body: Box::new(body),
+    })
 }

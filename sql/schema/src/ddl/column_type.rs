@@ -10,7 +10,7 @@ use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::collation::{Collation, DEFAULT};
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
-use planner::bind::conversion::{assigned_value, converted_default, is_plain_cast, no_cast};
+use planner::bind::conversion::{assigned_value, converted_default, has_own_cast, is_plain_cast, no_cast};
 use planner::bind::resolve::can_coerce;
 use planner::parse::collation::Collate;
 use planner::parse::ddl::AlterTable;
@@ -122,7 +122,7 @@ pub async fn change(
         super::publication::check_retyped_column(edit, id, &old)?;
         if rewrites {
             check_placement(&table, &old)?;
-            let assignment = Assignment { column: new.clone(), sql: conversion_sql(&old, change)? };
+            let assignment = Assignment { column: new.clone(), sql: conversion_sql(edit, &old, change)? };
             let value = assigned_value(&edit.catalog, &table.name, before, &assignment)
                 .map_err(draft::without_position)?;
             check_no_name_is_printed(&value, &old)?;
@@ -162,7 +162,7 @@ fn check_foreign_keys(edit: &Editor<'_>, id: u32) -> SqlResult<()> {
 }
 
 /// The expression that gives a row's new value.
-fn conversion_sql(old: &ColumnDescriptor, change: &TypeChange<'_>) -> SqlResult<String> {
+fn conversion_sql(edit: &Editor<'_>, old: &ColumnDescriptor, change: &TypeChange<'_>) -> SqlResult<String> {
     let (name, ty) = (quote_ident(&old.name), change.ty);
     match change.using_sql {
         Some(_) if old.generated_sql.is_some() => {
@@ -171,6 +171,13 @@ fn conversion_sql(old: &ColumnDescriptor, change: &TypeChange<'_>) -> SqlResult<
                 .with_detail(format!("Column \"{}\" is a generated column.", old.name)))
         }
         Some(sql) => Ok(sql.to_owned()),
+        None if has_own_cast(&edit.catalog, old.sql_type().id, ty.id) => {
+            let text = format!(
+                "cannot alter type of column \"{}\" by a cast of CREATE CAST without USING",
+                old.name
+            );
+            Err(SqlError::unsupported(text).with_hint(format!("Specify \"USING {name}::{ty}\".")))
+        }
         None if can_coerce(old.sql_type().id, ty.id, CastContext::Assignment) => Ok(name.to_string()),
         None => Err(SqlError::from(no_cast("column", &old.name, ty))
             .with_hint(format!("You might need to specify \"USING {name}::{ty}\"."))),

@@ -1,10 +1,12 @@
 //! Writes a step as SQL. Insertions use COPY, and other changes pass one array for each column:
 //!
 //! ```sql
-//! UPDATE public.accounts t SET balance = v.c2::integer FROM unnest($1::text[], $2::text[]) v (c1, c2)
-//! WHERE t.id = ANY ($1::text[]::integer[]) AND t.id = v.c1::integer
+//! UPDATE public.accounts t SET balance = v.c2::cstring::integer
+//! FROM unnest($1::cstring::text[], $2::cstring::text[]) v (c1, c2)
+//! WHERE t.id = ANY ($1::cstring::integer[]) AND t.id = v.c1::cstring::integer
 //! ```
-//! Values never appear in the text, so logs and statistics do not see them.
+//! Values never appear in the text, so logs and statistics do not see them. They pass through `cstring`, so that their type's input
+//! function reads them, and not a cast from `text` that a user has created.
 
 use super::fold::{Change, Kind, Step};
 use super::table::{Column, Lookup};
@@ -103,7 +105,7 @@ fn row_conditions(step: &Step, joins: Joins, parameters: &mut Parameters<'_>) ->
         let Column { name, base_type, declared_type, .. } = &table.columns[*at];
         let (name, value) = (identifier(name), parameters.add(|change| &change.key[in_key]));
         if joins == Joins::Hash {
-            conditions.push(format!("t.{name} = ANY (${}::text[]::{base_type}[])", parameters.values.len()));
+            conditions.push(format!("t.{name} = ANY (${}::cstring::{base_type}[])", parameters.values.len()));
         }
         conditions.push(match table.lookup {
             Lookup::SourceKey | Lookup::LocalKey => format!("t.{name} = {value}::{base_type}"),
@@ -132,11 +134,11 @@ struct Parameters<'a> {
 }
 
 impl Parameters<'_> {
-    /// Adds a value of each change, and returns an expression of type `text` for it.
+    /// Adds a value of each change, and returns an expression of type `cstring` for it.
     fn add(&mut self, pick: impl Fn(&Change) -> &Value) -> String {
         if let [only] = self.changes {
             self.values.push(text(pick(only)).cloned());
-            return format!("${}::text", self.values.len());
+            return format!("${}::cstring", self.values.len());
         }
 
         let mut array = Vec::new();
@@ -152,7 +154,7 @@ impl Parameters<'_> {
         }
         array.push(b'}');
         self.values.push(Some(array.into()));
-        format!("v.c{}", self.values.len())
+        format!("v.c{}::cstring", self.values.len())
     }
 
     /// The clause that joins the arrays, if there are any.
@@ -161,7 +163,7 @@ impl Parameters<'_> {
             return String::new();
         }
         let (arrays, names): (Vec<_>, Vec<_>) =
-            (1..=self.values.len()).map(|n| (format!("${n}::text[]"), format!("c{n}"))).unzip();
+            (1..=self.values.len()).map(|n| (format!("${n}::cstring::text[]"), format!("c{n}"))).unzip();
         format!("{keyword} unnest({}) v ({})", arrays.join(", "), names.join(", "))
     }
 }

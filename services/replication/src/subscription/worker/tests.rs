@@ -161,7 +161,7 @@ fn values_are_escaped_and_unchanged_columns_are_not_set() {
     let (sql, parameters) = statement::modify(&steps[0], Joins::Any);
     assert_eq!(
         sql,
-        r#"UPDATE x t SET "a" = v.c2::text FROM unnest($1::text[], $2::text[]) v (c1, c2) WHERE t."k" = v.c1::text"#
+        r#"UPDATE x t SET "a" = v.c2::cstring::text FROM unnest($1::cstring::text[], $2::cstring::text[]) v (c1, c2) WHERE t."k" = v.c1::cstring::text"#
     );
     assert_eq!(parameters.into_iter().flatten().collect::<Vec<_>>(), [r#"{"NULL","2"}"#, r#"{"\"\\",NULL}"#]);
     assert_eq!(statement::copy_data(&steps[1].changes), b"\\\\.\t\\t\\n\\r\t\\N\n");
