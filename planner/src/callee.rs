@@ -25,6 +25,10 @@ pub struct Callee {
     pub result: SqlType,
     /// The fields of a result of type `record`, if output parameters or a column definition list tell them.
     pub fields: Option<Arc<RowType>>,
+    /// The collation of the call's arguments, which its parameters and variables get, or 0 for that of their types.
+    pub collation: u32,
+    /// The call is part of an expression that ignores collations (`Binder::obeys_collations`), and so does the body.
+    pub ignores_collations: bool,
 }
 
 impl Callee {
@@ -37,7 +41,13 @@ impl Callee {
 
     pub fn with_types(routine: RoutineRef, parameter_types: Vec<SqlType>, result: SqlType) -> Callee {
         let fields = output_row(&routine.descriptor, &parameter_types).map(Arc::new);
-        Callee { routine, parameter_types, result, fields }
+        Callee { routine, parameter_types, result, fields, collation: 0, ignores_collations: false }
+    }
+
+    /// Whether two calls of one routine bind its body alike.
+    pub fn binds_like(&self, other: &Callee) -> bool {
+        self.parameter_types == other.parameter_types
+            && (self.collation, self.ignores_collations) == (other.collation, other.ignores_collations)
     }
 
     pub fn descriptor(&self) -> &RoutineDescriptor {

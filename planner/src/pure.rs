@@ -83,8 +83,7 @@ impl Pure {
 
 /// A routine whose body is still being bound, and which a recursive call in that body will run.
 pub struct OpenRoutine {
-    pub id: u32,
-    pub parameter_types: Vec<SqlType>,
+    pub callee: crate::callee::Callee,
     /// Weak, because the finished routine owns the call.
     pub finished: OnceLock<Weak<Pure>>,
 }

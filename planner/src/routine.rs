@@ -111,6 +111,10 @@ pub struct Definition {
     pub body: Arc<str>,
     /// What the names in a body of the standard's forms mean.
     pub names: Option<Arc<ViewDefinition>>,
+    /// `Callee::collation`.
+    pub collation: u32,
+    /// `RoutineDescriptor::binds_strictly`.
+    pub binds_strictly: bool,
 }
 
 impl Definition {
@@ -146,6 +150,8 @@ impl Definition {
             has_polymorphic_result: routine.result_type().id.is_polymorphic(),
             body: routine.body.as_str().into(),
             names: routine.body_names.clone().map(Arc::new),
+            collation: callee.collation,
+            binds_strictly: routine.binds_strictly,
         }
     }
 
@@ -162,6 +168,8 @@ impl Definition {
             has_polymorphic_result: false,
             body,
             names: None,
+            collation: 0,
+            binds_strictly: true,
         }
     }
 }

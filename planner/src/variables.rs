@@ -26,7 +26,7 @@ pub struct Variable {
     pub parameter: Result<usize, PlanError>,
     /// Of a value of type `record`.
     pub fields: Option<Arc<RowType>>,
-    /// The collation that it declares, or 0.
+    /// The collation that it declares or has from the call, or 0.
     pub collation: u32,
 }
 
@@ -38,6 +38,8 @@ pub struct Variables {
     pub tables: Vec<(String, usize)>,
     /// `Definition::names`.
     pub names: Option<Arc<ViewDefinition>>,
+    /// `Definition::binds_strictly`.
+    pub binds_strictly: bool,
 }
 
 impl Variables {

@@ -149,6 +149,8 @@ pub struct Enclosing {
     pub missing: Cell<Option<String>>,
     /// The bodies are bound for the extended evaluator.
     pub is_extended: bool,
+    /// `Callee::ignores_collations` of the innermost.
+    pub ignores_collations: bool,
     /// With the extended evaluator: the same routines as `routine_ids`, for the calls that lead back to them.
     pub open: Vec<Arc<OpenRoutine>>,
 }

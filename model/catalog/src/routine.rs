@@ -171,6 +171,10 @@ pub struct RoutineDescriptor {
     pub operator: Option<Box<OperatorDefinition>>,
     #[prost(message, optional, boxed, tag = "43")]
     pub cast: Option<Box<CastDefinition>>,
+    /// Its statements fail where PostgreSQL's do. A routine from before 0.11 keeps comparing `json[]` by bytes, and keeps NEW as its
+    /// variable in RETURNING.
+    #[prost(bool, tag = "44")]
+    pub binds_strictly: bool,
 }
 
 impl RoutineKind {
@@ -302,8 +306,9 @@ impl RoutineDescriptor {
 
     /// Equal for two versions that give the same results.
     pub fn meaning(&self) -> Vec<u8> {
-        let (name, schema_id, parallel, cost, rows) = Default::default();
-        RoutineDescriptor { name, schema_id, parallel, cost, rows, ..self.without_rights() }.encode_to_vec()
+        let (name, schema_id, parallel, cost, rows, binds_strictly) = Default::default();
+        RoutineDescriptor { name, schema_id, parallel, cost, rows, binds_strictly, ..self.without_rights() }
+            .encode_to_vec()
     }
 
     /// The routines from which an aggregate, an operator or a cast is built.

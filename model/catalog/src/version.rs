@@ -131,6 +131,8 @@ pub enum Feature {
     DropOlderBackups,
     /// `Partitioning::by_row`. Older routers would create partitions without it.
     PartitionsByRow,
+    /// `IndexExpression::obeys_collations`. Older routers would compute other entries.
+    CollatedIndexExpressions,
     /// `TableStorage::is_unlogged`. Older routers would drop it, and publish the table.
     UnloggedTables,
 
@@ -245,6 +247,9 @@ impl Feature {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }
             Feature::UnloggedTables => (ClusterVersion::V0_11, "unlogged tables"),
+            Feature::CollatedIndexExpressions => {
+                (ClusterVersion::V0_11, "index expressions that obey collations")
+            }
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
@@ -397,6 +402,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::ForeignKeys);
     }
     used.extend(table.is_unlogged().then_some(Feature::UnloggedTables));
+    if table.indexes.iter().flat_map(|index| index.expressions()).any(|key| key.obeys_collations) {
+        used.push(Feature::CollatedIndexExpressions);
+    }
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
     if table.checks.iter().any(|check| check.not_enforced)
         || table.foreign_keys.iter().any(|key| key.not_enforced)

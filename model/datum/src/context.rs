@@ -163,6 +163,11 @@ pub struct EvalContext {
     pub entropy: Option<fn() -> u64>,
 }
 
+impl EvalContext {
+    /// As `statement_micros`, it makes the input of words such as `today` fail.
+    pub const NO_CLOCK: i64 = i64::MIN;
+}
+
 impl Default for EvalContext {
     fn default() -> Self {
         EvalContext {

@@ -10,7 +10,7 @@ use crate::error::{PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
 use crate::rules::{fold, implies, number_scalar};
 use crate::scalar::Scalar;
-use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor};
+use catalog::{ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::operator_class::OperatorClass;
 
 impl Binder<'_> {
@@ -25,15 +25,21 @@ impl Binder<'_> {
         let table = &*into.table.descriptor;
         let (scope, ids) = self.arbiter_scope(into, alias)?;
         let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
-        let keys: Result<Vec<Scalar>> = written.iter().map(|(key, _)| self.arbiter_part(key, &ids)).collect();
-        let condition = condition.map(|condition| self.arbiter_part(condition, &ids)).transpose();
+        let mut bind = |obeys: bool| -> Result<(Vec<Scalar>, Option<Scalar>)> {
+            self.lowering.is_of_obeying_index = obeys;
+            let keys = written.iter().map(|(key, _)| self.arbiter_part(key, &ids)).collect::<Result<_>>()?;
+            Ok((keys, condition.map(|condition| self.arbiter_part(condition, &ids)).transpose()?))
+        };
+        let obeys = |index: &IndexDescriptor| index.expressions().any(|key| key.obeys_collations);
+        let (obeying, plain) = (table.all_indexes().any(obeys).then(|| bind(true)), bind(false));
         self.scopes = scopes;
-        let (keys, condition) = (keys?, condition?);
+        let (plain, obeying) = (plain?, obeying.transpose()?);
 
         let mut arbiters = Vec::new();
         for index in
             table.all_indexes().filter(|index| index.unique && !index.is_exclusion && index.is_public())
         {
+            let (keys, condition) = obeying.as_ref().filter(|_| obeys(index)).unwrap_or(&plain);
             let mut bound = BoundIndex::new(self.view, table, index)?;
             for key in &mut bound.keys {
                 if let Some((value, _)) = super::collate::keyed_value(key) {

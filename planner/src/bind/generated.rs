@@ -177,10 +177,18 @@ impl Binder<'_> {
             let (scope, ids) = self.definition_scope(&table.descriptor.name, &named);
             let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
             let copies = table.descriptor.routines.as_deref().filter(|_| marked(sql).next().is_some());
-            let bound =
-                self.by_copies(copies, |binder| binder.stored_expr(&crate::parse::parse_expr(sql)?, PLACE));
+            let bound = self.by_copies(copies, |binder| {
+                binder.lowering.refuses_clock |= copies.is_some();
+                binder.stored_expr(&crate::parse::parse_expr(sql)?, PLACE)
+            });
             self.scopes = scopes;
-            let mut value = self.coerce(bound?, c.sql_type(), CastContext::Assignment, 0)?;
+            let bound = bound?;
+
+            // The text calls the function of the user's cast, if there was one. A later cast must not change the values.
+            let was_stored = std::mem::replace(&mut self.is_stored, true);
+            let value = self.coerce(bound, c.sql_type(), CastContext::Assignment, 0);
+            self.is_stored = was_stored;
+            let mut value = value?;
             number_scalar(&mut value, &ids)?;
             out.push(Generated { column, value });
         }

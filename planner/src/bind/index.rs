@@ -19,7 +19,7 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::index::IndexExpression;
 use catalog::reserved::FIRST_USER_ID;
-use catalog::{ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use catalog::{ClusterVersion, ColumnDescriptor, Feature, IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::function::Volatility;
 use datum::functions::string_any::quote_ident;
 use datum::{EvalContext, TypeId, collation, extensions};
@@ -165,9 +165,17 @@ pub fn define_even_if_mutable(
     };
     let mut expression =
         IndexExpression { sql: with_aliases(table, &sql)?, column_ids, name, ..Default::default() };
+    // The bound of a partition repeats its key as a check, which ignores collations.
+    let version = ctx.session.as_ref().and_then(|session| session.cluster_version());
+    expression.obeys_collations = matches!(place, Place::Key | Place::Predicate)
+        && version.is_some_and(|(major, minor)| {
+            ClusterVersion { major, minor }.allows(Feature::CollatedIndexExpressions)
+        });
     if place != Place::Statistics {
         copy_routines(view, table, &mut expression, ctx)?;
     }
+    expression.obeys_collations &= super::collate::index::is_collated(table, &expression);
+
     let Err(refusal) = check(view, table, &mut expression, place) else { return Ok((expression, None)) };
 
     expression.is_mutable = true;
@@ -401,7 +409,7 @@ fn bind_kept<'v>(
     expression: &IndexExpression,
     place: Place,
 ) -> Result<(Binder<'v>, Scalar)> {
-    let binder = Binder::new(view, Vec::new()).with_copies(expression.routines.as_deref());
+    let binder = Binder::new(view, Vec::new()).for_key(expression);
     bind_text(binder, table, &expression.sql, place)
 }
 

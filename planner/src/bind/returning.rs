@@ -4,7 +4,7 @@
 //! are extra columns that copy the target's, and the row that an INSERT or DELETE lacks consists of constant NULLs. Both keep the
 //! identities of the target's columns, and therefore need the same privileges and policies.
 //!
-//! `old` and `new` are in a scope outside the statement's own, so a table, column or variable of that name keeps its meaning.
+//! `old` and `new` are in a scope outside the statement's own, so a table or column of that name keeps its meaning.
 
 use super::aggregate::SelectState;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
@@ -141,9 +141,11 @@ impl Binder<'_> {
         Ok((exprs, columns))
     }
 
-    /// Whether the name means a variable of the routine, such as a trigger's NEW.
+    /// Whether the name keeps meaning a variable of the routine, such as a trigger's NEW. PostgreSQL 18 calls it ambiguous.
     fn begins_variable(&self, name: &str) -> bool {
-        let mut variables = self.visible_variables().into_iter().flat_map(|variables| &variables.named);
+        let is_18 = self.view.postgres_version().is_18();
+        let lenient = self.visible_variables().filter(|variables| !(is_18 && variables.binds_strictly));
+        let mut variables = lenient.into_iter().flat_map(|variables| &variables.named);
         variables.any(|variable| variable.name.first().is_some_and(|first| first == name))
     }
 

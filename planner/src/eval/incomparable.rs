@@ -1,4 +1,4 @@
-//! Comparisons of arrays whose elements have no equality, such as `json[]`.
+//! Comparisons of arrays whose elements have no equality, such as `json[]`, and of rows with such fields.
 //!
 //! PostgreSQL binds them, and fails only when it needs the elements' operator. So `tags <> '{}'` works until it meets an empty array.
 //! The built-in operators would compare bytes, so the binder replaces them with the ones below. No rule rewrites these, because they
@@ -7,12 +7,23 @@
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::function::{Accumulator, Aggregate, EvalFn, Operator, Volatility};
 use datum::{Datum, DatumError, EvalContext, Function, Release, TypeId};
+use std::cmp::Ordering;
 
 static EQUAL: Operator =
     operator("array_eq", |_, args| require_other_shape(args).map(|()| Datum::Bool(false)));
 static NOT_EQUAL: Operator =
     operator("array_ne", |_, args| require_other_shape(args).map(|()| Datum::Bool(true)));
 static COMPARE: Operator = operator("array_cmp", |_, args| Err(refusal(args)));
+
+/// Each with the name of the built-in operator that it replaces.
+static OF_ROWS: [(&str, Operator); 6] = [
+    ("=", row_operator("record_eq", |_, args| test_rows(args, Ordering::is_eq))),
+    ("<>", row_operator("record_ne", |_, args| test_rows(args, Ordering::is_ne))),
+    ("<", row_operator("record_lt", |_, args| test_rows(args, Ordering::is_lt))),
+    ("<=", row_operator("record_le", |_, args| test_rows(args, Ordering::is_le))),
+    (">", row_operator("record_gt", |_, args| test_rows(args, Ordering::is_gt))),
+    (">=", row_operator("record_ge", |_, args| test_rows(args, Ordering::is_ge))),
+];
 
 static FUNCTIONS: [Function; 5] = [
     function("array_position", |_, args| search(args, Datum::Null)),
@@ -80,6 +91,10 @@ const fn operator(name: &'static str, eval: EvalFn) -> Operator {
     Operator { oid: 0, name, left, right, result, volatility, strict: true, eval, since }
 }
 
+const fn row_operator(name: &'static str, eval: EvalFn) -> Operator {
+    Operator { left: Some(TypeId::RECORD), right: TypeId::RECORD, ..operator(name, eval) }
+}
+
 const fn function(name: &'static str, eval: EvalFn) -> Function {
     Function {
         oid: 0,
@@ -97,8 +112,33 @@ const fn function(name: &'static str, eval: EvalFn) -> Function {
 
 fn refusal(args: &[Datum]) -> DatumError {
     let element_of = |arg: &Datum| if let Datum::Array(array) = arg { Some(array.element) } else { None };
-    let element = args.iter().find_map(element_of).unwrap_or(TypeId::UNKNOWN);
-    DatumError::UndefinedFunction(format!("could not identify an equality operator for type {element}"))
+    no_equality(args.iter().find_map(element_of).unwrap_or(TypeId::UNKNOWN))
+}
+
+fn no_equality(ty: TypeId) -> DatumError {
+    DatumError::UndefinedFunction(format!("could not identify an equality operator for type {ty}"))
+}
+
+fn test_rows(args: &[Datum], test: fn(Ordering) -> bool) -> Result<Datum, DatumError> {
+    compare_values(TypeId::RECORD, &args[0], &args[1]).map(|order| Datum::Bool(test(order)))
+}
+
+/// The fields before the first one without an order may decide.
+fn compare_values(ty: TypeId, left: &Datum, right: &Datum) -> Result<Ordering, DatumError> {
+    let (Datum::Record(left), Datum::Record(right)) = (left, right) else {
+        return if ty.has_order() {
+            Ok(datum::compare::compare(ty, left, right))
+        } else {
+            Err(no_equality(ty))
+        };
+    };
+    for (at, (own, other)) in left.iter().zip(right.iter()).enumerate() {
+        let order = compare_values(left.field_type(at).id, own, other)?;
+        if order.is_ne() {
+            return Ok(order);
+        }
+    }
+    Ok(Ordering::Equal)
 }
 
 /// Arrays of different shapes are unequal, whatever their elements are.
@@ -149,8 +189,8 @@ pub(crate) fn is_comparison(node: &Scalar) -> bool {
     }
 }
 
-/// Makes a node that compares such arrays fail where it does in PostgreSQL. Any other node stays as it is.
-pub(crate) fn guard(node: &mut Scalar) {
+/// Makes a node that compares such arrays or rows fail where it does in PostgreSQL. Any other node stays as it is.
+pub(crate) fn guard(node: &mut Scalar, has_incomparable_field: impl Fn(TypeId) -> bool) {
     let (operator, operand) = match node {
         Scalar::Call { function, args, .. } => {
             *function = replacement(function, args).unwrap_or(*function);
@@ -175,5 +215,7 @@ pub(crate) fn guard(node: &mut Scalar) {
             "<>" | "array_ne" => &NOT_EQUAL,
             _ => &COMPARE,
         };
+    } else if operator.left == Some(TypeId::RECORD) && has_incomparable_field(operand.ty().id) {
+        *operator = OF_ROWS.iter().find(|(name, _)| *name == operator.name).map_or(*operator, |(_, own)| own);
     }
 }

@@ -70,3 +70,6 @@ SET ROLE returning_writer; MERGE INTO secrets USING (SELECT) s ON false WHEN NOT
 DROP TABLE secrets; DROP ROLE returning_writer
 CREATE TABLE homes (id int PRIMARY KEY); INSERT INTO homes VALUES (1)
 INSERT INTO homes VALUES (1), (2) ON CONFLICT (id) DO UPDATE SET id = excluded.id RETURNING id, old.tableoid::regclass, new.tableoid::regclass
+-- In a trigger, NEW is also a variable.
+CREATE FUNCTION counted() RETURNS trigger LANGUAGE plpgsql AS $$ DECLARE n int; BEGIN UPDATE homes SET id = id RETURNING new.id INTO n; RETURN new; END $$; CREATE TABLE visits (id int); CREATE TRIGGER counted BEFORE INSERT ON visits FOR EACH ROW EXECUTE FUNCTION counted()
+INSERT INTO visits VALUES (1)

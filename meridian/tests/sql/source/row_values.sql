@@ -174,3 +174,11 @@ INSERT INTO ranked VALUES (1, ROW(10)), (2, ROW(20));
 CREATE VIEW best AS SELECT 0 - (r).place FROM ranked ORDER BY place LIMIT 1;
 ALTER TYPE ranking RENAME ATTRIBUTE place TO points;
 SELECT * FROM best;
+-- A json field has no order.
+CREATE TABLE noted (id int, j json); INSERT INTO noted VALUES (1, '{"a":1}'), (2, '{"a": 1}');
+SELECT count(DISTINCT n) FROM noted n;
+SELECT n FROM noted n ORDER BY n;
+SELECT a IS DISTINCT FROM b, a < b FROM noted a, noted b WHERE a.id = 1 AND b.id = 2;
+SELECT a IS DISTINCT FROM b FROM noted a, noted b WHERE a.id = b.id;
+CREATE FUNCTION same_notes(a json[], b json[]) RETURNS bool LANGUAGE sql AS 'SELECT a = b';
+SELECT same_notes(ARRAY[j], ARRAY[j]) FROM noted;

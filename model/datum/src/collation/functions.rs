@@ -60,6 +60,21 @@ pub static ILIKE: Function = f(
     eval!(|s: &str, pattern: &str, l: &str| text_like(&lower(s, l), &lower(pattern, l))),
 );
 
+/// These four serve the collations that know only the letters of ASCII. They take no locale.
+pub static ASCII_UPPER: Function =
+    f(0, "upper_ascii", &[T::TEXT], T::TEXT, pure!(|s: &str| s.to_ascii_uppercase()));
+pub static ASCII_LOWER: Function =
+    f(0, "lower_ascii", &[T::TEXT], T::TEXT, pure!(|s: &str| s.to_ascii_lowercase()));
+pub static ASCII_INITCAP: Function =
+    f(0, "initcap_ascii", &[T::TEXT], T::TEXT, pure!(|s: &str| ascii_initcap(s)));
+pub static ASCII_ILIKE: Function = f(
+    0,
+    "ilike_ascii",
+    &[T::TEXT, T::TEXT],
+    T::BOOL,
+    eval!(|s: &str, pattern: &str| text_like(&s.to_ascii_lowercase(), &pattern.to_ascii_lowercase())),
+);
+
 /// All of the above and those of citext, for whoever reads a plan.
 pub fn all() -> impl Iterator<Item = &'static Function> {
     let of_keys =
@@ -67,6 +82,7 @@ pub fn all() -> impl Iterator<Item = &'static Function> {
     of_keys
         .into_iter()
         .chain([&UPPER, &LOWER, &INITCAP, &CASEFOLD, &ILIKE, &crate::functions::array_order::COLLATED_SORT])
+        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE])
         .chain(crate::extensions::citext::SEARCHES)
 }
 
@@ -176,4 +192,17 @@ fn initcap(text: &str, locale: &str) -> String {
     let title =
         |word| mapper.titlecase_segment_with_only_case_data_to_string(word, &language, Default::default());
     text.split_inclusive(ends_word).map(title).collect()
+}
+
+fn ascii_initcap(text: &str) -> String {
+    let mut text = text.to_ascii_lowercase();
+    let mut is_in_word = false;
+    for at in 0..text.len() {
+        let is_alphanumeric = text.as_bytes()[at].is_ascii_alphanumeric();
+        if is_alphanumeric && !is_in_word {
+            text[at..=at].make_ascii_uppercase();
+        }
+        is_in_word = is_alphanumeric;
+    }
+    text
 }

@@ -69,6 +69,11 @@ pub fn by_oid(oid: u32) -> Option<&'static Predefined> {
     all().binary_search_by_key(&oid, |own| own.collation.oid).ok().map(|at| &all()[at])
 }
 
+/// Whether only the letters of ASCII have a case under a collation.
+pub fn is_ascii(oid: u32) -> bool {
+    by_oid(oid).is_some_and(|own| matches!(own.shown_locale.as_str(), "C" | "POSIX"))
+}
+
 /// `en_US.UTF-8` is another name of `en_US.utf8`.
 pub fn by_name(name: &str) -> Option<&'static Predefined> {
     static NAMES: LazyLock<HashMap<&str, &Predefined>> =

@@ -30,6 +30,16 @@ pub const NAME_BYTES_MAX: usize = 63;
 pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumError> {
     // Also an error holds copies of the text.
     budget::reserve(2 * text.len() + budget::CALL_STEPS)?;
+    if ctx.statement_micros == EvalContext::NO_CLOCK
+        && ty.id.category() == 'D'
+        && datetime::has_clock_word(text)
+    {
+        let what = format!(
+            "a generated column cannot read \"{text}\" as {}, because it depends on the clock",
+            ty.id
+        );
+        return Err(DatumError::FeatureNotSupported(what + "; store the date itself"));
+    }
     Ok(match ty.id {
         TypeId::BOOL => Datum::Bool(parse_bool(text)?),
         TypeId::BYTEA => Datum::bytea(bytes::parse(text)?),

@@ -10,7 +10,7 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::collation::SortKeys;
 use catalog::index::IndexExpression;
-use catalog::{IndexColumn, TableDescriptor};
+use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor};
 use datum::collation::{self, KEYS_VERSION, Order};
 use datum::operator_class::OperatorClass;
 use datum::{DatumError, Operator, TypeId};
@@ -55,6 +55,21 @@ pub fn collation_of(
         }
         (_, named, _) => Ok(Some(named)),
     }
+}
+
+/// Whether the value of an expression may depend on `IndexExpression::obeys_collations`.
+pub(in crate::bind) fn is_collated(table: &TableDescriptor, key: &IndexExpression) -> bool {
+    // Such a key is a plain column.
+    if key.sort_keys.as_ref().is_some_and(|keys| keys.is_of_column) {
+        return false;
+    }
+    let has_collation = |column: &ColumnDescriptor| {
+        column.collation_oid().is_some_and(|oid| oid != collation::DEFAULT)
+            || column.sql_type().id.is_composite()
+    };
+    let bodies = key.routines.iter().flat_map(|copies| &copies.routines).map(|copy| &copy.routine.body);
+    key.column_ids.iter().filter_map(|id| table.column(*id)).any(has_collation)
+        || bodies.chain([&key.sql]).any(|sql| sql.to_ascii_lowercase().contains("collate"))
 }
 
 /// The key as the index stores it, under the types and collations that the table's columns have now.
@@ -111,7 +126,7 @@ pub fn stored(
 /// The catalog lacks the type.
 pub fn has_collated_fields(view: &dyn CatalogView, ty: TypeId, serves: Serves) -> Result<bool> {
     let purpose = if serves == Serves::Order { Purpose::Compare } else { Purpose::Equate };
-    let mut binder = Binder::new(view, Vec::new());
+    let mut binder = Binder { is_stored: true, ..Binder::new(view, Vec::new()) };
     binder.meet_attributes(ty);
     Ok(binder.key_of(&Scalar::null(ty), purpose, 0)?.is_some())
 }

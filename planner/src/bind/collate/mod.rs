@@ -250,6 +250,28 @@ impl Binder<'_> {
         values.into_iter().try_fold(Derived::None, |all, value| merge(all, self.derive(value, at)?, at))
     }
 
+    /// Whether collations reach the bodies of functions, and `"C"` maps the case of ASCII letters only.
+    ///
+    /// Releases before 0.11 did neither, and the values that a table has stored by its expressions must stay valid. A statement
+    /// follows the older indexes of its tables, so that it can use them and agrees with their uniqueness.
+    pub(super) fn obeys_collations(&self) -> bool {
+        if self.is_stored {
+            return self.lowering.is_of_obeying_index;
+        }
+        !self.lowering.has_ignoring_index && self.view.enclosing().is_none_or(|own| !own.ignores_collations)
+    }
+
+    /// `Callee::collation` for these arguments.
+    pub(super) fn collation_of_call(&self, args: &[Scalar]) -> Result<u32> {
+        if !self.collations.is_used || !self.obeys_collations() {
+            return Ok(0);
+        }
+        Ok(match self.derive_common(args, 0)? {
+            Derived::Implicit(oid) | Derived::Explicit(oid) if oid != DEFAULT => oid,
+            _ => 0,
+        })
+    }
+
     /// What stands for the value of a `Let`, with that value's collation.
     pub(super) fn operand_for(&self, value: &Scalar) -> Scalar {
         let operand = Scalar::Operand { ty: value.ty() };
@@ -338,6 +360,7 @@ impl Binder<'_> {
 
     /// The order under which values meet, the first of which gives the type; `None`: their own will do.
     fn order_of(&self, values: &[&Scalar], purpose: Purpose, at: usize) -> Result<Option<Order>> {
+        values.iter().try_for_each(|value| self.refuse_keyed_rows(value.ty().id, purpose, at))?;
         let has_keys = |value: &Scalar| {
             self.may_have_keys(value.ty().id)
                 || self
@@ -358,8 +381,51 @@ impl Binder<'_> {
         Ok(order.filter(|order| matches!(purpose, Purpose::Compare | Purpose::Sort) || !order.is_exact()))
     }
 
+    /// Whether the text at hand was stored, perhaps by a release that compared some rows by their bytes. It must keep working.
+    fn binds_kept_text(&self) -> bool {
+        self.binds_stored_text() || self.views.is_inside() || self.view.binds_copies()
+    }
+
+    /// Refuses rows, or arrays of them, that would be compared by bytes although their fields have sort keys.
+    fn refuse_keyed_rows(&self, ty: TypeId, purpose: Purpose, at: usize) -> Result<()> {
+        let row = ty.innermost();
+        if !row.is_composite() || self.binds_kept_text() || !self.has_keyed_attribute(row, purpose, at)? {
+            return Ok(());
+        }
+        let refusal =
+            PlanError::not_supported(format!("this comparison of type {ty}, which has collated fields,"));
+        Err(refusal
+            .with_hint("Compare single rows with an operator or ORDER BY, or compare their fields.")
+            .at(at))
+    }
+
+    /// Whether a field of a composite type, at any level, has no order, as `json` has none.
+    fn has_incomparable_field(&self, ty: TypeId) -> bool {
+        let (mut pending, mut seen) = (vec![ty.innermost()], HashSet::new());
+        while let Some(outer) = pending.pop() {
+            let Some(Ok(row)) = (outer.is_composite() && seen.insert(outer)).then(|| self.composite(outer))
+            else {
+                continue;
+            };
+            if row.types.iter().any(|field| !field.id.has_order()) {
+                return true;
+            }
+            pending.extend(row.types.iter().map(|field| field.id.innermost()));
+        }
+        false
+    }
+
     /// What to sort or group by in the place of a value; `None`: the value itself.
     fn key_of(&self, value: &Scalar, purpose: Purpose, at: usize) -> Result<Option<Scalar>> {
+        let ty = value.ty().id;
+        if matches!(purpose, Purpose::Sort | Purpose::Group)
+            && !self.compares_any_array()
+            && self.has_incomparable_field(ty)
+        {
+            let kind = if purpose == Purpose::Sort { "ordering" } else { "equality" };
+            let text = format!("could not identify an {kind} operator for type {ty}");
+            return super::error(PlanErrorKind::UndefinedFunction(text), at);
+        }
         self.key_like(value, value, purpose, at)
     }
 
@@ -398,7 +464,7 @@ impl Binder<'_> {
         let (mut pending, mut seen) = (vec![ty], std::collections::HashSet::new());
         while let Some(outer) = pending.pop() {
             for attribute in self.attributes_of(outer)?.unwrap_or_default() {
-                let own = attribute.ty().id;
+                let own = attribute.ty().id.innermost();
                 if own.is_composite() {
                     pending.extend(seen.insert(own).then_some(own));
                 } else if self.order_of(&[&attribute], purpose, at)?.is_some() {

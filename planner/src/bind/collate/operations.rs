@@ -1,13 +1,14 @@
 //! Gives operators and functions of text the form that obeys their operands' collation.
 
-use super::{Purpose, call, constant, sort_key};
+use super::{Purpose, arguments_of, call, collate_clause, constant, sort_key};
 use crate::bind::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::scalar::{RowComparison, Scalar, SubqueryKind};
 use datum::collation::functions::{
-    ARRAY_REMOVE, ARRAY_REPLACE, CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
+    ARRAY_REMOVE, ARRAY_REPLACE, ASCII_ILIKE, ASCII_INITCAP, ASCII_LOWER, ASCII_UPPER, CASEFOLD, GREATEST,
+    ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
 };
-use datum::collation::{Collation, Order};
+use datum::collation::{Collation, Order, predefined};
 use datum::extensions::citext_support;
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::{Datum, Operator, TypeId};
@@ -37,6 +38,14 @@ fn locale(collation: &Collation) -> Scalar {
     Scalar::constant(Datum::Text(collation.locale.clone()), TypeId::TEXT)
 }
 
+fn is_plain_value(value: &Scalar) -> bool {
+    match value {
+        Scalar::Relabel { arg, .. } => is_plain_value(arg),
+        Scalar::Column { .. } | Scalar::Const { .. } | Scalar::Param { .. } => true,
+        _ => collate_clause(value).is_some_and(|(value, _)| is_plain_value(value)),
+    }
+}
+
 fn put_key(value: &mut Scalar, order: &Order) {
     *value = sort_key(std::mem::replace(value, Scalar::bool(true)), order);
 }
@@ -49,29 +58,38 @@ impl Binder<'_> {
     pub(in crate::bind) fn collated(&self, mut expr: Scalar, at: usize) -> Result<Scalar> {
         // Every comparison passes through here.
         if !self.compares_any_array() {
-            crate::eval::incomparable::guard(&mut expr);
+            crate::eval::incomparable::guard(&mut expr, |ty| self.has_incomparable_field(ty));
         }
 
         match &mut expr {
             Scalar::Operator { operator, args, .. } => {
                 let Some(ty) = args.first().map(|first| first.ty().id) else { return Ok(expr) };
                 if ty.is_row() {
-                    self.compare_records(operator, args, at)?;
-                } else if self.may_have_keys(ty) {
+                    self.compare_records(operator, args.iter_mut().collect(), at)?;
+                } else if self.may_have_keys(ty) || ty.innermost().is_composite() {
                     let searched = self.compare(operator, args.iter_mut().collect(), at)?;
-                    if let Some(collation) =
-                        searched.filter(|own| own.is_icu && operator.name.ends_with("~~*"))
-                    {
-                        let found = call(&ILIKE, [&args[..], &[locale(&collation)]].concat(), TypeId::BOOL);
-                        return Ok(if operator.name == "~~*" { found } else { Scalar::Not(Box::new(found)) });
+                    let found = match searched.filter(|_| operator.name.ends_with("~~*")) {
+                        Some(own) if own.is_icu => {
+                            call(&ILIKE, [&args[..], &[locale(&own)]].concat(), TypeId::BOOL)
+                        }
+                        Some(own) if self.is_ascii(&own) => call(&ASCII_ILIKE, args.clone(), TypeId::BOOL),
+                        _ => return Ok(expr),
+                    };
+                    if operator.name != "~~*" {
+                        return Ok(Scalar::Not(Box::new(found)));
                     }
+
+                    // The operator matches all that ASCII matches, and a trigram index can serve it.
+                    let is_indexable =
+                        arguments_of(&ASCII_ILIKE, &found).is_some() && args.iter().all(is_plain_value);
+                    return Ok(if is_indexable { Scalar::And(vec![expr, found]) } else { found });
                 }
             }
             Scalar::IsDistinct { equal: operator, left, right, .. }
             | Scalar::Quantified { operator, arg: left, array: right, .. } => {
                 self.compare(operator, vec![&mut **left, &mut **right], at)?;
             }
-            Scalar::InList { operator, arg, list, .. } if self.may_have_keys(arg.ty().id) => {
+            Scalar::InList { operator, arg, list, .. } => {
                 self.compare(operator, std::iter::once(&mut **arg).chain(list).collect(), at)?;
             }
             Scalar::RowCompare { comparison, equal, strict, left, right } => {
@@ -108,12 +126,22 @@ impl Binder<'_> {
                     return Ok(call(function, [&[constant(&order)], &args[..]].concat(), *ty));
                 }
             }
-            Scalar::Call { args, .. } if args.iter().any(|arg| self.may_have_keys(arg.ty().id)) => {
+            Scalar::Call { args, .. }
+                if args
+                    .iter()
+                    .map(|arg| arg.ty().id)
+                    .any(|ty| self.may_have_keys(ty) || ty.element().is_some_and(TypeId::is_composite)) =>
+            {
                 return self.collated_call(expr, at);
             }
             _ => {}
         }
         Ok(expr)
+    }
+
+    /// Whether only the letters of ASCII have a case under a collation.
+    fn is_ascii(&self, collation: &Collation) -> bool {
+        predefined::is_ascii(collation.oid) && self.obeys_collations()
     }
 
     /// Makes a comparison one of sort keys. Of a search it gives the collation.
@@ -124,6 +152,14 @@ impl Binder<'_> {
         at: usize,
     ) -> Result<Option<Collation>> {
         let ty = operands[0].ty().id;
+        if ty.innermost().is_composite() && !self.binds_kept_text() {
+            if operands.iter().all(|operand| operand.ty().id.is_row()) {
+                self.compare_records(operator, operands, at)?;
+            } else if let Some(purpose) = purpose_of(operator) {
+                self.refuse_keyed_rows(ty, purpose, at)?;
+            }
+            return Ok(None);
+        }
         if !operands.iter().all(|operand| self.may_have_keys(operand.ty().id)) {
             return Ok(None);
         }
@@ -143,9 +179,9 @@ impl Binder<'_> {
     }
 
     /// Rows that are values compare under the collations of the first one whose fields are known.
-    fn compare_records(&self, operator: &Operator, args: &mut [Scalar], at: usize) -> Result<()> {
-        let model =
-            args.iter().find(|arg| self.fields_of(arg).is_some() || arg.ty().id.is_composite()).cloned();
+    fn compare_records(&self, operator: &Operator, args: Vec<&mut Scalar>, at: usize) -> Result<()> {
+        let mut values = args.iter().map(|arg| &**arg);
+        let model = values.find(|arg| self.fields_of(arg).is_some() || arg.ty().id.is_composite()).cloned();
         let Some((purpose, model)) = purpose_of(operator).zip(model) else { return Ok(()) };
         for arg in args {
             if let Some(key) = self.key_like(arg, &model, purpose, at)? {
@@ -189,6 +225,12 @@ impl Binder<'_> {
                         .find(|own| own.name == name)
                         .unwrap_or(&INITCAP);
                     args.push(locale(&collation));
+                } else if self.is_ascii(&collation) {
+                    function = match name {
+                        "upper" => &ASCII_UPPER,
+                        "initcap" => &ASCII_INITCAP,
+                        _ => &ASCII_LOWER,
+                    };
                 }
             }
             name if name.starts_with("citext_") => {

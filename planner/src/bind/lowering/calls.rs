@@ -7,6 +7,7 @@ use super::purity::Purity;
 use super::sql::Bound;
 use super::unresolved::placeholder;
 use crate::bind::Binder;
+use crate::bind::collate::index::is_collated;
 use crate::callee::Callee;
 use crate::error::{PlanError, Result};
 use crate::plan::AccessObject;
@@ -15,10 +16,11 @@ use crate::scalar::Scalar;
 use crate::view::{CatalogView, RoutineRef};
 use catalog::TableDescriptor;
 use catalog::descriptor::privilege::EXECUTE;
+use catalog::index::IndexExpression;
 use catalog::routine::RoutineKind;
 use catalog::routine_copies::{RoutineCopies, add_once, marked};
 use datum::function::Volatility;
-use datum::{Datum, DatumError, EvalContext, SqlType};
+use datum::{Datum, DatumError, EvalContext};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -41,8 +43,13 @@ pub struct Lowering {
     indexed: Vec<(u32, Arc<RoutineCopies>)>,
     /// Those of the index or the generated column at hand.
     copies: Option<Arc<RoutineCopies>>,
-    /// By the routine's id and its types.
-    known: Vec<(u32, Vec<SqlType>, Arc<Lowered>)>,
+    known: Vec<(Callee, Arc<Lowered>)>,
+    /// The stored expression at hand is that of an index with `IndexExpression::obeys_collations`.
+    pub is_of_obeying_index: bool,
+    /// The statement names a table with an index that ignores collations.
+    pub has_ignoring_index: bool,
+    /// The expression at hand computes a generated column, which must not take `'today'` for a fixed day.
+    pub refuses_clock: bool,
     /// While calls are kept: the position of each, and its routine.
     pub(super) calls: Vec<(usize, RoutineRef)>,
     /// The positions of the operators of extensions that hide built-in ones, each with the name of its extension.
@@ -71,6 +78,7 @@ impl Lowering {
         for key in
             table.indexes.iter().filter(|index| !index.is_invalid()).flat_map(|index| index.expressions())
         {
+            self.has_ignoring_index |= !key.obeys_collations && is_collated(table, key);
             if let Some(copies) = key.routines.as_deref().filter(|copies| copies.is_extended) {
                 let copies = Arc::new(copies.clone());
                 self.indexed.extend(marked(&key.sql).map(|id| (id, copies.clone())));
@@ -111,6 +119,12 @@ impl<'a> Binder<'a> {
     pub(in crate::bind) fn with_copies(mut self, copies: Option<&RoutineCopies>) -> Binder<'a> {
         self.lowering.copies = copies.cloned().map(Arc::new);
         self
+    }
+
+    /// A binder for an expression of an index, by its copies and its rules for collations.
+    pub(in crate::bind) fn for_key(mut self, key: &IndexExpression) -> Binder<'a> {
+        self.lowering.is_of_obeying_index = key.obeys_collations;
+        self.with_copies(key.routines.as_deref())
     }
 
     /// Binds a part of a statement by a table's copies. The statement needs no right for these, and follows the table alone.
@@ -258,9 +272,9 @@ impl<'a> Binder<'a> {
     }
 
     fn lower_once(&mut self, callee: &Callee) -> Result<Arc<Lowered>> {
-        let (id, types) = (callee.routine.id, &callee.parameter_types);
-        if let Some((.., known)) = self.lowering.known.iter().find(|known| known.0 == id && known.1 == *types)
-        {
+        let id = callee.routine.id;
+        let mut known = self.lowering.known.iter();
+        if let Some((_, known)) = known.find(|(own, _)| own.routine.id == id && own.binds_like(callee)) {
             return Ok(known.clone());
         }
 
@@ -281,7 +295,7 @@ impl<'a> Binder<'a> {
         }
 
         let lowered = Arc::new(lowered);
-        self.lowering.known.push((id, types.clone(), lowered.clone()));
+        self.lowering.known.push((callee.clone(), lowered.clone()));
         Ok(lowered)
     }
 
@@ -298,6 +312,7 @@ impl<'a> Binder<'a> {
         let ctx = EvalContext {
             time_zone: copies.time_zone.as_str().into(),
             search_configuration: copies.default_configuration(),
+            statement_micros: if self.lowering.refuses_clock { EvalContext::NO_CLOCK } else { 0 },
             ..EvalContext::default()
         };
 

@@ -75,7 +75,7 @@ pub fn lower(
     // The enclosing call adds up what all bodies of the recursion read.
     let mut open = outer.iter().flat_map(|outer| &outer.open);
     if let Some(open) =
-        open.find(|own| own.id == callee.routine.id && own.parameter_types == callee.parameter_types)
+        open.find(|own| own.callee.routine.id == callee.routine.id && own.callee.binds_like(callee))
     {
         return Ok(without_body(Box::new(RecursiveCall(open.clone())), Purity::OF_ARGUMENTS));
     }
@@ -164,10 +164,10 @@ fn enclosing(callee: &Callee, outer: Option<&Enclosing>, evaluator: Evaluator) -
     let is_extended = evaluator == Evaluator::Extended;
     let mut open = outer.map_or_else(Vec::new, |outer| outer.open.clone());
     if is_extended {
-        let parameter_types = callee.parameter_types.clone();
-        open.push(Arc::new(OpenRoutine { id, parameter_types, finished: OnceLock::new() }));
+        open.push(Arc::new(OpenRoutine { callee: callee.clone(), finished: OnceLock::new() }));
     }
-    Ok(Enclosing { routine_ids, bodies: Cell::new(bodies), is_extended, open, ..Enclosing::default() })
+    let (bodies, ignores_collations) = (Cell::new(bodies), callee.ignores_collations);
+    Ok(Enclosing { routine_ids, bodies, is_extended, ignores_collations, open, ..Enclosing::default() })
 }
 
 /// The schemas of a routine's `SET search_path`.
@@ -228,6 +228,7 @@ fn pure(callee: &Callee, body: Box<dyn Body>, purity: Purity, view: &Copying<'_>
         (routine.id, routine.descriptor.meaning()).hash(&mut hasher);
     }
     callee.parameter_types.iter().for_each(|ty| ty.id.0.hash(&mut hasher));
+    callee.collation.hash(&mut hasher);
     let copies = view.copies();
     copies.types.iter().chain(&copies.search_objects).for_each(|named| named.oid.hash(&mut hasher));
 

@@ -20,6 +20,7 @@ pub struct MachineBody {
     program: Arc<dyn Program>,
     catalog: Copied,
     is_extended: bool,
+    ignores_collations: bool,
 }
 
 impl MachineBody {
@@ -44,13 +45,15 @@ impl MachineBody {
         expressions.iter().try_for_each(|expression| purity.add(expression))?;
 
         let catalog = Copied { copies: Arc::new(view.copies()), enums: view.enums() };
-        Ok((MachineBody { program, catalog, is_extended: purity.is_extended }, purity))
+        let (is_extended, ignores_collations) = (purity.is_extended, callee.ignores_collations);
+        Ok((MachineBody { program, catalog, is_extended, ignores_collations }, purity))
     }
 }
 
 impl Body for MachineBody {
     fn call(&self, args: &[Datum], ctx: &EvalContext) -> Result<Datum, DatumError> {
-        let enclosing = Enclosing { is_extended: self.is_extended, ..Enclosing::default() };
+        let (is_extended, ignores_collations) = (self.is_extended, self.ignores_collations);
+        let enclosing = Enclosing { is_extended, ignores_collations, ..Enclosing::default() };
         let catalog = Copying::new(&self.catalog, &self.catalog.copies.search_path, enclosing);
         let host =
             Host { catalog: &catalog, epoch: 0, has_answered: &|| true, eval: ctx, callers: &Vec::new };

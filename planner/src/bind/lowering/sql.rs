@@ -41,8 +41,10 @@ impl Query {
         let mut parameters: Vec<Scalar> = callee.input_types().enumerate().map(argument).collect();
         let label = if routine.body_names.is_some() { &routine.body_label } else { &routine.name };
         let mut variables = Variables { conflict: Conflict::UseColumn, ..Variables::default() };
+        let inputs = parameters.len();
         let mut declare = |name: Vec<String>, index| {
-            variables.named.push(Variable { name, parameter: Ok(index), fields: None, collation: 0 });
+            let collation = if index < inputs { callee.collation } else { 0 };
+            variables.named.push(Variable { name, parameter: Ok(index), fields: None, collation });
         };
         for (index, input) in routine.inputs().enumerate() {
             declare(vec![format!("${}", index + 1)], index);
@@ -62,6 +64,7 @@ impl Query {
             }
         }
         variables.names = routine.body_names.clone().map(Arc::new);
+        variables.binds_strictly = routine.binds_strictly;
 
         give_variables(&mut statement, &Arc::new(variables), parameters.len() as u32);
         Some(Query { statement, parameters })

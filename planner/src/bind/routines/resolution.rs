@@ -332,7 +332,12 @@ impl Binder<'_> {
                 args.extend(items);
             }
         }
-        Ok(BoundCall { callee: Callee::with_types(routine, parameter_types, result), args, written })
+        let callee = Callee {
+            collation: self.collation_of_call(&args)?,
+            ignores_collations: !self.obeys_collations(),
+            ..Callee::with_types(routine, parameter_types, result)
+        };
+        Ok(BoundCall { callee, args, written })
     }
 
     /// The routine that a call means, if it means one, and the types of its written arguments.

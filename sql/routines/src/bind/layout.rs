@@ -64,7 +64,9 @@ impl Layout {
                 .collect(),
         };
         for variable in &code.variables {
-            layout.add(variable, catalog).map_err(|error| code.faulted(error, variable.line, describe))?;
+            layout
+                .add(variable, code.definition.collation, catalog)
+                .map_err(|error| code.faulted(error, variable.line, describe))?;
         }
         layout.finish(code, catalog).map_err(|error| code.faulted(error, 1, describe))?;
         Ok(layout)
@@ -83,7 +85,8 @@ impl Layout {
         reference.meanings.iter().find(|meaning| meaning.field.is_none() || self.is_row(meaning.variable))
     }
 
-    fn add(&mut self, variable: &Variable, catalog: &dyn CatalogView) -> Result<()> {
+    /// `of_call`: the collation of the call, which a variable gets unless it declares one.
+    fn add(&mut self, variable: &Variable, of_call: u32, catalog: &dyn CatalogView) -> Result<()> {
         let (shape, mut collation) = match &variable.ty {
             Declared::Known(ty) => (Shape::of(*ty, catalog)?, 0),
             Declared::Named(name) => {
@@ -99,6 +102,9 @@ impl Layout {
             Declared::Operand => (Shape::plain(TypeId::UNKNOWN.plain()), 0),
         };
 
+        if of_call != 0 && datum::collation::of_type(shape.ty.id).is_some() {
+            collation = of_call;
+        }
         if let Some(name) = &variable.collation {
             if datum::collation::of_type(shape.ty.id).is_none() {
                 let message = format!("collations are not supported by type {}", shape.ty.id);

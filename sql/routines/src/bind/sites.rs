@@ -98,6 +98,7 @@ impl Typed {
         let (mut collected, mut open) = (Collected::default(), Vec::new());
         collected.variables.conflict = code.conflict;
         collected.variables.names = code.definition.names.clone();
+        collected.variables.binds_strictly = code.definition.binds_strictly;
 
         for reference in &site.references {
             let Some(Meaning { variable, field }) = layout.meaning(reference) else { continue };

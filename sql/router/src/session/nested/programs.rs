@@ -29,9 +29,7 @@ struct Kept {
 /// A version does not tell two replacements within one transaction apart.
 fn is_same(a: &Callee, b: &Callee) -> bool {
     let (own, other) = (&a.routine.descriptor, &b.routine.descriptor);
-    (Arc::ptr_eq(own, other) || own == other)
-        && a.parameter_types == b.parameter_types
-        && a.result == b.result
+    (Arc::ptr_eq(own, other) || own == other) && a.binds_like(b) && a.result == b.result
 }
 
 impl Programs {

@@ -15,6 +15,7 @@ use tables::error::{SqlError, SqlResult, SqlState};
 pub async fn create(edit: &mut Editor<'_>, create: &CreateRoutine) -> SqlResult<()> {
     edit.snapshot().cluster_version.require(Feature::ROUTINES)?;
     let mut routine = RoutineDescriptor {
+        binds_strictly: true,
         name: create.name.name.clone(),
         database_id: edit.session.database_id,
         schema_id: types::schema_for(edit, &create.name).await?,
