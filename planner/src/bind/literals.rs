@@ -21,6 +21,7 @@ use crate::view::CatalogView;
 use catalog::ColumnDescriptor;
 use catalog::view::ViewDefinition;
 use datum::context::{DateOrder, IntervalStyle};
+use datum::format::locale::{self, Category};
 use datum::text_format::{input, output};
 use datum::{CastContext, Datum, DatumError, EvalContext, SqlType, TypeId};
 use std::collections::{BTreeMap, HashMap};
@@ -236,6 +237,8 @@ pub struct Settler<'a> {
     pub(super) view: &'a dyn CatalogView,
     ctx: EvalContext,
     origin: Origin,
+    /// Why the session cannot read amounts of money, if it cannot.
+    money_refusal: Option<DatumError>,
     /// Names that mean no object, with their reg* types. Their literals stay as they were written.
     pub missing: Vec<(TypeId, String)>,
 }
@@ -243,7 +246,10 @@ pub struct Settler<'a> {
 impl<'a> Settler<'a> {
     /// Reads names by `view`, and all else by the settings and the time of `ctx`.
     pub fn new(view: &'a dyn CatalogView, ctx: &EvalContext, origin: Origin) -> Settler<'a> {
-        Settler { view, ctx: EvalContext { session: None, ..ctx.clone() }, origin, missing: Vec::new() }
+        let money_refusal =
+            locale::of_session(ctx, Category::Monetary).err().filter(|_| origin == Origin::Statement);
+        let ctx = EvalContext { session: None, ..ctx.clone() };
+        Settler { view, ctx, origin, money_refusal, missing: Vec::new() }
     }
 
     /// Writes the open literals of a text anew, and names the routines of a new expression by their marks.
@@ -289,6 +295,12 @@ impl<'a> Settler<'a> {
         site: Site<'_>,
     ) -> Result<Option<String>, DatumError> {
         let text = literal.text.as_str();
+        if let Some(refusal) = &self.money_refusal
+            && types.iter().any(|typed| super::locale::depends_on_locale(typed.ty.id, text))
+        {
+            return Err(refusal.clone());
+        }
+
         // The binder reads an interval of a table's definition in the default style, whatever the session's is. Earlier releases
         // did not if it was a whole default.
         let follows_style = match self.origin {

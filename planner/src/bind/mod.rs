@@ -28,6 +28,7 @@ mod hypothetical;
 pub mod index;
 mod json;
 mod reg_names;
+pub mod locale;
 pub mod lowering;
 mod merge;
 mod parts;

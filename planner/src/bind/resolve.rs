@@ -2,6 +2,7 @@
 //! they need. The algorithms are those of `parse_coerce.c`, `parse_func.c` and `parse_oper.c`.
 
 use super::literals::depends_on_interval_style;
+use super::locale::depends_on_locale;
 use crate::bind::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::OperatorName;
@@ -555,7 +556,8 @@ impl Binder<'_> {
                 };
                 if !self.is_stored
                     && (depends_on_interval_style(to, &text)
-                        || !self.views.binds_definition() && depends_on_xml_option(to, &text))
+                        || !self.views.binds_definition()
+                            && (depends_on_xml_option(to, &text) || depends_on_locale(to.id, &text)))
                 {
                     self.check_before_execution(&text, to, at);
                     return Ok(self.open_literal(text, to));

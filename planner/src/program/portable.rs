@@ -58,6 +58,7 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
     let is_known = match scalar {
         Scalar::Const { .. } | Scalar::Column { .. } => return true,
         _ if crate::eval::incomparable::is_comparison(scalar) => false,
+        _ if crate::bind::locale::reads_locale(scalar) => false,
         Scalar::Call { function, .. } => is_self_contained(function),
         Scalar::CastViaText { ty, .. } => ty.id.catalog_type().is_none(),
         Scalar::Operator { operator, .. } => !datum::search::operator_reads_setting(operator),

@@ -89,6 +89,7 @@ fn is_open_datetime(s: &Scalar) -> bool {
 /// Whether a node becomes a constant if its operands are.
 pub fn is_foldable(s: &Scalar) -> bool {
     match s {
+        _ if crate::bind::locale::reads_locale(s) => false,
         Scalar::Call { function, .. } => function.volatility == Volatility::Immutable,
         Scalar::Operator { operator, .. } => operator.volatility == Volatility::Immutable,
         Scalar::Cast { cast, .. } | Scalar::CastArray { cast, .. } => {

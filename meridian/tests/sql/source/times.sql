@@ -41,3 +41,4 @@ SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'shif
 ALTER TABLE shifts ALTER ends TYPE interval USING ends - starts, ALTER ends DROP DEFAULT, DROP CONSTRAINT shifts_ends_check
 SELECT starts, ends FROM shifts
 SELECT interval '-9223372036854775808 microseconds';
+SELECT to_char(date '1990-02-28', '[TMMonth] [TMDAY] [TMmon] [Month] FMDDth')

@@ -152,6 +152,8 @@ pub(super) enum Node {
     Field {
         key: Key,
         fill: bool,
+        /// A name with the prefix `TM`, which is in the language of `lc_time`.
+        is_translated: bool,
         ordinal: Option<bool>,
     },
     /// Text in quotes, or a letter that is no field.
@@ -166,9 +168,10 @@ pub(super) fn parse(template: &str) -> Vec<Node> {
     let mut nodes = Vec::new();
     let mut at = 0;
     while at < chars.len() {
-        let mut fill = false;
+        let (mut fill, mut is_translated) = (false, false);
         while starts(at, "FM") || starts(at, "fm") || starts(at, "TM") || starts(at, "tm") {
             fill |= matches!(chars[at], 'F' | 'f');
+            is_translated |= matches!(chars[at], 'T' | 't');
             at += 2;
         }
         if at >= chars.len() {
@@ -190,10 +193,18 @@ pub(super) fn parse(template: &str) -> Vec<Node> {
         } else if starts(at, "SP") || starts(at, "sp") {
             at += 2;
         }
-        nodes.push(Node::Field { key, fill, ordinal: suffix });
+        is_translated &= matches!(key, Key::Month(..) | Key::Day(..));
+        nodes.push(Node::Field { key, fill, is_translated, ordinal: suffix });
     }
     nodes
 }
+
+/// Whether a template has a name in the language of `lc_time`.
+pub(crate) fn follows_locale(template: &str) -> bool {
+    (template.contains("TM") || template.contains("tm"))
+        && parse(template).iter().any(|node| matches!(node, Node::Field { is_translated: true, .. }))
+}
+
 fn field(starts: &impl Fn(usize, &str) -> bool, at: usize) -> Option<(Key, usize)> {
     for (word, key) in WORDS {
         for (text, case) in [
@@ -312,8 +323,8 @@ fn write(v: &Values, template: &str) -> Result<String, DatumError> {
     for node in parse(template) {
         match node {
             Node::Text(c) | Node::Separator(c) => out.push(c),
-            Node::Field { key, fill, ordinal: suffix } => {
-                let text = one(v, key, fill)?;
+            Node::Field { key, fill, is_translated, ordinal: suffix } => {
+                let text = one(v, key, fill || is_translated)?;
                 out.push_str(&text);
                 let counts = text.ends_with(|c: char| c.is_ascii_digit());
                 if let Some(upper) = suffix.filter(|_| counts) {

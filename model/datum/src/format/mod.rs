@@ -3,6 +3,7 @@
 //! Source: PostgreSQL's `formatting.c`; the C locale's signs, separators and names.
 
 pub mod datetime;
+pub mod locale;
 pub mod number;
 pub mod parse;
 

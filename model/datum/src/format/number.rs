@@ -1,7 +1,8 @@
 //! Numbers by template: `to_char(number, ...)` and `to_number`.
 
+use super::locale::{self, Category, Locale};
 use super::{literal, ordinal};
-use crate::{DatumError, Numeric};
+use crate::{DatumError, EvalContext, Numeric};
 
 /// Width of roman numbers, and of what does not fit them.
 const ROMAN_WIDTH: usize = 15;
@@ -67,6 +68,10 @@ struct Template {
     has_multi: bool,
     zero: bool,
     exponent: bool,
+    /// It has `D` or `G`, which follow `lc_numeric`.
+    has_separator: bool,
+    /// What `L` prints, if not a space.
+    currency: Option<char>,
 }
 
 const KEYS: &[(&str, Key)] = &[
@@ -116,6 +121,7 @@ impl Template {
                         Key::Ordinal { .. } => Key::Ordinal { upper },
                         key => key,
                     };
+                    template.has_separator |= matches!(chars[at], 'D' | 'd' | 'G' | 'g');
                     template.take(key)?;
                     template.nodes.push(Node::Key(key));
                     at += length;
@@ -124,6 +130,22 @@ impl Template {
             }
         }
         Ok(template)
+    }
+
+    /// As `parse`, under the session's locales.
+    fn in_session(text: &str, ctx: &EvalContext) -> Result<Template, DatumError> {
+        let mut template = Template::parse(text)?;
+        if template.has_separator {
+            locale::of_session(ctx, Category::Numeric)?;
+        }
+        if template.has_currency() && locale::of_session(ctx, Category::Monetary)? == Locale::English {
+            template.currency = Some('$');
+        }
+        Ok(template)
+    }
+
+    fn has_currency(&self) -> bool {
+        self.nodes.contains(&Node::Key(Key::Currency))
     }
 
     fn take(&mut self, key: Key) -> Result<(), DatumError> {
@@ -221,6 +243,11 @@ impl Template {
     }
 }
 
+/// Whether a template has a separator or a currency symbol of the session's locales.
+pub(crate) fn follows_locale(template: &str) -> bool {
+    Template::parse(template).is_ok_and(|t| t.has_separator || t.has_currency())
+}
+
 /// What a number is, for the steps that depend on its type.
 pub(crate) enum Number<'a> {
     Exact(&'a Numeric),
@@ -230,8 +257,8 @@ pub(crate) enum Number<'a> {
 
 /// # Errors
 /// For the client: a template that contradicts itself.
-pub(crate) fn to_char(number: Number<'_>, template: &str) -> Result<String, DatumError> {
-    let mut t = Template::parse(template)?;
+pub(crate) fn to_char(ctx: &EvalContext, number: Number<'_>, template: &str) -> Result<String, DatumError> {
+    let mut t = Template::in_session(template, ctx)?;
     if t.roman {
         let value = match number {
             Number::Exact(n) => n.round(0).to_i32()?,
@@ -397,7 +424,7 @@ fn write(template: &Template, sign: char, number: &str, spaces: usize) -> String
                 Key::Nine | Key::Zero | Key::Point => w.digit(&t, *key, count),
                 Key::Comma if w.in_number => w.out.push(','),
                 Key::Comma if !t.fill => w.out.push(' '),
-                Key::Currency => w.out.push(' '),
+                Key::Currency => w.out.push(t.currency.unwrap_or(' ')),
                 Key::Roman { upper } => {
                     let text = if *upper { number.to_string() } else { number.to_lowercase() };
                     w.out.push_str(&if t.fill { text } else { format!("{text:>ROMAN_WIDTH$}") });
@@ -517,11 +544,15 @@ impl Writer {
 ///
 /// # Errors
 /// For the client.
-pub(crate) fn to_number(text: &str, template: &str) -> Result<Option<Numeric>, DatumError> {
+pub(crate) fn to_number(
+    ctx: &EvalContext,
+    text: &str,
+    template: &str,
+) -> Result<Option<Numeric>, DatumError> {
     if template.is_empty() {
         return Ok(None);
     }
-    let t = Template::parse(template)?;
+    let t = Template::in_session(template, ctx)?;
     if t.roman || t.exponent {
         let name = if t.roman { "RN" } else { "EEEE" };
         return Err(DatumError::FeatureNotSupported(format!("\"{name}\" not supported for input")));
@@ -649,7 +680,7 @@ mod tests {
 
     fn exact(text: &str, template: &str) -> String {
         let n: Numeric = text.parse().expect("numeric");
-        to_char(Number::Exact(&n), template).expect("valid template")
+        to_char(&EvalContext::default(), Number::Exact(&n), template).expect("valid template")
     }
 
     #[test]
@@ -693,7 +724,7 @@ mod tests {
     fn a_template_that_contradicts_itself_is_refused() {
         let n = Numeric::one();
         for template in ["9.9.9", "9S9S", "S9PL", "9PR9", "9.9V9", "9EEEE9", "FM9EEEE"] {
-            assert!(to_char(Number::Exact(&n), template).is_err(), "{template}");
+            assert!(to_char(&EvalContext::default(), Number::Exact(&n), template).is_err(), "{template}");
         }
     }
 
@@ -706,7 +737,7 @@ mod tests {
             ("5.01-", "FM9.999999MI", "-5.01"),
             ("123456", "99G999", "12345"),
         ] {
-            let got = to_number(text, template).expect("valid").expect("a number");
+            let got = to_number(&EvalContext::default(), text, template).expect("valid").expect("a number");
             let mut shown = String::new();
             got.write_into(&mut shown);
             assert_eq!(shown, expected, "{text} by {template}");

@@ -163,7 +163,7 @@ fn read(text: &str, template: &str) -> Result<Read, DatumError> {
             // A letter stands for any character, unless more was passed over already.
             Node::Text(_) if extra > 0 => extra -= 1,
             Node::Text(_) => input.at += 1,
-            Node::Field { key, fill, ordinal } => {
+            Node::Field { key, fill, ordinal, .. } => {
                 let free = *fill || !digits_follow(&nodes[i + 1..]) && !exact;
                 if matches!(key, Key::ZoneHour)
                     && extra > 0

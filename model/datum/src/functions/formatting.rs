@@ -3,11 +3,12 @@
 use super::args::{Date, Timestamp, Timestamptz, eval};
 use super::fs;
 use crate::datetime::Zone;
-use crate::format::datetime::{interval_to_char, timestamp_to_char};
+use crate::format::datetime::{follows_locale, interval_to_char, timestamp_to_char};
+use crate::format::locale::{self, Category};
 use crate::format::number::{Number, to_char, to_number};
 use crate::format::parse;
 use crate::function::Function;
-use crate::{Interval, Numeric, TypeId as T};
+use crate::{EvalContext, Interval, Numeric, TypeId as T};
 
 /// Decimal digits of a double and of a real that mean something.
 const DOUBLE_DIGITS: usize = 15;
@@ -24,48 +25,68 @@ fn short(template: &str) -> Result<&str, crate::DatumError> {
     Err(crate::DatumError::ProgramLimitExceeded(text))
 }
 
+/// Checks a template of dates, whose names may be in the session's language.
+fn of_dates<'t>(ctx: &EvalContext, template: &'t str) -> Result<&'t str, crate::DatumError> {
+    if follows_locale(short(template)?) {
+        locale::of_session(ctx, Category::Time)?;
+    }
+    Ok(template)
+}
+
 pub static FUNCTIONS: &[Function] = &[
     fs(
         1773,
         "to_char",
         &[T::INT4, T::TEXT],
         T::TEXT,
-        eval!(|n: i32, template: &str| to_char(Number::Exact(&Numeric::new(n, 0)), short(template)?)),
+        eval!(ctx, |n: i32, template: &str| to_char(
+            ctx,
+            Number::Exact(&Numeric::new(n, 0)),
+            short(template)?
+        )),
     ),
     fs(
         1774,
         "to_char",
         &[T::INT8, T::TEXT],
         T::TEXT,
-        eval!(|n: i64, template: &str| to_char(Number::Exact(&Numeric::new(n, 0)), short(template)?)),
+        eval!(ctx, |n: i64, template: &str| to_char(
+            ctx,
+            Number::Exact(&Numeric::new(n, 0)),
+            short(template)?
+        )),
     ),
     fs(
         1772,
         "to_char",
         &[T::NUMERIC, T::TEXT],
         T::TEXT,
-        eval!(|n: &Numeric, template: &str| to_char(Number::Exact(n), short(template)?)),
+        eval!(ctx, |n: &Numeric, template: &str| to_char(ctx, Number::Exact(n), short(template)?)),
     ),
     fs(
         1775,
         "to_char",
         &[T::FLOAT4, T::TEXT],
         T::TEXT,
-        eval!(|v: f32, template: &str| to_char(Number::Float(v.into(), REAL_DIGITS), short(template)?)),
+        eval!(ctx, |v: f32, template: &str| to_char(
+            ctx,
+            Number::Float(v.into(), REAL_DIGITS),
+            short(template)?
+        )),
     ),
     fs(
         1776,
         "to_char",
         &[T::FLOAT8, T::TEXT],
         T::TEXT,
-        eval!(|v: f64, template: &str| to_char(Number::Float(v, DOUBLE_DIGITS), short(template)?)),
+        eval!(ctx, |v: f64, template: &str| to_char(ctx, Number::Float(v, DOUBLE_DIGITS), short(template)?)),
     ),
     fs(
         2049,
         "to_char",
         &[T::TIMESTAMP, T::TEXT],
         T::TEXT,
-        eval!(|t: Timestamp, template: &str| timestamp_to_char(t.0, None, short(template)?)),
+        eval!(ctx, |t: Timestamp, template: &str| timestamp_to_char(t.0, None, of_dates(ctx, template)?)),
     ),
     fs(
         1770,
@@ -75,7 +96,7 @@ pub static FUNCTIONS: &[Function] = &[
         eval!(ctx, |t: Timestamptz, template: &str| timestamp_to_char(
             t.0,
             Some((&Zone::of_session(ctx), &ctx.time_zone)),
-            short(template)?
+            of_dates(ctx, template)?
         )),
     ),
     fs(
@@ -90,21 +111,25 @@ pub static FUNCTIONS: &[Function] = &[
         "to_number",
         &[T::TEXT, T::TEXT],
         T::NUMERIC,
-        eval!(|text: &str, template: &str| to_number(text, short(template)?)),
+        eval!(ctx, |text: &str, template: &str| to_number(ctx, text, short(template)?)),
     ),
     fs(
         1780,
         "to_date",
         &[T::TEXT, T::TEXT],
         T::DATE,
-        eval!(|text: &str, template: &str| parse::to_date(text, short(template)?).map(Date)),
+        eval!(ctx, |text: &str, template: &str| parse::to_date(text, of_dates(ctx, template)?).map(Date)),
     ),
     fs(
         1778,
         "to_timestamp",
         &[T::TEXT, T::TEXT],
         T::TIMESTAMPTZ,
-        eval!(ctx, |text: &str, template: &str| parse::to_timestamp(text, template, &Zone::of_session(ctx))
-            .map(Timestamptz)),
+        eval!(ctx, |text: &str, template: &str| parse::to_timestamp(
+            text,
+            of_dates(ctx, template)?,
+            &Zone::of_session(ctx)
+        )
+        .map(Timestamptz)),
     ),
 ];

@@ -2,15 +2,19 @@
 
 use super::args::{Money, eval, get, pure};
 use super::f;
+use crate::format::locale::{self, Category};
 use crate::function::{EvalFn, Function, Operator};
 use crate::operators::op;
 use crate::{Datum, DatumError, EvalContext, Numeric, TypeId as T};
 
 const CENTS: i64 = 100;
 
-pub(crate) const MONEY_TO_NUMERIC: EvalFn = pure!(|m: Money| Numeric::new(m.0, 2));
+/// The locale says how many digits the fraction has.
+pub(crate) const MONEY_TO_NUMERIC: EvalFn =
+    eval!(ctx, |m: Money| locale::of_session(ctx, Category::Monetary).map(|_| Numeric::new(m.0, 2)));
 
-pub(crate) fn to_money(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+pub(crate) fn to_money(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    locale::of_session(ctx, Category::Monetary)?;
     Ok(Datum::Money(match get::<&Datum>(args, 0)?.as_i64() {
         Some(whole) => whole.checked_mul(CENTS).ok_or_else(|| DatumError::out_of_range("bigint"))?,
         None => get::<&Numeric>(args, 0)?.mul(&Numeric::from(CENTS))?.to_i64()?,

@@ -16,6 +16,7 @@ pub use float::{padded_seconds, parse_f32, parse_f64, write_f32, write_f64};
 pub use scalar::{bpchar_input, parse_bool, parse_i16, parse_i32, parse_i64, varchar_input};
 pub(crate) use scalar::{nth_char, parse_char, truncate_name};
 
+use crate::format::locale::{self, Category};
 use crate::network::{inet_text, mac};
 use crate::{Datum, DatumError, EvalContext, Numeric, SqlType, TypeId, budget, datetime};
 use std::fmt::Write;
@@ -66,7 +67,10 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         TypeId::TIMETZ => Datum::Timetz(datetime::parse_timetz(text, ctx)?.rounded(ty.typmod)),
         TypeId::BIT => Datum::Bit(crate::Bits::parse(text)?.fit(ty, false)?),
         TypeId::VARBIT => Datum::Varbit(crate::Bits::parse(text)?.fit(ty, false)?),
-        TypeId::MONEY => Datum::Money(money::parse(text)?),
+        TypeId::MONEY => {
+            locale::of_session(ctx, Category::Monetary)?;
+            Datum::Money(money::parse(text)?)
+        }
         TypeId::PG_LSN => Datum::PgLsn(crate::functions::lsn::parse(text)?),
         TypeId::INTERVAL => Datum::Interval(datetime::parse_interval(text, ty.typmod, ctx)?),
         TypeId::NUMERIC => Datum::Numeric(text.parse::<Numeric>()?.coerce_typmod(ty.typmod)?),
@@ -163,6 +167,7 @@ fn output_within(
         Datum::Range(value) => return crate::range_types::text::write(out, value, ctx, room),
         Datum::Bytea(b) => bytes::text_bytes(b, ctx.bytea_escape),
         Datum::Bit(bits) | Datum::Varbit(bits) => bits.bytes().len() * 8,
+        Datum::Money(_) => locale::of_session(ctx, Category::Monetary).map(|_| datum.payload_bytes())?,
         other => other.payload_bytes(),
     };
     room(out.len() + bytes)?;

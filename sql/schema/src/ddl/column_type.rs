@@ -126,6 +126,7 @@ pub async fn change(
             let value = assigned_value(&edit.catalog, &table.name, before, &assignment)
                 .map_err(draft::without_position)?;
             check_no_name_is_printed(&value, &old)?;
+            planner::bind::locale::check_for_job(&value, &edit.session.eval)?;
             check_generation(edit, &table, &new)?;
             new.default_sql = converted_default(&edit.catalog, &old, change.ty)?;
             assignments.push(assignment);

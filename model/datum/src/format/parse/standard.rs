@@ -75,7 +75,7 @@ impl Template {
                 Node::Separator(c) | Node::Text(c) if *c == next => input.at += 1,
                 Node::Separator(c) => return invalid(format!("unmatched format separator \"{c}\"")),
                 Node::Text(c) => return invalid(format!("unmatched format character \"{c}\"")),
-                Node::Field { key, fill, ordinal } => {
+                Node::Field { key, fill, ordinal, .. } => {
                     field(&mut fields, &mut input, *key, *fill || !digits_follow(&self.0[index + 1..]))?;
                     input.at += if ordinal.is_some() { 2 } else { 0 };
                 }
