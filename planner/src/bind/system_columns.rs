@@ -15,9 +15,8 @@ use datum::{Datum, TypeId};
 
 pub const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"];
 
-/// The transaction's number in 32 bits. Those below 3 have other meanings.
-const OWN_XID_SQL: &str =
-    "greatest(pg_catalog.txid_current() % 4294967296, 3)::pg_catalog.text::pg_catalog.xid";
+/// The transaction's number in 31 bits, because clients cast it to `integer`. Those below 3 have other meanings.
+const OWN_XID_SQL: &str = "greatest(pg_catalog.txid_current() % 2147483648, 3)::pg_catalog.text::pg_catalog.cstring::pg_catalog.xid";
 
 /// Whether one of these names means a system column of the table.
 pub fn are_among(table: &TableDescriptor, names: &[String]) -> bool {

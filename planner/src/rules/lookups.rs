@@ -130,6 +130,9 @@ fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
         }
     } else if let Scalar::Call { function, args, .. } = scalar {
         lookups.prints_types |= OF_TYPES.contains(&function.name);
+        if function.name == "pg_sequence_last_value" {
+            lookups.views.insert(("pg_catalog".to_owned(), datum::table_functions::SEQUENCE_DATA.to_owned()));
+        }
         if SIZE_FUNCTIONS.contains(&function.name) {
             lookups.sizes = true;
             lookups.sizes_by_rows |= args.first().and_then(constant_relation).is_none();

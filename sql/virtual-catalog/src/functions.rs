@@ -214,7 +214,6 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_function_sqlbody"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
-        | "pg_sequence_last_value"
         | "pg_stat_get_backend_pid" => Datum::Null,
         "pg_relation_size" | "pg_table_size" | "pg_indexes_size" | "pg_total_relation_size" => {
             sizes::of_relation(catalog, name, args)?
@@ -243,6 +242,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_describe_object" => {
             text(super::describe::object(catalog, first, arg_oid(args, 1), arg_oid(args, 2))?)
         }
+        "pg_isolation_test_session_is_blocked" => super::backends::pg_isolation_test_session_is_blocked(catalog, args),
         "pg_blocking_pids" => super::backends::pg_blocking_pids(catalog, args),
         _ => return Err(DatumError::FeatureNotSupported(format!("function {name} is not supported"))),
     })

@@ -360,6 +360,7 @@ fn functions_over_the_catalog_are_answered() {
         "pg_conf_load_time",
         "pg_export_snapshot",
         "pg_postmaster_start_time",
+        "pg_sequence_last_value",
         "pg_sleep",
         "pg_sleep_for",
         "pg_sleep_until",

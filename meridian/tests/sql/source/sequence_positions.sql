@@ -71,3 +71,16 @@ CREATE STATISTICS shifted ON (n + currval('shift')), m FROM bounded
 DROP SEQUENCE shift
 DROP SEQUENCE shift CASCADE
 SELECT count(*) FROM pg_statistic_ext WHERE stxname = 'shifted'
+-- A new limit must not exclude the position, on either side.
+CREATE SEQUENCE rising; CREATE SEQUENCE falling INCREMENT -1
+SELECT nextval('rising'), nextval('falling')
+ALTER SEQUENCE rising MINVALUE 10 START 10
+ALTER SEQUENCE falling MAXVALUE -10 START -10
+ALTER SEQUENCE rising MINVALUE 10 START 10 RESTART
+SELECT nextval('rising')
+-- The last value is NULL before the first one.
+CREATE SEQUENCE lasting; SELECT pg_sequence_last_value('lasting')
+SELECT nextval('lasting')
+SELECT pg_sequence_last_value('lasting')
+SELECT pg_sequence_last_value(oid) FROM pg_class WHERE relname = 'lasting'
+DROP SEQUENCE lasting

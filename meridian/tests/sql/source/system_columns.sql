@@ -5,6 +5,7 @@ INSERT INTO stock AS s VALUES ('nail', 4), ('nut', 6) ON CONFLICT (item) DO UPDA
 INSERT INTO stock VALUES ('nail', 4), ('pin', 6) ON CONFLICT DO NOTHING RETURNING item, xmax <> 0
 WITH written AS (INSERT INTO stock VALUES ('pin', 2), ('rod', 2), ('cog', 2) ON CONFLICT (item) DO UPDATE SET amount = 8 RETURNING xmax = 0 AS is_new) SELECT is_new, count(*) FROM written GROUP BY 1 ORDER BY 1
 INSERT INTO stock VALUES ('pin', 2), ('cam', 2) ON CONFLICT (item) DO UPDATE SET amount = 2 RETURNING item, xmax = 0, (SELECT count(*) FROM generate_series(1, amount))
+INSERT INTO stock VALUES ('pin', 2) ON CONFLICT (item) DO UPDATE SET amount = 2 RETURNING xmax::text::int > 0
 INSERT INTO stock VALUES ('pin', 2) ON CONFLICT (item) DO UPDATE SET amount = excluded.xmax::text::int
 SELECT stock.item FROM stock AS s
 CREATE INDEX ON stock (ctid)

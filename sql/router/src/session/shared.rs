@@ -378,6 +378,7 @@ impl SessionInfo for SessionShared {
                 self.others.lock().slot_calls.call(name, args)
             }
             datum::table_functions::SEQUENCE_DATA => self.sequence_data(args),
+            "pg_sequence_last_value" => self.sequence_last_value(args),
             "pg_export_snapshot" => self.export_snapshot(),
             "meridian_commit_timestamp" => Ok(self.commit_timestamp()),
             "system_user" => {

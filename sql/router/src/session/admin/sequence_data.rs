@@ -1,9 +1,9 @@
-//! `pg_get_sequence_data`, by which pg_dump 18 reads the positions of all sequences in one query.
+//! `pg_get_sequence_data`, by which pg_dump 18 reads the positions of all sequences in one query, and `pg_sequence_last_value`.
 //!
 //! A function cannot wait for a cell, so the session reads the sequences before the statement runs.
 
 use crate::session::shared::SessionShared;
-use catalog::descriptor::privilege::SELECT;
+use catalog::descriptor::privilege::{SELECT, USAGE};
 use datum::table_functions::SEQUENCE_DATA;
 use datum::{Datum, DatumError, TypeId};
 use planner::{Plan, VirtualTable};
@@ -38,7 +38,7 @@ pub(crate) async fn read_sequence_data(
         .filter(|entry| matches!(entry.object, Object::Sequence(_)))
         .map(|entry| entry.id)
         .filter(|id| plan.lookups.by_rows || named.contains(id))
-        .filter(|id| catalog.allow_sequence(*id, SELECT).is_ok())
+        .filter(|id| catalog.allow_sequence(*id, USAGE | SELECT).is_ok())
         .collect();
 
     let mut positions = BTreeMap::new();
@@ -63,13 +63,28 @@ async fn position(catalog: &Arc<SessionCatalog>, id: u32) -> SqlResult<[Datum; 2
 impl SessionShared {
     /// The function's one row, as an array of records. It holds NULLs unless the argument is a sequence that the role may read.
     pub(crate) fn sequence_data(&self, args: &[Datum]) -> Result<Datum, DatumError> {
-        let others = self.others.lock();
-        let (Some(positions), [Datum::Oid(id)]) = (&others.sequence_data, args) else {
-            return Err(DatumError::FeatureNotSupported(format!(
-                "{SEQUENCE_DATA} can only be called in a query"
-            )));
-        };
-        let fields = positions.get(id).cloned().unwrap_or([Datum::Null, Datum::Null]);
-        Ok(Datum::array(TypeId::RECORD, vec![Datum::Record(fields.into())]))
+        let may_read = matches!(args, [Datum::Oid(id)] if self.catalog().allow_sequence(*id, SELECT).is_ok());
+        let fields = self.kept_position(SEQUENCE_DATA, args)?.filter(|_| may_read);
+        Ok(Datum::array(
+            TypeId::RECORD,
+            vec![Datum::Record(fields.unwrap_or([Datum::Null, Datum::Null]).into())],
+        ))
+    }
+
+    /// NULL until a value has been allocated.
+    pub(crate) fn sequence_last_value(&self, args: &[Datum]) -> Result<Datum, DatumError> {
+        const NAME: &str = "pg_sequence_last_value";
+        self.catalog().may_call(NAME, args)?;
+        Ok(match self.kept_position(NAME, args)? {
+            Some([last_value, Datum::Bool(true)]) => last_value,
+            _ => Datum::Null,
+        })
+    }
+
+    fn kept_position(&self, function: &str, args: &[Datum]) -> Result<Option<[Datum; 2]>, DatumError> {
+        match (&self.others.lock().sequence_data, args) {
+            (Some(positions), [Datum::Oid(id)]) => Ok(positions.get(id).cloned()),
+            _ => Err(DatumError::FeatureNotSupported(format!("{function} can only be called in a query"))),
+        }
     }
 }
