@@ -56,9 +56,10 @@ impl Binder<'_> {
                 self.scopes.push(Scope { blocked: !lateral, ..left.clone() });
                 let rel = self.query(query);
                 self.scopes.pop();
-                let scope =
-                    alias_scope(&rel.as_ref().map_err(Clone::clone)?.columns, alias.as_ref(), "", *at)?;
-                Ok((rel?, scope))
+                let rel = rel?;
+                alias.iter().for_each(|alias| self.note_subquery_alias(&rel, &alias.name));
+                let scope = alias_scope(&rel.columns, alias.as_ref(), "", *at)?;
+                Ok((rel, scope))
             }
             TableExpr::Function { calls, ordinality, alias, at, .. } => {
                 // functions see what is left of them without LATERAL

@@ -65,6 +65,8 @@ pub(super) struct Views {
     notes: Option<names::Notes>,
     /// The views through which a scan is read, by the identity of its first column.
     origins: HashMap<usize, Vec<Frame>>,
+    /// The alias of the outermost subquery in FROM around a scan, by the same identity and the number of views around the subquery.
+    subquery_aliases: HashMap<(usize, usize), std::sync::Arc<str>>,
 }
 
 #[derive(Clone)]

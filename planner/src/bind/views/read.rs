@@ -5,7 +5,7 @@ use crate::bind::Binder;
 use crate::bind::scope::ScopeColumn;
 use crate::error::{PlanError, Result};
 use crate::parse::view::parse_query;
-use crate::plan::{Rel, Scan};
+use crate::plan::{Rel, RelKind, Scan};
 use crate::rules::barrier;
 use crate::view::TableRef;
 use catalog::descriptor::privilege;
@@ -54,8 +54,20 @@ impl Binder<'_> {
 
     /// What a locking clause of the query at hand calls a scan: the name of the view that it belongs to, or its own.
     pub(in crate::bind) fn locked_name(&self, scan: &Scan) -> Arc<str> {
-        let origin = scan.fetch_ids.first().and_then(|id| self.views.origins.get(id));
-        origin.and_then(|views| views.get(self.views.frames.len())).map_or(&scan.alias, |v| &v.alias).clone()
+        let (id, depth) = (scan.fetch_ids.first(), self.views.frames.len());
+        let of_subquery = id.and_then(|id| self.views.subquery_aliases.get(&(*id, depth)));
+        let of_view = id.and_then(|id| self.views.origins.get(id)?.get(depth)).map(|view| &view.alias);
+        of_subquery.or(of_view).unwrap_or(&scan.alias).clone()
+    }
+
+    /// Lets a locking clause name the scans of a subquery in FROM by its alias.
+    pub(in crate::bind) fn note_subquery_alias(&mut self, rel: &Rel, alias: &str) {
+        if let RelKind::Scan(scan) = &rel.kind
+            && let Some(id) = scan.fetch_ids.first()
+        {
+            self.views.subquery_aliases.insert((*id, self.views.frames.len()), alias.into());
+        }
+        rel.inputs().into_iter().for_each(|input| self.note_subquery_alias(input, alias));
     }
 
     /// Locking rows takes UPDATE on their table, and on each view on the way to it. Gives the role that names the table.
