@@ -13,30 +13,7 @@ if [ "${POSTGRES_VERSION:-15}" != 15 ]; then
   : "${PG_SOURCE:?name a folder with the source of PostgreSQL $POSTGRES_VERSION}"
   cache+=-$POSTGRES_VERSION
 fi
-source=${PG_SOURCE:-$cache/source}
-
-# Gets the source package from where this machine's apt gets the server, and leaves apt's own lists as they are.
-fetch_source() (
-  scripts/packages.sh bzip2=bzip2
-  # The installed version if apt still offers it, else the newest.
-  installed=$(dpkg-query -Wf '${Version}' postgresql-15)
-  origin=$(apt-cache madison postgresql-15 |
-    awk -v own="$installed" '/Packages$/ && (!found || $3 == own) { sub("/", " ", $6); found = $5 " " $6 } END { print found }')
-  [ -n "$origin" ] || { echo "apt does not know postgresql-15: run apt-get update, or set PG_SOURCE" >&2; exit 1; }
-  download=$(mktemp -d)
-  trap 'rm -rf "$download"' EXIT
-  cd "$download"
-  mkdir -p lists/partial source "$cache"
-  # Called by root, apt downloads as this user.
-  [ "$(id -u)" != 0 ] || chown _apt .
-  echo "deb-src $origin" >sources.list
-  own=(-qq -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$PWD/lists" -o "Dir::Cache=$PWD")
-  apt-get "${own[@]}" update
-  apt-get "${own[@]}" source --download-only postgresql-15 >/dev/null
-  tar -xf postgresql-15_*.orig.tar.bz2 -C source --strip-components 1 --wildcards '*/src/test/regress' '*/contrib/*/sql' '*/contrib/*/data'
-  mv source "$source"
-)
-[ -n "${PG_SOURCE:-}" ] || [ -d "$source" ] || fetch_source
+source=${PG_SOURCE:-$(scripts/postgres-source.sh)}
 
 [ $# -gt 0 ] || set -- $(grep -v '^#' scripts/regress-scripts.txt)
 files=()

@@ -125,6 +125,7 @@ LONG = {
     "coming-from": f"{PAGE_TEST} docs/start/coming-from.md",
     "upgrade": 'scripts/test-upgrade.sh "${1:-a340015b}"',
     "backlog": 'scripts/test-backlog.sh "$@"',
+    "isolation": 'scripts/test-isolation.sh "$@"',
     "clearing": "scripts/test-clearing.sh",
     "large-rows": 'scripts/test-large-rows.sh "$@"',
     "cold-reads": 'scripts/test-cold-reads.sh "$@"',

@@ -125,6 +125,8 @@ pub enum Feature {
     BackupReferences,
     /// Unique keys behind a border that contain the inputs of a computed region. Older routers would not check them while rows move.
     DeterminingKeys,
+    /// Functions, operators and types that older routers could not bind in a definition.
+    BuiltInsOf0_11,
     /// `PolicyModuleDescriptor::homes`. Older routers would drop them from the descriptor.
     SuperRegionHomes,
     /// An older router that adopts the job would delete the whole series.
@@ -173,6 +175,7 @@ impl Feature {
             Release::Earlier => None,
             Release::V0_9 => Some(Feature::Of0_9(name)),
             Release::V0_10 => Some(Feature::Of0_10(name)),
+            Release::V0_11 => Some(Feature::BuiltInsOf0_11),
         }
     }
 
@@ -242,7 +245,10 @@ impl Feature {
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::BackupReferences => (ClusterVersion::V0_11, "references to large values in backups"),
             Feature::DeterminingKeys => (ClusterVersion::V0_11, "keys that determine their region"),
-            Feature::SuperRegionHomes => (ClusterVersion::V0_11, "a super region's name in the settings of a policy"),
+            Feature::BuiltInsOf0_11 => (ClusterVersion::V0_11, "this built-in in a definition"),
+            Feature::SuperRegionHomes => {
+                (ClusterVersion::V0_11, "a super region's name in the settings of a policy")
+            }
             Feature::PartitionsByRow => {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }

@@ -15,6 +15,7 @@ pub enum Release {
     Earlier,
     V0_9,
     V0_10,
+    V0_11,
 }
 
 /// Gives a row of a table of built-ins the method `since`.

@@ -27,7 +27,8 @@ pub const STATEMENT_VIEWS: [&str; 5] = [
 ];
 /// And these need their tenants.
 pub const TENANT_VIEWS: [&str; 2] = ["citus_stat_tenants", "hot_tenants"];
-const FUNCTIONS: [&str; 3] = ["pg_blocking_pids", "pg_cancel_backend", "pg_terminate_backend"];
+const FUNCTIONS: [&str; 4] =
+    ["pg_blocking_pids", "pg_isolation_test_session_is_blocked", "pg_cancel_backend", "pg_terminate_backend"];
 
 /// Looks at this operator only, not at its inputs.
 pub(super) fn are_needed_by(rel: &mut Rel) -> bool {

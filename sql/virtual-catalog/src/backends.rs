@@ -131,3 +131,10 @@ pub fn pg_blocking_pids(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
     let Some(&Datum::Int4(pid)) = args.first() else { return Datum::Null };
     Datum::array(TypeId::INT4, (catalog.survey)().blocking_pids(pid).into_iter().map(Datum::Int4).collect())
 }
+
+/// Whether a session waits for one of the listed sessions. PostgreSQL's isolation tester asks this after each step.
+pub fn pg_isolation_test_session_is_blocked(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
+    let [Datum::Int4(pid), Datum::Array(listed)] = args else { return Datum::Null };
+    let is_listed = |blocker: i32| listed.values.iter().any(|value| value.as_i64() == Some(blocker.into()));
+    Datum::Bool((catalog.survey)().blocking_pids(*pid).into_iter().any(is_listed))
+}

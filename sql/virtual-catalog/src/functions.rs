@@ -242,7 +242,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_describe_object" => {
             text(super::describe::object(catalog, first, arg_oid(args, 1), arg_oid(args, 2))?)
         }
-        "pg_isolation_test_session_is_blocked" => super::backends::pg_isolation_test_session_is_blocked(catalog, args),
+        "pg_isolation_test_session_is_blocked" => {
+            super::backends::pg_isolation_test_session_is_blocked(catalog, args)
+        }
         "pg_blocking_pids" => super::backends::pg_blocking_pids(catalog, args),
         _ => return Err(DatumError::FeatureNotSupported(format!("function {name} is not supported"))),
     })

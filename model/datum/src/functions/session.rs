@@ -554,6 +554,14 @@ pub static FUNCTIONS: &[Function] = &[
     fs(1215, "obj_description", &[T::OID, T::NAME], T::TEXT, catalog!("obj_description")),
     fs(1348, "obj_description", &[T::OID], T::TEXT, catalog!("obj_description")),
     fv(2561, "pg_blocking_pids", &[T::INT4], T::INT4_ARRAY, catalog!("pg_blocking_pids")),
+    fv(
+        3378,
+        "pg_isolation_test_session_is_blocked",
+        &[T::INT4, T::INT4_ARRAY],
+        T::BOOL,
+        catalog!("pg_isolation_test_session_is_blocked"),
+    )
+    .since(crate::Release::V0_11),
     fv(2171, "pg_cancel_backend", &[T::INT4], T::BOOL, catalog!("pg_cancel_backend")),
     fv(3448, "pg_collation_actual_version", &[T::OID], T::TEXT, catalog!("pg_collation_actual_version")),
     fs(3815, "pg_collation_is_visible", &[T::OID], T::BOOL, catalog!("pg_collation_is_visible")),
