@@ -263,7 +263,7 @@ async fn the_report_names_tables_that_have_moved(eu: &Client, us: &Client) {
 
     run(eu, "insert into left_checked values (1)").await;
     refused(eu, &format!("{}, add check (id > 1)", leave("left_checked")), "23514", "check").await;
-    let locality = "select locality from meridian_catalog.tables where name = 'left_checked'";
+    let locality = "select locality from meridian_catalog.tables where table_name = 'left_checked'";
     assert_eq!(rows(eu, locality).await, "REGIONAL BY TABLE IN PRIMARY REGION");
 
     let failing =

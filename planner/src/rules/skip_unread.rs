@@ -2,7 +2,7 @@
 //! Volatile calls stay: they may have effects.
 
 use super::{calls_volatile, ids, node_scalars_mut, used};
-use crate::plan::{Rel, RelKind};
+use crate::plan::{ApplyKind, Rel, RelKind};
 use crate::scalar::{Scalar, SubqueryKind};
 use std::collections::HashSet;
 
@@ -14,6 +14,11 @@ pub fn skip_unread(rel: &mut Rel) {
 fn visit(rel: &mut Rel, read: &mut HashSet<usize>) {
     if matches!(rel.kind, RelKind::SetOp { .. } | RelKind::Recursive { .. } | RelKind::Distinct { .. }) {
         read.extend(rel.inputs().into_iter().flat_map(ids));
+    }
+    if let RelKind::Apply(apply) = &rel.kind
+        && !matches!(apply.kind, ApplyKind::Lateral { .. })
+    {
+        read.extend(ids(&apply.subplan));
     }
 
     if let RelKind::Project { exprs, .. } = &mut rel.kind {

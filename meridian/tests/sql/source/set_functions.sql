@@ -21,5 +21,5 @@ SELECT count(unnest(tags)) FROM posts
 SELECT unnest(tags), count(*) OVER (PARTITION BY unnest(tags)) FROM posts
 SELECT author, count(*) OVER (), unnest(tags) FROM posts
 INSERT INTO numbers (i) VALUES (generate_series(1, 3)) RETURNING *
-INSERT INTO numbers VALUES (DEFAULT, generate_series(1, 2) + 10, unnest('{x,y,z}'::text[])) RETURNING *
+INSERT INTO numbers VALUES (DEFAULT, generate_series(1, 2) + 10, unnest('{x,y,z}'::text[])) RETURNING i, t
 INSERT INTO numbers (i) VALUES (generate_series(1, 3)), (4)

@@ -5,7 +5,6 @@ use crate::server::Services;
 use datum::{Datum, TypeId};
 use futures::future::try_join_all;
 use planner::Scalar;
-use planner::calls::Calls;
 use planner::plan::{Plan, PlanKind, Rel, SlotKind};
 use planner::rules::for_each_scalar_mut;
 use std::ops::Range;
@@ -16,7 +15,7 @@ use tables::error::SqlResult;
 use tables::query::{QueryContext, QueryError, failed_slot};
 use txn::Transaction;
 
-/// The values of all slots, by position. Those that wait for none before them are read at once: each may ask another region.
+/// The values of the statement's slots, by position. Those that wait for none before them are read at once: each may ask another region.
 ///
 /// # Errors
 /// 21000: one has several rows; others of queries.
@@ -28,10 +27,12 @@ pub async fn evaluate(
 ) -> SqlResult<Arc<[Datum]>> {
     let reading = Reading { services, compiled, plan: &compiled.plan, query, txn };
     let mut known: Arc<[Datum]> = Arc::default();
-    while known.len() < compiled.slots.len() {
+    // Later slots belong to common table expressions, whose reader evaluates them.
+    let slots = &compiled.slots[..compiled.plan.steps.own_slots.end];
+    while known.len() < slots.len() {
         // A later subquery must not overtake one that waits for a sequence or a lock.
         let waits = |reader: &Reader| matches!(reader, Reader::Pipeline(rows) if rows.suspends());
-        let pairs = compiled.slots[known.len()..].windows(2);
+        let pairs = slots[known.len()..].windows(2);
         let end =
             known.len() + 1 + pairs.take_while(|pair| !waits(&pair[0].reader) && !pair[1].uses_slots).count();
         let values = (known.len()..end).map(|at| value(&reading, at, &known));
@@ -70,11 +71,11 @@ impl Reading<'_> {
     /// # Errors
     /// As `evaluate`.
     pub async fn evaluate_for(&self, write: &PlanKind) -> SqlResult<Arc<[Datum]>> {
-        if self.plan.calls < Calls::Volatile {
+        if !self.plan.volatile {
             return evaluate(self.services, self.compiled, self.query, self.txn).await;
         }
 
-        // The query runner computes what it needs by itself, and a routine must not run twice.
+        // The query runner computes what it needs by itself, and an effect must not occur twice.
         let mut needed = vec![false; self.plan.slots.len()];
         write.own_scalars().into_iter().for_each(|scalar| mark_slots(scalar, &mut needed));
         for (at, slot) in self.plan.slots.iter().enumerate().rev() {
