@@ -288,7 +288,7 @@ async fn the_report_names_tables_that_have_moved(eu: &Client, us: &Client) {
 
 async fn a_trigger_cannot_store_what_a_moved_row_has_left_behind(eu: &Client) {
     let setup = "create table patients (id uuid, country text, diagnosis text) residency homes(country);
-        create table history (old text, r meridian_region not null default gateway_region()) locality regional by row as r;
+        create table history (old text, r meridian_internal_region not null default gateway_region()) locality regional by row as r;
         create function log_row() returns trigger language plpgsql as 'begin insert into history values (old::text); return null; end';
         create function log_all() returns trigger language plpgsql as 'begin insert into history select o::text from o; return null; end';
         insert into patients values (null, 'DE', 'secret')";

@@ -82,10 +82,13 @@ fn join_locks_exactly(join: &Join, returned: Returned) -> bool {
         return locks_exactly(&join.right, Returned::Unknown);
     }
 
-    // A batch of lookups locks its rows before it tests the conditions on pairs.
+    // A lookup locks its rows before it tests the conditions on pairs. By primary key, it locks them before it tests any.
     let left = ids(&join.left);
-    let is_on_pairs = |filter: &Scalar| is_volatile(filter) || !used_by(filter).is_disjoint(&left);
-    let keeps_all = all_scans(&join.right, &|scan| !scan.filter.iter().any(is_on_pairs));
+    let is_late = |scan: &Scan, filter: &Scalar| {
+        let is_by_primary_key = scan.index_id == scan.table.descriptor.primary.id && reads_points(scan);
+        is_by_primary_key || is_volatile(filter) || !used_by(filter).is_disjoint(&left)
+    };
+    let keeps_all = all_scans(&join.right, &|scan| !scan.filter.iter().any(|filter| is_late(scan, filter)));
     !has_locks(&join.right) || returned == Returned::All && join.residual.is_none() && keeps_all
 }
 
