@@ -287,24 +287,38 @@ async fn the_report_names_tables_that_have_moved(eu: &Client, us: &Client) {
 }
 
 async fn a_trigger_cannot_store_what_a_moved_row_has_left_behind(eu: &Client) {
-    let setup = "create table patients (id uuid, country text, diagnosis text) residency homes(country);
+    let setup = "create table patients (id uuid, diagnosis text) locality regional by row;
         create table history (old text, r meridian_internal_region not null default gateway_region()) locality regional by row as r;
         create function log_row() returns trigger language plpgsql as 'begin insert into history values (old::text); return null; end';
         create function log_all() returns trigger language plpgsql as 'begin insert into history select o::text from o; return null; end';
-        insert into patients values (null, 'DE', 'secret')";
+        insert into patients values (null, 'secret')";
     run(eu, setup).await;
 
     for kind in
         ["for each row execute function log_row()", "referencing old table o execute function log_all()"]
     {
         run(eu, &format!("create trigger log after update on patients {kind}")).await;
-        refused(eu, "update patients set country = 'US', diagnosis = null", "42501", "several regions").await;
-        run(eu, "begin; update patients set diagnosis = null; update patients set country = 'US'").await;
+        refused(
+            eu,
+            "update patients set meridian_region = 'us-east', diagnosis = null",
+            "42501",
+            "several regions",
+        )
+        .await;
+        run(
+            eu,
+            "begin; update patients set diagnosis = null; update patients set meridian_region = 'us-east'",
+        )
+        .await;
         let stored = rows(eu, "select r, old like '%secret%' from history order by 1").await;
         assert_eq!(stored, "eu-west|t\nus-east|f");
         run(eu, "rollback; drop trigger log on patients").await;
     }
-    run(eu, "drop table history").await;
+
+    run(eu, "create trigger log after update on people for each row execute function log_row()").await;
+    run(eu, "insert into people (country) values ('DE')").await;
+    refused(eu, "update people set country = 'US' where country = 'DE'", "42501", "several regions").await;
+    run(eu, "delete from people where name is null; drop trigger log on people; drop table history").await;
 }
 
 /// Release 0.10 has made both kinds without being asked to.

@@ -104,6 +104,8 @@ async fn a_policy_may_name_a_super_region_as_a_home(eu: &Client) {
     run(eu, replace).await;
     assert_eq!(rows(eu, homes).await, "eu-west\neu-west");
 
+    refused(eu, "alter database shop drop super region old_world", "2BP01", "no longer belong").await;
+
     let denied = "create table denied (r text, land text) residency banned (r, land)";
     refused(eu, denied, "42704", r#"names region "old_world""#).await;
     run(eu, "drop table citizens; drop policy module worlds, banned").await;

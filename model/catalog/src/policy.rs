@@ -46,7 +46,8 @@ pub struct PolicyModuleDescriptor {
     /// The reshard that moves the rows of its tables from one version to the other; 0: none. No further table may use it meanwhile.
     #[prost(uint64, tag = "560")]
     pub reshard_id: u64,
-    /// The member that each super region in the settings stands for. An entry never changes, because rows are stored by it.
+    /// The member that each super region in the settings stands for. An entry stays while the settings name it, because rows
+    /// are stored by it.
     #[prost(btree_map = "string, string", tag = "1100")]
     pub homes: BTreeMap<String, String>,
 }
@@ -136,6 +137,18 @@ impl PolicyModuleDescriptor {
     pub fn same_policy(&self, other: &PolicyModuleDescriptor) -> bool {
         self.sha256 == other.sha256 && self.settings == other.settings
     }
+
+    /// The names of its settings, and the words of their values.
+    pub fn words(&self) -> impl Iterator<Item = &str> {
+        self.settings.iter().flat_map(|own| own.value.split([',', ' ']).chain([own.name.as_str()]))
+    }
+
+    /// The entries of `homes` that the version in force names.
+    pub fn named_homes(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = self.homes.iter().map(|(name, home)| (name.as_str(), home.as_str()));
+        all.filter(|(name, _)| self.words().any(|word| word == *name))
+    }
+
     /// The version that is in force.
     pub fn version(&self) -> PolicyVersion {
         let (sha256, settings) = (self.sha256.clone(), self.settings.clone());

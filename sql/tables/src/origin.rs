@@ -132,8 +132,8 @@ impl Origin {
                     return Err(refusal);
                 }
                 Err(refusal.with_hint(format!(
-                    "If the statement moves a row across a border, change the row's other columns in a statement of their own. \
-                     Or declare the function with SET {MAY_EXPORT} = on."
+                    "If the statement moves a row across a border, it may replace only ids and the row's region. \
+                     Otherwise declare the function with SET {MAY_EXPORT} = on."
                 )))
             }
             _ => Ok(()),

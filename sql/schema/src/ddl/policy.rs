@@ -229,6 +229,7 @@ async fn store(
         sha256: Sha256::digest(&code).to_vec(),
         code_bytes: u32::try_from(code.len()).unwrap_or(u32::MAX),
         settings,
+        homes: old.named_homes().map(|(name, home)| (name.to_owned(), home.to_owned())).collect(),
         ..old
     };
     let loaded = policy::load(new.clone(), code.to_vec()).await?.map_err(|e| {
@@ -256,16 +257,38 @@ async fn store(
     Ok(new)
 }
 
-/// Chooses a member for each super region that the settings name for the first time.
+/// Chooses a member for each super region that the settings name, unless `homes` has one.
 fn fix_homes(edit: &Editor<'_>, module: &mut PolicyModuleDescriptor) -> SqlResult<()> {
     let database = edit.database()?;
-    for setting in &module.settings {
-        for word in setting.value.split([',', ' ']).chain([setting.name.as_str()]) {
-            let home = database.home_named(word);
-            if home != word && !module.homes.contains_key(word) {
-                edit.snapshot().cluster_version.require(Feature::SuperRegionHomes)?;
-                module.homes.insert(word.to_owned(), home.to_owned());
-            }
+    for word in module.clone().words() {
+        let home = database.home_named(word);
+        if home != word && !module.homes.contains_key(word) {
+            edit.snapshot().cluster_version.require(Feature::SuperRegionHomes)?;
+            module.homes.insert(word.to_owned(), home.to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// Checks that a change of regions leaves each super region that a module names with the member that stores its rows.
+///
+/// # Errors
+/// 2BP01.
+pub fn check_homes(edit: &Editor<'_>, database_id: u32) -> SqlResult<()> {
+    let Some(database) = edit.snapshot().database_by_id(database_id) else { return Ok(()) };
+    let modules =
+        edit.snapshot().policy_modules().filter(|(_, own)| own.descriptor.database_id == database_id);
+    for module in modules.flat_map(|(_, own)| std::iter::once(own).chain(&own.other)) {
+        let has_left =
+            |(name, home): &(&str, &str)| !database.super_region(name).is_some_and(|own| own.contains(home));
+        if let Some((name, home)) = module.descriptor.named_homes().find(has_left) {
+            let text = format!(
+                "policy module \"{}\" stores the rows of super region \"{name}\" in \"{home}\", which would no longer belong to it",
+                module.descriptor.name
+            );
+            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text).with_hint(format!(
+                "First ALTER POLICY MODULE ... REPLACE with settings that name a region in place of {name}."
+            )));
         }
     }
     Ok(())

@@ -326,6 +326,7 @@ pub async fn alter(
     let job = changing.map(|(region, dropping)| ChangeRegion { database_id: id, region, dropping });
     let before = edit.catalog.snapshot.clone();
     Box::pin(check_and_write(edit, domiciles, &premises, (id, &*old), database, job)).await?;
+    super::policy::check_homes(edit, id)?;
     refuse_side_effects(edit, &before, id, change)
 }
 

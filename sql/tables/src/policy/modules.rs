@@ -51,9 +51,9 @@ impl PolicyModule {
         regions: &[&str],
     ) -> policies::Result<Vec<Decision>> {
         let position = |home: &str| regions.iter().position(|region| *region == home);
-        let homes = self.descriptor.homes.iter().filter(|(name, _)| position(name).is_none());
+        let homes = self.descriptor.named_homes().filter(|(name, _)| position(name).is_none());
         let (names, members): (Vec<&str>, Vec<usize>) =
-            homes.filter_map(|(name, home)| Some((name.as_str(), position(home)?))).unzip();
+            homes.filter_map(|(name, home)| Some((name, position(home)?))).unzip();
 
         let in_member = |decision| match decision {
             Decision::Live(at) if at >= regions.len() => Decision::Live(members[at - regions.len()]),

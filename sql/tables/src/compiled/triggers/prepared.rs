@@ -13,7 +13,6 @@ use datum::{Datum, value_format};
 use parking_lot::Mutex;
 use planner::bind::views::{BoundCondition, bind_condition};
 use planner::callee::Callee;
-use planner::parse::{parse_expr, stored::column_names};
 use planner::plan::Check;
 use planner::{CatalogView, Scalar, TableRef, routine};
 use std::collections::HashMap;
@@ -35,7 +34,7 @@ pub(super) struct TableTriggers {
     /// Of a partition whose triggers may change new rows.
     pub bound: Option<Check>,
     homes: Homes,
-    /// The positions of the fields whose old values must not follow a row across a border: all but ids and the region's inputs.
+    /// The positions of the fields whose old values must not follow a row across a border: all but ids and the region.
     private: Vec<usize>,
 }
 
@@ -175,13 +174,10 @@ impl TableTriggers {
 /// See `TableTriggers::private`. `region` is the position of the region column.
 fn private_fields(table: &TableRef, region: usize, fields: &[usize], catalog: &SessionCatalog) -> Vec<usize> {
     let own = &*table.descriptor;
-    let computed = own.columns[region].generated_sql.as_deref().and_then(|sql| parse_expr(sql).ok());
-    let inputs = computed.as_ref().map(column_names).unwrap_or_default();
-
     let is_private = |at: &usize| {
         let name = &own.columns[*at].name;
         let is_open = |domicile| are_open_ids(&catalog.snapshot, (own, domicile), std::slice::from_ref(name));
-        *at != region && !inputs.contains(name) && !own.primary.domiciles().into_iter().all(is_open)
+        *at != region && !own.primary.domiciles().into_iter().all(is_open)
     };
     fields.iter().copied().filter(is_private).collect()
 }
