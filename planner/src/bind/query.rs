@@ -386,6 +386,15 @@ impl Binder<'_> {
         }
         Ok(has_step.then(|| LockStep { is_limited, ..LockStep::default() }))
     }
+
+    /// Whether a locking clause with these names covers a table of the tree.
+    fn names_scan(&self, rel: &Rel, of: &[&str]) -> bool {
+        match &rel.kind {
+            RelKind::Scan(scan) => of.is_empty() || of.contains(&&*self.locked_name(scan)),
+            _ => rel.inputs().into_iter().any(|input| self.names_scan(input, of)),
+        }
+    }
+
     fn lock_scans(
         &mut self,
         rel: &mut Rel,
@@ -408,10 +417,13 @@ impl Binder<'_> {
                     self.restrict_locked(&table, role, rel)?;
                 }
             }
-            RelKind::Aggregate(_)
-            | RelKind::SetOp { .. }
-            | RelKind::CteScan { .. }
-            | RelKind::Recursive { .. } => {}
+            RelKind::Aggregate(_) | RelKind::SetOp { .. } => {
+                if self.names_scan(rel, of) {
+                    let what = "locking the rows of a subquery with aggregates, UNION, INTERSECT or EXCEPT";
+                    return Err(PlanError::not_supported(what).with_hint("Name the tables to lock by OF."));
+                }
+            }
+            RelKind::CteScan { .. } | RelKind::Recursive { .. } => {}
             _ => {
                 for input in rel.inputs_mut() {
                     self.lock_scans(input, lock, of, found)?;

@@ -44,4 +44,8 @@ UPDATE shares SET k = (SELECT k FROM shares) WHERE id = 99
 UPDATE shares SET k = (SELECT k FROM shares) WHERE id = 1
 UPDATE shares SET k = k WHERE id = 99 RETURNING (SELECT k FROM shares)
 UPDATE shares SET k = k WHERE id = 1 RETURNING (SELECT k FROM shares)
+-- Rows that cannot be locked are refused.
+SELECT id FROM (SELECT id FROM shares UNION ALL SELECT id FROM askers) u FOR UPDATE
+SELECT s.id FROM shares s, (SELECT max(k) FROM askers) m FOR UPDATE
+SELECT s.id FROM shares s, (SELECT max(k) FROM askers) m FOR UPDATE OF s
 DROP VIEW known_shares, tenths; DROP TABLE shares, askers
