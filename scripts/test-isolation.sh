@@ -14,7 +14,7 @@ spec_seconds_max=${SPEC_SECONDS_MAX:-600}
 
 specs=("$@")
 if [ $# = 0 ]; then
-  mapfile -t specs < <(basename -s .spec "$tests"/specs/*.spec | grep -vxFf <(sed -n 's/^\([a-z][a-z0-9-]*\) .*/\1/p' scripts/isolation-differences.txt))
+  mapfile -t specs < <(basename -s .spec "$tests"/specs/*.spec | grep -vxFf <(grep -v '^#' scripts/isolation-differences.txt | xargs -n 1))
 fi
 
 make_work isolation
@@ -23,11 +23,14 @@ server=${url:?}
 server=${server%\?*}
 mkdir -p "$outputs"
 
+# Meridian words the cause of these errors differently.
+normalised() { sed -E 's/(could not serialize access|could not obtain lock on row).*/\1/' "$1"; }
+
 # A spec may have several expected outputs.
 is_expected() { # SPEC
   local expected
   for expected in "$tests/expected/$1.out" "$tests/expected/$1"_?.out; do
-    if cmp -s "$expected" "$outputs/$1.out"; then return 0; fi
+    if [ -e "$expected" ] && cmp -s <(normalised "$expected") <(normalised "$outputs/$1.out"); then return 0; fi
   done
   return 1
 }
