@@ -223,6 +223,10 @@ pub struct Join {
 }
 
 impl Join {
+    pub fn looks_up_with_locks(&self) -> bool {
+        self.strategy == JoinStrategy::Lookup && self.right.locks_rows()
+    }
+
     /// The position of the side that is read only as far as the join's rows are asked for.
     pub fn streamed_side(&self) -> Option<usize> {
         match self.strategy {
@@ -783,6 +787,12 @@ impl Rel {
     /// One row without columns.
     pub fn one_row() -> Rel {
         Rel { rows: 1.0, ..Rel::new(RelKind::Values(vec![Vec::new()]), Vec::new()) }
+    }
+
+    /// Whether a scan of the tree has a lock. It does not look into the subqueries of expressions.
+    pub fn locks_rows(&self) -> bool {
+        matches!(&self.kind, RelKind::Scan(scan) if scan.lock.is_some())
+            || self.inputs().into_iter().any(Rel::locks_rows)
     }
 
     /// Puts a lock step on top.

@@ -2,7 +2,8 @@
 //! neither folded nor sent to a cell.
 
 use crate::scalar::Scalar;
-use datum::format::locale::{Category, is_read_by, of_session};
+use datum::format::locale::{Category, of_session};
+use datum::format::may_read_locale;
 use datum::{Datum, DatumError, EvalContext, TypeId};
 
 fn is_money(ty: TypeId) -> bool {
@@ -16,7 +17,7 @@ pub(crate) fn reads_locale(scalar: &Scalar) -> bool {
         | Scalar::CastArray { arg, ty, .. }
         | Scalar::CastViaText { arg, ty } => is_money(arg.ty().id) != is_money(ty.id),
         Scalar::Call { function, args, .. }
-            if is_read_by(function, args.last().and_then(Scalar::as_const).and_then(Datum::as_str)) =>
+            if may_read_locale(function, args.last().and_then(Scalar::as_const).and_then(Datum::as_str)) =>
         {
             true
         }

@@ -107,7 +107,7 @@ impl LateSets {
         if is_needed || clauses.order.is_empty() || matches!(s.distinct, Some(Distinct::All)) {
             return LateSets::default();
         }
-        LateSets::of(std::mem::take(&mut clauses.set_calls), &mut clauses.targets)
+        LateSets::of(std::mem::take(&mut clauses.set_calls), clauses.targets.iter_mut().map(|t| &mut t.expr))
     }
 }
 

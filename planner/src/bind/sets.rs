@@ -4,7 +4,6 @@
 //! sort. All others are expanded after these, and before LIMIT. Until then a placeholder stands for each call.
 
 use super::Binder;
-use super::query::Target;
 use super::same::same;
 use crate::plan::{Column, ProjectItem, Rel, RelKind, SetCall, SetFunction};
 use crate::rules::{calls_volatile, ids, used};
@@ -93,13 +92,11 @@ pub(super) struct LateSets {
 
 impl LateSets {
     /// Leaves NULL in place of the targets that need the calls.
-    pub fn of(calls: Calls, targets: &mut [Target]) -> LateSets {
+    pub fn of<'e>(calls: Calls, targets: impl Iterator<Item = &'e mut Scalar>) -> LateSets {
         let mut late = Vec::new();
-        for (position, target) in
-            targets.iter_mut().enumerate().filter(|(_, own)| names_set(&own.expr, &calls))
-        {
-            let null = Scalar::Const { value: datum::Datum::Null, ty: target.expr.ty() };
-            let mut expr = std::mem::replace(&mut target.expr, null);
+        for (position, target) in targets.enumerate().filter(|(_, own)| names_set(own, &calls)) {
+            let null = Scalar::Const { value: datum::Datum::Null, ty: target.ty() };
+            let mut expr = std::mem::replace(target, null);
             fill_placeholders(&mut expr, &|_| true);
             late.push((position, expr));
         }

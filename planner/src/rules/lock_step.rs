@@ -241,8 +241,11 @@ impl Rules<'_, '_> {
         let rel =
             Rel::new(RelKind::Scan(Box::new(scan)), bound.fetch.iter().zip(columns).map(column).collect());
 
+        // The session's `enable_indexscan` must not decide which rows are locked.
         let needed: HashSet<usize> = std::mem::take(&mut self.needed);
+        let allows_indexes = std::mem::replace(&mut self.methods.index_scan, true);
         let lookup = self.choose(rel, Wanted::All)?.plan;
+        self.methods.index_scan = allows_indexes;
         self.needed.extend(needed);
         Ok(all_scans(&lookup, &reads_points).then_some(lookup))
     }

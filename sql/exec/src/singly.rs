@@ -8,7 +8,7 @@ use crate::rows::{Node, Row, RowStream, each, only};
 use crate::scope::Scope;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
-use planner::plan::{Join, JoinStrategy, Rel, RelKind};
+use planner::plan::{Rel, RelKind};
 use planner::rules::effects::{acts, has_effect, reads_sequence};
 use planner::rules::is_volatile;
 
@@ -26,16 +26,9 @@ pub(crate) fn yields_singly(rel: &Rel, scope: &Scope) -> bool {
         }
         RelKind::Limit { input, .. } | RelKind::ProjectSet { input, .. } => yields_singly(input, scope),
         RelKind::Apply(apply) => scope.rows_wanted.is_some() && yields_singly(&apply.input, scope),
-        RelKind::Join(join) => scope.rows_wanted.is_some() && looks_up_with_locks(join),
+        RelKind::Join(join) => scope.rows_wanted.is_some() && join.looks_up_with_locks(),
         _ => false,
     }
-}
-
-pub(crate) fn looks_up_with_locks(join: &Join) -> bool {
-    fn locks(rel: &Rel) -> bool {
-        matches!(&rel.kind, RelKind::Scan(scan) if scan.lock.is_some()) || rel.inputs().into_iter().any(locks)
-    }
-    join.strategy == JoinStrategy::Lookup && locks(&join.right)
 }
 
 /// The scope of an operator's inputs.

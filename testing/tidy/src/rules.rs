@@ -128,7 +128,7 @@ pub const MODULES_IN_CIRCLES: &[(&str, usize)] = &[
     ("planner", 74),
     ("router", 28),
     ("schema", 39),
-    ("tables", 17),
+    ("tables", 16),
     ("txn", 24),
     ("virtual-catalog", 20),
 ];

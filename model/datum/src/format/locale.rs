@@ -3,8 +3,7 @@
 //! Only the signs, separators and names of C and English are known. Sessions may set any locale, because dumps and drivers do so without
 //! needing it. A conversion that would follow another one fails, since `12,50` would silently become 1250.
 
-use super::{datetime, number};
-use crate::{DatumError, EvalContext, Function, TypeId};
+use crate::{DatumError, EvalContext};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Category {
@@ -47,15 +46,4 @@ pub fn of_session(ctx: &EvalContext, category: Category) -> Result<Locale, Datum
             "this conversion is not supported while {setting} is \"{name}\"; set it to \"C\" or \"en_US.UTF-8\""
         ))),
     }
-}
-
-/// Whether a call may read one of the locales. `template`: its last argument, if that is a constant.
-pub fn is_read_by(function: &Function, template: Option<&str>) -> bool {
-    let follows_locale: fn(&str) -> bool = match (function.name, function.args) {
-        ("to_number", _) => number::follows_locale,
-        ("to_char", [value, _]) if value.category() == 'N' => number::follows_locale,
-        ("to_char" | "to_date" | "to_timestamp", [_, TypeId::TEXT]) => datetime::follows_locale,
-        _ => return false,
-    };
-    template.is_none_or(follows_locale)
 }

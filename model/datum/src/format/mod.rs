@@ -7,6 +7,19 @@ pub mod locale;
 pub mod number;
 pub mod parse;
 
+use crate::{Function, TypeId};
+
+/// Whether a call may read one of the locales. `template`: its last argument, if that is a constant.
+pub fn may_read_locale(function: &Function, template: Option<&str>) -> bool {
+    let follows_locale: fn(&str) -> bool = match (function.name, function.args) {
+        ("to_number", _) => number::follows_locale,
+        ("to_char", [value, _]) if value.category() == 'N' => number::follows_locale,
+        ("to_char" | "to_date" | "to_timestamp", [_, TypeId::TEXT]) => datetime::follows_locale,
+        _ => return false,
+    };
+    template.is_none_or(follows_locale)
+}
+
 /// `st`, `nd`, `rd` or `th` after a number's last digits.
 pub(crate) fn ordinal(digits: &str, upper: bool) -> &'static str {
     let mut last = digits.bytes().rev();

@@ -40,7 +40,7 @@ pub(super) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
     let batched = Batched::of(join, scope)?;
     let meter = scope.run.ctx.profile.as_ref().map(|profile| Meter::new(profile, &join.right));
     let joiner = Arc::new(Joiner { join: join.clone(), batched, scope: scope.clone(), meter });
-    let rows_wanted = scope.rows_wanted.filter(|_| crate::singly::looks_up_with_locks(join));
+    let rows_wanted = scope.rows_wanted.filter(|_| join.looks_up_with_locks());
     scope.node("LookupJoin", rel, &[&join.left], move |inputs| {
         let blocks = Blocks {
             joiner: joiner.clone(),

@@ -10,7 +10,7 @@ use crate::session::config::settings::Settings;
 use catalog::{DatabaseDescriptor, RoleDescriptor};
 use kv::Timestamp;
 use planner::parse::ddl::IsolationLevel;
-use planner::plan::{Plan, PlanKind, Rel, RelKind};
+use planner::plan::{Plan, PlanKind, Rel};
 use schema::{Publisher, Use};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::host::Host;
@@ -216,16 +216,12 @@ pub(crate) fn forbid_restart_of(host: Option<&Host>) {
 }
 
 fn is_locking_query(plan: &Plan) -> bool {
-    fn locks(rel: &Rel) -> bool {
-        matches!(&rel.kind, RelKind::Scan(scan) if scan.lock.is_some()) || rel.inputs().into_iter().any(locks)
-    }
-
     let source: &Rel = match &plan.kind {
         PlanKind::Query(rel) if !plan.read_only => rel,
         PlanKind::CopyTo(copy) if !plan.read_only => &copy.source,
         _ => return false,
     };
-    locks(source) || plan.ctes.iter().any(|cte| locks(&cte.rel))
+    source.locks_rows() || plan.ctes.iter().any(|cte| cte.rel.locks_rows())
 }
 
 #[cfg(test)]
