@@ -20,6 +20,7 @@ use datafusion_physical_plan::ExecutionPlan;
 use datafusion_physical_plan::sorts::sort::SortExec;
 use datum::{Datum, SqlType, TypeId};
 use futures::{StreamExt, TryStreamExt, stream};
+use planner::calls::Calls;
 use planner::plan::SortKey;
 use planner::{Scalar, eval_in};
 use std::sync::Arc;
@@ -127,6 +128,9 @@ impl Sort {
             Some(_) => read.rows < widths::ROWS_MAX && read.bytes < bytes,
             None => read.bytes < limit_bytes / SAMPLE_PARTS && memory.try_resize(read.bytes).is_ok(),
         };
+        // Volatile calls yield one row at a time, and the merge of so many batches would need more memory than their rows.
+        let is_singly = scope.run.plan.calls == Calls::Volatile;
+        let input = if is_singly { widths::joined(input, widths::ROWS_MAX, bytes) } else { input };
         let sample = Sample::read(widths::cut(input, bytes), goes_on).await?;
 
         let may_spill = task.runtime_env().disk_manager.tmp_files_enabled();
