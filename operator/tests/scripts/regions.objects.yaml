@@ -772,6 +772,8 @@ spec:
         - --spill-dir=/tmp/spill
         - --drain-timeout=20
         env:
+        - name: MERIDIAN_SHARED_ADDRESS
+          value: "true"
         - name: MERIDIAN_POLICY_CACHE
           value: /tmp/policy-cache
         - name: MERIDIAN_ROUTER_MEMORY
@@ -948,6 +950,8 @@ spec:
         - --spill-dir=/tmp/spill
         - --drain-timeout=20
         env:
+        - name: MERIDIAN_SHARED_ADDRESS
+          value: "true"
         - name: MERIDIAN_POLICY_CACHE
           value: /tmp/policy-cache
         - name: MERIDIAN_ROUTER_MEMORY
