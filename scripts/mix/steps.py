@@ -19,9 +19,11 @@ DEFINITIONS = [
     f"insert into {{s}}.job select n, n % 5, n * 37 % 1000 from generate_series(0, {LOCKING_STATEMENTS * ROWS - 1}) n",
     "create table {s}.calls (id int)",
     "create function {s}.call() returns bigint language sql as 'insert into {s}.calls values (1) returning 1'",
-    "create function {s}.is_locked(wanted int) returns bool language plpgsql as $$ begin"
-    " perform from {s}.job where id = wanted for update nowait; return false;"
-    " exception when lock_not_available then return true; end $$",
+    (
+        "create function {s}.is_locked(wanted int) returns bool language plpgsql as $$ begin"
+        " perform from {s}.job where id = wanted for update nowait; return false;"
+        " exception when lock_not_available then return true; end $$"
+    ),
 ]
 
 # Conditions on the job `j` that discard some rows, each after the joins that it needs.
