@@ -51,7 +51,7 @@ pub enum Grouping {
 pub struct Unmatched {
     pub columns: BTreeSet<String>,
     pub domiciles: BTreeSet<String>,
-    /// Those of `domiciles` by which the module keeps rows out, instead of placing them there.
+    /// The names in `domiciles` by which the module keeps rows out, instead of placing them there.
     pub denied: BTreeSet<String>,
     /// Not all names were tried, because the time ran out or the module did not start.
     pub is_partial: bool,

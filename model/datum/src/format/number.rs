@@ -70,7 +70,7 @@ struct Template {
     exponent: bool,
     /// It has `D` or `G`, which follow `lc_numeric`.
     has_separator: bool,
-    /// What `L` prints, if not a space.
+    /// The currency symbol that `L` prints. Without one it prints a space.
     currency: Option<char>,
 }
 
