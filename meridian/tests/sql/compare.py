@@ -2,7 +2,7 @@
 """Runs psql scripts against two servers and shows the statements that they answer differently.
 
 Usage: compare.py [--out DIR] [--setup FILE.sql] ORACLE_URL SUBJECT_URL FILE.sql ...
-       compare.py --count [--out DIR] [--cache DIR] ORACLE_URL SUBJECT_URL FILE.sql ...
+       compare.py --count [--out DIR] [--cache DIR] [--accepted FILE] ORACLE_URL SUBJECT_URL FILE.sql ...
 
 Made for PostgreSQL's own regression tests (src/test/regress/sql). Each file runs in one psql a side, in a new database (the
 URLs name one to connect to first) in which the set-up has run. A statement is
@@ -16,7 +16,8 @@ Rows of a query without ORDER BY may come in any order. EXPLAIN is not compared.
 differences; what is printed is the score of each script, then the most frequent errors of the subject.
 
 --count prints the measure of docs/internals/testing.md instead, whose rules are in measure.py. Neither server may have a database `regression`.
---cache keeps the oracle's answers. `make test-all ONLY=regress` starts both servers and calls this.
+--cache keeps the oracle's answers. With --accepted, it fails if a statement succeeds with other rows and FILE does not list it.
+`make test-all ONLY=regress` starts both servers and calls this.
 """
 import argparse, collections, os, pathlib, re, time
 import measure, psql_scripts
@@ -63,6 +64,7 @@ def judge(sql, oracle, subject):
 def arguments():
     args = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     args.add_argument("--count", action="store_true")
+    args.add_argument("--accepted", type=pathlib.Path)
     args.add_argument("--cache", type=pathlib.Path)
     args.add_argument("--out", type=pathlib.Path)
     args.add_argument("--setup", type=pathlib.Path)

@@ -2,9 +2,12 @@
 
 A statement is left out if it matches LEFT_OUT, or if PostgreSQL answers it otherwise once those are gone. The subject has no say in
 that. Both servers then get the same set-up and the same script, without the statements that match.
+
+The worst difference is one without an error: both servers succeed, with other rows. Such a statement must be in the list of accepted
+differences, unless it merely follows from a refusal. To tell, PostgreSQL runs the script again, and fails where the subject failed.
 """
-import collections, hashlib, json, re, time
-import psql_scripts
+import collections, hashlib, json, re, sys, time
+import accepted, psql_scripts
 
 DEFINES = r"\b(create|alter|drop|comment on) (or replace )?"
 # Patterns over `Statement.words`, so neither comments nor strings match.
@@ -15,14 +18,19 @@ LEFT_OUT = {
     "rules": rf"{DEFINES}rule\b",
     "large objects": r"\blo(_\w+|read|write) ?\(|\blarge object\b|\bpg_largeobject|\blo_compat_privileges\b|^\\lo_",
     # Columns are often called `path` or `line`, so these two count only where a type stands.
-    "geometry": r"\b(point|lseg|box|circle|polygon)\b|::(path|line)\b|^create (temp )?table .*\w (path|line) ?[,)]",
+    "geometry": r"\b(lseg|box|circle|polygon)\b|::(path|line)\b|^create (temp )?table .*\w (path|line) ?[,)]",
     "XML": r"\bxml|_to_xml|\bxpath",
     "dictionaries in files": r"\b(ispell|hunspell|synonym|thesaurus)",
 }
 # These commands of psql ask the server nothing, and are no statements.
 PSQL_ALONE = re.compile(r"\\(a|c|connect|echo|else|endif|getenv|if|pset|quit|set|t|unset|x)\b")
 # Loading these takes longer than most scripts, so it is done only for those that name them.
-LARGE_TABLES = ("onek", "tenk")
+LARGE_TABLES = {"onek": "onek", "onek2": "onek2", "tenk1": "tenk[12]", "tenk2": "tenk2"}
+# The script `create_index` makes these for the scripts after it.
+COMMON_INDEX = re.compile(r"create index (onek|tenk)\w+ on ")
+FAILING = psql_scripts.Statement("SELECT 1 / 0;")
+# The classes of statements for which both servers succeed with other rows. All but the first two are sections of the list.
+OTHER_ROWS = ("unlisted", "after a refusal", "open", "documented", "faults")
 # What PostgreSQL's own runner has: the name of the database, and how psql is called.
 DATABASE = "regression"
 OPTIONS = ["-q", "-v", "HIDE_TABLEAM=on", "-v", "HIDE_TOAST_COMPRESSION=on"]
@@ -58,9 +66,15 @@ def setup_of(file, statements):
         is_first = any(s.words.startswith("create extension") for s in statements)
         return [] if is_first else [psql_scripts.Statement(f'CREATE EXTENSION "{extension}";')]
     common = file.with_name("test_setup.sql")
-    setup = psql_scripts.read(common) if common.exists() else []
-    unused = [table for table in LARGE_TABLES if not any(table in s.words for s in statements)]
-    return [s for s in setup if not any(table in s.words for table in unused)]
+    if file == common or not common.exists():
+        return []
+
+    setup = psql_scripts.read(common)
+    if file.stem != "create_index":
+        setup += [s for s in psql_scripts.read(file.with_name("create_index.sql")) if COMMON_INDEX.match(s.words)]
+    script = " ".join(s.text for s in statements).lower()
+    unused = [table for table, users in LARGE_TABLES.items() if not re.search(users, script)]
+    return [s for s in setup if not any(re.search(rf"\b{table}\b", s.words) for table in unused)]
 
 
 def answers(url, setup, statements):
@@ -80,6 +94,20 @@ def cached_answers(url, setup, statements, cache):
     return json.loads(file.read_text())
 
 
+def is_ordered(words):
+    """Whether the statement or one of its subqueries has an ORDER BY. That of a window or an aggregate orders no rows."""
+    while inner := re.search(r"\(([^()]*)\)", words):
+        is_ordered_query = "order by" in inner[1] and re.match(r" *(select|with|values|table|\[\])", inner[1])
+        if is_ordered_query:
+            return True
+        words = words[: inner.start()] + "[]" + words[inner.end() :]
+    return "order by" in words or words.startswith("\\d")
+
+
+def has_failed(output):
+    return output is None or bool(re.search(r"^(ERROR|FATAL):", output, re.M))
+
+
 def compared(statement, output):
     """What has to be alike: rows, warnings and the first line of an error. Rows are sorted unless the statement orders them."""
     if output is None:
@@ -91,32 +119,60 @@ def compared(statement, output):
     remarks = r"DETAIL|HINT|NOTICE|INFO" + ("|CONTEXT|WARNING" if "ERROR:" in output else "")
     output = re.sub(rf"^({remarks}):.*\n(?:(?!ERROR:|WARNING:)\S.*\n)*", "", output, flags=re.M)
     lines = [line.rstrip() for line in output.strip().splitlines()]
-    return lines if "order by" in statement.words or statement.words.startswith("\\d") else sorted(lines)
+    return lines if is_ordered(statement.words) else sorted(lines)
 
 
-def count(file, args):
-    """How many statements of the script are alike, different and left out. Writes the latter two to `args.out`."""
+def rows_of(statement, output):
+    """As `compared`, without the warnings."""
+    lines = compared(statement, output)
+    return lines and [line for line in lines if not line.startswith("WARNING:")]
+
+
+def with_refusals(statements, wanted, got):
+    """The statements, with a failing one in the place of each that failed only in the subject."""
+    return [FAILING if has_failed(g) and not has_failed(w) else s for s, w, g in zip(statements, wanted, got)]
+
+
+def count(file, args, listed):
+    """How many statements of the script are in each class. Writes those that are not alike to `args.out`."""
     statements = psql_scripts.read(file)
     setup = setup_of(file, statements)
-    kept = without_needs(setup), without_needs(statements)
+    kept_setup, kept = without_needs(setup), without_needs(statements)
     whole = cached_answers(args.oracle, setup, statements, args.cache)
-    wanted = cached_answers(args.oracle, *kept, args.cache)
-    got = answers(args.subject, *kept)
+    wanted = cached_answers(args.oracle, kept_setup, kept, args.cache)
+    got = answers(args.subject, kept_setup, kept)
+    after_refusals = cached_answers(args.oracle, kept_setup, with_refusals(kept, wanted, got), args.cache)
 
     counts, differences, left_out = collections.Counter(), [], []
     reasons = needs(setup + statements)[len(setup) :]
-    for statement, reason, *outputs in zip(statements, reasons, whole, wanted, got):
+    ids = accepted.ids_of([s.text for s in statements])
+    for statement, statement_id, reason, in_whole, in_oracle, in_subject, in_refusing in zip(
+        statements, ids, reasons, whole, wanted, got, after_refusals
+    ):
         if PSQL_ALONE.match(statement.words):
             continue
-        in_whole, in_oracle, in_subject = (compared(statement, output) for output in outputs)
-        if reason or in_oracle is None or in_oracle != in_whole:
+        if reason or in_oracle is None or compared(statement, in_oracle) != compared(statement, in_whole):
             counts["left out"] += 1
             left_out.append(f"==== left out ({reason or 'depends on the others'}): {statement.text}\n")
-        elif in_subject == in_oracle:
+            continue
+
+        counts["counted"] += 1
+        if compared(statement, in_subject) == compared(statement, in_oracle):
             counts["alike"] += 1
+            continue
+
+        rows = rows_of(statement, in_subject)
+        if in_subject is None:
+            kind = "unanswered"
+        elif has_failed(in_oracle) or has_failed(in_subject) or rows == rows_of(statement, in_oracle):
+            kind = "different"
+        elif rows == rows_of(statement, in_refusing):
+            kind = "after a refusal"
         else:
-            counts["different"] += 1
-            differences.append(f"==== different: {statement.text}\n---- wanted\n{outputs[1]}---- got\n{outputs[2]}\n")
+            kind = accepted.section_of(listed, name_of(file), statement_id, statement.words) or "unlisted"
+        counts[kind] += 1
+        differences.append(f"==== {kind} {statement_id}: {statement.text}\n---- wanted\n{in_oracle}---- got\n{in_subject}\n")
+
     if args.out:
         args.out.mkdir(parents=True, exist_ok=True)
         (args.out / (name_of(file) + ".txt")).write_text("".join(differences + left_out))
@@ -124,18 +180,27 @@ def count(file, args):
 
 
 def print_row(name, counts, start):
-    alike, counted = counts["alike"], counts["alike"] + counts["different"]
+    alike, counted = counts["alike"], counts["counted"]
     # Rounded down, so that 95.0 means at least 95.
     share = f"{1000 * alike // counted / 10:.1f}" if counted else "-"
-    print(f"{name:32}{alike:7}{counted:7}{share:>7}{counts['left out']:10}{time.monotonic() - start:6.0f}", flush=True)
+    other_rows = sum(counts[kind] for kind in OTHER_ROWS)
+    figures = f"{alike:7}{counted:7}{share:>7}{counts['left out']:10}{other_rows:12}{counts['unlisted']:10}"
+    print(f"{name:32}{figures}{time.monotonic() - start:6.0f}", flush=True)
 
 
 def main(args):
-    print(f"{'script':32}{'alike':>7}{'of':>7}{'%':>7}{'left out':>10}{'s':>6}")
+    listed = accepted.read(args.accepted) if args.accepted else []
+    print(f"{'script':32}{'alike':>7}{'of':>7}{'%':>7}{'left out':>10}{'other rows':>12}{'unlisted':>10}{'s':>6}")
     total, first_start = collections.Counter(), time.monotonic()
     for file in args.files:
         start = time.monotonic()
-        counts = count(file, args)
+        counts = count(file, args, listed)
         print_row(name_of(file), counts, start)
         total += counts
     print_row("total", total, first_start)
+
+    print("Both servers succeed with other rows:", ", ".join(f"{total[kind]} {kind}" for kind in OTHER_ROWS))
+    if total["unanswered"]:
+        sys.exit(f"A session ended early, and {total['unanswered']} statements got no answer.")
+    if args.accepted and total["unlisted"]:
+        sys.exit(f"Fix the unlisted ones, or add them to {args.accepted}. Search for '==== unlisted' in {args.out}.")

@@ -1,5 +1,5 @@
 """Cuts a psql script into statements, and runs them so that the output of each is known."""
-import contextlib, os, pathlib, re, subprocess, tempfile, typing
+import contextlib, functools, os, pathlib, re, subprocess, tempfile, typing
 
 TIMEOUT_S = 600
 MARK = "@@%d@@"
@@ -21,6 +21,7 @@ class Statement(typing.NamedTuple):
         return words(self.text)
 
 
+@functools.cache
 def words(text):
     """The text in lower case and on one line, without comments, and with nothing in its strings."""
 
@@ -83,8 +84,9 @@ def run(url, statements, options):
         script = f"\\echo {MARK % 0}\n"
         for number, statement in enumerate(statements, 1):
             text = statement.text
-            if statement.data:
-                # psql takes the data of a COPY that fails for SQL. In a file of their own they cannot run into the next statement.
+            if COPY_IN.search(statement.words):
+                # psql takes the data of a COPY that fails for SQL, and SQL for the data of one that should have failed.
+                # In a file of its own, neither runs into the next statement.
                 own = pathlib.Path(folder, str(number))
                 own.write_text(text + statement.data + "\n")
                 text = f"\\i {own}"
