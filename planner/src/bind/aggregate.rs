@@ -36,6 +36,42 @@ pub struct SelectState {
     pub scope: usize,
 }
 
+/// The window of that name in a WINDOW clause, with the clauses that it inherits.
+fn named_window(name: &str, windows: &[(String, WindowSpec)], at: usize) -> Result<WindowSpec> {
+    let Some((_, spec)) = windows.iter().find(|(own, _)| own == name) else {
+        return error(PlanErrorKind::UndefinedObject(format!("window \"{name}\" does not exist")), at);
+    };
+    completed_window(spec, windows)
+}
+
+/// Adds PARTITION BY and ORDER BY from the chain of windows that `spec` is based on.
+fn completed_window(spec: &WindowSpec, windows: &[(String, WindowSpec)]) -> Result<WindowSpec> {
+    let mut spec = spec.clone();
+    let mut candidates = windows;
+    while let Some(name) = spec.base.take() {
+        let Some(position) = candidates.iter().position(|(own, _)| *own == name) else {
+            return error(PlanErrorKind::UndefinedObject(format!("window \"{name}\" does not exist")), spec.at);
+        };
+        let base = &candidates[position].1;
+        let overridden = if !spec.partition_by.is_empty() {
+            Some("PARTITION BY")
+        } else {
+            (!spec.order_by.is_empty() && !base.order_by.is_empty()).then_some("ORDER BY")
+        };
+        if let Some(clause) = overridden {
+            let what = format!("cannot override {clause} clause of window \"{name}\"");
+            return error(PlanErrorKind::WindowingError(what), spec.at);
+        }
+
+        spec.partition_by.clone_from(&base.partition_by);
+        spec.order_by.extend(base.order_by.iter().cloned());
+        spec.base.clone_from(&base.base);
+        // A window of the WINDOW clause can name only an earlier one.
+        candidates = &candidates[..position];
+    }
+    Ok(spec)
+}
+
 impl Binder<'_> {
     pub(super) fn state(&mut self) -> &mut SelectState {
         if self.selects.is_empty() {
@@ -52,6 +88,19 @@ impl Binder<'_> {
     /// Binds with aggregates and window functions refused.
     pub(super) fn plain_expr(&mut self, e: &Expr, place: &'static str) -> Result<Scalar> {
         self.in_plain_place(place, |binder| binder.expr(e))
+    }
+
+    /// Binds the parts of a conditional expression. A set-returning function there would multiply the rows whichever branch applies.
+    pub(super) fn in_conditional<T>(&mut self, place: &'static str, bind: impl FnOnce(&mut Self) -> T) -> T {
+        if self.views.is_inside() || self.selects.is_empty() {
+            return bind(self);
+        }
+
+        let saved = self.state().no_sets;
+        self.state().no_sets = saved.or(Some(place));
+        let out = bind(self);
+        self.state().no_sets = saved;
+        out
     }
 
     /// As `plain_expr`, but set-returning functions are allowed.
@@ -370,26 +419,13 @@ impl Binder<'_> {
             None => None,
         };
         self.state().no_windows = Some("window definitions");
-        let mut spec = match &call.over {
-            Some(Over::Spec(s)) => s.clone(),
-            Some(Over::Name(n)) => self.named_window(n, at)?,
+        self.check_window_call(&function, call, at)?;
+        let windows = &self.state().named_windows;
+        let spec = match &call.over {
+            Some(Over::Spec(spec)) => completed_window(spec, windows)?,
+            Some(Over::Name(name)) => named_window(name, windows, at)?,
             None => return Err(PlanError::internal("a window call without OVER")),
         };
-        if let Some(base) = spec.base.take() {
-            let inherited = self.named_window(&base, at)?;
-            if !spec.partition_by.is_empty() {
-                let what = format!("cannot override PARTITION BY clause of window \"{base}\"");
-                return error(PlanErrorKind::WindowingError(what), at);
-            }
-            if !spec.order_by.is_empty() && !inherited.order_by.is_empty() {
-                let what = format!("cannot override ORDER BY clause of window \"{base}\"");
-                return error(PlanErrorKind::WindowingError(what), at);
-            }
-            spec.partition_by = inherited.partition_by;
-            if spec.order_by.is_empty() {
-                spec.order_by = inherited.order_by;
-            }
-        }
         let mut partition = spec
             .partition_by
             .iter()
@@ -416,12 +452,22 @@ impl Binder<'_> {
         self.state().windows.push((id, call, partition, order));
         Ok(self.value_of_call(id, ty, &outcome))
     }
-    fn named_window(&mut self, name: &str, at: usize) -> Result<WindowSpec> {
-        let found = self.state().named_windows.iter().find(|(n, _)| n == name).map(|(_, s)| s.clone());
-        found.ok_or_else(|| {
-            PlanError::new(PlanErrorKind::UndefinedObject(format!("window \"{name}\" does not exist"))).at(at)
-        })
+
+    /// Refuses the clauses that a call of a window function would ignore.
+    fn check_window_call(&mut self, function: &WindowFunction, call: &Call, at: usize) -> Result<()> {
+        if call.filter.is_some() && matches!(function, WindowFunction::Window(_)) {
+            let what = "FILTER is not implemented for non-aggregate window functions".to_owned();
+            self.refuse_if_new(PlanErrorKind::FeatureNotSupported(what), at)?;
+        }
+
+        let Some(Over::Spec(WindowSpec { base: Some(base), at, .. })) = &call.over else { return Ok(()) };
+        if self.state().named_windows.iter().any(|(name, spec)| name == base && spec.frame.is_some()) {
+            let what = format!("cannot copy window \"{base}\" because it has a frame clause");
+            self.refuse_if_new(PlanErrorKind::WindowingError(what), *at)?;
+        }
+        Ok(())
     }
+
     fn window_frame(&mut self, spec: &WindowSpec, order: &[SortKey]) -> Result<WindowFrame> {
         let Some(f) = &spec.frame else {
             return Ok(WindowFrame {

@@ -47,6 +47,28 @@ impl Binder<'_> {
             Join { kind, left, right, on: vec![], residual: condition, strategy, output, null_aware: false };
         Rel::new(RelKind::Join(Box::new(join)), columns)
     }
+
+    /// Binds the right side of a join. `earlier` has the FROM items before the join, and `left` its left side.
+    fn right_side(
+        &mut self,
+        item: &TableExpr,
+        kind: JoinType,
+        earlier: &Scope,
+        left: &Scope,
+    ) -> Result<(Rel, Scope)> {
+        if matches!(kind, JoinType::Inner | JoinType::Left) {
+            let mut visible = earlier.clone();
+            visible.merge(left.clone());
+            return self.table_expr(item, &visible);
+        }
+
+        // The rows of this side appear without a partner too, so it cannot depend on one.
+        self.scopes.push(Scope { blocked: true, ..left.clone() });
+        let bound = self.table_expr(item, earlier);
+        self.scopes.pop();
+        bound
+    }
+
     /// One item; `left` is what LATERAL may see.
     pub(super) fn table_expr(&mut self, item: &TableExpr, left: &Scope) -> Result<(Rel, Scope)> {
         match item {
@@ -70,11 +92,7 @@ impl Binder<'_> {
             }
             TableExpr::Join { left: l, right: r, kind, constraint, alias, at } => {
                 let (lrel, lscope) = self.table_expr(l, left)?;
-                let mut visible = left.clone();
-                visible.merge(lscope.clone());
-                // The right side of RIGHT and FULL may not refer to the left one.
-                visible.blocked = matches!(kind, JoinType::Right | JoinType::Full);
-                let (rrel, rscope) = self.table_expr(r, &visible)?;
+                let (rrel, rscope) = self.right_side(r, *kind, left, &lscope)?;
                 lscope.check_aliases(&rscope, *at)?;
 
                 let (mut l, mut r) = ((lrel, lscope), (rrel, rscope));

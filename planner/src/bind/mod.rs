@@ -216,6 +216,12 @@ impl<'a> Binder<'a> {
         self.access[at].privileges |= privileges;
         &mut self.access[at]
     }
+
+    /// Refuses a construct that earlier releases accepted, unless it stands in a stored definition, which must keep working.
+    fn refuse_if_new(&self, kind: PlanErrorKind, at: usize) -> Result<()> {
+        if self.views.is_inside() { Ok(()) } else { error(kind, at) }
+    }
+
     pub(crate) fn uses(&mut self, id: u32, version: u64) {
         if !self.versions.contains(&(id, version)) {
             self.versions.push((id, version));

@@ -100,6 +100,11 @@ impl Binder<'_> {
             let column = match &o.expr.kind {
                 ExprKind::Number(n) => Some(ordinal(n, rel.columns.len(), "ORDER BY", o.expr.at)?),
                 ExprKind::Column(parts) if parts.len() == 1 => {
+                    if rel.columns.iter().filter(|c| *c.name == *parts[0]).count() > 1
+                        && matches!(q.body, SetExpr::SetOp { .. })
+                    {
+                        self.refuse_if_new(PlanErrorKind::AmbiguousColumn(parts[0].clone()), o.expr.at)?;
+                    }
                     rel.columns.iter().position(|c| *c.name == *parts[0])
                 }
                 _ => None,
@@ -462,8 +467,7 @@ pub(super) fn named_target(e: &Expr, targets: &[Target], clause: &str) -> Result
             let mut hits = (0..targets.len()).filter(|i| targets[*i].name == parts[0]);
             let Some(first) = hits.next() else { return Ok(None) };
             if hits.any(|i| !same(&targets[i].expr, &targets[first].expr)) {
-                let what = format!("{clause} \"{}\" is ambiguous", parts[0]);
-                return error(PlanErrorKind::AmbiguousColumn(what), e.at);
+                return error(PlanErrorKind::AmbiguousColumn(parts[0].clone()), e.at);
             }
             Ok(Some(first))
         }

@@ -140,19 +140,29 @@ impl<'a> Partition<'a> {
 
     fn ntile(&self, call: &WindowCall) -> Result<Vec<Datum>, DatumError> {
         let n = self.rows.len();
-        let buckets = match self.arg(call, 0, 0)?.and_then(|d| d.as_i64()) {
-            None => return Ok(vec![Datum::Null; n]),
-            Some(b) => usize::try_from(b).ok().filter(|b| *b > 0).ok_or_else(|| {
-                let text = "argument of ntile must be greater than zero";
-                DatumError::InvalidArgumentForNtile(text.into())
-            })?,
+        // The count comes from the first row that has one. The rows before it get NULL.
+        let mut out = Vec::with_capacity(n);
+        let count = loop {
+            if out.len() == n {
+                return Ok(out);
+            }
+            match self.arg(call, 0, out.len())?.and_then(|d| d.as_i64()) {
+                Some(count) => break count,
+                None => out.push(Datum::Null),
+            }
         };
+        let buckets = usize::try_from(count).ok().filter(|b| *b > 0).ok_or_else(|| {
+            DatumError::InvalidArgumentForNtile("argument of ntile must be greater than zero".into())
+        })?;
+
         let (size, larger) = (n / buckets, n % buckets);
         let bucket = |i: usize| {
             let in_larger = larger * (size + 1);
             if i < in_larger { i / (size + 1) } else { larger + (i - in_larger) / size.max(1) }
         };
-        Ok((0..n).map(|i| Datum::Int4(i32::try_from(bucket(i) + 1).unwrap_or(i32::MAX))).collect())
+        let rest = 0..n - out.len();
+        out.extend(rest.map(|i| Datum::Int4(i32::try_from(bucket(i) + 1).unwrap_or(i32::MAX))));
+        Ok(out)
     }
 
     /// lag and lead: value, offset (1), default (NULL).

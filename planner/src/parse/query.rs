@@ -92,6 +92,7 @@ impl Parser<'_> {
                 let lock = self.lock_clause()?;
                 q.locks.extend(lock);
             } else {
+                q.move_clauses_inward();
                 return Ok(q);
             }
         }
@@ -301,7 +302,11 @@ impl Parser<'_> {
         self.comma_list(Self::table_expr)
     }
     pub fn table_expr(&mut self) -> Result<TableExpr> {
-        let mut left = self.nested(|p| p.table_primary())?;
+        let first = self.nested(|p| p.table_primary())?;
+        self.joins_after(first)
+    }
+
+    fn joins_after(&mut self, mut left: TableExpr) -> Result<TableExpr> {
         let mut links = 0;
         loop {
             links += 1;
@@ -350,7 +355,7 @@ impl Parser<'_> {
                 JoinConstraint::Natural
             } else {
                 if !self.is_any(&["on", "using"]) {
-                    right = self.nested(|p| p.join_tail(right))?;
+                    right = self.nested(|p| p.joins_after(right))?;
                 }
                 self.join_constraint()?
             };
@@ -363,35 +368,6 @@ impl Parser<'_> {
                 at,
             };
         }
-    }
-    fn join_tail(&mut self, left: TableExpr) -> Result<TableExpr> {
-        let at = self.at();
-        let kind = match self.word() {
-            Some("join") => JoinType::Inner,
-            Some("inner") => JoinType::Inner,
-            Some("left") => JoinType::Left,
-            Some("right") => JoinType::Right,
-            Some("full") => JoinType::Full,
-            _ => return self.unexpected(),
-        };
-        if !self.eat("join") {
-            self.pos += 1;
-            self.eat("outer");
-            self.expect("join")?;
-        }
-        let mut right = self.nested(|p| p.table_primary())?;
-        if !self.is_any(&["on", "using"]) {
-            right = self.nested(|p| p.join_tail(right))?;
-        }
-        let constraint = self.join_constraint()?;
-        Ok(TableExpr::Join {
-            left: Box::new(left),
-            right: Box::new(right),
-            kind,
-            constraint,
-            alias: None,
-            at,
-        })
     }
     fn join_constraint(&mut self) -> Result<JoinConstraint> {
         if self.eat("on") {
@@ -521,6 +497,41 @@ impl Parser<'_> {
         let name = self.name()?;
         let columns = if self.is_punct('(') { self.paren_names()? } else { vec![] };
         Ok(Some(Alias { name, columns }))
+    }
+}
+
+impl Query {
+    fn is_limited(&self) -> bool {
+        self.limit.is_some() || self.offset.is_some()
+    }
+
+    /// The query within the parentheses of the body, and within further ones that add no clause.
+    fn parenthesized(body: &mut SetExpr) -> Option<&mut Query> {
+        let SetExpr::Query(inner) = body else { return None };
+        let is_bare = inner.order_by.is_empty() && !inner.is_limited();
+        if is_bare && matches!(inner.body, SetExpr::Query(_)) {
+            return Query::parenthesized(&mut inner.body);
+        }
+        Some(&mut **inner)
+    }
+
+    /// Parentheses make no subquery: `(SELECT ... LIMIT 1) ORDER BY a FOR UPDATE` sorts and locks before it limits.
+    /// A clause that both sides have, which PostgreSQL refuses, applies to the result of the inner query.
+    fn move_clauses_inward(&mut self) {
+        let is_limited = self.is_limited();
+        let Some(inner) = Query::parenthesized(&mut self.body) else { return };
+        inner.locks.append(&mut self.locks);
+
+        let is_repeated = (!self.order_by.is_empty() && !inner.order_by.is_empty())
+            || (self.limit.is_some() && inner.limit.is_some())
+            || (self.offset.is_some() && inner.offset.is_some());
+        let depends_on_level = inner.is_limited() || (is_limited && !inner.locks.is_empty()) || self.with_ties;
+        if depends_on_level && !is_repeated {
+            inner.order_by.append(&mut self.order_by);
+            inner.limit = inner.limit.take().or(self.limit.take());
+            inner.offset = inner.offset.take().or(self.offset.take());
+            inner.with_ties |= std::mem::take(&mut self.with_ties);
+        }
     }
 }
 

@@ -23,3 +23,14 @@ SELECT * FROM jn_a NATURAL JOIN jn_b ORDER BY 1, 2;
 SELECT * FROM jn_a a FULL JOIN jn_b b USING (k) ORDER BY k, a.id, b.id;
 SELECT * FROM (jn_a a JOIN jn_b b ON a.id = b.id) AS j (a1, a2, a3) ORDER BY a1;
 SELECT a.id, b.id FROM jn_a a FULL JOIN jn_b b ON a.id = b.id AND a.k = 20 ORDER BY 1, 2;
+-- The right side of a join may be any chain of joins, without parentheses.
+SELECT a.id, b.id, c.id FROM jn_a a LEFT JOIN jn_b b CROSS JOIN jn_b c ON a.id = b.id + c.id ORDER BY 1, 2, 3;
+SELECT a.id, b.id, c.id, d.id FROM jn_a a LEFT JOIN jn_b b JOIN jn_b c ON c.id = b.id JOIN jn_a d ON d.k = c.k ON a.id = b.id ORDER BY 1, 2, 3, 4;
+-- The right side of a right join sees earlier FROM items, but not the left side.
+SELECT a.id, b.id FROM jn_a a, jn_b b RIGHT JOIN generate_series(a.id, a.id) g ON g = b.id + 1 ORDER BY 1, 2;
+-- Parentheses around a query make no subquery.
+(SELECT id, k FROM jn_b LIMIT 2) ORDER BY k DESC, id;
+((SELECT id FROM jn_b ORDER BY id LIMIT 2)) OFFSET 1;
+(SELECT count(*) FROM jn_b) FOR UPDATE;
+(SELECT id FROM jn_b) ORDER BY id LIMIT 1 FOR UPDATE;
+SELECT id AS x, k AS x FROM jn_a UNION SELECT 1, 2 ORDER BY x;

@@ -23,3 +23,7 @@ SELECT author, count(*) OVER (), unnest(tags) FROM posts
 INSERT INTO numbers (i) VALUES (generate_series(1, 3)) RETURNING *
 INSERT INTO numbers VALUES (DEFAULT, generate_series(1, 2) + 10, unnest('{x,y,z}'::text[])) RETURNING i, t
 INSERT INTO numbers (i) VALUES (generate_series(1, 3)), (4)
+-- A conditional expression cannot keep such a function from running.
+SELECT CASE WHEN false THEN generate_series(1, 2) END;
+SELECT coalesce(1, generate_series(1, 2));
+SELECT CASE WHEN true THEN (SELECT generate_series(1, 1)) END, generate_series(coalesce(NULL, 1), 2) ORDER BY 2;

@@ -23,3 +23,8 @@ SELECT ntile(0) OVER (ORDER BY id) FROM wi_t;
 SELECT g, sum(n), rank() OVER (ORDER BY sum(n) DESC) FROM wi_t GROUP BY g ORDER BY g;
 SELECT count(*) FILTER (WHERE n > 3) OVER (ORDER BY id) FROM wi_t ORDER BY id;
 SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY g ORDER BY id DESC) AS r FROM wi_t) s WHERE r = 1 ORDER BY id;
+-- A window inherits through a chain of windows, but never a frame.
+SELECT id, sum(n) OVER (w2 ROWS 1 PRECEDING), count(*) OVER w3 FROM wi_t WINDOW w1 AS (PARTITION BY g), w2 AS (w1 ORDER BY id), w3 AS (w2 ROWS 2 PRECEDING) ORDER BY id;
+SELECT sum(n) OVER (w ORDER BY id) FROM wi_t WINDOW w AS (ROWS 1 PRECEDING);
+SELECT row_number() FILTER (WHERE n > 1) OVER () FROM wi_t;
+SELECT id, ntile(nullif(id, 1)) OVER (ORDER BY id) FROM wi_t ORDER BY id;
