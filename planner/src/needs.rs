@@ -316,6 +316,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             vec![Own(Relation(name)), Superuser("choose the cells or the number of copies of an index")]
         }
         Ddl::AlterIndex { name, .. } => vec![Own(Relation(name))],
+        Ddl::MoveSequence { name, schema, .. } => vec![Own(Relation(name)), CreateIn(schema)],
         Ddl::RenameIndex { name, .. } | Ddl::RenameSequence { name, .. } => {
             vec![Own(Relation(name)), CreateBeside(Relation(name))]
         }

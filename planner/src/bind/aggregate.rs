@@ -50,7 +50,10 @@ fn completed_window(spec: &WindowSpec, windows: &[(String, WindowSpec)]) -> Resu
     let mut candidates = windows;
     while let Some(name) = spec.base.take() {
         let Some(position) = candidates.iter().position(|(own, _)| *own == name) else {
-            return error(PlanErrorKind::UndefinedObject(format!("window \"{name}\" does not exist")), spec.at);
+            return error(
+                PlanErrorKind::UndefinedObject(format!("window \"{name}\" does not exist")),
+                spec.at,
+            );
         };
         let base = &candidates[position].1;
         let overridden = if !spec.partition_by.is_empty() {

@@ -35,6 +35,9 @@ impl Parser<'_> {
             if self.eat_all(&["rename", "to"]) {
                 return Ok(Ddl::RenameSequence { name, if_exists, to: self.name()? });
             }
+            if self.eat_all(&["set", "schema"]) {
+                return Ok(Ddl::MoveSequence { name, if_exists, schema: self.name()? });
+            }
             if self.eat_all(&["owner", "to"]) {
                 return Ok(Ddl::Owner { object: OwnedObject::Sequence(name), owner: self.role()? });
             }

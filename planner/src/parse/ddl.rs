@@ -311,6 +311,11 @@ pub enum Ddl {
         if_exists: bool,
         to: String,
     },
+    MoveSequence {
+        name: ObjectName,
+        if_exists: bool,
+        schema: String,
+    },
     Type(super::type_statements::TypeStatement),
     Routine(Box<routine::RoutineStatement>),
     CreateEnum {

@@ -525,7 +525,8 @@ impl Query {
         let is_repeated = (!self.order_by.is_empty() && !inner.order_by.is_empty())
             || (self.limit.is_some() && inner.limit.is_some())
             || (self.offset.is_some() && inner.offset.is_some());
-        let depends_on_level = inner.is_limited() || (is_limited && !inner.locks.is_empty()) || self.with_ties;
+        let depends_on_level =
+            inner.is_limited() || (is_limited && !inner.locks.is_empty()) || self.with_ties;
         if depends_on_level && !is_repeated {
             inner.order_by.append(&mut self.order_by);
             inner.limit = inner.limit.take().or(self.limit.take());

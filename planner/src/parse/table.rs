@@ -411,7 +411,12 @@ impl Parser<'_> {
                 } else {
                     SequenceOptions::default()
                 };
-                column.identity = Some(Identity { always, options });
+                if column.identity.replace(Identity { always, options }).is_some() {
+                    let what = format!(
+                        "multiple identity specifications for column \"{name}\" of table \"{table}\""
+                    );
+                    return Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(at));
+                }
                 column.not_null = true;
             } else if self.eat("collate") {
                 if column.collate.name.is_some() {
@@ -426,13 +431,7 @@ impl Parser<'_> {
             } else {
                 break;
             }
-            let given = if column.default_sql.is_some() || column.serial { "default" } else { "identity" };
-            if column.generated.is_some() && (given == "default" || column.identity.is_some()) {
-                return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
-                    "both {given} and generation expression specified for column \"{name}\" of table \"{table}\""
-                )))
-                .at(at));
-            }
+            check_one_source(&column, table, at)?;
         }
         Ok((column, constraints))
     }
@@ -463,4 +462,19 @@ impl Parser<'_> {
         }
         Ok(())
     }
+}
+
+/// A column gets its omitted values from a default, an identity or a generation expression, but not from two of them.
+fn check_one_source(column: &ColumnDef, table: &str, at: usize) -> Result<()> {
+    let sources = [
+        (column.default_sql.is_some() || column.serial, "default"),
+        (column.identity.is_some(), "identity"),
+        (column.generated.is_some(), "generation expression"),
+    ];
+    let mut given = sources.into_iter().filter_map(|(is_given, source)| is_given.then_some(source));
+    let (Some(first), Some(second)) = (given.next(), given.next()) else { return Ok(()) };
+
+    let name = &column.name;
+    let what = format!("both {first} and {second} specified for column \"{name}\" of table \"{table}\"");
+    Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(at))
 }

@@ -13,7 +13,6 @@ const FEATURES: &[(&str, &str, &str)] = &[
     ("alter index", "depends on", "ALTER INDEX ... DEPENDS ON EXTENSION"),
     ("alter index", "set tablespace", "ALTER INDEX ... SET TABLESPACE"),
     ("alter sequence", "set logged", "ALTER SEQUENCE ... SET LOGGED"),
-    ("alter sequence", "set schema", "ALTER SEQUENCE ... SET SCHEMA"),
     ("alter sequence", "set unlogged", "ALTER SEQUENCE ... SET UNLOGGED"),
     ("alter table", "all in tablespace", "ALTER TABLE ALL IN TABLESPACE"),
     ("alter table", "not of", "NOT OF beside other actions of ALTER TABLE"),

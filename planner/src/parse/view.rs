@@ -3,6 +3,7 @@
 use super::ast::{Query, SetExpr, StatementKind};
 use super::ddl::{Ddl, ObjectName};
 use super::parser::Parser;
+use super::storage::ParameterChange;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::view::{CheckOption, ViewKind, ViewOptions};
 use datum::functions::string_any::quote_ident;
@@ -251,6 +252,17 @@ impl Parser<'_> {
             self.eat_all(&["with", "data"]);
         }
         Ok(Ddl::View(ViewStatement::Refresh { name, concurrently, with_data }))
+    }
+}
+
+/// The options of a view that `ALTER TABLE ... SET` or `RESET` changes.
+///
+/// # Errors
+/// `InvalidParameterValue`.
+pub fn changed_options(change: &ParameterChange) -> Result<Vec<ViewOption>> {
+    match change {
+        ParameterChange::Set(parameters) => new_options(parameters),
+        ParameterChange::Reset(names) => Ok(names.iter().filter_map(|name| removed_option(name)).collect()),
     }
 }
 

@@ -44,6 +44,9 @@ pub async fn alter(
         (Some(Relation::Sequence { .. }), [AlterTable::RenameTable { to }]) => {
             return sequence::rename(edit, name, if_exists, to).await;
         }
+        (Some(Relation::Sequence { .. }), [AlterTable::SetSchema { to }]) => {
+            return sequence::set_schema(edit, name, if_exists, to).await;
+        }
         (Some(Relation::Sequence { id, .. }), [AlterTable::Owner { to }]) => {
             return super::owner::set_by_id(edit, id, to).await;
         }

@@ -148,6 +148,9 @@ pub async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterType)
         }
         AlterType::SetSchema { to } => {
             let schema_id = super::moving::destination(edit, ty.schema_id, to)?;
+            if schema_id == ty.schema_id {
+                return Ok(());
+            }
             check_free(edit, ty.database_id, schema_id, &ty.name)?;
             put(edit, id, EnumDescriptor { schema_id, ..(*ty).clone() }).await
         }

@@ -161,6 +161,7 @@ fn edits<'a>(
             tagged("CREATE SEQUENCE", sequence::create(edit, name, *if_not_exists, options)),
         Ddl::AlterSequence { name, if_exists, options } =>
             tagged("ALTER SEQUENCE", sequence::alter(edit, name, *if_exists, options)),
+        Ddl::MoveSequence { name, if_exists, schema: to } => tagged("ALTER SEQUENCE", sequence::set_schema(edit, name, *if_exists, to)),
         Ddl::RenameSequence { name, if_exists, to } => tagged("ALTER SEQUENCE", sequence::rename(edit, name, *if_exists, to)),
         Ddl::DropSequence { names, if_exists, cascade } =>
             tagged("DROP SEQUENCE", sequence::drop_all(edit, names, *if_exists, Dependents::of(*cascade))),

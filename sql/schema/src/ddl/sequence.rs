@@ -224,21 +224,41 @@ async fn set_owned_by(
     Ok(())
 }
 
+/// The sequence that an ALTER names. `None`: it does not exist, and the statement says IF EXISTS.
+fn find_to_alter(
+    edit: &mut Editor<'_>,
+    name: &ObjectName,
+    if_exists: bool,
+) -> SqlResult<Option<(u32, SequenceDescriptor)>> {
+    let Some((id, sequence)) = edit.find_sequence(name)? else {
+        if if_exists {
+            edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
+            return Ok(None);
+        }
+        return Err(crate::editor::undefined_table(name));
+    };
+    edit.covered(id)?;
+    Ok(Some((id, (*sequence).clone())))
+}
+
+fn is_identity(edit: &Editor<'_>, id: u32, sequence: &SequenceDescriptor) -> bool {
+    let table = edit.snapshot().table(sequence.owned_by_table);
+    table.is_some_and(|table| {
+        table.descriptor.columns.iter().any(|c| c.identity != 0 && c.owned_sequence == id)
+    })
+}
+
 pub async fn alter(
     edit: &mut Editor<'_>,
     name: &ObjectName,
     if_exists: bool,
     options: &SequenceOptions,
 ) -> SqlResult<()> {
-    let Some((id, old)) = edit.find_sequence(name)? else {
-        if if_exists {
-            edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
-            return Ok(());
-        }
-        return Err(crate::editor::undefined_table(name));
-    };
-    edit.covered(id)?;
-    set_options(edit, id, (*old).clone(), options).await
+    let Some((id, old)) = find_to_alter(edit, name, if_exists)? else { return Ok(()) };
+    if options.owned_by.is_some() && is_identity(edit, id, &old) {
+        return Err(SqlError::unsupported("cannot change ownership of identity sequence"));
+    }
+    set_options(edit, id, old, options).await
 }
 
 pub async fn set_options(
@@ -343,21 +363,36 @@ pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Depe
     Ok(())
 }
 
+pub async fn set_schema(
+    edit: &mut Editor<'_>,
+    name: &ObjectName,
+    if_exists: bool,
+    to: &str,
+) -> SqlResult<()> {
+    let Some((id, sequence)) = find_to_alter(edit, name, if_exists)? else { return Ok(()) };
+    if sequence.owned_by_table != 0 {
+        return Err(SqlError::unsupported("cannot move an owned sequence into another schema")
+            .with_hint("Move its table instead."));
+    }
+
+    let schema_id = super::moving::destination(edit, sequence.schema_id, to)?;
+    if schema_id != sequence.schema_id && edit.name_taken(schema_id, &sequence.name) {
+        let text = format!("relation \"{}\" already exists in schema \"{to}\"", sequence.name);
+        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, text));
+    }
+
+    let before = edit.catalog.clone();
+    edit.put(id, DescriptorKind::Sequence(SequenceDescriptor { schema_id, ..sequence })).await?;
+    super::moving::follow_sequences(edit, &before).await
+}
+
 pub async fn rename(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, to: &str) -> SqlResult<()> {
-    let Some((id, s)) = edit.find_sequence(name)? else {
-        if if_exists {
-            edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
-            return Ok(());
-        }
-        return Err(crate::editor::undefined_table(name));
-    };
-    edit.covered(id)?;
+    let Some((id, s)) = find_to_alter(edit, name, if_exists)? else { return Ok(()) };
     if edit.name_taken(s.schema_id, to) {
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{to}\" already exists")));
     }
 
     let before = edit.catalog.clone();
-    edit.put(id, DescriptorKind::Sequence(SequenceDescriptor { name: to.to_owned(), ..(*s).clone() }))
-        .await?;
+    edit.put(id, DescriptorKind::Sequence(SequenceDescriptor { name: to.to_owned(), ..s })).await?;
     super::moving::follow_sequences(edit, &before).await
 }

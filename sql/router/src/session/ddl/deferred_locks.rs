@@ -41,7 +41,7 @@ impl Session {
 fn may_defer(statement: &StatementKind) -> bool {
     let StatementKind::Ddl(ddl) = statement else { return false };
     match &**ddl {
-        Ddl::CreateTable(table) => table.on_commit != OnCommit::Drop,
+        Ddl::CreateTable(table) => table.on_commit == OnCommit::PreserveRows,
         Ddl::AlterTable { .. }
         | Ddl::DropTable { .. }
         | Ddl::CreateIndex(_)

@@ -66,10 +66,13 @@ impl Session {
         Ok(())
     }
 
-    /// Whether the transaction may have written a table with ON COMMIT DELETE ROWS.
+    /// Whether the transaction may have written a table with ON COMMIT DELETE ROWS, or has created one.
+    /// If a foreign key forbids emptying the new table, its creation fails, and not all later commits.
     pub(crate) fn must_empty_at_commit(&self) -> bool {
         let used = || self.txn.uses.held();
-        self.emptied_at_commit.iter().any(|id| used().contains(&schema::Use::write(*id)))
+        self.emptied_at_commit
+            .iter()
+            .any(|id| used().contains(&schema::Use::write(*id)) || self.txn.schema.has_made(*id))
     }
 
     /// A statement on those of some temporary tables that still exist, by their present names. The catalog is that of the system, which

@@ -13,7 +13,7 @@ use tables::SessionCatalog;
 use tables::error::{Severity, SqlError, SqlResult, SqlState};
 
 /// What LOAD takes. They are always there.
-pub const LIBRARIES: &[&str] = &["auto_explain", "pg_stat_statements"];
+pub const LIBRARIES: &[&str] = &["auto_explain", "pg_stat_statements", "plpgsql"];
 /// The parts of a statement and of its plan that a line holds.
 const TEXT_BYTES_MAX: usize = 16 << 10;
 const PLAN_BYTES_MAX: usize = 256 << 10;

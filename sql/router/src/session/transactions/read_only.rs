@@ -134,7 +134,7 @@ impl Session {
             Ddl::CreateIndex(_) => "CREATE INDEX",
             Ddl::DropIndex { .. } => "DROP INDEX",
             Ddl::CreateSequence { .. } => "CREATE SEQUENCE",
-            Ddl::AlterSequence { .. } => "ALTER SEQUENCE",
+            Ddl::AlterSequence { .. } | Ddl::MoveSequence { .. } => "ALTER SEQUENCE",
             Ddl::DropSequence { .. } => "DROP SEQUENCE",
             Ddl::CreateSchema { .. } | Ddl::CreateSchemaWith { .. } => "CREATE SCHEMA",
             Ddl::DropSchema { .. } => "DROP SCHEMA",

@@ -6,7 +6,8 @@ use catalog::TableDescriptor;
 use catalog::view::{CheckOption, ViewDefinition};
 use planner::bind::views::{updatable_columns, why_not_updatable};
 use planner::parse::ddl::AlterTable;
-use planner::parse::view::ViewOption;
+use planner::parse::storage::StorageAction;
+use planner::parse::view::{ViewOption, changed_options};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 async fn change(edit: &mut Editor<'_>, id: u32, change: impl FnOnce(&mut ViewDefinition)) -> SqlResult<()> {
@@ -22,6 +23,13 @@ pub async fn alter_as_table(edit: &mut Editor<'_>, id: u32, actions: &[AlterTabl
     edit.let_jobs_end(id)?;
     for action in actions {
         let view = edit.table_to_edit(id)?;
+        if let AlterTable::Storage(StorageAction::Parameters(parameters)) = action
+            && view.is_plain_view()
+        {
+            set_options(edit, id, &changed_options(parameters)?).await?;
+            continue;
+        }
+
         let applies = match action {
             AlterTable::RenameTable { .. }
             | AlterTable::RenameColumn { .. }
