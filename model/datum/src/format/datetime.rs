@@ -146,55 +146,105 @@ const WORDS: &[(&str, fn(Case) -> Key)] = &[
     ("Dy", |case| Key::Day(case, Length::Short)),
 ];
 
-/// What a piece of a template is.
+/// A field with its prefix and suffix.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Field {
+    pub key: Key,
+    name: &'static str,
+    case: Case,
+    /// The prefix `FM`: no padding.
+    pub fill: bool,
+    /// A name with the prefix `TM`, which is in the language of `lc_time`.
+    is_translated: bool,
+    /// The case of the suffix `TH`.
+    pub ordinal: Option<Case>,
+}
+
+impl Field {
+    /// The field's name as the template spells it.
+    pub fn name(&self) -> String {
+        self.case.apply(self.name).collect()
+    }
+}
+
+impl Case {
+    fn apply(self, name: &str) -> impl Iterator<Item = char> {
+        name.chars().map(move |c| match self {
+            Case::Upper => c.to_ascii_uppercase(),
+            Case::Title => c,
+            Case::Lower => c.to_ascii_lowercase(),
+        })
+    }
+}
+
+impl Key {
+    /// Whether the field begins with a digit, and so can take an ordinal suffix.
+    pub fn is_number(self) -> bool {
+        !matches!(
+            self,
+            Key::Meridian { .. }
+                | Key::Era { .. }
+                | Key::Month(..)
+                | Key::Day(..)
+                | Key::RomanMonth { .. }
+                | Key::Zone { .. }
+                | Key::OffsetHours
+                | Key::ZoneHour
+                | Key::Exact
+        )
+    }
+
+    fn in_lower_case(self) -> Key {
+        match self {
+            Key::Meridian { points, .. } => Key::Meridian { points, upper: false },
+            Key::Era { points, .. } => Key::Era { points, upper: false },
+            Key::RomanMonth { .. } => Key::RomanMonth { upper: false },
+            Key::Zone { .. } => Key::Zone { upper: false },
+            key => key,
+        }
+    }
+}
+
+/// A piece of a template.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Node {
-    Field {
-        key: Key,
-        fill: bool,
-        /// A name with the prefix `TM`, which is in the language of `lc_time`.
-        is_translated: bool,
-        ordinal: Option<bool>,
-    },
+    Field(Field),
     /// Text in quotes, or a letter that is no field.
     Text(char),
-    /// Any other character: when read, it may stand for another separator.
+    /// A space or a punctuation mark: when read, it may stand for another one.
     Separator(char),
+}
+
+pub(super) fn is_separator(c: char) -> bool {
+    c.is_ascii_punctuation() || is_space(c)
+}
+
+pub(super) fn is_space(c: char) -> bool {
+    c.is_ascii_whitespace() || c == '\x0b'
 }
 
 pub(super) fn parse(template: &str) -> Vec<Node> {
     let chars: Vec<char> = template.chars().collect();
-    let starts = |at: usize, name: &str| name.chars().enumerate().all(|(i, c)| chars.get(at + i) == Some(&c));
-    let mut nodes = Vec::new();
-    let mut at = 0;
+    let (mut nodes, mut at) = (Vec::new(), 0);
     while at < chars.len() {
-        let (mut fill, mut is_translated) = (false, false);
-        while starts(at, "FM") || starts(at, "fm") || starts(at, "TM") || starts(at, "tm") {
-            fill |= matches!(chars[at], 'F' | 'f');
-            is_translated |= matches!(chars[at], 'T' | 't');
-            at += 2;
-        }
-        if at >= chars.len() {
-            break;
-        }
-        let Some((key, length)) = field(&starts, at) else {
-            let quoted = chars[at] == '"' || chars[at] == '\\' && chars.get(at + 1) == Some(&'"');
-            for c in literal(&chars, &mut at) {
-                let separates = !quoted && (c.is_ascii_punctuation() || c.is_whitespace());
-                nodes.push(if separates { Node::Separator(c) } else { Node::Text(c) });
-            }
+        // A prefix is dropped even if no field follows it.
+        let fill = take(&chars, &mut at, "FM", &[Case::Upper, Case::Lower]).is_some();
+        let has_tm = !fill && take(&chars, &mut at, "TM", &[Case::Upper, Case::Lower]).is_some();
+        let Some(first) = chars.get(at) else { break };
+
+        let Some((key, name, case)) = take_field(&chars, &mut at) else {
+            let node = |c| if *first != '"' && is_separator(c) { Node::Separator(c) } else { Node::Text(c) };
+            nodes.extend(literal(&chars, &mut at).into_iter().map(node));
             continue;
         };
-        at += length;
-        let mut suffix = None;
-        if starts(at, "TH") || starts(at, "th") {
-            suffix = Some(chars[at] == 'T');
-            at += 2;
-        } else if starts(at, "SP") || starts(at, "sp") {
-            at += 2;
+
+        let ordinal = take(&chars, &mut at, "TH", &[Case::Upper, Case::Lower]);
+        if ordinal.is_none() {
+            take(&chars, &mut at, "SP", &[Case::Upper]);
         }
-        is_translated &= matches!(key, Key::Month(..) | Key::Day(..));
-        nodes.push(Node::Field { key, fill, is_translated, ordinal: suffix });
+        let is_translated = has_tm && matches!(key, Key::Month(..) | Key::Day(..));
+        let ordinal = ordinal.filter(|_| key.is_number() && key != Key::ZoneMinute);
+        nodes.push(Node::Field(Field { key, name, case, fill, is_translated, ordinal }));
     }
     nodes
 }
@@ -202,37 +252,27 @@ pub(super) fn parse(template: &str) -> Vec<Node> {
 /// Whether a template has a name in the language of `lc_time`.
 pub(crate) fn follows_locale(template: &str) -> bool {
     (template.contains("TM") || template.contains("tm"))
-        && parse(template).iter().any(|node| matches!(node, Node::Field { is_translated: true, .. }))
+        && parse(template).iter().any(|node| matches!(node, Node::Field(field) if field.is_translated))
 }
 
-fn field(starts: &impl Fn(usize, &str) -> bool, at: usize) -> Option<(Key, usize)> {
+/// Steps over a word, if it stands here in one of these cases.
+fn take(chars: &[char], at: &mut usize, word: &str, cases: &[Case]) -> Option<Case> {
+    let written = chars.get(*at..*at + word.len())?;
+    let case = cases.iter().find(|case| case.apply(word).eq(written.iter().copied()))?;
+    *at += word.len();
+    Some(*case)
+}
+
+fn take_field(chars: &[char], at: &mut usize) -> Option<(Key, &'static str, Case)> {
     for (word, key) in WORDS {
-        for (text, case) in [
-            (word.to_uppercase(), Case::Upper),
-            (word.to_string(), Case::Title),
-            (word.to_lowercase(), Case::Lower),
-        ] {
-            if starts(at, &text) {
-                return Some((key(case), text.len()));
-            }
+        if let Some(case) = take(chars, at, word, &[Case::Upper, Case::Title, Case::Lower]) {
+            return Some((key(case), *word, case));
         }
     }
-    for (name, key) in NAMES {
-        if starts(at, name) {
-            return Some((*key, name.len()));
-        }
-        if starts(at, &name.to_lowercase()) {
-            let lower = match *key {
-                Key::Meridian { points, .. } => Key::Meridian { points, upper: false },
-                Key::Era { points, .. } => Key::Era { points, upper: false },
-                Key::RomanMonth { .. } => Key::RomanMonth { upper: false },
-                Key::Zone { .. } => Key::Zone { upper: false },
-                key => key,
-            };
-            return Some((lower, name.len()));
-        }
-    }
-    None
+    NAMES.iter().find_map(|(name, key)| {
+        let case = take(chars, at, name, &[Case::Upper, Case::Lower])?;
+        Some((if case == Case::Lower { key.in_lower_case() } else { *key }, *name, case))
+    })
 }
 
 /// The values that a template may ask for.
@@ -310,11 +350,7 @@ fn padded(value: i64, width: usize, fill: bool) -> String {
 }
 fn cased(name: &str, case: Case, length: Length, fill: bool) -> String {
     let name = if length == Length::Short { &name[..3] } else { name };
-    let name = match case {
-        Case::Upper => name.to_uppercase(),
-        Case::Title => name.to_string(),
-        Case::Lower => name.to_lowercase(),
-    };
+    let name: String = case.apply(name).collect();
     if length == Length::Full && !fill { format!("{name:<9}") } else { name }
 }
 
@@ -323,12 +359,11 @@ fn write(v: &Values, template: &str) -> Result<String, DatumError> {
     for node in parse(template) {
         match node {
             Node::Text(c) | Node::Separator(c) => out.push(c),
-            Node::Field { key, fill, is_translated, ordinal: suffix } => {
-                let text = one(v, key, fill || is_translated)?;
+            Node::Field(field) => {
+                let text = one(v, field.key, field.fill || field.is_translated)?;
                 out.push_str(&text);
-                let counts = text.ends_with(|c: char| c.is_ascii_digit());
-                if let Some(upper) = suffix.filter(|_| counts) {
-                    out.push_str(ordinal(&text, upper));
+                if let Some(case) = field.ordinal.filter(|_| !text.is_empty()) {
+                    out.push_str(ordinal(&text, case == Case::Upper));
                 }
             }
         }
@@ -351,9 +386,11 @@ fn one(v: &Values, key: Key, fill: bool) -> Result<String, DatumError> {
         4 => padded(year, 4, fill),
         digits => padded(year % 10i64.pow(digits.into()), digits.into(), fill),
     };
+    // The minus of an interval's days takes one of the places.
+    let unsigned = |value: i64, width: usize| if fill { value.to_string() } else { format!("{value:0width$}") };
     Ok(match key {
         Key::Meridian { points, upper } => {
-            let text = match (v.hour.rem_euclid(24) >= 12, points) {
+            let text = match (v.hour % 24 >= 12, points) {
                 (false, false) => "AM",
                 (false, true) => "A.M.",
                 (true, false) => "PM",
@@ -413,16 +450,14 @@ fn one(v: &Values, key: Key, fill: bool) -> Result<String, DatumError> {
             let (y, m, d) = dated()?;
             cased(DAYS[day_of_week(days_from_civil(y, m, d)) as usize], case, length, fill)
         }
-        Key::DayOfYear => padded(v.day_of_year, 3, fill),
+        Key::DayOfYear => unsigned(v.day_of_year, 3),
         Key::IsoDayOfYear => {
             let (y, m, d) = dated()?;
             let iso = iso_week(y, m, d);
             let weekday = (i64::from(day_of_week(days_from_civil(y, m, d))) + 6) % 7;
             padded((i64::from(iso.1) - 1) * 7 + weekday + 1, 3, fill)
         }
-        // The minus of an interval's days takes one of the two places.
-        Key::DayOfMonth if fill => v.day.to_string(),
-        Key::DayOfMonth => format!("{:02}", v.day),
+        Key::DayOfMonth => unsigned(v.day, 2),
         Key::DayOfWeek => {
             let (y, m, d) = dated()?;
             (day_of_week(days_from_civil(y, m, d)) + 1).to_string()
@@ -432,7 +467,7 @@ fn one(v: &Values, key: Key, fill: bool) -> Result<String, DatumError> {
             let weekday = day_of_week(days_from_civil(y, m, d));
             (if weekday == 0 { 7 } else { weekday }).to_string()
         }
-        Key::Week => padded((v.day_of_year - 1) / 7 + 1, 2, fill),
+        Key::Week => unsigned((v.day_of_year - 1) / 7 + 1, 2),
         Key::IsoWeek => {
             let (y, m, d) = dated()?;
             padded(iso_week(y, m, d).1.into(), 2, fill)

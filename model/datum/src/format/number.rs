@@ -585,13 +585,19 @@ pub(crate) fn to_number(
                     r.at += 1;
                 }
             }
-            Node::Key(Key::Currency | Key::Minus | Key::Plus | Key::EitherSign) => r.skip_other(1),
+            Node::Key(key @ (Key::Minus | Key::Plus | Key::EitherSign)) => match (key, r.peek()) {
+                (Key::Minus | Key::EitherSign, Some(sign @ '-')) | (Key::Plus | Key::EitherSign, Some(sign @ '+')) => {
+                    r.sign = sign;
+                    r.at += 1;
+                }
+                _ => r.skip_other(1),
+            },
+            Node::Key(Key::Currency) => r.skip_other(1),
             Node::Key(Key::Ordinal { .. }) if !t.decimal => r.skip_other(2),
             Node::Key(_) => {}
         }
     }
-    let sign = if r.sign == '-' { "-" } else { "" };
-    let value: Numeric = format!("{sign}{}", r.digits.trim_end_matches('.')).parse()?;
+    let value: Numeric = format!("{}{}", r.sign, r.digits.trim_end_matches('.')).parse()?;
     let precision = (t.pre + t.multi + r.post).max(1) as i32;
     let value = value.coerce_typmod(crate::numeric::typmod(precision, r.post as i32))?;
     // 10 to the power of -multi.
@@ -668,7 +674,10 @@ impl Reader {
                 self.sign = c;
                 self.at += 1;
             }
-        } else if !read && let Some(c @ ('-' | '+')) = self.peek() {
+        } else if !read
+            && (t.plus || t.minus)
+            && let Some(c @ ('-' | '+')) = self.peek()
+        {
             self.sign = c;
         }
     }

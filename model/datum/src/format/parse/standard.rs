@@ -1,9 +1,9 @@
 //! Templates as the SQL standard reads them, for `.datetime()` of a JSON path: the text must match exactly, and the fields
 //! of the template decide what kind of value it is.
 
-use super::{Input, Read, digits_follow, field, resolve};
+use super::reader::{Strictness, read};
 use crate::DatumError;
-use crate::datetime::{DAY_MICROS, checked_timestamp};
+use crate::datetime::checked_timestamp;
 use crate::format::datetime::{Key, Node, parse};
 
 const SEPARATORS: &str = "-./,':; ";
@@ -44,8 +44,9 @@ impl Template {
     }
 
     pub fn read(&self, text: &str) -> Result<Moment, DatumError> {
-        let fields = self.fields(text)?;
-        let (local, offset) = resolve(text, &fields)?;
+        let fields = read(text, &self.0, Strictness::Standard)?;
+        let reading = fields.resolve(text)?;
+        let offset = reading.offset;
         let parts = match (self.has(is_of_date), self.has(is_of_time)) {
             (true, true) => Parts::DateAndTime,
             (false, true) => Parts::Time,
@@ -55,38 +56,12 @@ impl Template {
         };
 
         let unit = 10i64.pow(fields.precision.map_or(0, |digits| digits.abs_diff(6)));
-        let local =
-            if parts == Parts::Time { local.rem_euclid(DAY_MICROS) } else { checked_timestamp(local)? };
+        let local = if parts == Parts::Time { reading.micros } else { checked_timestamp(reading.local()?)? };
         Ok(Moment { parts, local: (local + unit / 2).div_euclid(unit) * unit, offset })
     }
 
     fn has(&self, fits: fn(Key) -> bool) -> bool {
-        self.0.iter().any(|node| matches!(node, Node::Field { key, .. } if fits(*key)))
-    }
-
-    fn fields(&self, text: &str) -> Result<Read, DatumError> {
-        let mut input = Input { chars: text.chars().collect(), at: 0 };
-        let mut fields = Read { zone_sign: 1, ..Read::default() };
-        for (index, node) in self.0.iter().enumerate() {
-            let Some(next) = input.peek() else {
-                return invalid("input string is too short for datetime format");
-            };
-            match node {
-                Node::Separator(c) | Node::Text(c) if *c == next => input.at += 1,
-                Node::Separator(c) => return invalid(format!("unmatched format separator \"{c}\"")),
-                Node::Text(c) => return invalid(format!("unmatched format character \"{c}\"")),
-                Node::Field { key, fill, ordinal, .. } => {
-                    field(&mut fields, &mut input, *key, *fill || !digits_follow(&self.0[index + 1..]))?;
-                    input.at += if ordinal.is_some() { 2 } else { 0 };
-                }
-            }
-        }
-
-        input.skip_spaces();
-        match input.peek() {
-            Some(_) => invalid("trailing characters remain in input string after datetime format"),
-            None => Ok(fields),
-        }
+        self.0.iter().any(|node| matches!(node, Node::Field(field) if fits(field.key)))
     }
 }
 
