@@ -41,63 +41,69 @@ pub fn of_keys<'a>(keys: impl IntoIterator<Item = (TypeId, &'a Datum)>) -> Resul
     let mut all = 0u64;
     for (ty, key) in keys.into_iter().filter(|(_, key)| !key.is_null()) {
         let spread = 0x49a0_f4dd_15e5_a8e3_u64.wrapping_add(all << 54).wrapping_add(all >> 7);
-        all ^= of_value(ty, key)?.wrapping_add(spread);
+        all ^= of_value(ty, key, SEED)?.wrapping_add(spread);
     }
     Ok(all)
 }
 
-fn of_value(ty: TypeId, value: &Datum) -> Result<u64, DatumError> {
+/// With the seed 0, the low half is PostgreSQL's hash of 32 bits.
+pub(crate) fn of_value(ty: TypeId, value: &Datum, seed: u64) -> Result<u64, DatumError> {
     if let Datum::Packed(own, bytes) = value
         && let Some(hash) = own.codec().and_then(|codec| codec.hash)
     {
-        return Ok(hash(bytes, SEED));
+        return Ok(hash(bytes, seed));
     }
 
     Ok(match value {
         Datum::Null => 0,
-        Datum::Bool(value) => of_integer(i64::from(*value)),
-        Datum::Char(value) => of_integer(i64::from(value.cast_signed())),
-        Datum::Int2(value) => of_integer(i64::from(*value)),
-        Datum::Int4(value) | Datum::Date(value) => of_integer(i64::from(*value)),
-        Datum::Int8(value) | Datum::Time(value) => of_integer(*value),
-        Datum::Timestamp(value) | Datum::Timestamptz(value) => of_integer(*value),
-        Datum::Interval(value) => of_integer(value.comparison_value() as i64),
-        Datum::Oid(value) => of_bytes(&value.to_le_bytes()),
-        Datum::Float4(value) => of_float(f64::from(*value)),
-        Datum::Float8(value) => of_float(*value),
-        Datum::Numeric(number) if !number.is_finite() => SEED,
+        Datum::Bool(value) => of_integer(i64::from(*value), seed),
+        Datum::Char(value) => of_integer(i64::from(value.cast_signed()), seed),
+        Datum::Int2(value) => of_integer(i64::from(*value), seed),
+        Datum::Int4(value) | Datum::Date(value) => of_integer(i64::from(*value), seed),
+        Datum::Int8(value) | Datum::Time(value) => of_integer(*value, seed),
+        Datum::Timestamp(value) | Datum::Timestamptz(value) => of_integer(*value, seed),
+        Datum::Timetz(time) => of_integer(time.micros, seed) ^ of_integer((-time.offset).into(), seed),
+        Datum::PgLsn(value) => of_integer(value.cast_signed(), seed),
+        Datum::Interval(value) => of_integer(value.comparison_value() as i64, seed),
+        Datum::Oid(value) => with_seed(&value.to_le_bytes(), seed),
+        Datum::Float4(value) => of_float(f64::from(*value), seed),
+        Datum::Float8(value) => of_float(*value, seed),
+        Datum::Numeric(number) if !number.is_finite() => seed,
         Datum::Numeric(_) => {
-            of_decimal(&crate::text_format::output(value, TypeId::NUMERIC, &Default::default()))
+            of_decimal(&crate::text_format::output(value, TypeId::NUMERIC, &Default::default()), seed)
         }
-        Datum::Text(text) if ty == TypeId::BPCHAR => of_bytes(text.trim_end_matches(' ').as_bytes()),
-        Datum::Text(text) => of_bytes(text.as_bytes()),
-        Datum::Bytea(bytes) => of_bytes(bytes),
-        Datum::Uuid(bytes) => of_bytes(bytes),
-        Datum::Macaddr(bytes) => of_bytes(bytes),
-        Datum::Macaddr8(bytes) => of_bytes(bytes),
-        Datum::Inet(inet) | Datum::Cidr(inet) => of_bytes(&match inet.address() {
-            IpAddr::V4(address) => [&[2, inet.mask_len()][..], &address.octets()].concat(),
-            IpAddr::V6(address) => [&[3, inet.mask_len()][..], &address.octets()].concat(),
-        }),
+        Datum::Text(text) if ty == TypeId::BPCHAR => with_seed(text.trim_end_matches(' ').as_bytes(), seed),
+        Datum::Text(text) => with_seed(text.as_bytes(), seed),
+        Datum::Bytea(bytes) => with_seed(bytes, seed),
+        Datum::Uuid(bytes) => with_seed(bytes, seed),
+        Datum::Macaddr(bytes) => with_seed(bytes, seed),
+        Datum::Macaddr8(bytes) => with_seed(bytes, seed),
+        Datum::Inet(inet) | Datum::Cidr(inet) => with_seed(
+            &match inet.address() {
+                IpAddr::V4(address) => [&[2, inet.mask_len()][..], &address.octets()].concat(),
+                IpAddr::V6(address) => [&[3, inet.mask_len()][..], &address.octets()].concat(),
+            },
+            seed,
+        ),
         Datum::Array(array) => array.values.iter().try_fold(1u64, |all, element| {
-            of_value(array.element, element).map(|hash| all.wrapping_mul(31).wrapping_add(hash))
+            of_value(array.element, element, seed).map(|hash| all.wrapping_mul(31).wrapping_add(hash))
         })?,
         Datum::Range(range) if range.is_multirange() => {
             range.pieces().iter().try_fold(1u64, |all, piece| {
-                of_piece(range.kind().subtype, Some(piece))
+                of_piece(range.kind().subtype, Some(piece), seed)
                     .map(|hash| all.wrapping_mul(31).wrapping_add(hash))
             })?
         }
-        Datum::Range(range) => of_piece(range.kind().subtype, range.pieces().first())?,
+        Datum::Range(range) => of_piece(range.kind().subtype, range.pieces().first(), seed)?,
         other => {
-            let what = format!("type {} has no hash for partitions", other.natural_type());
+            let what = format!("type {} has no hash function", other.natural_type());
             return Err(DatumError::InvalidParameterValue(what));
         }
     })
 }
 
 /// Mixes the hashes of the bounds into that of PostgreSQL's flags for them. `None` is the empty range.
-fn of_piece(subtype: TypeId, piece: Option<&Piece>) -> Result<u64, DatumError> {
+fn of_piece(subtype: TypeId, piece: Option<&Piece>, seed: u64) -> Result<u64, DatumError> {
     const EMPTY: i64 = 1;
     const LOWER_INCLUSIVE: i64 = 2;
     const UPPER_INCLUSIVE: i64 = 4;
@@ -107,7 +113,7 @@ fn of_piece(subtype: TypeId, piece: Option<&Piece>) -> Result<u64, DatumError> {
     let rotated = |hash: u64| {
         u64::from(((hash >> 32) as u32).rotate_left(1)) << 32 | u64::from((hash as u32).rotate_left(1))
     };
-    let Some(Piece { lower, upper }) = piece else { return Ok(rotated(of_integer(EMPTY))) };
+    let Some(Piece { lower, upper }) = piece else { return Ok(rotated(of_integer(EMPTY, seed))) };
 
     let lower_flag = match lower {
         Cut::Below(_) => LOWER_INCLUSIVE,
@@ -119,25 +125,25 @@ fn of_piece(subtype: TypeId, piece: Option<&Piece>) -> Result<u64, DatumError> {
         Cut::Below(_) => 0,
         Cut::Start | Cut::End => NO_UPPER,
     };
-    let of_bound = |cut: &Cut| cut.value().map_or(Ok(0), |value| of_value(subtype, value));
-    Ok(rotated(of_integer(lower_flag | upper_flag) ^ of_bound(lower)?) ^ of_bound(upper)?)
+    let of_bound = |cut: &Cut| cut.value().map_or(Ok(0), |value| of_value(subtype, value, seed));
+    Ok(rotated(of_integer(lower_flag | upper_flag, seed) ^ of_bound(lower)?) ^ of_bound(upper)?)
 }
 
 /// Equal integers of all widths have the same hash.
-fn of_integer(value: i64) -> u64 {
+fn of_integer(value: i64, seed: u64) -> u64 {
     let high = (value >> 32) as u32;
-    of_bytes(&(value as u32 ^ if value >= 0 { high } else { !high }).to_le_bytes())
+    with_seed(&(value as u32 ^ if value >= 0 { high } else { !high }).to_le_bytes(), seed)
 }
 
-fn of_float(value: f64) -> u64 {
+fn of_float(value: f64, seed: u64) -> u64 {
     if value == 0.0 {
-        return SEED;
+        return seed;
     }
-    of_bytes(&if value.is_nan() { f64::NAN } else { value }.to_le_bytes())
+    with_seed(&if value.is_nan() { f64::NAN } else { value }.to_le_bytes(), seed)
 }
 
 /// The hash of a number's digits in base 10,000, without zeros at either end, and of the weight of the first.
-fn of_decimal(text: &str) -> u64 {
+fn of_decimal(text: &str, seed: u64) -> u64 {
     let unsigned = text.trim_start_matches('-');
     let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
     let [left, right] = [whole, fraction].map(|part| part.len().next_multiple_of(GROUP_DIGITS));
@@ -147,15 +153,11 @@ fn of_decimal(text: &str) -> u64 {
     let number = |group: &[u8]| group.iter().fold(0u16, |sum, digit| sum * 10 + u16::from(digit - b'0'));
     let digits: Vec<u16> = padded.as_bytes().chunks(GROUP_DIGITS).map(number).collect();
     let ends = digits.iter().position(|digit| *digit != 0).zip(digits.iter().rposition(|digit| *digit != 0));
-    let Some((first, last)) = ends else { return SEED - 1 };
+    let Some((first, last)) = ends else { return seed.wrapping_sub(1) };
 
     let weight = (left / GROUP_DIGITS) as i64 - 1 - first as i64;
     let bytes: Vec<u8> = digits[first..=last].iter().flat_map(|digit| digit.to_le_bytes()).collect();
-    of_bytes(&bytes) ^ weight.cast_unsigned()
-}
-
-fn of_bytes(bytes: &[u8]) -> u64 {
-    with_seed(bytes, SEED)
+    with_seed(&bytes, seed) ^ weight.cast_unsigned()
 }
 
 /// With the seed 0, the low half is PostgreSQL's hash of 32 bits.

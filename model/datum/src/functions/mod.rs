@@ -19,6 +19,7 @@ pub(crate) mod encode;
 pub mod enums;
 pub(crate) mod float;
 pub mod formatting;
+mod hash;
 pub mod json;
 pub mod json_access;
 pub mod json_path;
@@ -151,6 +152,7 @@ static CHAPTERS: &[&[Function]] = &[
     system::FUNCTIONS,
     advisory::FUNCTIONS,
     storage::FUNCTIONS,
+    hash::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
     transitions::FUNCTIONS,

@@ -1,9 +1,8 @@
-//! Functions about how values are held: their sizes and hashes, and the upkeep of indexes.
+//! Functions about how values are held: their sizes, and the upkeep of indexes.
 
-use super::args::{eval, pure, session};
-use super::{f, fs, fv};
+use super::args::{eval, session};
+use super::{fs, fv};
 use crate::function::Function;
-use crate::partition_hash::with_seed;
 use crate::{Datum, DatumError, EvalContext, TypeId as T, value_format};
 
 /// PostgreSQL counts them before each value whose type has no fixed length.
@@ -35,14 +34,6 @@ macro_rules! upkeep {
 
 pub static FUNCTIONS: &[Function] = &[
     fs(1269, "pg_column_size", &[T::ANY], T::INT4, eval!(|value: &Datum| size(value))),
-    f(400, "hashtext", &[T::TEXT], T::INT4, pure!(|text: &str| with_seed(text.as_bytes(), 0) as i32)),
-    f(
-        448,
-        "hashtextextended",
-        &[T::TEXT, T::INT8],
-        T::INT8,
-        pure!(|text: &str, seed: i64| with_seed(text.as_bytes(), seed.cast_unsigned()).cast_signed()),
-    ),
     upkeep!(3789, "gin_clean_pending_list", [REGCLASS], INT8),
     upkeep!(3952, "brin_summarize_new_values", [REGCLASS], INT4),
     upkeep!(3999, "brin_summarize_range", [REGCLASS, INT8], INT4),
