@@ -163,6 +163,10 @@ pub trait CatalogView {
     fn postgres_version(&self) -> datum::PostgresVersion {
         datum::PostgresVersion::V15
     }
+    /// Tells which features every cell understands.
+    fn cluster_version(&self) -> catalog::ClusterVersion {
+        catalog::ClusterVersion::CURRENT
+    }
     /// Existing schemas of the search path in order, `pg_catalog` included where it is searched.
     fn search_path(&self) -> Vec<String>;
     fn schema_exists(&self, name: &str) -> bool;

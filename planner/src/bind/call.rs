@@ -268,7 +268,7 @@ impl Binder<'_> {
             })
             .collect::<Result<Vec<_>>>()?;
         self.open_query_argument(function.oid, &mut args, at)?;
-        self.check_search(name, &args.iter().collect::<Vec<_>>(), at)?;
+        self.collate_search(name, &mut args, at)?;
         let types = if function.columns.is_empty() {
             vec![signature.result.plain()]
         } else {

@@ -1,6 +1,6 @@
 //! Prints a bound expression as PostgreSQL does, with the casts that binding has added.
 
-use super::collate::{collate_clause, keyed_value};
+use super::collate::{arguments_of, collate_clause, keyed_value};
 use super::shown_default::literal;
 use crate::scalar::Scalar;
 use catalog::routine::{Mode, Parameter};
@@ -30,6 +30,8 @@ pub(super) fn deparse(expr: &Scalar, columns: &[String], style: Style) -> Option
     expr.transform(&mut |part| {
         if let Some((value, _)) = keyed_value(part) {
             *part = value.clone();
+        } else if let Some([pattern]) = arguments_of(&functions::ASCII_PATTERN, part) {
+            *part = pattern.clone();
         }
     });
     Printer { columns, style }.whole(&expr)

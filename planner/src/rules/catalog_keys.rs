@@ -156,7 +156,7 @@ fn sought(kind: ProbeKind, value: &Datum) -> Option<Sought> {
         (ProbeKind::Equal, Datum::Text(name)) => return Some(Sought::Name(name.clone())),
         (ProbeKind::Equal, number) => return u32::try_from(number.as_i64()?).ok().map(Sought::Oid),
         (ProbeKind::Like, pattern) => like::prefix(pattern.as_str()?),
-        (ProbeKind::Regex, pattern) => regex_start(pattern.as_str()?),
+        (ProbeKind::Regex, pattern) => regex_start(datum::pattern::ascii::unmarked(pattern.as_str()?).0),
     };
     match is_whole {
         true => Some(Sought::Name(start.into())),

@@ -272,6 +272,9 @@ impl CatalogView for SessionCatalog {
     fn postgres_version(&self) -> PostgresVersion {
         SessionCatalog::postgres_version(self)
     }
+    fn cluster_version(&self) -> catalog::ClusterVersion {
+        self.snapshot.cluster_version
+    }
     fn current_database(&self) -> &str {
         &self.database
     }

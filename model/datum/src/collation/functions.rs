@@ -75,6 +75,10 @@ pub static ASCII_ILIKE: Function = f(
     eval!(|s: &str, pattern: &str| text_like(&s.to_ascii_lowercase(), &pattern.to_ascii_lowercase())),
 );
 
+/// `(pattern)`: a regular expression, or an array of patterns, that follows the same rule.
+pub static ASCII_PATTERN: Function =
+    f(0, "pattern_ascii", &[T::ANY], T::ANY, pure!(|pattern: &Datum| crate::pattern::ascii::marked(pattern)));
+
 /// All of the above and those of citext, for whoever reads a plan.
 pub fn all() -> impl Iterator<Item = &'static Function> {
     let of_keys =
@@ -82,7 +86,7 @@ pub fn all() -> impl Iterator<Item = &'static Function> {
     of_keys
         .into_iter()
         .chain([&UPPER, &LOWER, &INITCAP, &CASEFOLD, &ILIKE, &crate::functions::array_order::COLLATED_SORT])
-        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE])
+        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE, &ASCII_PATTERN])
         .chain(crate::extensions::citext::SEARCHES)
 }
 

@@ -387,7 +387,8 @@ fn one(v: &Values, key: Key, fill: bool) -> Result<String, DatumError> {
         digits => padded(year % 10i64.pow(digits.into()), digits.into(), fill),
     };
     // The minus of an interval's days takes one of the places.
-    let unsigned = |value: i64, width: usize| if fill { value.to_string() } else { format!("{value:0width$}") };
+    let unsigned =
+        |value: i64, width: usize| if fill { value.to_string() } else { format!("{value:0width$}") };
     Ok(match key {
         Key::Meridian { points, upper } => {
             let text = match (v.hour % 24 >= 12, points) {

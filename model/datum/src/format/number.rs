@@ -586,7 +586,8 @@ pub(crate) fn to_number(
                 }
             }
             Node::Key(key @ (Key::Minus | Key::Plus | Key::EitherSign)) => match (key, r.peek()) {
-                (Key::Minus | Key::EitherSign, Some(sign @ '-')) | (Key::Plus | Key::EitherSign, Some(sign @ '+')) => {
+                (Key::Minus | Key::EitherSign, Some(sign @ '-'))
+                | (Key::Plus | Key::EitherSign, Some(sign @ '+')) => {
                     r.sign = sign;
                     r.at += 1;
                 }

@@ -7,7 +7,7 @@ use super::{f, n};
 use crate::function::Function;
 use crate::pattern::engine::{Engine, Groups};
 use crate::pattern::regex::{Flags, compile, each_match, replace, split};
-use crate::pattern::{like, similar};
+use crate::pattern::{ascii, like, similar};
 use crate::{Datum, DatumError, EvalContext, TypeId as T};
 use std::ops::ControlFlow;
 
@@ -191,7 +191,9 @@ fn substring_regex(text: &str, pattern: &str) -> Result<Datum, DatumError> {
 }
 fn ilike(text: &str, pattern: &str) -> Result<bool, DatumError> {
     crate::budget::reserve(text.len() + pattern.len())?;
-    let lower = |text: &str| super::text::in_pieces(text, super::text::lower);
+    let (pattern, is_ascii) = ascii::unmarked(pattern);
+    let map: fn(&str) -> String = if is_ascii { str::to_ascii_lowercase } else { super::text::lower };
+    let lower = |text: &str| super::text::in_pieces(text, map);
     like::matches(lower(text)?.as_bytes(), lower(pattern)?.as_bytes(), true)
 }
 

@@ -206,8 +206,8 @@ impl Parser<'_> {
             ignore_case: written.contains('i'),
             newline_stops_dot: !written.contains('s'),
             newline_anchors: written.contains('m'),
-            expanded: false,
             literal: written.contains('q'),
+            ..Flags::default()
         };
         let engine = regex::compile(&pattern, flags)?;
         let letters = FLAG_LETTERS.chars().filter(|letter| written.contains(*letter)).collect();

@@ -215,7 +215,8 @@ impl<'s> Builder<'s> {
             return Ok(*label);
         }
 
-        let mut parser = regex_syntax::ParserBuilder::new().case_insensitive(self.flags.ignore_case).build();
+        let mut parser =
+            regex_syntax::ParserBuilder::new().case_insensitive(self.flags.folds_unicode()).build();
         let label = match parser.parse(text).map(|leaf| leaf.into_kind()) {
             Ok(HirKind::Literal(bytes)) => String::from_utf8_lossy(&bytes.0).chars().next().map(Label::Char),
             Ok(HirKind::Look(look)) => Look::from_repr(look.as_repr()).map(Label::Anchor),

@@ -169,7 +169,12 @@ impl Divider<'_> {
         }
 
         let (text, ignore_case) = (self.scanner.text, self.flags.ignore_case);
-        let alike = |a: char, b: char| a == b || (ignore_case && a.to_lowercase().eq(b.to_lowercase()));
+        let folds_unicode = self.flags.folds_unicode();
+        let alike = |a: char, b: char| {
+            a == b
+                || (ignore_case && a.eq_ignore_ascii_case(&b))
+                || (folds_unicode && a.to_lowercase().eq(b.to_lowercase()))
+        };
         let mut rest = text[start..end].chars();
         let (mut copies, mut fits) = (0, ignore_case || (end - start).is_multiple_of(to - from));
         while fits && !rest.as_str().is_empty() {

@@ -58,11 +58,11 @@ impl Finder {
 
         let mut builder = regex::RegexBuilder::new(&pattern);
         builder
-            .case_insensitive(flags.ignore_case)
+            .case_insensitive(flags.folds_unicode())
             .size_limit(PROGRAM_BYTES_MAX)
             .dfa_size_limit(DFA_BYTES_MAX);
         let (regex, syntax) =
-            (builder.build().ok(), syntax::Config::new().case_insensitive(flags.ignore_case));
+            (builder.build().ok(), syntax::Config::new().case_insensitive(flags.folds_unicode()));
         Ok(regex.map(|regex| Finder {
             regex,
             pattern,

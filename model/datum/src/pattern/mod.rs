@@ -7,6 +7,7 @@
 //! `translate` reads a pattern into `syntax`; `automaton` and `parts` compile it; `scan` runs a fragment of the automaton over a
 //! text; `starts` stands in for the crate where a text is long; `divide` finds the groups; `engine` puts these together.
 
+pub mod ascii;
 mod automaton;
 mod divide;
 pub mod engine;

@@ -23,6 +23,10 @@ pub struct Flags {
     pub expanded: bool,
     /// The pattern is plain text.
     pub literal: bool,
+    /// The pattern is a basic or an extended expression, and not an advanced one.
+    pub is_older_syntax: bool,
+    /// Only the characters of ASCII have a class or a case.
+    pub is_ascii: bool,
 }
 
 impl Flags {
@@ -32,15 +36,23 @@ impl Flags {
         newline_anchors: false,
         expanded: false,
         literal: false,
+        is_older_syntax: false,
+        is_ascii: false,
     };
+
+    /// Whether the `regex` crate ignores case. It knows only the cases of Unicode, so `translate` spells out those of ASCII.
+    pub(super) fn folds_unicode(self) -> bool {
+        self.ignore_case && !self.is_ascii
+    }
+
     pub const fn case_sensitive(self) -> Flags {
         Flags { ignore_case: false, ..self }
     }
     /// Sets one option by its letter; `false`: no such option.
     pub(super) fn set(&mut self, option: char) -> bool {
         match option {
-            // Basic expressions are read as advanced ones.
-            'e' | 'b' | 't' => {}
+            'b' | 'e' => self.is_older_syntax = true,
+            't' => self.expanded = false,
             'c' => self.ignore_case = false,
             'i' => self.ignore_case = true,
             'm' | 'n' => (self.newline_stops_dot, self.newline_anchors) = (true, true),
@@ -63,10 +75,6 @@ impl Flags {
         for option in options.chars() {
             if option == 'g' {
                 global = true;
-            } else if option == 'b' {
-                return Err(DatumError::FeatureNotSupported(
-                    "basic regular expressions (option \"b\") are not supported".into(),
-                ));
             } else if !flags.set(option) {
                 return Err(DatumError::InvalidParameterValue(format!(
                     "invalid regular expression option: \"{option}\""

@@ -1,5 +1,6 @@
 //! SIMILAR TO: SQL's regular expressions, rewritten to POSIX ones as PostgreSQL does (`similar_to_escape`).
 
+use super::ascii;
 use super::like::bad_escape;
 use crate::DatumError;
 
@@ -20,7 +21,8 @@ pub fn to_posix(pattern: &str, escape: Option<&str>) -> Result<String, DatumErro
             }
         }
     };
-    let mut out = String::from("^(?:");
+    let (pattern, is_ascii) = ascii::unmarked(pattern);
+    let mut out = if is_ascii { format!("{}^(?:", ascii::MARK) } else { String::from("^(?:") };
     let (mut after_escape, mut in_class, mut separators) = (false, false, 0);
     for c in pattern.chars() {
         crate::budget::grow_value(out.len())?;

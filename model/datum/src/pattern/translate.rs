@@ -4,6 +4,7 @@
 //! construct is written out explicitly (`\x{..}` for characters that could mean something), so that nothing of the
 //! target's own syntax leaks in.
 
+use super::ascii;
 use super::regex::Flags;
 use super::syntax::{Atom, Count, Direction, Piece, Preference};
 use crate::DatumError;
@@ -33,12 +34,13 @@ pub(super) struct Translated {
 /// # Errors
 /// For the client: what PostgreSQL rejects.
 pub(super) fn translate(pattern: &str, mut flags: Flags) -> Result<Translated, DatumError> {
-    let plain = |text: &str, flags| Translated {
-        syntax: Atom::Alternatives(vec![text.chars().map(|c| Piece::once(Atom::Leaf(literal(c)))).collect()]),
-        linear: Some(text.chars().map(literal).collect()),
-        flags,
+    let plain = |text: &str, flags: Flags| {
+        let leaves = || text.chars().map(|c| literal(c, flags));
+        let branch = leaves().map(|leaf| Piece::once(Atom::Leaf(leaf))).collect();
+        Translated { syntax: Atom::Alternatives(vec![branch]), linear: Some(leaves().collect()), flags }
     };
-    let mut pattern = pattern;
+    let (mut pattern, is_ascii) = ascii::unmarked(pattern);
+    flags.is_ascii = is_ascii;
     if let Some(rest) = pattern.strip_prefix("***=") {
         flags.literal = true;
         pattern = rest;
@@ -64,6 +66,13 @@ pub(super) fn translate(pattern: &str, mut flags: Flags) -> Result<Translated, D
         }
     }
 
+    // Without these characters, the three syntaxes agree.
+    if flags.is_older_syntax && pattern.contains(['\\', '(', ')', '{', '|', '+', '?', '*', '^', '$']) {
+        let text =
+            "regular expressions with option \"b\" or \"e\" are not supported; write an advanced expression";
+        return Err(DatumError::FeatureNotSupported(text.into()));
+    }
+
     let mut t = Translation {
         input: pattern.chars().collect(),
         at: 0,
@@ -82,7 +91,10 @@ pub(super) fn translate(pattern: &str, mut flags: Flags) -> Result<Translated, D
 }
 
 /// One character that stands for itself.
-fn literal(c: char) -> String {
+fn literal(c: char, flags: Flags) -> String {
+    if flags.is_ascii && flags.ignore_case && c.is_ascii_alphabetic() {
+        return format!("[{}{}]", c.to_ascii_lowercase(), c.to_ascii_uppercase());
+    }
     if c.is_alphanumeric() { c.to_string() } else { format!("\\x{{{:x}}}", c as u32) }
 }
 
@@ -314,17 +326,27 @@ impl Translation {
                 for (form, word) in [("[:<:]]", WORD_START), ("[:>:]]", WORD_END)] {
                     if self.looking_at(form) {
                         self.at += form.len();
-                        self.out.push_str(word);
-                        return Ok(Role::Constraint);
+                        return Ok(self.anchor(word));
                     }
                 }
                 self.bracket()?;
             }
             Some('\\') => return self.escape(),
-            Some(c) => self.out.push_str(&literal(c)),
+            Some(c) => self.out.push_str(&literal(c, self.flags)),
             None => {}
         }
         Ok(Role::Quantifiable)
+    }
+
+    fn anchor(&mut self, anchor: &str) -> Role {
+        if self.flags.is_ascii {
+            // The `regex` crate would also find `\B` between the bytes of one character.
+            self.is_linear &= anchor != "\\B";
+            self.out.push_str(&format!("(?-u:{anchor})"));
+        } else {
+            self.out.push_str(anchor);
+        }
+        Role::Constraint
     }
 
     fn escape(&mut self) -> Result<Role, DatumError> {
@@ -339,17 +361,16 @@ impl Translation {
             _ => None,
         };
         if let Some(constraint) = constraint {
-            self.out.push_str(constraint);
-            return Ok(Role::Constraint);
+            return Ok(self.anchor(constraint));
         }
-        if let Some(class) = shorthand(c) {
+        if let Some(class) = shorthand(c, self.flags) {
             self.out.push_str(&format!("[{class}]"));
         } else if let Some(digit) = c.to_digit(8) {
             let value = self.octal(digit)?;
-            self.out.push_str(&literal(value));
+            self.out.push_str(&literal(value, self.flags));
         } else {
             let value = self.escaped_char(c)?;
-            self.out.push_str(&literal(value));
+            self.out.push_str(&literal(value, self.flags));
         }
         Ok(Role::Quantifiable)
     }
@@ -444,7 +465,12 @@ impl Translation {
                 '[' if self.peek() == Some(':') => {
                     self.at += 1;
                     let name = self.until(':')?;
-                    self.out.push_str(posix_class(&name)?);
+                    let class = posix_class(&name)?;
+                    self.out.push_str(&if self.flags.is_ascii {
+                        ascii_class(&name, self.flags)
+                    } else {
+                        class.into()
+                    });
                     continue;
                 }
                 '[' if matches!(self.peek(), Some('.' | '=')) => {
@@ -453,7 +479,7 @@ impl Translation {
                 }
                 '\\' => {
                     let c = self.bump().ok_or_else(unbalanced)?;
-                    if let Some(class) = shorthand(c) {
+                    if let Some(class) = shorthand(c, self.flags) {
                         self.out.push_str(class);
                         continue;
                     }
@@ -479,13 +505,24 @@ impl Translation {
                     return Err(invalid("invalid character range"));
                 }
                 self.out.push_str(&format!("\\x{{{:x}}}-\\x{{{:x}}}", low as u32, high as u32));
+                self.other_ascii_cases(low, high);
             } else {
                 self.out.push_str(&format!("\\x{{{:x}}}", low as u32));
+                self.other_ascii_cases(low, low);
             }
         }
         self.out.push(']');
         Ok(())
     }
+
+    /// Completes a range in brackets, where the `regex` crate does not ignore case itself.
+    fn other_ascii_cases(&mut self, low: char, high: char) {
+        if self.flags.is_ascii && self.flags.ignore_case {
+            let letters = (low..=high.min('z')).filter(char::is_ascii_alphabetic);
+            self.out.extend(letters.flat_map(|c| [c.to_ascii_lowercase(), c.to_ascii_uppercase()]));
+        }
+    }
+
     /// Text up to `mark]`.
     fn until(&mut self, mark: char) -> Result<String, DatumError> {
         let mut name = String::new();
@@ -511,8 +548,12 @@ fn collating(name: &str) -> Result<char, DatumError> {
 }
 
 /// `\d` and kin, as they stand inside brackets.
-fn shorthand(c: char) -> Option<&'static str> {
+fn shorthand(c: char, flags: Flags) -> Option<&'static str> {
     Some(match c {
+        's' if flags.is_ascii => "[:space:]",
+        'S' if flags.is_ascii => "[:^space:]",
+        'w' if flags.is_ascii => "[:word:]",
+        'W' if flags.is_ascii => "[:^word:]",
         'd' => "0-9",
         'D' => "[^0-9]",
         's' => "\\s",
@@ -521,6 +562,16 @@ fn shorthand(c: char) -> Option<&'static str> {
         'W' => "[^\\p{Alphabetic}\\p{N}_]",
         _ => return None,
     })
+}
+
+/// The `regex` crate has the same names for the classes of ASCII.
+fn ascii_class(name: &str, flags: Flags) -> String {
+    match name {
+        "upper" | "lower" if flags.ignore_case => "[:alpha:]".to_owned(),
+        // PostgreSQL has this class built in, for all locales.
+        "cntrl" => "\\p{Cc}".to_owned(),
+        _ => format!("[:{name}:]"),
+    }
 }
 
 fn posix_class(name: &str) -> Result<&'static str, DatumError> {

@@ -4,13 +4,15 @@ use super::{Purpose, arguments_of, call, collate_clause, constant, sort_key};
 use crate::bind::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::scalar::{RowComparison, Scalar, SubqueryKind};
+use catalog::ClusterVersion;
 use datum::collation::functions::{
-    ARRAY_REMOVE, ARRAY_REPLACE, ASCII_ILIKE, ASCII_INITCAP, ASCII_LOWER, ASCII_UPPER, CASEFOLD, GREATEST,
-    ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
+    ARRAY_REMOVE, ARRAY_REPLACE, ASCII_ILIKE, ASCII_INITCAP, ASCII_LOWER, ASCII_PATTERN, ASCII_UPPER,
+    CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
 };
 use datum::collation::{Collation, Order, predefined};
 use datum::extensions::citext_support;
 use datum::functions::partitions::SATISFIES_HASH;
+use datum::pattern::ascii;
 use datum::{Datum, Operator, TypeId};
 
 fn purpose_of(operator: &Operator) -> Option<Purpose> {
@@ -21,15 +23,17 @@ fn purpose_of(operator: &Operator) -> Option<Purpose> {
     }
 }
 
+const REGULAR_EXPRESSIONS: &str = "regular expressions";
+
 /// What errors call an operator or function that searches in text.
 fn search_of(name: &str) -> Option<&'static str> {
     Some(match name {
         "~~" | "!~~" | "like" | "notlike" => "LIKE",
         "~~*" | "!~~*" => "ILIKE",
-        "~" | "!~" | "~*" | "!~*" => "regular expressions",
+        "~" | "!~" | "~*" | "!~*" => REGULAR_EXPRESSIONS,
         "^@" | "starts_with" | "strpos" | "position" | "replace" | "split_part" => "substring searches",
         "string_to_array" | "string_to_table" => "substring searches",
-        _ if name.starts_with("regexp_") => "regular expressions",
+        _ if name.starts_with("regexp_") => REGULAR_EXPRESSIONS,
         _ => return None,
     })
 }
@@ -43,6 +47,14 @@ fn is_plain_value(value: &Scalar) -> bool {
         Scalar::Relabel { arg, .. } => is_plain_value(arg),
         Scalar::Column { .. } | Scalar::Const { .. } | Scalar::Param { .. } => true,
         _ => collate_clause(value).is_some_and(|(value, _)| is_plain_value(value)),
+    }
+}
+
+/// Whether the right operand is a regular expression whose matches may depend on the collation.
+fn may_need_mark(operator: &str, pattern: &Scalar) -> bool {
+    match operator {
+        "~" | "!~" => pattern.as_const().and_then(Datum::as_str).is_none_or(ascii::is_affected),
+        _ => search_of(operator) == Some(REGULAR_EXPRESSIONS),
     }
 }
 
@@ -87,7 +99,10 @@ impl Binder<'_> {
             }
             Scalar::IsDistinct { equal: operator, left, right, .. }
             | Scalar::Quantified { operator, arg: left, array: right, .. } => {
-                self.compare(operator, vec![&mut **left, &mut **right], at)?;
+                let searched = self.compare(operator, vec![&mut **left, &mut **right], at)?;
+                if operator.name.ends_with("~~*") {
+                    self.mark_pattern(right, searched.as_ref());
+                }
             }
             Scalar::InList { operator, arg, list, .. } => {
                 self.compare(operator, std::iter::once(&mut **arg).chain(list).collect(), at)?;
@@ -144,6 +159,25 @@ impl Binder<'_> {
         predefined::is_ascii(collation.oid) && self.obeys_collations()
     }
 
+    /// Makes a pattern know only ASCII, if its collation does. Cells of 0.10 would take the mark for a part of the pattern.
+    fn mark_pattern(&self, pattern: &mut Scalar, collation: Option<&Collation>) {
+        if collation.is_some_and(|own| self.is_ascii(own))
+            && self.view.cluster_version() >= ClusterVersion::V0_11
+        {
+            let ty = pattern.ty();
+            *pattern = call(&ASCII_PATTERN, vec![std::mem::replace(pattern, Scalar::bool(true))], ty);
+        }
+    }
+
+    /// Checks the arguments of any function, and applies their collation if the second is a regular expression.
+    pub(in crate::bind) fn collate_search(&self, name: &str, args: &mut [Scalar], at: usize) -> Result<()> {
+        let collation = self.check_search(name, &args.iter().collect::<Vec<_>>(), at)?;
+        if let Some(pattern) = args.get_mut(1).filter(|_| search_of(name) == Some(REGULAR_EXPRESSIONS)) {
+            self.mark_pattern(pattern, collation.as_ref());
+        }
+        Ok(())
+    }
+
     /// Makes a comparison one of sort keys. Of a search it gives the collation.
     fn compare(
         &self,
@@ -169,7 +203,13 @@ impl Binder<'_> {
             None if ty == TypeId::CITEXT && super::citext::is_pattern_order(operator.name) => {
                 Order::new(&Collation::by_bytes(0), ty)
             }
-            None => return self.check_search(operator.name, &values, at),
+            None => {
+                let collation = self.check_search(operator.name, &values, at)?;
+                for pattern in operands.iter_mut().skip(1).filter(|own| may_need_mark(operator.name, own)) {
+                    self.mark_pattern(pattern, collation.as_ref());
+                }
+                return Ok(collation);
+            }
         };
 
         let Some(order) = order else { return Ok(None) };
@@ -192,12 +232,7 @@ impl Binder<'_> {
     }
 
     /// Checks the arguments of any function, and gives their collation if it searches in text.
-    pub(in crate::bind) fn check_search(
-        &self,
-        name: &str,
-        values: &[&Scalar],
-        at: usize,
-    ) -> Result<Option<Collation>> {
+    fn check_search(&self, name: &str, values: &[&Scalar], at: usize) -> Result<Option<Collation>> {
         if !self.collations.is_used {
             return Ok(None);
         }
@@ -277,9 +312,9 @@ impl Binder<'_> {
                 }
             }
             "substring" if function.args.get(1) == Some(&TypeId::TEXT) => {
-                drop(self.check_search("~", &values, at)?)
+                self.collate_search("~", &mut args, at)?;
             }
-            name => drop(self.check_search(name, &values, at)?),
+            name => self.collate_search(name, &mut args, at)?,
         }
         Ok(Scalar::Call { function, args, spread, ty })
     }

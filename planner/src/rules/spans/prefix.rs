@@ -1,7 +1,7 @@
 //! What every text begins with that matches a pattern of LIKE or a regular expression.
 
 use datum::function::Volatility;
-use datum::pattern::{like, regex};
+use datum::pattern::{ascii, like, regex};
 use datum::{Datum, Function, TypeId};
 use std::iter::Peekable;
 use std::str::Chars;
@@ -36,7 +36,7 @@ fn evaluate(prefix_of: fn(&str) -> (String, bool), args: &[Datum]) -> Datum {
 
 /// With whether no other text matches. A faulty expression has no prefix, so that a row meets it and the error is raised.
 pub(super) fn of_regex(pattern: &str) -> (String, bool) {
-    let found = pattern.strip_prefix('^').and_then(literal_start);
+    let found = ascii::unmarked(pattern).0.strip_prefix('^').and_then(literal_start);
     found.filter(|_| regex::compile(pattern, regex::Flags::default()).is_ok()).unwrap_or_default()
 }
 

@@ -148,7 +148,8 @@ impl Fields {
         let year = date.0;
         let mut month = or_else(self.month, date.1.into());
         let mut day = or_else(or_else(first_of(self.week_of_month), self.day), date.2.into());
-        let day_of_year = if is_iso { self.day_of_year } else { or_else(first_of(self.week), self.day_of_year) };
+        let day_of_year =
+            if is_iso { self.day_of_year } else { or_else(first_of(self.week), self.day_of_year) };
 
         if day_of_year != 0 && (month <= 1 || day <= 1) {
             if year == 0 && self.era == 0 {
@@ -159,7 +160,8 @@ impl Fields {
                 return Ok(iso_week_one(year) + day_of_year - 1);
             }
 
-            let (own_year, own_month, own_day) = civil_from_days(days_from_civil(year, 1, 1) + day_of_year - 1);
+            let (own_year, own_month, own_day) =
+                civil_from_days(days_from_civil(year, 1, 1) + day_of_year - 1);
             if own_year != year {
                 return Err(out_of_range(text));
             }

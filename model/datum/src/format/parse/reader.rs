@@ -34,7 +34,8 @@ pub(super) fn read(text: &str, nodes: &[Node], strictness: Strictness) -> Result
             Node::Field(field) if field.key == Key::Exact => reader.become_positional(),
             Node::Field(field) => {
                 reader.skip_optional_spaces();
-                let is_delimited = field.fill || field.ordinal.is_some() || !begins_with_digit(nodes.get(index + 1));
+                let is_delimited =
+                    field.fill || field.ordinal.is_some() || !begins_with_digit(nodes.get(index + 1));
                 reader.field(&mut fields, &Place { field, is_delimited })?;
                 reader.skip(if field.ordinal.is_some() { 2 } else { 0 });
                 reader.surplus = 0;
@@ -191,7 +192,9 @@ impl<'t> Reader<'t> {
         }
         let value: i32 = self.rest()[..length].parse().map_err(|_| {
             let name = place.field.name();
-            DatumError::DatetimeFieldOverflow(format!("value for \"{name}\" in source string is out of range"))
+            DatumError::DatetimeFieldOverflow(format!(
+                "value for \"{name}\" in source string is out of range"
+            ))
         })?;
         self.at += length;
         Ok((value.into(), spaces + length))
@@ -210,9 +213,11 @@ impl<'t> Reader<'t> {
     /// The index of the longest name that stands here, in any case.
     fn name(&mut self, place: &Place<'_>, names: &[&str], length: Length) -> Result<i64, DatumError> {
         let rest = self.rest();
-        let stands_here = |name: &str| rest.get(..name.len()).is_some_and(|own| own.eq_ignore_ascii_case(name));
+        let stands_here =
+            |name: &str| rest.get(..name.len()).is_some_and(|own| own.eq_ignore_ascii_case(name));
         let spellings = names.iter().map(|name| if length == Length::Short { &name[..3] } else { *name });
-        let found = (0i64..).zip(spellings).filter(|(_, name)| stands_here(name)).max_by_key(|(_, name)| name.len());
+        let found =
+            (0i64..).zip(spellings).filter(|(_, name)| stands_here(name)).max_by_key(|(_, name)| name.len());
 
         let (index, name) =
             found.ok_or_else(|| place.bad_value(rest.split(is_space).next().unwrap_or_default()))?;
@@ -262,7 +267,8 @@ impl<'t> Reader<'t> {
                 place.set(&mut fields.year, if digits < 4 && length < 4 { near_2020(year) } else { year })
             }
             Key::YearComma => {
-                let year = self.year_with_comma().ok_or_else(|| invalid("invalid input string for \"Y,YYY\""))?;
+                let year =
+                    self.year_with_comma().ok_or_else(|| invalid("invalid input string for \"Y,YYY\""))?;
                 fields.is_short_year = false;
                 place.set(&mut fields.year, year)
             }

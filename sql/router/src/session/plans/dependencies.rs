@@ -98,6 +98,10 @@ impl CatalogView for Recorder<'_> {
         self.ask(("postgres_version", None, ""), |c, _, _| c.postgres_version(), PartialEq::eq)
     }
 
+    fn cluster_version(&self) -> catalog::ClusterVersion {
+        self.ask(("cluster_version", None, ""), |c, _, _| c.snapshot.cluster_version, PartialEq::eq)
+    }
+
     fn current_database(&self) -> &str {
         self.catalog.current_database()
     }
