@@ -1,9 +1,10 @@
 //! The encodings that clients may speak. All text inside is UTF-8.
 //!
-//! The tables are those of the WHATWG's standard, which lets one encoding stand for several of PostgreSQL's. `Table` says where
-//! they part.
+//! The tables are those of the WHATWG's standard, which lets one encoding stand for several of PostgreSQL's. `Table` and
+//! `exceptions` say where they part.
 
 pub mod binary;
+mod exceptions;
 
 use crate::DatumError;
 use encoding_rs as web;
@@ -73,10 +74,6 @@ static ALL: [(&str, &str, Table); 42] = [
     ("JOHAB", "", Table::Missing),
     ("SHIFT_JIS_2004", "", Table::Missing),
 ];
-
-/// Where a code page has another character than the WHATWG's table, or none.
-const EXCEPTIONS: [(&str, u8, Option<char>); 3] =
-    [("KOI8U", 0xAE, Some('╝')), ("KOI8U", 0xBE, Some('╬')), ("WIN1255", 0xCA, None)];
 
 fn shown(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("0x{byte:02x}")).collect::<Vec<_>>().join(" ")
@@ -170,9 +167,7 @@ impl Encoding {
     }
 
     fn decode_one(self, character: &[u8], out: &mut String) -> Option<()> {
-        if let Some((.., own)) =
-            EXCEPTIONS.iter().find(|(name, byte, _)| character == [*byte] && *name == self.name())
-        {
+        if let Some(own) = exceptions::of(self.name()).and_then(|own| own.characters.get(character)) {
             return own.map(|own| out.push(own));
         }
         match (self.table(), character[0]) {
@@ -224,10 +219,8 @@ impl Encoding {
     }
 
     fn encode_one(self, character: char, out: &mut Vec<u8>) -> Option<()> {
-        if let Some((_, byte, _)) =
-            EXCEPTIONS.iter().find(|(name, _, own)| *own == Some(character) && *name == self.name())
-        {
-            out.push(*byte);
+        if let Some(bytes) = exceptions::of(self.name()).and_then(|own| own.bytes.get(&character)) {
+            out.extend_from_slice(bytes);
             return Some(());
         }
         let mut buffer = [0; 4];
@@ -237,7 +230,10 @@ impl Encoding {
             (Table::Latin1, Ok(byte)) | (Table::Iso(_), Ok(byte @ 0x80..=0x9F)) => out.push(byte),
             (Table::Iso(table) | Table::Page(table) | Table::Euc(table) | Table::Mixed(table), _) => {
                 // The table also has near matches, and characters of kindred encodings.
-                let (bytes, ..) = table.encode(text);
+                let (mut bytes, _, is_missing) = table.encode(text);
+                if is_missing && self.name() == "EUC_JP" {
+                    bytes = exceptions::of_jis_x_0212(character)?.to_vec().into();
+                }
                 self.decode(&bytes).ok().filter(|back| back == text)?;
                 out.extend_from_slice(&bytes);
             }
