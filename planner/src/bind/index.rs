@@ -99,6 +99,14 @@ impl BoundIndex {
             predicate: index.predicate.as_ref().map(|stored| folded(stored, Place::Predicate)).transpose()?,
         })
     }
+
+    /// Whether a query may compute other values than the entries hold, which are computed in UTC.
+    pub fn reads_time_zone(&self) -> bool {
+        let mut reads = |part: &Scalar| {
+            matches!(part, Scalar::Call { function, .. } if datum::functions::datetime::reads_time_zone(function))
+        };
+        self.keys.iter().chain(&self.predicate).any(|key| key.any(&mut reads))
+    }
 }
 
 /// Checks an expression of CREATE INDEX, and gives it the form that the descriptor keeps. `ctx`: of the session.

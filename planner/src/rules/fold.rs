@@ -8,6 +8,7 @@ use crate::bind::literals::is_open;
 use crate::eval::eval;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
+use datum::functions::datetime::reads_time_zone;
 use datum::{Datum, DatumError, EvalContext, TypeId};
 
 /// Folds an expression in place. What would fail is left for execution, which may never reach it.
@@ -90,7 +91,7 @@ fn is_open_datetime(s: &Scalar) -> bool {
 pub fn is_foldable(s: &Scalar) -> bool {
     match s {
         _ if crate::bind::locale::reads_locale(s) => false,
-        Scalar::Call { function, .. } => function.volatility == Volatility::Immutable,
+        Scalar::Call { function, .. } => function.volatility == Volatility::Immutable && !reads_time_zone(function),
         Scalar::Operator { operator, .. } => operator.volatility == Volatility::Immutable,
         Scalar::Cast { cast, .. } | Scalar::CastArray { cast, .. } => {
             cast.volatility == Volatility::Immutable

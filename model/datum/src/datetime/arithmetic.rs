@@ -57,8 +57,11 @@ pub fn timestamptz_add(micros: i64, interval: &Interval, zone: &Zone) -> Result<
         return Ok(micros);
     }
     let mut micros = micros;
-    if interval.months != 0 || interval.days != 0 {
-        micros = zone.to_utc(add_calendar(zone.to_local(micros), interval.months, interval.days)?);
+    // The months may end on a reading that the clock skips, from which the days then count.
+    for (months, days) in [(interval.months, 0), (0, interval.days)] {
+        if months != 0 || days != 0 {
+            micros = zone.to_utc(add_calendar(zone.to_local(micros), months, days)?);
+        }
     }
     checked_finite(micros.checked_add(interval.micros).ok_or_else(timestamp_out_of_range)?)
 }
@@ -314,9 +317,8 @@ pub fn make_interval(
     }
     let months = i64::from(years) * 12 + i64::from(months);
     let days = i64::from(weeks) * 7 + i64::from(days);
-    let micros = i128::from(hours) * i128::from(HOUR_MICROS)
-        + i128::from(minutes) * 60_000_000
-        + (seconds * 1e6).round_ties_even() as i128;
+    let micros = (i128::from(hours) * i128::from(HOUR_MICROS) + i128::from(minutes) * 60_000_000)
+        .saturating_add((seconds * 1e6).round_ties_even() as i128);
     match (i32::try_from(months), i32::try_from(days), i64::try_from(micros)) {
         (Ok(months), Ok(days), Ok(micros)) => Ok(Interval::new(months, days, micros)),
         _ => Err(interval_out_of_range()),
@@ -474,4 +476,14 @@ impl Interval {
 /// Today on the session's clock, in days since 2000-01-01.
 pub fn current_date(ctx: &EvalContext) -> i32 {
     timestamptz_to_date(ctx.transaction_micros, &Zone::of_session(ctx))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interval_of_too_many_seconds_is_refused() {
+        assert_eq!(make_interval(0, 0, 0, 0, 1, 0, 1e308), Err(interval_out_of_range()));
+    }
 }

@@ -141,6 +141,12 @@ impl Zone {
             }
         }
     }
+    /// As `info_at`, in the session's zone. The abbreviation of a fixed offset is the name in its POSIX rule, which may be empty.
+    pub fn session_info_at(ctx: &EvalContext, utc_micros: i64) -> (i32, String) {
+        let info = Zone::of_session(ctx).info_at(utc_micros);
+        let written = || split_name(&ctx.time_zone).map_or("", |(name, _)| name).to_ascii_uppercase();
+        (info.seconds, info.abbreviation.unwrap_or_else(written))
+    }
     /// Seconds east of UTC when the clock on the wall reads `local` (microseconds since 2000-01-01). A reading that the
     /// clock skipped counts with the offset before the jump, one that it showed twice with the offset after it.
     pub fn offset_for_local(&self, local: i64) -> i32 {

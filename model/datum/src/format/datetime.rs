@@ -1,8 +1,8 @@
 //! Dates and times by template: `to_char(timestamp | interval, ...)`.
 
 use super::{literal, ordinal};
-use crate::datetime::{Civil, Zone, day_of_week, day_of_year, days_from_civil, iso_week};
-use crate::{DatumError, Interval};
+use crate::datetime::{Civil, SECOND_MICROS, Zone, day_of_week, day_of_year, days_from_civil, iso_week};
+use crate::{DatumError, EvalContext, Interval};
 
 /// A field of a template. The case of the letters matters for names.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -290,17 +290,18 @@ struct Values {
     zone: Option<(i32, String)>,
 }
 
-/// `zone`: of a timestamptz.
+/// `session`: of a timestamptz, for its time zone.
 pub(crate) fn timestamp_to_char(
     micros: i64,
-    zone: Option<(&Zone, &str)>,
+    session: Option<&EvalContext>,
     template: &str,
 ) -> Result<Option<String>, DatumError> {
     if template.is_empty() || crate::datetime::is_infinite(micros) {
         return Ok(None);
     }
-    let local = zone.map_or(micros, |(z, _)| z.to_local(micros));
-    let c = Civil::from_micros(local);
+    let zone = session.map(|ctx| Zone::session_info_at(ctx, micros));
+    let offset = zone.as_ref().map_or(0, |(seconds, _)| i64::from(*seconds));
+    let c = Civil::from_micros(micros + offset * SECOND_MICROS);
     let values = Values {
         year: c.year.into(),
         month: c.month.into(),
@@ -311,10 +312,7 @@ pub(crate) fn timestamp_to_char(
         micros: c.micros.into(),
         day_of_year: day_of_year(c.year, c.month, c.day).into(),
         interval: false,
-        zone: zone.map(|(z, name)| {
-            let info = z.info_at(micros);
-            (info.seconds, info.abbreviation.unwrap_or_else(|| name.to_string()))
-        }),
+        zone,
     };
     write(&values, template).map(Some)
 }

@@ -10,6 +10,8 @@ use crate::datetime::{
 use crate::function::Function;
 use crate::{Datum, DatumError, EvalContext, Interval, TypeId as T};
 
+const AGE_OF_INSTANTS: u32 = 1199;
+
 fn overflow(text: String) -> DatumError {
     DatumError::DatetimeFieldOverflow(text)
 }
@@ -72,6 +74,11 @@ fn age_zoned(ctx: &EvalContext, later: i64, earlier: i64) -> Result<Interval, Da
     finite_below(later, earlier)?;
     dt::age_tz(later, earlier, &zone(ctx))
 }
+/// Whether a function reads the session's time zone although PostgreSQL calls it immutable.
+pub fn reads_time_zone(function: &Function) -> bool {
+    function.oid == AGE_OF_INSTANTS
+}
+
 fn zone(ctx: &EvalContext) -> Zone {
     Zone::of_session(ctx)
 }
@@ -122,7 +129,7 @@ fn timeofday(ctx: &EvalContext) -> Result<String, DatumError> {
     let days = dt::days_from_civil(c.year, c.month, c.day);
     let day = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"][dt::day_of_week(days) as usize];
     let months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let abbreviation = zone.info_at(now).abbreviation.unwrap_or_else(|| ctx.time_zone.to_string());
+    let abbreviation = Zone::session_info_at(ctx, now).1;
     Ok(format!(
         "{day} {} {:02} {:02}:{:02}:{:02}.{:06} {} {abbreviation}",
         months[(c.month - 1) as usize],
@@ -181,7 +188,7 @@ pub static FUNCTIONS: &[Function] = &[
     ),
     fs(2059, "age", &[T::TIMESTAMP], T::INTERVAL, eval!(ctx, |b: Timestamp| age(today(ctx), b.0))),
     f(
-        1199,
+        AGE_OF_INSTANTS,
         "age",
         &[T::TIMESTAMPTZ, T::TIMESTAMPTZ],
         T::INTERVAL,

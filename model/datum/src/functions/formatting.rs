@@ -95,7 +95,7 @@ pub static FUNCTIONS: &[Function] = &[
         T::TEXT,
         eval!(ctx, |t: Timestamptz, template: &str| timestamp_to_char(
             t.0,
-            Some((&Zone::of_session(ctx), &ctx.time_zone)),
+            Some(ctx),
             of_dates(ctx, template)?
         )),
     ),
