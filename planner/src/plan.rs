@@ -177,6 +177,18 @@ impl SetCall {
             _ => datum::TypeId::RECORD.plain(),
         }
     }
+
+    /// One of its rows as a value of `value_type`.
+    pub fn value_of(&self, mut row: Vec<datum::Datum>) -> datum::Datum {
+        match self.function {
+            SetFunction::Table(function) if row.len() > 1 => {
+                let names = function.columns.iter().map(|(name, _)| Arc::from(*name)).collect();
+                let row_type = datum::record::RowType::anonymous(names, self.types.clone());
+                datum::Datum::Record(datum::Record::typed(Arc::new(row_type), row))
+            }
+            _ => row.pop().unwrap_or(datum::Datum::Null),
+        }
+    }
 }
 
 /// What yields rows in FROM or in a select list.

@@ -47,9 +47,11 @@ impl T {
 /// For the client: the text is malformed, or only the server makes values of the type.
 pub(crate) fn input(ty: T, text: &str) -> Result<Datum, DatumError> {
     match ty {
-        T::XID | T::CID => text.trim().parse().map(Datum::Oid).map_err(|_| {
-            DatumError::InvalidTextRepresentation { type_name: ty.to_string(), value: text.to_owned() }
-        }),
+        T::XID | T::CID => {
+            crate::packed::xid8::parse(text).map(|id| Datum::Oid(id as u32)).ok_or_else(|| {
+                DatumError::InvalidTextRepresentation { type_name: ty.to_string(), value: text.to_owned() }
+            })
+        }
         T::REFCURSOR => Ok(Datum::text(text)),
         T::ACLITEM => Ok(Datum::text(AclItem::parse(text)?.to_string())),
         _ => Err(DatumError::FeatureNotSupported(format!("cannot accept a value of type {ty}"))),

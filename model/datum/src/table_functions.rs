@@ -141,18 +141,17 @@ fn zero_step() -> DatumError {
 
 /// A series of numerics.
 struct NumericSeries {
-    next: Numeric,
+    /// `None`: it is too large for the type, and so beyond `stop`.
+    next: Option<Numeric>,
     stop: Numeric,
     step: Numeric,
 }
 impl Rows for NumericSeries {
     fn next(&mut self) -> Result<Option<Vec<Datum>>, DatumError> {
-        let past = if self.step.signum() > 0 { self.next > self.stop } else { self.next < self.stop };
-        if past {
-            return Ok(None);
-        }
-        let value = self.next.clone();
-        self.next = value.add(&self.step)?;
+        let is_within =
+            |next: &Numeric| if self.step.signum() > 0 { *next <= self.stop } else { *next >= self.stop };
+        let Some(value) = self.next.clone().filter(is_within) else { return Ok(None) };
+        self.next = value.add(&self.step).ok();
         Ok(Some(vec![Datum::Numeric(value)]))
     }
 }
@@ -171,9 +170,7 @@ fn numeric_series(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     if step.is_zero() {
         return Err(zero_step());
     }
-    // Every value of the series has the scale of its widest argument.
-    let scale = i32::from(start.scale().max(step.scale()));
-    Ok(Box::new(NumericSeries { next: start.round(scale), stop, step }))
+    Ok(Box::new(NumericSeries { next: Some(start), stop, step }))
 }
 
 /// A series of timestamps by an interval, on the session's clock if they have a zone.

@@ -102,9 +102,7 @@ impl BoundIndex {
 
     /// Whether a query may compute other values than the entries hold, which are computed in UTC.
     pub fn reads_time_zone(&self) -> bool {
-        let mut reads = |part: &Scalar| {
-            matches!(part, Scalar::Call { function, .. } if datum::functions::datetime::reads_time_zone(function))
-        };
+        let mut reads = |part: &Scalar| matches!(part, Scalar::Call { function, .. } if datum::functions::datetime::reads_time_zone(function));
         self.keys.iter().chain(&self.predicate).any(|key| key.any(&mut reads))
     }
 }

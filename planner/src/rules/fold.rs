@@ -91,7 +91,9 @@ fn is_open_datetime(s: &Scalar) -> bool {
 pub fn is_foldable(s: &Scalar) -> bool {
     match s {
         _ if crate::bind::locale::reads_locale(s) => false,
-        Scalar::Call { function, .. } => function.volatility == Volatility::Immutable && !reads_time_zone(function),
+        Scalar::Call { function, .. } => {
+            function.volatility == Volatility::Immutable && !reads_time_zone(function)
+        }
         Scalar::Operator { operator, .. } => operator.volatility == Volatility::Immutable,
         Scalar::Cast { cast, .. } | Scalar::CastArray { cast, .. } => {
             cast.volatility == Volatility::Immutable

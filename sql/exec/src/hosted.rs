@@ -8,7 +8,7 @@ use crate::draws::with_values_for;
 use crate::pace::{Batching, Pace};
 use crate::rows::{Node, Row, RowStream, later, only, rows_then};
 use crate::scope::Scope;
-use crate::set_functions::{Opened, as_value, set_rows};
+use crate::set_functions::{Opened, set_rows};
 use datum::Datum;
 use futures::stream::FuturesOrdered;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -128,7 +128,7 @@ fn expand(scope: Scope, items: Arc<[ProjectItem]>, row: Row) -> RowStream {
                     out.push(match item {
                         ProjectItem::Scalar(scalar) => scope.eval_hosted(scalar, &row).await?,
                         ProjectItem::Set(call) => {
-                            members.next().flatten().map_or(Datum::Null, |row| as_value(call, row))
+                            members.next().flatten().map_or(Datum::Null, |row| call.value_of(row))
                         }
                     });
                 }

@@ -3,7 +3,7 @@
 use crate::ExecError;
 use crate::rows::{Filling, Row, RowStream, each, rows_then};
 use crate::scope::Scope;
-use datum::{Datum, Record};
+use datum::Datum;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::Scalar;
 use planner::plan::{ProjectItem, SetCall, SetFunction};
@@ -174,19 +174,9 @@ impl Expansion {
         let values = self.items.iter().map(|item| match item {
             ProjectItem::Scalar(e) => self.scope.eval(e, &self.row),
             ProjectItem::Set(call) => {
-                Ok(results.next().flatten().map_or(Datum::Null, |row| as_value(call, row)))
+                Ok(results.next().flatten().map_or(Datum::Null, |row| call.value_of(row)))
             }
         });
         values.collect::<Result<_, _>>().map(Some)
-    }
-}
-
-/// In a select list, a function's several columns make a record.
-pub(crate) fn as_value(call: &SetCall, mut row: Row) -> Datum {
-    match call.function {
-        SetFunction::Table(f) if row.len() > 1 => {
-            Datum::Record(Record::named(f.columns.iter().map(|(name, _)| Arc::from(*name)).collect(), row))
-        }
-        _ => row.pop().unwrap_or(Datum::Null),
     }
 }

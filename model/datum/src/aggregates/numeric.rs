@@ -161,6 +161,9 @@ const VAR_SAMP: Spread = Spread { sample: true, root: false };
 const STDDEV_POP: Spread = Spread { sample: false, root: true };
 const STDDEV_SAMP: Spread = Spread { sample: true, root: true };
 
+/// The square of a value with a larger scale would be rounded.
+const SQUARED_SCALE_MAX: u16 = (crate::numeric::SCALE_MAX / 2) as u16;
+
 struct Moments {
     count: i64,
     sum: Numeric,
@@ -170,6 +173,12 @@ struct Moments {
 impl Accumulator for Moments {
     fn add(&mut self, _: &EvalContext, args: &[Datum]) -> Result<(), DatumError> {
         let value = exact(args, 0)?;
+        if value.scale() > SQUARED_SCALE_MAX && value.min_scale() > SQUARED_SCALE_MAX {
+            let what =
+                format!("a variance of values with more than {SQUARED_SCALE_MAX} digits after the point");
+            return Err(DatumError::FeatureNotSupported(what + " is not supported; round them"));
+        }
+
         self.squares = self.squares.add(&value.mul(&value)?)?;
         self.sum = self.sum.add(&value)?;
         self.count += 1;

@@ -41,7 +41,8 @@ pub(super) fn of_jis_x_0212(character: char) -> Option<[u8; 3]> {
     static ALL: LazyLock<BTreeMap<char, [u8; 3]>> = LazyLock::new(|| {
         let codes = (0xA1..0xFF).flat_map(|row| (0xA1..0xFF).map(move |cell| [0x8F, row, cell]));
         let with_character = |bytes: [u8; 3]| {
-            let character = EUC_JP.decode_without_bom_handling_and_without_replacement(&bytes)?.chars().next()?;
+            let character =
+                EUC_JP.decode_without_bom_handling_and_without_replacement(&bytes)?.chars().next()?;
             Some((character, bytes))
         };
         codes.filter_map(with_character).collect()

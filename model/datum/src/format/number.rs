@@ -279,17 +279,15 @@ pub(crate) fn to_char(ctx: &EvalContext, number: Number<'_>, template: &str) -> 
         }
         Number::Float(v, digits) => {
             let v = if t.has_multi { v * 10f64.powi(t.multi as i32) } else { v };
-            if v.is_finite() {
-                let whole = format!("{:.0}", v.abs()).len();
-                t.post = if whole >= digits { 0 } else { t.post.min(digits - whole) };
-                format!("{v:.*}", t.post)
-            } else if v.is_nan() {
-                "NaN".into()
-            } else if v > 0.0 {
-                "Infinity".into()
-            } else {
-                "-Infinity".into()
-            }
+            let word = match (v.is_nan(), v > 0.0) {
+                (true, _) => "NaN",
+                (false, true) => "Infinity",
+                (false, false) => "-Infinity",
+            };
+            let whole =
+                if v.is_finite() { format!("{:.0}", v.abs()).len() } else { word.trim_matches('-').len() };
+            t.post = t.post.min(digits.saturating_sub(whole));
+            if v.is_finite() { format!("{v:.*}", t.post) } else { word.into() }
         }
     };
     if t.has_multi {
@@ -361,9 +359,12 @@ fn scientific(t: &Template, number: &Number<'_>) -> String {
             let shown = digits.magnitude().to_string();
             let length = if shown == "0" { 1 + usize::from(*scale) } else { shown.len() };
             let exponent = length as i64 - 1 - i64::from(*scale);
-            // The same digits with the point behind the first.
-            let shifted =
-                Numeric::new(num_bigint::BigInt::from(digits.magnitude().clone()), (length - 1) as u16);
+
+            // The same digits with the point behind the first. Only one more than those that print decides the rounding.
+            let kept = length.min(t.post + 2).min(crate::numeric::SCALE_MAX as usize);
+            let leading = num_bigint::BigInt::from(digits.magnitude().clone())
+                / crate::numeric::pow10((length - kept) as u32);
+            let shifted = Numeric::new(leading, (kept - 1) as u16);
             let mut mantissa = String::new();
             shifted.round(t.post as i32).write_into(&mut mantissa);
             (n.signum() < 0, mantissa, exponent)

@@ -12,17 +12,13 @@ pub(crate) mod standard;
 
 use super::datetime::parse;
 use crate::DatumError;
-use crate::datetime::{DATE_END, DATE_MIN, Zone, coerce_timestamp};
+use crate::datetime::{Zone, coerce_timestamp};
 use reader::{Strictness, read};
 
 /// # Errors
 /// For the client.
 pub(crate) fn to_date(text: &str, template: &str) -> Result<i32, DatumError> {
-    let days = read(text, &parse(template), Strictness::Lenient)?.resolve(text)?.days;
-    if !(DATE_MIN..DATE_END).contains(&days) {
-        return Err(DatumError::DatetimeFieldOverflow(format!("date out of range: \"{text}\"")));
-    }
-    Ok(days as i32)
+    read(text, &parse(template), Strictness::Lenient)?.resolve(text)?.date(text)
 }
 
 /// # Errors

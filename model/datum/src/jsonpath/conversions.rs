@@ -2,7 +2,7 @@
 
 use super::item::{Item, Stop, unfit};
 use super::syntax::{Conversion, Temporal};
-use crate::datetime::{DAY_MICROS, SECOND_MICROS, Zone};
+use crate::datetime::{DAY_MICROS, SECOND_MICROS, Zone, checked_timestamp};
 use crate::format::parse::standard::{Moment, Parts};
 use crate::json::error::Condition;
 use crate::jsonb::build;
@@ -107,7 +107,7 @@ pub(super) fn temporal(
 
     let dropped_digits =
         TIME_PRECISION_MAX - precision.unwrap_or(TIME_PRECISION_MAX).clamp(0, TIME_PRECISION_MAX);
-    let unit = 10i64.pow(dropped_digits as u32);
+    let unit = 10i128.pow(dropped_digits as u32);
     Ok(Moment { local: (moment.local + unit / 2).div_euclid(unit) * unit, ..moment })
 }
 
@@ -121,7 +121,11 @@ fn is_convertible(moment: Moment, to: Temporal) -> bool {
 }
 
 fn converted(moment: Moment, to: Temporal, session: Option<&EvalContext>) -> Result<Moment, DatumError> {
-    let Moment { mut local, mut offset, .. } = moment;
+    if moment.parts == Parts::Date && matches!(to, Temporal::Date) {
+        return Ok(moment);
+    }
+
+    let (mut local, mut offset) = (checked_timestamp(moment.micros())?, moment.offset);
     let is_zoned = matches!(to, Temporal::TimeTz | Temporal::TimestampTz);
     match offset {
         None if is_zoned => offset = Some(moment.offset_in(session)?),
@@ -136,9 +140,10 @@ fn converted(moment: Moment, to: Temporal, session: Option<&EvalContext>) -> Res
     }
 
     let time_of_day = local.rem_euclid(DAY_MICROS);
-    Ok(match to {
-        Temporal::Date => Moment { parts: Parts::Date, local: local - time_of_day, offset },
-        Temporal::Time | Temporal::TimeTz => Moment { parts: Parts::Time, local: time_of_day, offset },
-        Temporal::Timestamp | Temporal::TimestampTz => Moment { parts: Parts::DateAndTime, local, offset },
-    })
+    let (parts, local) = match to {
+        Temporal::Date => (Parts::Date, local - time_of_day),
+        Temporal::Time | Temporal::TimeTz => (Parts::Time, time_of_day),
+        Temporal::Timestamp | Temporal::TimestampTz => (Parts::DateAndTime, local),
+    };
+    Ok(Moment { parts, local: local.into(), offset })
 }

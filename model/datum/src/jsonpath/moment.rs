@@ -1,6 +1,6 @@
 //! The items that `.datetime()` makes: how they are recognised, printed and compared.
 
-use crate::datetime::{Civil, DAY_MICROS, SECOND_MICROS, Zone};
+use crate::datetime::{Civil, DAY_MICROS, SECOND_MICROS, Zone, civil_from_days};
 use crate::format::parse::standard::{Moment, Parts, Template};
 use crate::json::error::Condition;
 use crate::{DatumError, EvalContext};
@@ -46,7 +46,8 @@ impl Moment {
 
     /// As ISO 8601 has it, with its own offset.
     pub(super) fn text(self) -> String {
-        let Civil { year, month, day, hour, minute, second, micros } = Civil::from_micros(self.local);
+        let (year, month, day) = civil_from_days(self.days().into());
+        let Civil { hour, minute, second, micros, .. } = Civil::from_micros(self.micros());
         let (year, era) = if year > 0 { (year, "") } else { (1 - year, " BC") };
         let date = format!("{year:04}-{month:02}-{day:02}");
         let fraction = format!(".{micros:06}");
@@ -77,7 +78,7 @@ impl Moment {
         }
 
         let (own_offset, other_offset) = (self.offset_in(session)?, other.offset_in(session)?);
-        let utc = |moment: Moment, offset: i32| moment.local - i64::from(offset) * SECOND_MICROS;
+        let utc = |moment: Moment, offset: i32| moment.local - i128::from(i64::from(offset) * SECOND_MICROS);
         let order = utc(self, own_offset).cmp(&utc(other, other_offset));
         // Times of day are equal only in the same zone.
         Ok(Some(if self.parts == Parts::Time { order.then(other_offset.cmp(&own_offset)) } else { order }))
@@ -112,6 +113,6 @@ impl Moment {
         let ctx =
             self.session_for(if self.parts == Parts::Time { "timetz" } else { "timestamptz" }, session)?;
         let days = if self.parts == Parts::Time { crate::datetime::current_date(ctx) } else { 0 };
-        Ok(Zone::of_session(ctx).offset_for_local(i64::from(days) * DAY_MICROS + self.local))
+        Ok(Zone::of_session(ctx).offset_for_local(i64::from(days) * DAY_MICROS + self.micros()))
     }
 }

@@ -246,14 +246,15 @@ fn moment_of(value: &Datum) -> Option<Moment> {
     };
     (datetime::TIMESTAMP_MIN..datetime::TIMESTAMP_END).contains(&local).then_some(Moment {
         parts,
-        local,
+        local: local.into(),
         offset,
     })
 }
 
-fn datum_of(Moment { parts, local, offset }: Moment) -> Datum {
-    match (parts, offset) {
-        (Parts::Date, _) => Datum::Date(datetime::timestamp_to_date(local)),
+fn datum_of(moment: Moment) -> Datum {
+    let local = moment.micros();
+    match (moment.parts, moment.offset) {
+        (Parts::Date, _) => Datum::Date(moment.days()),
         (Parts::Time, None) => Datum::Time(local),
         (Parts::Time, Some(offset)) => Datum::Timetz(Timetz { micros: local, offset }),
         (Parts::DateAndTime, None) => Datum::Timestamp(local),

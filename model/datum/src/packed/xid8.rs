@@ -38,7 +38,7 @@ fn number(bytes: &[u8]) -> Option<u64> {
 }
 
 /// Reads as C does: `0x` begins a hexadecimal number, `0` an octal one, and a negative one counts down from the end.
-fn parse(text: &str) -> Option<u64> {
+pub(crate) fn parse(text: &str) -> Option<u64> {
     let text = text.trim();
     let digits = text.strip_prefix('-').unwrap_or(text);
     let magnitude = match digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {

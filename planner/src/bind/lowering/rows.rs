@@ -14,10 +14,9 @@ use crate::rules::node_scalars_mut;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
 use datum::table_functions::Rows;
-use datum::{Datum, DatumError, EvalContext, Record, SqlType, TypeId, budget};
+use datum::{Datum, DatumError, EvalContext, SqlType, TypeId, budget};
 use std::cell::OnceCell;
 use std::collections::HashSet;
-use std::sync::Arc;
 
 type Row = Vec<Datum>;
 type Result<T> = std::result::Result<T, DatumError>;
@@ -393,13 +392,9 @@ fn project_set(items: &[ProjectItem], row: &[Datum], env: &Frame<'_>, sink: Sink
         let mut results = results.into_iter();
         let value = |item: &ProjectItem| match item {
             ProjectItem::Scalar(scalar) => eval_in(scalar, row, env),
-            ProjectItem::Set(call) => Ok(match (results.next().flatten(), call.function) {
-                (Some(fields), SetFunction::Table(function)) if fields.len() > 1 => {
-                    let names = function.columns.iter().map(|(name, _)| Arc::from(*name)).collect();
-                    Datum::Record(Record::named(names, fields))
-                }
-                (fields, _) => fields.and_then(|mut fields| fields.pop()).unwrap_or(Datum::Null),
-            }),
+            ProjectItem::Set(call) => {
+                Ok(results.next().flatten().map_or(Datum::Null, |row| call.value_of(row)))
+            }
         };
         sink(items.iter().map(value).collect::<Result<_>>()?)
     })

@@ -5,8 +5,8 @@
 
 use crate::DatumError;
 use crate::datetime::{
-    DAY_MICROS, EPOCH_JULIAN, SECOND_MICROS, TIMESTAMP_END, TIMESTAMP_MIN, civil_from_days, days_from_civil,
-    days_in_month, iso_week_one,
+    DATE_END, DATE_MIN, DAY_MICROS, EPOCH_JULIAN, SECOND_MICROS, TIMESTAMP_END, TIMESTAMP_MIN,
+    civil_from_days, days_from_civil, days_in_month, iso_week_one,
 };
 
 /// No date has a larger year, and the calendar's arithmetic cannot overflow below it.
@@ -57,7 +57,7 @@ pub(super) struct Fields {
 /// A reading of a clock.
 pub(super) struct Reading {
     /// Since 2000-01-01.
-    pub days: i64,
+    days: i64,
     /// Since midnight.
     pub micros: i64,
     /// Seconds east of UTC, if the text has stated them.
@@ -65,6 +65,14 @@ pub(super) struct Reading {
 }
 
 impl Reading {
+    /// `text` is for the message.
+    pub fn date(&self, text: &str) -> Result<i32, DatumError> {
+        if !(DATE_MIN..DATE_END).contains(&self.days) {
+            return Err(DatumError::DatetimeFieldOverflow(format!("date out of range: \"{text}\"")));
+        }
+        Ok(self.days as i32)
+    }
+
     /// Microseconds since 2000-01-01. They may be up to a day out of range, which a zone can make up for.
     pub fn local(&self) -> Result<i64, DatumError> {
         let local = self.days.checked_mul(DAY_MICROS).and_then(|midnight| midnight.checked_add(self.micros));

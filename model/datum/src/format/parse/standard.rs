@@ -3,7 +3,7 @@
 
 use super::reader::{Strictness, read};
 use crate::DatumError;
-use crate::datetime::checked_timestamp;
+use crate::datetime::{DAY_MICROS, checked_timestamp};
 use crate::format::datetime::{Key, Node, parse};
 
 const SEPARATORS: &str = "-./,':; ";
@@ -21,10 +21,22 @@ pub(crate) enum Parts {
 #[derive(Clone, Copy)]
 pub(crate) struct Moment {
     pub parts: Parts,
-    /// Microseconds on its own clock: since 2000-01-01, or for a time of day since midnight.
-    pub local: i64,
+    /// Microseconds on its own clock: since 2000-01-01, or for a time of day since midnight. The last dates need more than 64 bits.
+    pub local: i128,
     /// Seconds east of UTC.
     pub offset: Option<i32>,
+}
+
+impl Moment {
+    /// `local` in 64 bits. A date beyond the last timestamp gives a value that is out of range too.
+    pub fn micros(self) -> i64 {
+        i64::try_from(self.local).unwrap_or(i64::MAX - 1)
+    }
+
+    /// Since 2000-01-01.
+    pub fn days(self) -> i32 {
+        self.local.div_euclid(DAY_MICROS.into()) as i32
+    }
 }
 
 fn invalid<T>(what: impl Into<String>) -> Result<T, DatumError> {
@@ -55,8 +67,12 @@ impl Template {
             (false, false) => return invalid("datetime format is not dated and not timed"),
         };
 
-        let unit = 10i64.pow(fields.precision.map_or(0, |digits| digits.abs_diff(6)));
-        let local = if parts == Parts::Time { reading.micros } else { checked_timestamp(reading.local()?)? };
+        let unit = 10i128.pow(fields.precision.map_or(0, |digits| digits.abs_diff(6)));
+        let local = match parts {
+            Parts::Date => i128::from(reading.date(text)?) * i128::from(DAY_MICROS),
+            Parts::Time => reading.micros.into(),
+            Parts::DateAndTime => checked_timestamp(reading.local()?)?.into(),
+        };
         Ok(Moment { parts, local: (local + unit / 2).div_euclid(unit) * unit, offset })
     }
 
