@@ -613,7 +613,7 @@ impl Scalar {
     /// The columns of which the expression is the system column `xmin`.
     pub fn columns_of_xmin(&self) -> Option<&[Scalar]> {
         let Scalar::Call { function, args, .. } = self else { return None };
-        let [Scalar::WholeRow { fields, .. }] = &args[..] else { return None };
+        let [Scalar::WholeRow { fields, .. }, _] = &args[..] else { return None };
         std::ptr::eq(*function, &datum::functions::xmin::OF_ROW).then_some(&fields[..])
     }
 

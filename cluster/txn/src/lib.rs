@@ -20,6 +20,7 @@
 //!   shared_checks      one batch for the new keys and the parents of one or more statements
 //!   sequence           savepoints: sequence numbers that were undone
 //!   view               what a cursor sees
+//!   row_changes        what the transaction has done to the rows of a cursor; row_watch: its handle
 //!   unlock             frees the locks that were taken since a savepoint
 //!   stored             locks that outlive their leaseholder
 //!   store_later        such locks of a short transaction, which need no replication
@@ -92,6 +93,8 @@ mod read;
 mod read_set;
 mod reads_count;
 mod returned;
+mod row_changes;
+mod row_watch;
 mod served;
 mod refresh;
 mod release;
@@ -135,6 +138,8 @@ pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
 pub use reads_count::{COLUMNAR_COPY, KeysRead, ReadsCount, ScannedFor};
 pub use returned::{ReturnMark, ReturnedRows};
+pub use row_changes::{ROW_CHANGES_MAX, RowChange, Tracked, Untracked};
+pub use row_watch::RowWatch;
 pub use runtime::beat;
 pub use sequence::Savepoint;
 pub use served::ServedDomiciles;

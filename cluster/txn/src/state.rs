@@ -159,6 +159,7 @@ pub(crate) struct State {
     /// Of the innermost statement.
     pub statement_start: Savepoint,
     pub nesting: crate::nesting::Nesting,
+    pub row_changes: crate::row_changes::RowChanges,
     /// Counts the statements.
     pub statement: u64,
     pub footprint: Footprint,
@@ -218,6 +219,7 @@ impl State {
             has_weak_locks: false,
             statement_start: Savepoint { sequence: 0, layer: None, statement: 0, tasks: 0 },
             nesting: Default::default(),
+            row_changes: Default::default(),
             statement: 0,
             footprint: Footprint::default(),
             stored: Default::default(),

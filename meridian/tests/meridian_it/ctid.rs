@@ -27,6 +27,8 @@ async fn ctid_names_one_row_and_finds_it_by_its_key() {
         run(&client, "drop table t").await;
     }
     rows_of_partitions_differ(&client).await;
+    a_cursor_refuses_a_row_that_may_be_another(&demo, &client).await;
+    xmin_has_no_order(&client).await;
     a_regional_partition_agrees_with_its_parent(&client).await;
     a_column_of_that_name_keeps_its_meaning(&client).await;
     a_view_reads_a_later_key_with_its_owners_rights(&client).await;
@@ -49,6 +51,37 @@ async fn a_client_edits_the_row_that_it_has_read(client: &Client, definition: &s
         assert_eq!(rows(client, &format!("select n from t where ctid {test}")).await, "3", "{definition}");
     }
     assert_eq!(rows(client, &format!("delete from t where ctid = '{ctid}' returning n")).await, "3");
+}
+
+async fn a_cursor_refuses_a_row_that_may_be_another(demo: &Demo, client: &Client) {
+    let (other, _) = session(demo, 1, "places").await;
+    run(client, "create table cards (id int primary key, v text); insert into cards values (1, 'old'), (2, 'old')").await;
+    let begin = "begin isolation level read committed; declare c cursor for select * from cards order by id; fetch c";
+
+    run(client, begin).await;
+    run(&other, "delete from cards where id = 2").await;
+    run(&other, "insert into cards values (2, 'new')").await;
+    assert_eq!(rows(client, "update cards set v = 'seen' where current of c returning id").await, "1");
+    run(client, "fetch c").await;
+    refused(client, "delete from cards where current of c", "40001", "row of a cursor").await;
+    run(client, "rollback").await;
+
+    run(client, &format!("{begin}; update cards set id = 9 where id = 1; insert into cards values (1, 'new')")).await;
+    refused(client, "delete from cards where current of c", "0A000", "key has changed").await;
+    run(client, "rollback").await;
+}
+
+async fn xmin_has_no_order(client: &Client) {
+    for query in [
+        "select from cards where xmin::text::bigint > 7",
+        "select from (select xmin::text::bigint as n from cards) numbers where 7 <= n",
+        "select age(xmin) from cards",
+        "select max(xmin::text::bigint) from cards",
+        "select id from cards order by xmin::text::bigint",
+        "select from cards where xmin::text = (txid_current() % 4294967296)::text",
+    ] {
+        refused(client, query, "0A000", "number of a transaction").await;
+    }
 }
 
 /// The dropped keys become row ids, which are equal in both partitions.
@@ -83,10 +116,7 @@ async fn a_regional_partition_agrees_with_its_parent(client: &Client) {
     // Release 0.8 could give rows of two regions one row id, so the same id in another region must give another ctid.
     let moved = rows(client, "update rest set meridian_region = 'us-east' returning ctid").await;
     assert_ne!(moved, ctid);
-    assert_eq!(
-        rows(client, &format!("update t set n = 2 where ctid = '{moved}' returning ctid")).await,
-        moved
-    );
+    assert_eq!(rows(client, &format!("update t set n = 2 where ctid = '{moved}' returning n")).await, "2");
 
     run(
         client,

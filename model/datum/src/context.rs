@@ -161,6 +161,8 @@ pub struct EvalContext {
     pub host: Option<Arc<dyn std::any::Any + Send + Sync>>,
     /// Gives 64 random bits where there is no session: a job may evaluate `random()`.
     pub entropy: Option<fn() -> u64>,
+    /// In a write, the stamp of its rows (`functions::xmin`).
+    pub row_stamp: i64,
 }
 
 impl EvalContext {
@@ -185,6 +187,7 @@ impl Default for EvalContext {
             session: None,
             host: None,
             entropy: None,
+            row_stamp: 0,
         }
     }
 }

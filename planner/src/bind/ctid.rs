@@ -1,5 +1,5 @@
-//! The system column `ctid`. Rows have no place in a heap, so it is computed from the key that tells them apart
-//! (`datum::functions::ctid`), and `rules::look_up_ctids` finds the way back.
+//! The system column `ctid`, which names one version of a row. Rows have no place in a heap, so it is computed from their key and
+//! their stamp (`super::xmin`, `datum::functions::ctid`). `rules::look_up_ctids` finds the row by that key.
 
 use super::same::same;
 use super::scope::{ScopeColumn, ScopeTable};
@@ -10,7 +10,7 @@ use crate::scalar::Scalar;
 use crate::view::TableRef;
 use catalog::descriptor::privilege;
 use catalog::{ColumnDescriptor, TableDescriptor};
-use datum::functions::ctid::OF_KEY;
+use datum::functions::ctid::{OF_KEY, OF_VERSION};
 use datum::{Datum, TypeId};
 
 pub const CTID: &str = "ctid";
@@ -19,6 +19,7 @@ pub const CTID: &str = "ctid";
 pub fn key_of_ctid(expr: &Scalar) -> Option<&[Scalar]> {
     match expr {
         Scalar::Call { function, args, .. } if std::ptr::eq(*function, &OF_KEY) => Some(args.as_slice()),
+        Scalar::Call { function, args, .. } if std::ptr::eq(*function, &OF_VERSION) => key_of_ctid(&args[0]),
         // The form of `with_region_tag`. The key is the part that both branches share.
         Scalar::Case { whens, otherwise, .. } => {
             let ([(_, untagged)], Some([shared @ .., _])) = (&whens[..], key_of_ctid(otherwise)) else {
@@ -31,6 +32,14 @@ pub fn key_of_ctid(expr: &Scalar) -> Option<&[Scalar]> {
         }
         _ => None,
     }
+}
+
+/// The columns that an expression reads as the `ctid` of a row, without its stamp.
+pub(super) fn columns_of_ctid(expr: &Scalar) -> Option<&[Scalar]> {
+    key_of_ctid(expr).or_else(|| match expr {
+        Scalar::Call { function, args, .. } if std::ptr::eq(*function, &OF_VERSION) => args.get(..1),
+        _ => None,
+    })
 }
 
 fn of_key(args: Vec<Scalar>) -> Scalar {
@@ -79,7 +88,16 @@ fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
     ids
 }
 
-/// The `ctid` of a row of a table that is no partition. `value` gives the row's columns.
+/// The columns whose `ctid` identifies a row of this table for a cursor. In a partition, they are those that its parents see too.
+pub fn identity_column_ids(table: &TableDescriptor) -> Vec<u32> {
+    let mut ids = key_column_ids(table);
+    if table.is_in_partition_tree() && !table.has_hidden_primary() {
+        ids.retain(|id| table.column(*id).is_some_and(|column| !column.hidden));
+    }
+    ids
+}
+
+/// The `ctid` of a row of a table that is no partition, without its stamp. `value` gives the row's columns.
 pub fn of_row(table: &TableDescriptor, value: impl FnMut(&ColumnDescriptor) -> Scalar) -> Scalar {
     of_key(key_column_ids(table).into_iter().filter_map(|id| table.column(id)).map(value).collect())
 }
@@ -134,13 +152,21 @@ impl Binder<'_> {
     /// The `ctid` of a table in scope; `None` if it has none. It shows the key, so it takes the right to read that.
     pub(super) fn ctid(&mut self, table: &ScopeTable, at: usize) -> Result<Option<Scalar>> {
         let Some(stored) = self.keyed_table(table) else { return Ok(None) };
+        let row = self.ctid_of_row(table, &stored, at)?;
+        let Some(stamp) = self.stamp(table, &stored) else { return Ok(Some(row)) };
+        let (args, ty) = (vec![row, stamp], TypeId::TID.plain());
+        Ok(Some(Scalar::Call { function: &OF_VERSION, args, spread: false, ty }))
+    }
+
+    /// The part of `ctid` that all versions of a row share.
+    fn ctid_of_row(&mut self, table: &ScopeTable, stored: &TableRef, at: usize) -> Result<Scalar> {
         if let Some(carried) = carried_ctid(table) {
-            self.need_keys_below(&stored);
-            return Ok(Some(carried.scalar()));
+            self.need_keys_below(stored);
+            return Ok(carried.scalar());
         }
 
         let descriptor = &*stored.descriptor;
-        self.require_same_key_below(&stored).map_err(|error| error.at(at))?;
+        self.require_same_key_below(stored).map_err(|error| error.at(at))?;
         let mut ids = key_column_ids(descriptor);
 
         // Row ids that were made from a dropped primary key can repeat in other partitions.
@@ -153,7 +179,7 @@ impl Binder<'_> {
 
         let tag_id = if descriptor.is_partitioned() {
             let is_tagged = |partition: &TableRef| tagged_region_column(&partition.descriptor).is_some();
-            below(&stored, self.view).iter().any(is_tagged).then_some(REGION_TAG_ID)
+            below(stored, self.view).iter().any(is_tagged).then_some(REGION_TAG_ID)
         } else {
             tagged_region_column(descriptor)
         };
@@ -174,11 +200,11 @@ impl Binder<'_> {
         }
         let tag = tag_id.and_then(|_| args.pop());
         args.extend(own_oid);
-        Ok(Some(match tag {
+        Ok(match tag {
             Some(tag) if descriptor.is_partitioned() => with_region_tag(args, tag),
             Some(region) => with_region_tag(args, region_tag(region)),
             None => of_key(args),
-        }))
+        })
     }
 
     /// The visible columns of a table that a stored query reads by its `ctid`. The table may have got that key after the query.
@@ -218,7 +244,7 @@ impl Binder<'_> {
     }
 
     /// Otherwise the parent's columns would not tell the rows of a partition apart, or give them a second `ctid`.
-    fn require_same_key_below(&mut self, parent: &TableRef) -> Result<()> {
+    pub(super) fn require_same_key_below(&mut self, parent: &TableRef) -> Result<()> {
         let key = key_column_names(&parent.descriptor);
         for partition in below(parent, self.view) {
             self.uses(partition.id, partition.version);

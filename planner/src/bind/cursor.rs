@@ -19,7 +19,7 @@ fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
         return vec![TABLEOID_ID, CTID_ID];
     }
     if table.is_partitioned() && table.has_hidden_primary() {
-        return Vec::new();
+        return table.row_id().into_iter().chain([TABLEOID_ID]).collect();
     }
     let primary = &table.primary;
     let mut ids: Vec<u32> = primary.key_columns().map(|key| key.column_id).collect();
@@ -65,7 +65,10 @@ impl Binder<'_> {
                 continue;
             };
             let named = if super::ctid::carried_ctid(table).is_some() { widened(&stored) } else { stored };
-            let column_ids = key_column_ids(&named.descriptor);
+            let has_own_keys = named.descriptor.has_hidden_primary()
+                && named.descriptor.is_partitioned()
+                && self.require_same_key_below(&named).is_err();
+            let column_ids = if has_own_keys { Vec::new() } else { key_column_ids(&named.descriptor) };
             let value = |id: &u32| {
                 let column = table.columns.iter().find(|c| c.column.source == Some((table.oid, *id)))?;
                 Some(Target { expr: column.scalar(), name: "key".to_owned(), at: 0, group: None })
@@ -76,6 +79,7 @@ impl Binder<'_> {
                 table_id: table.oid,
                 position: targets.len(),
                 column_ids,
+                identity_ids: super::ctid::identity_column_ids(&named.descriptor),
             });
             targets.extend(key);
         }
@@ -94,14 +98,15 @@ impl Binder<'_> {
             return Err(PlanErrorKind::FeatureNotSupported(what).into());
         }
 
-        let key_ids = clause.key.iter().map(|(id, _)| *id);
-        if !clause.key.is_empty() && !key_ids.eq(key_column_ids(&into.table.descriptor)) {
+        let key = clause.key.as_deref().unwrap_or_default();
+        let key_ids = key.iter().map(|(id, _)| *id);
+        if !key.is_empty() && !key_ids.eq(key_column_ids(&into.table.descriptor)) {
             let what = "WHERE CURRENT OF after a change of the table's primary key";
             return Err(PlanError::not_supported(what).with_hint("Declare the cursor again."));
         }
 
         let mut conditions = Vec::new();
-        for (id, encoded) in &clause.key {
+        for (id, encoded) in key {
             let column = rows.columns.iter().find(|column| column.source == Some((into.table.id, *id)));
             let column =
                 column.ok_or_else(|| PlanError::internal("a write does not read its table's key"))?;

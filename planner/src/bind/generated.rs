@@ -171,6 +171,11 @@ impl Binder<'_> {
     ) -> Result<Vec<Generated>> {
         let mut out = Vec::new();
         for (column, c) in columns.iter().enumerate() {
+            if c.id == catalog::row::XMIN_STAMP_ID {
+                out.push(Generated { column, value: super::xmin::new_stamp() });
+                continue;
+            }
+
             let Some(sql) = &c.generated_sql else { continue };
             // Columns on their way in are named, too: one statement may add a column and another that reads it.
             let named: Vec<NamedColumn> = columns.iter().map(NamedColumn::from).collect();

@@ -1,6 +1,6 @@
 //! Names in force: the tables of a FROM clause and their columns, inside those of enclosing queries.
 
-use super::ctid::{CTID, key_of_ctid};
+use super::ctid::{CTID, columns_of_ctid};
 use super::whole_row::Presence;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -16,7 +16,7 @@ const COMPUTED_COLUMNS: [(&str, TypeId); 2] = [(CTID, TypeId::TID), (XMIN, TypeI
 
 /// The name of the system column that an expression computes, and the columns that it reads.
 pub fn system_column(value: &Scalar) -> Option<(&'static str, &[Scalar])> {
-    key_of_ctid(value).map(|key| (CTID, key)).or_else(|| value.columns_of_xmin().map(|row| (XMIN, row)))
+    columns_of_ctid(value).map(|key| (CTID, key)).or_else(|| value.columns_of_xmin().map(|row| (XMIN, row)))
 }
 
 /// A column that may be named.

@@ -1,18 +1,19 @@
 //! The system column `xmin`, by which clients notice that a row has changed since they read it.
 //!
-//! Rows carry no transaction number, and a commit's timestamp is unknown when RETURNING is computed. So `xmin` is a digest of the
-//! row's columns (`datum::functions::xmin`), which every stored row has.
+//! A commit's timestamp is unknown when RETURNING is computed, so a version of a row is identified by a *stamp* that it stores. The
+//! stamp names the transaction and its statement (`datum::functions::xmin`). `xmin` is its first part, and `ctid` includes all of it.
 //!
-//! The declared columns alone would miss an update that leaves them as they were, or that restores earlier values. So every update also
-//! stores a new *stamp* in the row, and the digest includes it. A statement that names `xmin` sees the stamp as one more generated column,
-//! so that RETURNING knows it. For other statements the row codec appends one, and their readers skip it like a dropped column.
+//! Every update stores a stamp. An insertion saves these bytes, unless its statement names one of the two columns or its transaction
+//! has freed a key. The `xmin` of a row without such a stamp is a digest of its columns.
 //!
 //! ```text
 //! INSERT ... 'a'                                xmin = digest('a')
-//! UPDATE ... SET v = 'b'                        xmin = digest('b', stamp 17)
-//! UPDATE ... SET v = 'a' WHERE xmin = $1        xmin = digest('a', stamp 4)
+//! UPDATE ... SET v = 'b'                        xmin = 17
+//! UPDATE ... SET v = 'a' WHERE xmin = $1        xmin = 4
 //! ```
-//! A statement is bound without stamps first, and once more if it turns out to name `xmin`.
+//! A statement that names `xmin` or `ctid` sees the stamp as one more generated column, so that RETURNING knows it. For other
+//! statements the row codec appends one, and their readers skip it like a dropped column.
+//! A statement is bound without stamps first, and once more if it turns out to need them.
 
 use super::Binder;
 use super::scope::{ScopeColumn, ScopeTable};
@@ -22,8 +23,8 @@ use crate::view::{Relation, TableRef};
 use catalog::routine_copies::add_once;
 use catalog::row::XMIN_STAMP_ID;
 use catalog::{ColumnDescriptor, TableDescriptor};
-use datum::TypeId;
-use datum::functions::xmin::OF_ROW;
+use datum::{Datum, TypeId};
+use datum::functions::xmin::{NEW_STAMP, OF_ROW};
 use datum::record::RowType;
 use std::sync::Arc;
 
@@ -31,7 +32,7 @@ use std::sync::Arc;
 #[derive(Default)]
 pub(super) struct Stamps {
     table_ids: Vec<u32>,
-    /// The statement has named their `xmin`, but they have no stamp in this pass.
+    /// The statement has named their `xmin` or `ctid`, but they have no stamp in this pass.
     missed_ids: Vec<u32>,
     /// The expression at hand will be evaluated over rows without their stamps.
     pub is_refused: bool,
@@ -49,7 +50,7 @@ impl Stamps {
         !std::mem::take(&mut self.missed_ids).is_empty()
     }
 
-    /// Adds the stamp to a table whose `xmin` the statement names.
+    /// Adds the stamp to a table whose `xmin` or `ctid` the statement names.
     pub fn add_to(&self, relation: Relation) -> Relation {
         match relation {
             Relation::Table(table) if self.table_ids.contains(&table.id) => Relation::Table(stamped(table)),
@@ -77,7 +78,8 @@ fn stamped(mut table: TableRef) -> TableRef {
         type_oid: TypeId::INT8.0,
         typmod: -1,
         hidden: true,
-        generated_sql: Some("pg_catalog.unique_rowid()".to_owned()),
+        // `Binder::generated` takes `new_stamp` instead.
+        generated_sql: Some("NULL".to_owned()),
         ..Default::default()
     };
 
@@ -88,12 +90,36 @@ fn stamped(mut table: TableRef) -> TableRef {
     table
 }
 
+/// The value of the stamp in a row that is written.
+pub(super) fn new_stamp() -> Scalar {
+    Scalar::Call { function: &NEW_STAMP, args: Vec::new(), spread: false, ty: TypeId::INT8.plain() }
+}
+
+/// Identifies a column in the digest, so that neither RENAME COLUMN nor ADD COLUMN changes that. NULL leaves the column out.
+fn label(table: &TableDescriptor, column: &ColumnDescriptor) -> Datum {
+    match &column.missing_value {
+        // A partition and its parents share only the names of their visible columns.
+        _ if table.is_in_partition_tree() => Datum::text(column.name.as_str()),
+        Some(_) => Datum::Null,
+        None => Datum::text(column.id.to_string().as_str()),
+    }
+}
+
 /// Rows that pass between the shapes of a rewrite carry only the declared columns.
 fn takes_stamps(table: &TableDescriptor) -> bool {
     table.rewrite.is_none() && table.view.is_none()
 }
 
 impl Binder<'_> {
+    /// The stamp of a table in scope. `None`: it takes none, or gets it in the second pass.
+    pub(super) fn stamp(&mut self, table: &ScopeTable, stored: &TableRef) -> Option<Scalar> {
+        let found = table.columns.iter().find(|own| own.column.source == Some((stored.id, XMIN_STAMP_ID)));
+        if found.is_none() && takes_stamps(&stored.descriptor) {
+            add_once(&mut self.stamps.missed_ids, stored.id);
+        }
+        found.map(ScopeColumn::scalar)
+    }
+
     /// The `xmin` of a table in scope; `None` if it has none. It tells of all columns, so it needs SELECT on each of them.
     pub(super) fn xmin(&mut self, table: &ScopeTable, at: usize) -> Result<Option<Scalar>> {
         let Some(stored) = self.keyed_table(table) else { return Ok(None) };
@@ -108,26 +134,26 @@ impl Binder<'_> {
             column.column.source.filter(|(own, _)| *own == stored.id).map(|(_, id)| id)
         };
 
-        // A partition and its parents share the names of their visible columns, but not their order.
-        let mut fields: Vec<(Arc<str>, Scalar)> = Vec::new();
+        let (mut names, mut labels, mut fields) = (Vec::<Arc<str>>::new(), Vec::new(), Vec::new());
         for column in &table.columns {
             let own = id_of(column).and_then(|id| descriptor.column(id));
             if let Some(own) = own.filter(|own| !(own.hidden && descriptor.is_in_partition_tree())) {
                 self.need_to_read(column);
-                fields.push((own.name.as_str().into(), column.scalar()));
+                names.push(own.name.as_str().into());
+                labels.push(label(descriptor, own));
+                fields.push(column.scalar());
             }
         }
-        fields.sort_by(|(a, _), (b, _)| a.cmp(b));
-
-        match table.columns.iter().find(|column| id_of(column) == Some(XMIN_STAMP_ID)) {
-            Some(stamp) => fields.push(("".into(), stamp.scalar())),
-            None if takes_stamps(descriptor) => add_once(&mut self.stamps.missed_ids, stored.id),
-            None => {}
+        if let Some(stamp) = self.stamp(table, &stored) {
+            names.push("".into());
+            labels.push(Datum::text(""));
+            fields.push(stamp);
         }
 
-        let (names, fields): (Vec<_>, Vec<_>) = fields.into_iter().unzip();
+        self.names_xmin = true;
         let row_type = Arc::new(RowType::anonymous(names.into(), fields.iter().map(Scalar::ty).collect()));
         let row = Scalar::WholeRow { row_type, fields, witness: self.witness(table) };
-        Ok(Some(Scalar::Call { function: &OF_ROW, args: vec![row], spread: false, ty: TypeId::XID.plain() }))
+        let args = vec![row, Scalar::constant(Datum::array(TypeId::TEXT, labels), TypeId::TEXT_ARRAY)];
+        Ok(Some(Scalar::Call { function: &OF_ROW, args, spread: false, ty: TypeId::XID.plain() }))
     }
 }

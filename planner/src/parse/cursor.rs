@@ -29,8 +29,8 @@ impl Scroll {
 pub struct CurrentOf {
     pub cursor: String,
     /// The ids and values (`datum::value_format`) of the columns that find the cursor's row. The session fills them in for each
-    /// execution. Without them the statement can only be described.
-    pub key: Vec<(u32, Vec<u8>)>,
+    /// execution. Until then the statement can only be described. Empty: the row has been deleted.
+    pub key: Option<Vec<(u32, Vec<u8>)>>,
 }
 
 impl StatementKind {
@@ -41,7 +41,7 @@ impl StatementKind {
             StatementKind::Delete(delete) => &delete.current_of,
             _ => return None,
         };
-        clause.as_ref().filter(|clause| clause.key.is_empty())
+        clause.as_ref().filter(|clause| clause.key.is_none())
     }
 
     pub fn set_current_of(&mut self, clause: CurrentOf) {
@@ -63,6 +63,6 @@ impl Parser<'_> {
         if self.queries > 0 {
             return Err(PlanError::not_supported("WHERE CURRENT OF in a WITH query").at(at));
         }
-        Ok(Some(CurrentOf { cursor: self.name()?, key: Vec::new() }))
+        Ok(Some(CurrentOf { cursor: self.name()?, key: None }))
     }
 }

@@ -54,6 +54,7 @@ mod split_or;
 mod steps;
 mod trace_sources;
 mod unnest_subqueries;
+mod xmin_uses;
 
 pub(crate) use conditions::fails_by_row;
 pub use conditions::stopping_at_null;
@@ -420,6 +421,9 @@ impl Rules<'_, '_> {
 
     fn run_for(&mut self, mut rel: Rel, wanted: Wanted) -> Result<Rel> {
         self.inline_ctes(&mut rel);
+        if self.binder.names_xmin {
+            xmin_uses::check(&mut rel)?;
+        }
         for_each_rel_mut(&mut rel, &mut |rel| self.derive_recheck(rel));
         skip_unread::skip_unread(&mut rel);
         for_each_scalar_mut(&mut rel, &mut effects::limit_exists);

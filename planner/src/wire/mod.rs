@@ -187,5 +187,6 @@ fn take_settings(input: &mut Reader<'_>) -> Option<EvalContext> {
         session: None,
         host: None,
         entropy: None,
+        row_stamp: 0,
     })
 }

@@ -138,6 +138,7 @@ impl State {
             self.footprint.lock(span.clone(), is_written);
             if is_written {
                 self.nesting.note_task(span);
+                self.row_changes.note_task(span);
             }
         }
 

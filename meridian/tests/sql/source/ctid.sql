@@ -17,7 +17,8 @@ SELECT ctid FROM (SELECT * FROM visits) s
 SELECT count(*) FROM visits WHERE ctid IN ('(77,1)', NULL, '(4294967295,65535)')
 
 CREATE TABLE tickets (id bigint PRIMARY KEY, note text)
-INSERT INTO tickets VALUES (1, 'a'), (2, 'b'), (3, 'c') RETURNING ctid, id
+INSERT INTO tickets VALUES (1, 'a'), (2, 'b'), (3, 'c')
+SELECT ctid, id FROM tickets
 SELECT note FROM tickets WHERE ctid = '(0,2)' OR ctid = '(0,3)'
 SELECT note FROM tickets WHERE ctid IN ('(0,1)', '(0,3)', '(9,9)')
 SELECT note FROM tickets WHERE ctid = ANY ('{"(0,2)",NULL}')
@@ -55,3 +56,27 @@ CREATE ROLE ctid_reader; GRANT USAGE ON SCHEMA public TO ctid_reader; GRANT SELE
 SET LOCAL ROLE ctid_reader; SELECT ctid FROM tickets
 SET LOCAL ROLE ctid_reader; DELETE FROM visits WHERE ctid = '(0,1)'
 DROP OWNED BY ctid_reader; DROP ROLE ctid_reader
+
+-- It names one version of a row.
+CREATE TABLE leases (id int PRIMARY KEY, state text)
+CREATE TABLE wide_leases (id bigint PRIMARY KEY, state text)
+CREATE TABLE heap_leases (id int, state text)
+CREATE TABLE saved (place tid)
+INSERT INTO leases VALUES (1, 'expired'), (2, 'expired'), (-3, 'expired'); INSERT INTO wide_leases VALUES (1e15, 'expired'); INSERT INTO heap_leases TABLE leases
+INSERT INTO saved SELECT ctid FROM leases UNION SELECT ctid FROM wide_leases UNION SELECT ctid FROM heap_leases
+UPDATE leases SET state = 'renewed' WHERE id = 1
+UPDATE leases SET state = state WHERE id < 0; UPDATE wide_leases SET state = 'renewed'; UPDATE heap_leases SET state = 'renewed' WHERE id <> 2
+SELECT (SELECT array_agg(id) FROM leases WHERE ctid = ANY (ARRAY(TABLE saved))), (SELECT array_agg(id) FROM heap_leases WHERE ctid IN (TABLE saved))
+SELECT id FROM leases WHERE ctid IN (SELECT ctid::text::tid FROM leases LIMIT 9) UNION ALL SELECT id FROM wide_leases WHERE ctid = (SELECT ctid::text::tid FROM wide_leases)
+TRUNCATE saved; WITH w AS (UPDATE leases SET state = 'a' RETURNING ctid) INSERT INTO saved TABLE w; UPDATE leases SET state = 'a' WHERE id = 2; SELECT id FROM leases WHERE ctid IN (TABLE saved)
+INSERT INTO leases VALUES (7, 'old'); TRUNCATE saved; INSERT INTO saved SELECT ctid FROM leases WHERE id = 7; DELETE FROM leases WHERE id = 7; INSERT INTO leases VALUES (7, 'new'); DELETE FROM leases WHERE ctid IN (TABLE saved) RETURNING *
+
+-- So does a cursor.
+CREATE TABLE bills (id int PRIMARY KEY, n int)
+CREATE TABLE split_bills (id int, n int) PARTITION BY HASH (id); CREATE TABLE split_0 PARTITION OF split_bills FOR VALUES WITH (MODULUS 2, REMAINDER 0); CREATE TABLE split_1 PARTITION OF split_bills FOR VALUES WITH (MODULUS 2, REMAINDER 1)
+CREATE TABLE keyed_bills (id int PRIMARY KEY, n int) PARTITION BY RANGE (id); CREATE TABLE keyed_rest PARTITION OF keyed_bills DEFAULT
+CREATE TABLE old_bills (id int, n int); CREATE TABLE older_bills (PRIMARY KEY (id)) INHERITS (old_bills)
+INSERT INTO bills SELECT g, 0 FROM generate_series(1, 6) g; INSERT INTO split_bills TABLE bills; INSERT INTO keyed_bills TABLE bills; INSERT INTO older_bills TABLE bills
+CREATE FUNCTION pay(t text) RETURNS text LANGUAGE plpgsql AS $$ DECLARE c refcursor := 'c'; r record; seen text := ''; BEGIN OPEN c FOR EXECUTE format('SELECT * FROM %s ORDER BY id FOR UPDATE', t); LOOP FETCH c INTO r; EXIT WHEN NOT FOUND; seen := seen || r.id; IF r.id = 1 THEN EXECUTE format('DELETE FROM %1$s WHERE id = 2; UPDATE %1$s SET n = 5 WHERE id = 3', t); BEGIN EXECUTE format('DELETE FROM %s WHERE id = 4', t); RAISE 'undone'; EXCEPTION WHEN raise_exception THEN END; ELSIF r.id = 5 THEN EXECUTE format('DELETE FROM %1$s WHERE id = 5; INSERT INTO %1$s VALUES (5, 100)', t); END IF; EXECUTE format('UPDATE %1$s SET n = n + 1 WHERE CURRENT OF c; UPDATE %1$s SET n = n + 1 WHERE CURRENT OF c', t); END LOOP; CLOSE c; RETURN seen; END $$
+SELECT t, pay(t) FROM unnest('{bills,split_bills,keyed_bills,old_bills}'::text[]) t
+SELECT id, n, count(*) FROM (TABLE bills UNION ALL TABLE split_bills UNION ALL TABLE keyed_bills UNION ALL TABLE old_bills) every GROUP BY 1, 2

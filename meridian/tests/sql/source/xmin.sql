@@ -5,7 +5,7 @@ CREATE TABLE xm_seen (step text, version xid)
 INSERT INTO xm_owners VALUES (1)
 INSERT INTO xm_items VALUES (1, 1, 'a', '{x}', '{"k": 1}', 1.50), (2, NULL, 'b', NULL, NULL, NULL)
 INSERT INTO xm_seen SELECT 'old', xmin FROM xm_items WHERE id = 1
-SELECT pg_typeof(xmin), xmin::text::bigint > 2, age(xmin) >= 0 FROM xm_items
+SELECT pg_typeof(xmin), xmin::text::bigint NOT IN (0, 1, 2) FROM xm_items
 WITH w AS (UPDATE xm_items SET name = name WHERE id = 1 AND xmin = (SELECT version FROM xm_seen WHERE step = 'old') RETURNING xmin AS v) INSERT INTO xm_seen SELECT 'touched', v FROM w RETURNING step
 UPDATE xm_items SET name = 'lost' WHERE id = 1 AND xmin = (SELECT version FROM xm_seen WHERE step = 'old') RETURNING id
 UPDATE xm_items SET price = 2 WHERE id = 2
@@ -82,3 +82,12 @@ SELECT name, id FROM xm_history NATURAL JOIN xm_versions
 CREATE FUNCTION xm_all() RETURNS SETOF xid LANGUAGE sql STABLE AS 'SELECT xmin FROM xm_plain'
 INSERT INTO xm_seen SELECT 'called', v FROM xm_all() v
 SELECT step FROM xm_seen JOIN xm_plain p ON p.xmin = version
+-- Neither a trigger's second update, nor a new or renamed column, outdates what a client has read.
+CREATE TABLE xm_posts (id int PRIMARY KEY, title text, slug text)
+CREATE FUNCTION xm_slug() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN UPDATE xm_posts SET slug = lower(NEW.title) WHERE id = NEW.id; RETURN NULL; END'
+INSERT INTO xm_posts VALUES (1, 'Old', 'old')
+CREATE TRIGGER slug AFTER INSERT OR UPDATE OF title ON xm_posts FOR EACH ROW EXECUTE FUNCTION xm_slug()
+TRUNCATE xm_seen; INSERT INTO xm_seen SELECT 'read', xmin FROM xm_posts
+WITH w AS (INSERT INTO xm_posts VALUES (2, 'New') RETURNING xmin AS v) INSERT INTO xm_seen SELECT 'inserted', v FROM w
+ALTER TABLE xm_posts ADD likes int DEFAULT 0; ALTER TABLE xm_posts RENAME title TO headline
+SELECT step, id, slug FROM xm_seen JOIN xm_posts p ON p.xmin = version

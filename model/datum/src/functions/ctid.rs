@@ -1,12 +1,15 @@
-//! The functions behind the system column `ctid`, which is a row's key as a `tid`. SQL cannot call them by name, and they never fail.
+//! The functions behind the system column `ctid`, which is a row's key and stamp as a `tid`. SQL cannot call them by name, and they never fail.
 
-use super::{f, variadic};
+use super::xmin::has_version_identity;
+use super::{f, ns, variadic};
 use crate::function::Function;
 use crate::packed::tid;
 use crate::{Datum, DatumError, EvalContext, TypeId as T, binary_format, key};
 
 /// Takes the columns of a key. Different keys of one table give different results.
 pub static OF_KEY: Function = variadic(f(0, "ctid", &[T::ANY], T::TID, of_key));
+/// Takes the result of `OF_KEY`, and the row's stamp or NULL.
+pub static OF_VERSION: Function = ns(0, "ctid_version", &[T::TID, T::INT8], T::TID, of_version);
 /// Takes a `ctid` and the types of the first columns of its key, and gives the last of these columns; NULL if it has none such.
 /// Of an array it gives the array of what it finds.
 pub static KEY_COLUMN: Function = variadic(f(0, "ctid_key", &[T::ANY, T::OID], T::ANYELEMENT, key_column));
@@ -30,19 +33,32 @@ pub fn holds_long_form(value: &Datum) -> bool {
     }
 }
 
-fn of_key(_: &EvalContext, columns: &[Datum]) -> Result<Datum, DatumError> {
+/// The bytes of the result of `OF_KEY`.
+pub fn key_bytes(columns: &[Datum]) -> Vec<u8> {
     let short = match columns {
         [only @ (Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_))] => {
             only.as_i64().and_then(tid::of_integer)
         }
         _ => None,
     };
-    let long = || {
+    short.unwrap_or_else(|| {
         let mut encoded = Vec::new();
         columns.iter().for_each(|value| key::encode(&mut encoded, T::UNKNOWN, value));
         tid::of_key(&encoded)
-    };
-    Ok(Datum::Packed(T::TID, short.unwrap_or_else(long).into()))
+    })
+}
+
+fn of_key(_: &EvalContext, columns: &[Datum]) -> Result<Datum, DatumError> {
+    Ok(Datum::Packed(T::TID, key_bytes(columns).into()))
+}
+
+fn of_version(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    Ok(match args {
+        [Datum::Packed(_, row), Datum::Int8(stamp)] if has_version_identity(ctx) => {
+            Datum::Packed(T::TID, tid::with_stamp(row, *stamp).into())
+        }
+        _ => args.first().cloned().unwrap_or(Datum::Null),
+    })
 }
 
 fn key_column(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
@@ -97,8 +113,8 @@ mod tests {
     }
 
     #[test]
-    fn integers_of_less_than_48_bits_have_the_short_form() {
-        let edge = 1 << 47;
+    fn integers_of_less_than_47_bits_have_the_short_form() {
+        let edge = 1 << 46;
         for (number, is_long) in [
             (0, false),
             (-1, false),
@@ -114,6 +130,19 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn versions_differ_and_name_their_key(wide: i64, shift in 0..64_u32, stamp in 0..i64::MAX) {
+            let (ctx, number) = (EvalContext::default(), wide >> shift);
+            let row = printed_and_read(&[Datum::Int8(number)]);
+            let version = |stamp| of_version(&ctx, &[row.clone(), stamp]).unwrap();
+            let texts = [Datum::Null, Datum::Int8(stamp), Datum::Int8(stamp + 1)].map(|own| output(&version(own), T::TID, &ctx));
+            prop_assert!(texts[0] != texts[1] && texts[1] != texts[2]);
+
+            let read = input(T::TID.plain(), &texts[1], &ctx).unwrap();
+            prop_assert_eq!(integer_in(&read, &[T::INT8]), Some(number));
+            prop_assert_eq!(holds_long_form(&read), !(0..1 << 31).contains(&number));
+        }
+
         #[test]
         fn a_key_comes_back(word in "[a-z,()]{0,9}", number: i64) {
             let ctid = printed_and_read(&[Datum::text(word.as_str()), Datum::Int8(number)]);

@@ -287,6 +287,7 @@ impl Session {
             client_encoding: d.client_encoding,
             extra_float_digits: d.extra_float_digits,
             entropy: None,
+            row_stamp: 0,
             transaction_micros: self.transaction_micros(now),
             statement_micros: now,
             enums: planner::CatalogView::enums(&*self.shared.catalog()),

@@ -135,7 +135,7 @@ impl Runner<'_> {
         let mut statement = Statement::clone(&sql.statement);
         statement
             .kind
-            .set_current_of(CurrentOf { cursor: self.cursor_name(variable)?.to_string(), key: Vec::new() });
+            .set_current_of(CurrentOf { cursor: self.cursor_name(variable)?.to_string(), key: None });
         Ok(Arc::new(Sql { statement: Arc::new(statement), types: sql.types.clone(), kept: OnceLock::new() }))
     }
 

@@ -29,6 +29,7 @@ pub mod span;
 pub mod stored;
 pub mod table;
 pub mod row_locks;
+pub mod row_versions;
 mod travel;
 pub mod triggers;
 pub mod unsettled;

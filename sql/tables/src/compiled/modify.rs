@@ -62,6 +62,8 @@ pub struct WriteContext {
     pub bordered: Option<Arc<DatabaseDescriptor>>,
     /// Present while `meridian.erasure` is set.
     pub erasure: Option<Arc<Recorder>>,
+    /// For WHERE CURRENT OF: when the cursor has read its row, if others could write it since.
+    pub fetched_at: Option<kv::Timestamp>,
 }
 
 impl WriteContext {
@@ -406,6 +408,10 @@ impl Write {
             }
             _ => &[],
         };
+
+        if let (Some(fetched_at), [row]) = (cx.fetched_at, &batch[..]) {
+            Box::pin(self.codec.require_fetched(&cx.txn, &self.placed(row), fetched_at)).await?;
+        }
 
         match &self.kind {
             Kind::Insert { checks, conflict: None, returning, .. } => {

@@ -18,6 +18,7 @@ use super::exclusion::Checker;
 use super::rewrite::draft::is_same;
 use super::rewrite::mirror::RowChange;
 use super::row_entries::{Parts, RowEntries};
+use super::row_versions::row_stamp;
 use super::table::{IndexEntry, TableCodec};
 use super::unsettled::{self, Unsettled};
 use crate::error::SqlResult;
@@ -108,7 +109,10 @@ impl TableCodec {
         known_unique: &[usize],
         unsettled: Option<&mut Unsettled>,
     ) -> SqlResult<()> {
-        self.insert_entries(txn, row, Parts::Whole, known_unique, unsettled).await
+        // Without a stamp, the row would get the `ctid` of one that had its key.
+        let may_reuse_key = self.row_id.is_none() && txn.has_freed_key();
+        let parts = if may_reuse_key { Parts::Stamped(row_stamp(txn)) } else { Parts::Whole };
+        self.insert_entries(txn, row, parts, known_unique, unsettled).await
     }
 
     /// Adds a row that an update has moved here from another partition.
@@ -118,7 +122,7 @@ impl TableCodec {
         row: &[Datum],
         unsettled: &mut Unsettled,
     ) -> SqlResult<()> {
-        self.insert_entries(txn, row, stamped_by(txn), &[], Some(unsettled)).await
+        self.insert_entries(txn, row, Parts::Stamped(row_stamp(txn)), &[], Some(unsettled)).await
     }
 
     async fn insert_entries(
@@ -206,6 +210,7 @@ impl TableCodec {
             }
         }
 
+        self.note_change(txn, row, txn::RowChange::Deleted);
         if let Some(other) = &self.resharded {
             Box::pin(other.write(txn, Some(row), None, None, None)).await?;
         }
@@ -291,6 +296,7 @@ impl TableCodec {
         }
 
         let (mut before, mut after) = (RowEntries::default(), RowEntries::default());
+        let (stamped, mut change) = (Parts::Stamped(row_stamp(txn)), txn::RowChange::Updated);
         for (tag, index) in self.indexes.iter().enumerate() {
             if index.is_computed() && index.state == ElementState::Public && is_untouched(index, old, new) {
                 continue;
@@ -303,7 +309,10 @@ impl TableCodec {
                 continue;
             }
 
-            index.encode(new, stamped_by(txn), &mut after)?;
+            index.encode(new, stamped, &mut after)?;
+            if tag == 0 && before.keys().ne(after.keys()) {
+                change = txn::RowChange::Rekeyed;
+            }
             let mut old_keys = before.keys().peekable();
             for (key, value) in after.iter() {
                 while let Some(gone) = old_keys.next_if(|old_key| *old_key < key) {
@@ -340,6 +349,7 @@ impl TableCodec {
             }
         }
 
+        self.note_change(txn, old, change);
         if let Some(other) = &self.resharded {
             Box::pin(other.write(txn, Some(old), Some(new), Some(&mut *moved), unsettled)).await?;
         }
@@ -430,12 +440,6 @@ impl TableCodec {
         }
         Ok(())
     }
-}
-
-/// The entries of an updated row. Its stamp is a part of the transaction's random id, so that `xmin` changes even if no value does.
-fn stamped_by(txn: &Transaction) -> Parts {
-    let [.., a, b, c, d] = txn.id().0;
-    Parts::Stamped(i32::from_le_bytes([a, b, c, d]).into())
 }
 
 /// The keys of a stored row. While an index is built, a row for which they fail has none, and can be mended or deleted.

@@ -1,6 +1,7 @@
 //! UPDATE and DELETE ... WHERE CURRENT OF: the statement is planned anew with the key of the cursor's row (`planner::cursor`).
 
 use super::cursor::no_cursor;
+use super::own_changes::UnlockedRow;
 use crate::session::Session;
 use crate::session::execution::run::{Bound, Finished, Mode};
 use crate::session::plans::prepared::{Portal, Prepared};
@@ -11,6 +12,7 @@ use planner::parse::cursor::CurrentOf;
 use planner::plan::{Plan, PlanKind};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
+use txn::{Isolation, RowChange};
 
 fn invalid_state(cursor: &str, what: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_STATE, format!("cursor \"{cursor}\" {what}"))
@@ -25,7 +27,7 @@ fn table_key<'p>(cursor: &str, portal: &'p Portal, table: &TableRef) -> SqlResul
         _ if portal.savepoints.is_none() => "is held from a previous transaction".to_owned(),
         [key] if key.column_ids.is_empty() => {
             let what = format!("WHERE CURRENT OF on partitioned table \"{name}\"");
-            return Err(SqlError::unsupported(format!("{what} is not supported without a primary key")));
+            return Err(SqlError::unsupported(format!("{what} is not supported if its partitions have keys of their own")));
         }
         [key] => return Ok(key),
         [] if keys.is_locking => format!("does not have a FOR UPDATE/SHARE reference to table \"{name}\""),
@@ -33,14 +35,6 @@ fn table_key<'p>(cursor: &str, portal: &'p Portal, table: &TableRef) -> SqlResul
         _ => format!("has multiple FOR UPDATE/SHARE references to table \"{name}\""),
     };
     Err(invalid_state(cursor, &what))
-}
-
-/// Whether a write may give one of these columns another value.
-fn assigns_any(write: &PlanKind, column_ids: &[u32]) -> bool {
-    let PlanKind::Update(update) = write else { return false };
-    let generated = update.generated.iter().map(|generated| generated.column);
-    let mut assigned = update.assignments.iter().map(|(at, _)| *at).chain(generated);
-    assigned.any(|at| column_ids.contains(&update.columns[at]))
 }
 
 impl Session {
@@ -62,43 +56,32 @@ impl Session {
         };
         let cursor = clause.cursor.clone();
         let key = self.current_key(&cursor, table)?;
-        let mut key_ids: Vec<u32> = key.iter().map(|(id, _)| *id).collect();
-        for leaf in plan
-            .written_partitions(table)
-            .into_iter()
-            .filter(|tree| tree.levels.is_empty())
-            .flat_map(|tree| &tree.leaves)
-        {
-            let own = &*leaf.table.descriptor;
-            let shared = own
-                .primary
-                .columns
-                .iter()
-                .filter_map(|key| table.descriptor.shared_column(own.column(key.column_id)?));
-            key_ids.extend(shared.map(|column| column.id));
-        }
-        let may_rekey = assigns_any(&plan.kind, &key_ids);
-        statement.kind.set_current_of(CurrentOf { cursor: cursor.clone(), key });
+        let unlocked = self.unlocked_row(&cursor);
+        statement.kind.set_current_of(CurrentOf { cursor, key: Some(key) });
 
         let prepared =
             Prepared::new(Arc::new(statement), plan.parameters.iter().copied().map(Some).collect());
         let inner = Bound { prepared, ..bound.clone() };
-        let tag = self.attempt_inner(wire, &inner, mode).await?;
-
-        if let Some(portal) = self.portals.get_mut(&cursor).filter(|_| may_rekey) {
-            portal.place.note_rekeyed(table.id);
-        }
-        Ok(tag.map_or(Finished::Written, Finished::tag))
+        let enclosing = std::mem::replace(&mut self.txn.current_of, unlocked);
+        let tag = self.attempt_inner(wire, &inner, mode).await;
+        self.txn.current_of = enclosing;
+        Ok(tag?.map_or(Finished::Written, Finished::tag))
     }
 
+    /// Returns the key of the cursor's row, which is empty if the transaction has deleted that row.
     fn current_key(&self, cursor: &str, table: &TableRef) -> SqlResult<Vec<(u32, Vec<u8>)>> {
         let portal = self.portals.get(cursor).ok_or_else(|| no_cursor(cursor))?;
         portal.check_runnable(cursor)?;
         let key = table_key(cursor, portal, table)?;
         let row = portal.place.row().ok_or_else(|| invalid_state(cursor, "is not positioned on a row"))?;
-        if portal.place.is_rekeyed(table.id) {
-            let text = "WHERE CURRENT OF is not supported for a row whose key it has assigned before";
-            return Err(SqlError::unsupported(text).with_hint("Name the row by its new key."));
+
+        match portal.place.changes.as_ref().map_or(Ok(None), |changes| changes.change_of(key, row))? {
+            Some(RowChange::Deleted) => return Ok(Vec::new()),
+            Some(RowChange::Rekeyed) => {
+                let text = "WHERE CURRENT OF is not supported for a row whose key has changed since DECLARE";
+                return Err(SqlError::unsupported(text).with_hint("Name the row by its new key."));
+            }
+            Some(RowChange::Updated) | None => {}
         }
 
         let encoded = key.column_ids.iter().zip(&row[key.position..]).map(|(id, value)| {
@@ -107,5 +90,12 @@ impl Session {
             (*id, bytes)
         });
         Ok(encoded.collect())
+    }
+
+    /// Above READ COMMITTED, any write fails if its row has changed since the snapshot.
+    fn unlocked_row(&self, cursor: &str) -> Option<UnlockedRow> {
+        self.txn.txn.as_ref().filter(|txn| txn.isolation() == Isolation::ReadCommitted)?;
+        let portal = self.portals.get(cursor).filter(|portal| !portal.compiled.plan.cursor_keys.is_locking)?;
+        Some(UnlockedRow { fetched_at: portal.place.changes.as_ref()?.declared_at, depth: self.frames.depth() })
     }
 }

@@ -1,6 +1,7 @@
 //! SQL cursors: DECLARE, FETCH, MOVE, CLOSE. A cursor is a portal with a name that statements use.
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
+use super::own_changes::OwnChanges;
 use super::position::{HELD_BYTES_MAX, Place, row_bytes};
 use crate::session::Session;
 use crate::session::execution::run::{Bound, Mode};
@@ -70,7 +71,8 @@ impl Session {
         let compiled = catalog.allow(compiled)?;
         self.use_plan(&compiled.plan, &catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
-        self.transaction();
+        let declared_at = self.services.db.clock().now().to_timestamp();
+        let changes = OwnChanges::watch(&self.transaction(), &compiled.plan, declared_at);
 
         self.reads.has_computed_cursor |= self.frames.run_computed_text();
         let query = Bound { prepared: prepared.clone(), ..bound.clone() };
@@ -83,7 +85,7 @@ impl Session {
             params: bound.params.clone(),
             formats: vec![i16::from(row.is_binary)],
             state: PortalState::Ready,
-            place: Place::new(scroll),
+            place: Place::new(scroll, changes),
             hold,
             savepoints: Some(self.savepoints_len()),
             caller: None,
@@ -121,7 +123,7 @@ impl Session {
             let may_retry = error.retry() != Retry::Never || !self.loading.wanted.lacks.is_empty();
             self.loading.is_repeatable &= was_ready;
             let starts_over = was_ready && may_retry && !wire.sent_since_mark();
-            portal.place = Place::new(portal.place.scroll);
+            portal.place = Place::new(portal.place.scroll, portal.place.changes.take());
             portal.state = if starts_over { PortalState::Ready } else { PortalState::Failed };
         }
         if !matches!(portal.state, PortalState::Ready) {
@@ -221,6 +223,13 @@ impl Session {
         else {
             return Err(SqlError::unsupported("FETCH from a portal that is not a query is not supported"));
         };
+
+        // A retry may have replaced the transaction of DECLARE.
+        let txn = self.transaction();
+        if let Some(stale) = portal.place.changes.take_if(|changes| !changes.watch.is_of(&txn)) {
+            portal.place.changes = OwnChanges::watch(&txn, &compiled.plan, stale.declared_at);
+        }
+
         let token = CancellationToken::new();
         let guard = token.clone().drop_guard();
         let bound =

@@ -5,3 +5,4 @@ pub(super) mod position;
 pub(super) mod portal_view;
 pub(super) mod current_of;
 pub(super) mod in_use;
+pub(super) mod own_changes;

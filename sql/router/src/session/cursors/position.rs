@@ -2,11 +2,11 @@
 //!
 //! The query runs once and only forward. A cursor that can go back keeps the rows that it has read; any other keeps only the last.
 
+use super::own_changes::OwnChanges;
 use crate::session::plans::prepared::Suspended;
 use datum::Datum;
 use planner::parse::cursor::Scroll;
 use planner::parse::ddl::FetchCount;
-use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// A cursor that does not say SCROLL forgets its rows once they take more memory than this.
@@ -32,8 +32,8 @@ pub struct Place {
     /// The last rows of those that were read.
     kept: Vec<Vec<Datum>>,
     kept_bytes: usize,
-    /// The numbers of rows, with the ids of tables, whose keys WHERE CURRENT OF has assigned.
-    rekeyed: BTreeSet<(u64, u32)>,
+    /// Present while the cursor has rows of tables, and its transaction lasts.
+    pub changes: Option<OwnChanges>,
 }
 
 /// The rows that a FETCH visits, from where the cursor stands.
@@ -46,8 +46,8 @@ pub enum Walk {
 }
 
 impl Place {
-    pub fn new(scroll: Scroll) -> Place {
-        Place { scroll, ..Place::default() }
+    pub fn new(scroll: Scroll, changes: Option<OwnChanges>) -> Place {
+        Place { scroll, changes, ..Place::default() }
     }
 
     /// Goes to where a FETCH begins.
@@ -108,18 +108,6 @@ impl Place {
         Ok(self.row())
     }
 
-    /// Notes that the current row no longer tells the key of its row in a table.
-    pub fn note_rekeyed(&mut self, table_id: u32) {
-        if self.scroll == Scroll::Never {
-            self.rekeyed.retain(|(at, _)| *at == self.at);
-        }
-        self.rekeyed.insert((self.at, table_id));
-    }
-
-    pub fn is_rekeyed(&self, table_id: u32) -> bool {
-        self.rekeyed.contains(&(self.at, table_id))
-    }
-
     /// The row that it stands on.
     pub fn row(&self) -> Option<&[Datum]> {
         let behind = usize::try_from(self.read.checked_sub(self.at)?).ok()?;
@@ -153,7 +141,7 @@ impl Place {
     async fn go_to(&mut self, mut rest: Option<&mut Suspended>, target: u64) -> SqlResult<()> {
         while self.read < target && !self.is_exhausted {
             let row = match rest.as_deref_mut() {
-                Some(rest) => rest.next_row().await?,
+                Some(rest) => rest.next_unchanged_row(self.changes.as_ref()).await?,
                 None => None,
             };
             match row {
@@ -185,6 +173,15 @@ impl Place {
 }
 
 impl Suspended {
+    async fn next_unchanged_row(&mut self, changes: Option<&OwnChanges>) -> SqlResult<Option<Vec<Datum>>> {
+        while let Some(row) = self.next_row().await? {
+            if !changes.map_or(Ok(false), |own| own.skips(&self.compiled.plan.cursor_keys, &row))? {
+                return Ok(Some(row));
+            }
+        }
+        Ok(None)
+    }
+
     async fn next_row(&mut self) -> SqlResult<Option<Vec<Datum>>> {
         while self.left.is_empty() {
             let batch = self.source.next().await;

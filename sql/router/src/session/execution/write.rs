@@ -40,7 +40,7 @@ impl Session {
     pub(crate) fn write_context(
         &mut self,
         write: &Write,
-        eval: EvalContext,
+        mut eval: EvalContext,
         params: Arc<[Datum]>,
         slots: Arc<[Datum]>,
         queries: Option<Arc<dyn CheckQueries>>,
@@ -56,7 +56,11 @@ impl Session {
         let catalog = write.may_move_rows().then(|| self.shared.catalog());
         let database = catalog.as_ref().and_then(|own| own.snapshot.database_by_id(own.database_id));
         let bordered = database.filter(|database| database.has_inner_border()).cloned();
-        WriteContext { eval, params, slots, txn, row_ids, queries, guard: None, bordered, erasure }
+
+        eval.row_stamp = tables::compiled::row_versions::row_stamp(&txn);
+        let current_of = self.txn.current_of.filter(|own| own.depth == self.frames.depth() && !write.only_inserts());
+        let fetched_at = current_of.map(|own| own.fetched_at);
+        WriteContext { eval, params, slots, txn, row_ids, queries, guard: None, bordered, erasure, fetched_at }
     }
 
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.

@@ -4,6 +4,7 @@ use super::frames::Loop;
 use super::statement::{Kept, NESTED, Started, columns_of};
 use crate::session::Session;
 use crate::session::config::identity;
+use crate::session::cursors::own_changes::OwnChanges;
 use crate::session::cursors::position::Place;
 use crate::session::execution::run::Bound;
 use crate::session::execution::source::Source;
@@ -43,6 +44,7 @@ impl Session {
         let bound = Bound { prepared: prepared.clone(), params: params.into(), formats: Vec::new() };
         self.frames.innermost().lends_commit = false;
         self.frames.innermost().keeps_partial_rows = false;
+        let opened_at = self.services.db.clock().now().to_timestamp();
         let started = self.run_nested(&bound, None, &mut Rows::default()).await?;
         let columns = kept.columns(started.fields().ok_or_else(|| no_rows(&bound))?);
 
@@ -51,7 +53,7 @@ impl Session {
             let checkpoints = frame.checkpoints.len();
             frame.loops.push(Loop { name: name.clone(), checkpoints, columns, rows: started.rows });
         } else {
-            self.keep_as_portal(&name, bound, started, scroll)?;
+            self.keep_as_portal(&name, bound, started, scroll, opened_at)?;
         }
         Ok(name)
     }
@@ -86,6 +88,7 @@ impl Session {
         bound: Bound,
         started: Started,
         scroll: Scroll,
+        opened_at: kv::Timestamp,
     ) -> SqlResult<()> {
         let (catalog, Started { fields, rows, .. }) = (self.shared.catalog(), started);
         let rest = match rows.source {
@@ -128,8 +131,9 @@ impl Session {
         if identity::defers_cursor(&self.shared.settings.lock(), &plan) {
             (portal.state, portal.view) = (PortalState::Ready, self.portal_view(&plan));
         }
+        let changes = self.txn.txn.as_ref().and_then(|txn| OwnChanges::watch(txn, &plan, opened_at));
         self.portals
-            .insert(name.to_string(), Portal { place: Place::new(scroll), _listed: Some(listed), ..portal });
+            .insert(name.to_string(), Portal { place: Place::new(scroll, changes), _listed: Some(listed), ..portal });
         self.frames.history().opened_cursors.insert(name.clone());
         Ok(())
     }

@@ -53,6 +53,8 @@ pub struct TxnContext {
     pub guard: Option<usize>,
     /// Of the portal that the statement opens.
     pub opening: Option<PortalView>,
+    /// Set while WHERE CURRENT OF writes a row that its cursor has not locked.
+    pub(crate) current_of: Option<crate::session::cursors::own_changes::UnlockedRow>,
     pub schema: SchemaTransaction,
     pub may_defer_locks: bool,
     pub(crate) copies: crate::session::ddl::copies::Copies,
@@ -239,7 +241,7 @@ impl Session {
         let ended = if result.is_ok() { &self.counters.commits } else { &self.counters.rollbacks };
         ended.add(u64::from(has_begun));
         if result.is_ok() {
-            self.portals.values_mut().for_each(|p| p.savepoints = None);
+            self.portals.values_mut().for_each(|p| (p.savepoints, p.place.changes) = (None, None));
         }
         self.portals.retain(|_, p| p.savepoints.is_none());
 

@@ -353,6 +353,9 @@ impl<'a> Pass<'a> {
         {
             return Ok(());
         }
+        if let Some(fetched_at) = cx.fetched_at {
+            from.write.codec.require_fetched(&cx.txn, &old_full, fetched_at).await?;
+        }
         changes.turn_to(&from.write.codec.table)?;
         cx.check_unchanged(&from.write.codec, &old_full, "updated")?;
         from.write.codec.delete(&cx.txn, &old_full).await?;

@@ -50,6 +50,7 @@ pub fn restore(settings: &StepSettings, enums: EnumTypes) -> EvalContext {
         session: None,
         host: None,
         entropy: Some(rand::random::<u64>),
+        row_stamp: 0,
     }
 }
 
