@@ -32,7 +32,8 @@ impl TableKey {
     /// The id of the table or partition that stores a row of the query, and the row's identity there. `None`: the key lacks them.
     pub fn identity(&self, row: &[Datum]) -> Option<(u32, Vec<u8>)> {
         let value = |id: u32| Some(&row[self.position + self.column_ids.iter().position(|own| *own == id)?]);
-        let table_id = if let Some(Datum::Oid(leaf_id)) = value(TABLEOID_ID) { *leaf_id } else { self.table_id };
+        let table_id =
+            if let Some(Datum::Oid(leaf_id)) = value(TABLEOID_ID) { *leaf_id } else { self.table_id };
         if let Some(Datum::Packed(_, carried)) = value(CTID_ID) {
             return Some((table_id, carried.to_vec()));
         }

@@ -319,10 +319,20 @@ pub struct LockStep {
     pub is_limited: bool,
     /// A condition names a row by its `ctid`, which means the version that was read.
     pub is_by_version: bool,
-    /// Each locked scan as it was bound, with its columns. Empty until the recheck has been derived.
-    pub tables: Vec<(Scan, Vec<Scalar>)>,
+    /// Empty until the recheck has been derived.
+    pub tables: Vec<LockedTable>,
     /// The columns that the recheck computes again.
     pub values: Vec<Scalar>,
+}
+
+/// A scan whose rows a `LockStep` locks.
+#[derive(Clone)]
+pub struct LockedTable {
+    /// As it was bound.
+    pub scan: Scan,
+    pub columns: Vec<Scalar>,
+    /// `Left` if the step keeps a row whose part of this table is absent, and otherwise `Inner`.
+    pub kind: JoinKind,
 }
 
 #[derive(Clone)]

@@ -60,11 +60,19 @@ impl RowChanges {
     }
 
     fn of_table(&mut self, table_id: u32) -> impl Iterator<Item = &mut Record> {
-        self.records.values_mut().filter(move |own| own.untracked.is_none() && own.table_ids.contains(&table_id))
+        self.records
+            .values_mut()
+            .filter(move |own| own.untracked.is_none() && own.table_ids.contains(&table_id))
     }
 
     /// Notes a change whose writes are the last ones.
-    pub fn note(&mut self, table_id: u32, change: RowChange, identity: &dyn Fn() -> Vec<u8>, sequences: &Sequences) {
+    pub fn note(
+        &mut self,
+        table_id: u32,
+        change: RowChange,
+        identity: &dyn Fn() -> Vec<u8>,
+        sequences: &Sequences,
+    ) {
         let is_removal = change != RowChange::Updated;
         self.has_freed_key |= is_removal;
 
@@ -91,11 +99,20 @@ impl Record {
     }
 
     /// The first change that has freed the row's key, or else an update.
-    pub fn change_of(&self, table_id: u32, identity: &[u8], sequences: &Sequences) -> Result<Option<RowChange>, Untracked> {
+    pub fn change_of(
+        &self,
+        table_id: u32,
+        identity: &[u8],
+        sequences: &Sequences,
+    ) -> Result<Option<RowChange>, Untracked> {
         self.untracked.map_or(Ok(()), Err)?;
         let bound = |change| (table_id, identity.to_vec(), change);
         let all = self.changes.range(bound(RowChange::Updated)..=bound(RowChange::Rekeyed));
-        let lasting = all.map(|((.., change), first)| (*change, *first)).filter(|(_, first)| !sequences.is_ignored(*first));
-        Ok(lasting.min_by_key(|(change, first)| (*change == RowChange::Updated, *first)).map(|(change, _)| change))
+        let lasting = all
+            .map(|((.., change), first)| (*change, *first))
+            .filter(|(_, first)| !sequences.is_ignored(*first));
+        Ok(lasting
+            .min_by_key(|(change, first)| (*change == RowChange::Updated, *first))
+            .map(|(change, _)| change))
     }
 }

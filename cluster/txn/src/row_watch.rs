@@ -41,7 +41,10 @@ impl Drop for RowWatch {
 impl Transaction {
     /// Records from now on what this transaction does to the rows of these tables.
     pub fn watch_rows(&self, table_ids: Vec<u32>, tracked: Tracked) -> RowWatch {
-        RowWatch { of: self.inner.clone(), number: self.inner.state.lock().row_changes.start(table_ids, tracked) }
+        RowWatch {
+            of: self.inner.clone(),
+            number: self.inner.state.lock().row_changes.start(table_ids, tracked),
+        }
     }
 
     /// Call it after the writes of an update or a deletion. `identity` must not use the transaction.
@@ -64,7 +67,14 @@ impl Transaction {
     pub fn is_unchanged_since(&self, key: Key, from: Timestamp) -> BoxFuture<'_, Result<bool, TxnError>> {
         Box::pin(async move {
             let locked_at = self.inner.state.lock().weak.as_ref().map(|weak| weak.locked_at);
-            let at = self.inner.services.clock.now().to_timestamp().max(self.read_ts()).max(locked_at.unwrap_or(from));
+            let at = self
+                .inner
+                .services
+                .clock
+                .now()
+                .to_timestamp()
+                .max(self.read_ts())
+                .max(locked_at.unwrap_or(from));
             let read = Refresh { span: Span::point(key), from, presence_only: false, columns: None };
             self.inner.are_unchanged(&[read], at).await
         })

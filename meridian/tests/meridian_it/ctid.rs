@@ -55,8 +55,13 @@ async fn a_client_edits_the_row_that_it_has_read(client: &Client, definition: &s
 
 async fn a_cursor_refuses_a_row_that_may_be_another(demo: &Demo, client: &Client) {
     let (other, _) = session(demo, 1, "places").await;
-    run(client, "create table cards (id int primary key, v text); insert into cards values (1, 'old'), (2, 'old')").await;
-    let begin = "begin isolation level read committed; declare c cursor for select * from cards order by id; fetch c";
+    run(
+        client,
+        "create table cards (id int primary key, v text); insert into cards values (1, 'old'), (2, 'old')",
+    )
+    .await;
+    let begin =
+        "begin isolation level read committed; declare c cursor for select * from cards order by id; fetch c";
 
     run(client, begin).await;
     run(&other, "delete from cards where id = 2").await;
@@ -66,7 +71,11 @@ async fn a_cursor_refuses_a_row_that_may_be_another(demo: &Demo, client: &Client
     refused(client, "delete from cards where current of c", "40001", "row of a cursor").await;
     run(client, "rollback").await;
 
-    run(client, &format!("{begin}; update cards set id = 9 where id = 1; insert into cards values (1, 'new')")).await;
+    run(
+        client,
+        &format!("{begin}; update cards set id = 9 where id = 1; insert into cards values (1, 'new')"),
+    )
+    .await;
     refused(client, "delete from cards where current of c", "0A000", "key has changed").await;
     run(client, "rollback").await;
 }

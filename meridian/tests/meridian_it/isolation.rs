@@ -43,7 +43,7 @@ async fn outcome(client: Arc<Client>, sql: &'static str) -> String {
         }
     }
 
-    let is_write = ["insert", "update", "delete"].iter().any(|verb| sql.starts_with(verb));
+    let is_write = ["insert", "update", "delete", "merge"].iter().any(|verb| sql.starts_with(verb));
     match values {
         Some(values) if values.is_empty() => "none".to_owned(),
         Some(values) => values.join(" "),

@@ -62,6 +62,18 @@ fn number(clause: usize) -> Scalar {
     Scalar::constant(Datum::Int8(clause as i64), TypeId::INT8)
 }
 
+/// Whether every row of the table that the join yields is updated or deleted.
+fn changes_every_match(s: &Merge) -> bool {
+    let always_acts = |kind: MatchKind| {
+        let own = || s.clauses.iter().filter(|clause| clause.kind == kind);
+        own().any(|clause| clause.condition.is_none())
+            && own().all(|clause| !matches!(clause.action, MergeAction::Nothing))
+    };
+    always_acts(MatchKind::Matched)
+        && (always_acts(MatchKind::OnlyInTarget)
+            || s.clauses.iter().all(|clause| clause.kind != MatchKind::OnlyInTarget))
+}
+
 impl Binder<'_> {
     /// Gives the last action, and declares all that runs before it.
     pub(super) fn merge(&mut self, s: &Merge) -> Result<PlanKind> {
@@ -238,8 +250,13 @@ impl Binder<'_> {
 
         let action = Column { id: self.fresh(), name: "action".into(), ty, source: None };
 
+        let has_action = Scalar::is_absent(Scalar::column(action.id, ty), true);
         let (columns, otherwise) = (joined.columns.clone(), Box::new(Scalar::null(ty)));
-        let rel = joined.project(columns, vec![(action, Scalar::Case { whens, otherwise, ty })]);
+        let mut rel = joined.project(columns, vec![(action, Scalar::Case { whens, otherwise, ty })]);
+        if !changes_every_match(s) {
+            // The lock step comes above this filter.
+            rel = filter(rel, has_action);
+        }
 
         let cte = self.ctes.len();
         self.declared.parts.push(Part::Matches(cte));

@@ -429,6 +429,14 @@ impl Binder<'_> {
                 }
             }
             RelKind::CteScan { .. } | RelKind::Recursive { .. } => {}
+            // As in PostgreSQL, a subquery with a limit locks its own rows.
+            RelKind::Limit { input, limit: Some(_), .. } => {
+                self.lock_scans(input, RowLock { has_step: true, ..lock }, of, found)?;
+                if input.locks_rows() {
+                    let step = LockStep { is_limited: true, ..LockStep::default() };
+                    **input = std::mem::replace(&mut **input, Rel::one_row()).with_lock_step(step);
+                }
+            }
             _ => {
                 for input in rel.inputs_mut() {
                     self.lock_scans(input, lock, of, found)?;

@@ -23,9 +23,9 @@ use crate::view::{Relation, TableRef};
 use catalog::routine_copies::add_once;
 use catalog::row::XMIN_STAMP_ID;
 use catalog::{ColumnDescriptor, TableDescriptor};
-use datum::{Datum, TypeId};
 use datum::functions::xmin::{NEW_STAMP, OF_ROW};
 use datum::record::RowType;
+use datum::{Datum, TypeId};
 use std::sync::Arc;
 
 /// The tables whose stamps a statement reads and writes.

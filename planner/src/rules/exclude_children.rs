@@ -8,7 +8,7 @@ use super::spans::independent;
 use super::{Rules, used_by};
 use crate::bind::partitions::proven_checks;
 use crate::error::Result;
-use crate::partitions::{Exclusion, Pruning, TABLEOID_ID, holders};
+use crate::partitions::{Exclusion, Pruning, TABLEOID_ID, below, holders};
 use crate::plan::Scan;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
@@ -24,7 +24,14 @@ pub(super) struct Admitted {
 
 impl Rules<'_, '_> {
     pub(super) fn admitted_children(&mut self, scan: &Scan) -> Result<Admitted> {
-        let all = holders(&scan.table, self.binder.view);
+        let all = if scan.table.descriptor.is_partitioned() {
+            below(&scan.table, self.binder.view)
+                .into_iter()
+                .filter(|own| !own.descriptor.is_partitioned())
+                .collect()
+        } else {
+            holders(&scan.table, self.binder.view)
+        };
         let Some(filter) = &scan.filter else {
             return Ok(Admitted { tables: all, operands: Vec::new(), pruning: None });
         };

@@ -19,6 +19,13 @@ use datum::{Datum, TypeId};
 use std::collections::HashMap;
 use std::sync::Arc;
 
+/// Whether a scan locks the row of a table without a primary key by its `tableoid`, from which the bounds tell nothing.
+fn names_partition(scan: &Scan) -> bool {
+    let tableoid = scan.fetch.iter().position(|id| *id == TABLEOID_ID).map(|at| scan.fetch_ids[at]);
+    let is_named = |id: usize| scan.filter.iter().any(|filter| filter.reads_any(&[id]));
+    scan.lock.is_some() && scan.table.descriptor.has_hidden_primary() && tableoid.is_some_and(is_named)
+}
+
 impl Rules<'_, '_> {
     pub(super) fn expand_partitions(&mut self, rel: &mut Rel) -> Result<()> {
         match &mut rel.kind {
@@ -42,8 +49,11 @@ impl Rules<'_, '_> {
             return Err(PlanError::internal("partitions of no scan"));
         };
         let has_children = scan.table.descriptor.has_children();
-        let Admitted { tables, operands, pruning } =
-            if has_children { self.admitted_children(scan)? } else { self.admitted_partitions(scan)? };
+        let Admitted { tables, operands, pruning } = if has_children || names_partition(scan) {
+            self.admitted_children(scan)?
+        } else {
+            self.admitted_partitions(scan)?
+        };
 
         let mut inputs = Vec::with_capacity(tables.len());
         for table in &tables {

@@ -86,7 +86,9 @@ pub fn is_leakproof(scalar: &Scalar) -> bool {
             is_integer(cast.from) && is_integer(cast.to) && cast.from.width() <= cast.to.width()
         }
         Scalar::Call { function, .. } => {
-            [&ctid::OF_KEY, &ctid::OF_VERSION, &ctid::KEY_COLUMN].into_iter().any(|safe| std::ptr::eq(safe, *function))
+            [&ctid::OF_KEY, &ctid::OF_VERSION, &ctid::KEY_COLUMN]
+                .into_iter()
+                .any(|safe| std::ptr::eq(safe, *function))
                 || crate::bind::collate::keyed_value(scalar).is_some()
         }
         Scalar::Case { .. } => crate::bind::ctid::key_of_ctid(scalar).is_some(),

@@ -12,18 +12,23 @@
 //!
 //! Source: PostgreSQL's `src/backend/executor/README`, "EvalPlanQual".
 
+use super::effects::has_effect;
 use super::{Rules, for_each_rel_mut, free_columns, ids, node_scalars_mut, used_by, wrap};
 use crate::bind::ctid::key_of_ctid;
+use crate::partitions::{CTID_ID, TABLEOID_ID, spans_children};
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::TypeId;
+use kv::request::WaitPolicy;
 use std::collections::{HashMap, HashSet};
 
-/// Whether all conditions of a tree will be part of its only scan.
+/// Whether all conditions of a tree will be part of its only scan, and none may wait.
 pub(crate) fn is_filtered_scan(rel: &Rel) -> bool {
     match &rel.kind {
         RelKind::Scan(_) => true,
-        RelKind::Filter { input, predicate } => !predicate.has_subquery() && is_filtered_scan(input),
+        RelKind::Filter { input, predicate } => {
+            !predicate.has_subquery() && !has_effect(predicate) && is_filtered_scan(input)
+        }
         RelKind::Project { input, .. } => is_filtered_scan(input),
         _ => false,
     }
@@ -34,10 +39,13 @@ pub(super) fn add_step_of_write(source: &mut Rel) {
     if let RelKind::Project { input, .. } = &mut source.kind {
         return add_step_of_write(input);
     }
-    if is_filtered_scan(source) {
-        return;
+    if !is_filtered_scan(source) {
+        add_step_above(source);
     }
+}
 
+/// Adds the step that locks the target's rows among those that a tree yields.
+pub(super) fn add_step_above(source: &mut Rel) {
     for_each_lock(source, &mut |lock| lock.iter_mut().for_each(|own| own.has_step |= own.is_of_write));
     *source = std::mem::replace(source, Rel::one_row()).with_lock_step(LockStep::default());
 }
@@ -75,12 +83,18 @@ pub(super) fn key_positions(scan: &Scan) -> Vec<usize> {
     let region = (!primary.partitions.is_empty()).then_some(primary.region_column_id);
     let is_key = |id: u32| Some(id) == region || primary.key_columns().any(|key| key.column_id == id);
     let is_given = |id: u32| table.column(id).is_some_and(|column| column.not_null);
-    (0..scan.fetch.len()).filter(|at| is_key(scan.fetch[*at]) && is_given(scan.fetch[*at])).collect()
+
+    let finds_row = |id: u32| match id {
+        TABLEOID_ID => spans_children(table) || table.has_hidden_primary(),
+        _ if spans_children(table) => id == CTID_ID,
+        _ => is_key(id) && is_given(id),
+    };
+    (0..scan.fetch.len()).filter(|at| finds_row(scan.fetch[*at])).collect()
 }
 
 #[derive(Default)]
 struct Recheck {
-    tables: Vec<(Scan, Vec<Scalar>)>,
+    tables: Vec<LockedTable>,
     keys: Vec<Scalar>,
     /// The columns of the locked rows that may have changed.
     varying: HashSet<usize>,
@@ -95,6 +109,12 @@ impl Recheck {
     fn follow(&mut self, rel: &Rel) -> Option<()> {
         if !has_locks(rel) {
             return Some(());
+        }
+        if let RelKind::Join(join) = &rel.kind
+            && join.kind == JoinKind::Left
+            && has_locks(&join.right)
+        {
+            return self.follow_nullable(join);
         }
         rel.inputs().into_iter().try_for_each(|input| self.follow(input))?;
 
@@ -117,19 +137,46 @@ impl Recheck {
     }
 
     fn add_table(&mut self, scan: &Scan, columns: &[Column]) -> Option<()> {
-        let (table, key) = (&scan.table.descriptor, key_positions(scan));
-        let has_no_key =
-            crate::partitions::spans_children(table) || table.is_partitioned() && table.has_hidden_primary();
-        if has_no_key || key.is_empty() || columns.len() != scan.fetch.len() {
+        let key = key_positions(scan);
+        if key.is_empty() || columns.len() != scan.fetch.len() {
             return None;
         }
 
         let values = super::goal::values(columns);
         self.keys.extend(key.iter().map(|at| values[*at].clone()));
         self.varying.extend((0..columns.len()).filter(|at| !key.contains(at)).map(|at| columns[at].id));
-        self.tables.push((scan.clone(), values));
+        self.tables.push(LockedTable { scan: scan.clone(), columns: values, kind: JoinKind::Inner });
         self.add_conditions(scan.filter.as_ref());
         Some(())
+    }
+
+    /// Follows a left join with a locked table on its right, as MERGE has it. A row that is gone or no longer matches becomes NULL.
+    fn follow_nullable(&mut self, join: &Join) -> Option<()> {
+        self.follow(&join.left)?;
+        let (tables, keys, conditions) = (self.tables.len(), self.keys.len(), self.conditions.len());
+        self.follow(&join.right)?;
+        let [table] = &mut self.tables[tables..] else { return None };
+        let may_skip = table.scan.lock.is_some_and(|lock| lock.wait == WaitPolicy::Skip);
+        if may_skip || !free_columns(&join.right).is_disjoint(&ids(&join.left)) {
+            return None;
+        }
+
+        table.kind = JoinKind::Left;
+        self.add_conditions(join.residual.as_ref());
+        let exists = Scalar::is_absent(self.keys[keys].clone(), true);
+        let matches =
+            Scalar::And(std::iter::once(exists).chain(self.conditions.drain(conditions..)).collect());
+        self.nullify_unless(&matches, &join.right.columns);
+        Some(())
+    }
+
+    fn nullify_unless(&mut self, matches: &Scalar, columns: &[Column]) {
+        let value = |Column { id, ty, .. }: &Column| {
+            let whens = vec![(matches.clone(), self.expanded(&Scalar::column(*id, *ty)))];
+            (*id, Scalar::Case { whens, otherwise: Box::new(Scalar::null(*ty)), ty: *ty })
+        };
+        let values: Vec<(usize, Scalar)> = columns.iter().map(value).collect();
+        self.computed.extend(values);
     }
 
     fn add_join(&mut self, join: &Join) -> Option<()> {
@@ -140,15 +187,10 @@ impl Recheck {
 
         match join.kind {
             JoinKind::Inner => self.add_conditions(join.residual.as_ref()),
-            JoinKind::Left if !has_locks(&join.right) => {
+            JoinKind::Left => {
                 // A right row that no longer matches becomes NULL.
                 let Some(on) = join.residual.as_ref().filter(|on| self.varies(on)) else { return Some(()) };
-                let on = self.expanded(on);
-                for Column { id, ty, .. } in &join.right.columns {
-                    let whens = vec![(on.clone(), Scalar::column(*id, *ty))];
-                    let otherwise = Box::new(Scalar::Const { value: datum::Datum::Null, ty: *ty });
-                    self.computed.insert(*id, Scalar::Case { whens, otherwise, ty: *ty });
-                }
+                self.nullify_unless(&self.expanded(on), &join.right.columns);
             }
             _ => return None,
         }
@@ -265,7 +307,8 @@ fn correlate_subqueries(recheck: &mut Rel, key: &Scalar) {
                     && free_columns(&sub.rel).is_empty()
                 {
                     let rows = std::mem::replace(&mut sub.rel, Rel::one_row());
-                    sub.rel = wrap(rows, vec![Scalar::is_absent(key.clone(), true)]);
+                    let always = [true, false].map(|negated| Scalar::is_absent(key.clone(), negated));
+                    sub.rel = wrap(rows, vec![Scalar::Or(always.into())]);
                 }
             });
         }

@@ -11,8 +11,10 @@
 //!       Lookup join locks the row, and yields its newest version; takes only as many rows as the limit still needs
 //!         Sort, joins, scans
 //! ```
-//! A scan that names a single row by its key keeps its lock, so that such a statement makes no further call.
+//! A scan that names a single row by its key keeps its lock, so that such a statement makes no further call, unless its
+//! conditions may wait.
 
+use super::effects::has_effect;
 use super::goal::{Goal, Wanted};
 use super::inline_ctes::rename_uses;
 use super::lock_recheck::{for_each_lock, has_locks, is_step, key_positions, without_step};
@@ -63,7 +65,9 @@ fn locks_exactly(rel: &Rel, returned: Returned) -> bool {
 
     let all_or_unknown = if returned == Returned::All { returned } else { Returned::Unknown };
     let below = match &rel.kind {
-        RelKind::Scan(_) => return returned != Returned::Unknown,
+        RelKind::Scan(scan) => {
+            return returned != Returned::Unknown && !(reads_points(scan) && may_wait(scan));
+        }
         RelKind::Join(join) => return join_locks_exactly(join, all_or_unknown),
         RelKind::Project { .. } | RelKind::Limit { limit: None, offset: None, .. } => returned,
         RelKind::Sort { .. } | RelKind::Append(_) => all_or_unknown,
@@ -96,12 +100,13 @@ fn join_locks_exactly(join: &Join, returned: Returned) -> bool {
 fn is_by_key(rel: &Rel) -> bool {
     match &rel.kind {
         RelKind::Scan(scan) => match &scan.spans[..] {
-            [span] if scan.others.is_empty() && reads_points(scan) => {
+            [span] if scan.others.is_empty() && reads_points(scan) && !may_wait(scan) => {
                 span.columns.iter().all(|constraint| constraint.only_value().is_some())
             }
             _ => false,
         },
         RelKind::Values(rows) => rows.len() <= 1,
+        RelKind::Filter { predicate, .. } if has_effect(predicate) => false,
         RelKind::Project { .. }
         | RelKind::Filter { .. }
         | RelKind::Sort { .. }
@@ -110,6 +115,11 @@ fn is_by_key(rel: &Rel) -> bool {
         RelKind::Join(join) => is_by_key(&join.left) && is_by_key(&join.right),
         _ => false,
     }
+}
+
+/// Whether a scan's filter may wait for another session. Rows that are named by key would be locked meanwhile.
+fn may_wait(scan: &Scan) -> bool {
+    scan.filter.iter().any(has_effect)
 }
 
 fn all_scans(rel: &Rel, test: &dyn Fn(&Scan) -> bool) -> bool {
@@ -145,24 +155,25 @@ impl Rules<'_, '_> {
         (verdict, mut recheck): (Column, Rel),
     ) -> Result<Rel> {
         // The versions that were read get new identities.
-        let locked: Vec<&Scalar> = step.tables.iter().flat_map(|(_, columns)| columns).collect();
+        let locked: Vec<&Scalar> = step.tables.iter().flat_map(|table| &table.columns).collect();
         let mut fresh = |value: &Scalar| (id_of(value), self.binder.fresh());
-        let computed: HashMap<usize, usize> = step.values.iter().map(&mut fresh).collect();
         let mut read: HashMap<usize, usize> = locked.iter().copied().map(&mut fresh).collect();
+        let others = step.values.iter().filter(|value| !read.contains_key(&id_of(value)));
+        let computed: HashMap<usize, usize> = others.map(&mut fresh).collect();
         read.extend(&computed);
 
         let mut lookups = Vec::new();
-        for (scan, columns) in &step.tables {
+        for LockedTable { scan, columns, kind } in &step.tables {
             let Some(lookup) = self.lookup_by_key(scan, columns, &read)? else {
                 return Ok(without_step(input));
             };
-            lookups.push(lookup);
+            lookups.push((lookup, *kind));
         }
 
         let (shown, rows) = (input.columns.clone(), input.rows);
         read_without_locks(&mut input, &read);
-        let mut rel = lookups.into_iter().fold(input, |left, right| {
-            let mut joined = super::unnest_subqueries::join(left, right, JoinKind::Inner, Vec::new(), false);
+        let mut rel = lookups.into_iter().fold(input, |left, (right, kind)| {
+            let mut joined = super::unnest_subqueries::join(left, right, kind, Vec::new(), false);
             if let RelKind::Join(join) = &mut joined.kind {
                 join.strategy = JoinStrategy::Lookup;
             }

@@ -132,7 +132,7 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
                 ApplyKind::Lateral { on: Some(e), .. } | ApplyKind::Quantified { test: e, .. } => out.push(e),
                 ApplyKind::Lock(step) => {
                     out.extend(
-                        step.tables.iter_mut().flat_map(|(_, columns)| columns).chain(&mut step.values),
+                        step.tables.iter_mut().flat_map(|table| &mut table.columns).chain(&mut step.values),
                     );
                 }
                 _ => {}

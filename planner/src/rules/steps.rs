@@ -4,6 +4,7 @@
 //! becomes a step too: it may be volatile, or skip locked rows.
 
 use super::estimate::Profile;
+use super::lock_recheck::add_step_above;
 use super::{Rules, run_kind, tree_calls_volatile};
 use crate::bind::CteEntry;
 use crate::bind::steps::{Declared, Part, placeholder};
@@ -42,6 +43,7 @@ impl Rules<'_, '_> {
             match part {
                 Part::Query(cte) => steps.before.extend(self.held_query(cte)?),
                 Part::Matches(cte) => {
+                    self.binder.ctes[cte].rel.iter_mut().for_each(add_step_above);
                     steps.before.extend(self.held_query(cte)?);
                     steps.first_action = Some(steps.before.len());
                 }

@@ -9,8 +9,14 @@ use crate::plan::{AggregateCall, Rel, RelKind};
 use crate::scalar::Scalar;
 use std::collections::HashSet;
 
-const OF_TRANSACTIONS: [&str; 6] =
-    ["age", "pg_xact_commit_timestamp", "pg_xact_status", "txid_status", "pg_visible_in_snapshot", "txid_visible_in_snapshot"];
+const OF_TRANSACTIONS: [&str; 6] = [
+    "age",
+    "pg_xact_commit_timestamp",
+    "pg_xact_status",
+    "txid_status",
+    "pg_visible_in_snapshot",
+    "txid_visible_in_snapshot",
+];
 const OWN_NUMBERS: [&str; 4] =
     ["txid_current", "txid_current_if_assigned", "pg_current_xact_id", "pg_current_xact_id_if_assigned"];
 
@@ -32,8 +38,7 @@ impl Xmins {
 
     fn is_misused_by(&self, expr: &Scalar) -> bool {
         let has_xmin = |args: &[Scalar]| args.iter().any(|arg| self.includes(arg));
-        let is_own_number =
-            |part: &Scalar| matches!(part, Scalar::Call { function, .. } if OWN_NUMBERS.contains(&function.name));
+        let is_own_number = |part: &Scalar| matches!(part, Scalar::Call { function, .. } if OWN_NUMBERS.contains(&function.name));
         match expr {
             Scalar::Operator { operator, args, .. } if has_xmin(args) => {
                 matches!(operator.name, "<" | "<=" | ">" | ">=") || expr.any(&mut |part| is_own_number(part))

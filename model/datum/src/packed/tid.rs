@@ -50,7 +50,9 @@ pub(crate) fn integer(bytes: &[u8]) -> Option<i64> {
 pub(crate) fn with_stamp(row: &[u8], stamp: i64) -> Vec<u8> {
     match integer(row) {
         // The last 16 bits are never 0, as those of `LONG` are, and differ between consecutive stamps.
-        Some(number @ 0..0x8000_0000) => short(VERSIONS.start + (number << 16) + 1 + stamp.rem_euclid(0xffff)),
+        Some(number @ 0..0x8000_0000) => {
+            short(VERSIONS.start + (number << 16) + 1 + stamp.rem_euclid(0xffff))
+        }
         Some(_) => [&LONG[..], &[SHORT_TAG], row, &stamp.to_be_bytes()].concat(),
         None => [row, &stamp.to_be_bytes()].concat(),
     }

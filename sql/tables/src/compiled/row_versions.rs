@@ -28,11 +28,17 @@ impl TableCodec {
     }
 
     /// Refuses the locked row at a cursor's key if another transaction has written it since `fetched_at`. It may be another row.
-    pub(super) async fn require_fetched(&self, txn: &Transaction, row: &[Datum], fetched_at: Timestamp) -> SqlResult<()> {
+    pub(super) async fn require_fetched(
+        &self,
+        txn: &Transaction,
+        row: &[Datum],
+        fetched_at: Timestamp,
+    ) -> SqlResult<()> {
         if txn.is_unchanged_since(self.primary().encode_key(row)?, fetched_at).await? {
             return Ok(());
         }
         let text = "could not serialize access to the row of a cursor due to concurrent update";
-        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text).with_hint("Declare the cursor with FOR UPDATE."))
+        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text)
+            .with_hint("Declare the cursor with FOR UPDATE."))
     }
 }

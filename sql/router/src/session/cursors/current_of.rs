@@ -27,7 +27,9 @@ fn table_key<'p>(cursor: &str, portal: &'p Portal, table: &TableRef) -> SqlResul
         _ if portal.savepoints.is_none() => "is held from a previous transaction".to_owned(),
         [key] if key.column_ids.is_empty() => {
             let what = format!("WHERE CURRENT OF on partitioned table \"{name}\"");
-            return Err(SqlError::unsupported(format!("{what} is not supported if its partitions have keys of their own")));
+            return Err(SqlError::unsupported(format!(
+                "{what} is not supported if its partitions have keys of their own"
+            )));
         }
         [key] => return Ok(key),
         [] if keys.is_locking => format!("does not have a FOR UPDATE/SHARE reference to table \"{name}\""),
@@ -95,7 +97,11 @@ impl Session {
     /// Above READ COMMITTED, any write fails if its row has changed since the snapshot.
     fn unlocked_row(&self, cursor: &str) -> Option<UnlockedRow> {
         self.txn.txn.as_ref().filter(|txn| txn.isolation() == Isolation::ReadCommitted)?;
-        let portal = self.portals.get(cursor).filter(|portal| !portal.compiled.plan.cursor_keys.is_locking)?;
-        Some(UnlockedRow { fetched_at: portal.place.changes.as_ref()?.declared_at, depth: self.frames.depth() })
+        let portal =
+            self.portals.get(cursor).filter(|portal| !portal.compiled.plan.cursor_keys.is_locking)?;
+        Some(UnlockedRow {
+            fetched_at: portal.place.changes.as_ref()?.declared_at,
+            depth: self.frames.depth(),
+        })
     }
 }

@@ -46,16 +46,18 @@ impl OwnChanges {
             SqlError::new(code, format!("cursor cannot tell whether its row has changed, because {why}"))
                 .with_hint("Select the primary key without a cursor's lock, and write by that key.")
         };
-        let (table_id, identity) = key
-            .identity(row)
-            .ok_or_else(|| unknown(SqlState::FEATURE_NOT_SUPPORTED, "the partitions have keys of their own"))?;
+        let (table_id, identity) = key.identity(row).ok_or_else(|| {
+            unknown(SqlState::FEATURE_NOT_SUPPORTED, "the partitions have keys of their own")
+        })?;
         self.watch.change_of(table_id, &identity).map_err(|untracked| match untracked {
-            Untracked::RemoteWrites => {
-                unknown(SqlState::FEATURE_NOT_SUPPORTED, "a foreign key has acted on the table in another region")
-            }
-            Untracked::TooMany => {
-                unknown(SqlState::PROGRAM_LIMIT_EXCEEDED, &format!("more than {ROW_CHANGES_MAX} rows have changed"))
-            }
+            Untracked::RemoteWrites => unknown(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "a foreign key has acted on the table in another region",
+            ),
+            Untracked::TooMany => unknown(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                &format!("more than {ROW_CHANGES_MAX} rows have changed"),
+            ),
         })
     }
 

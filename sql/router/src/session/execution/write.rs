@@ -58,9 +58,21 @@ impl Session {
         let bordered = database.filter(|database| database.has_inner_border()).cloned();
 
         eval.row_stamp = tables::compiled::row_versions::row_stamp(&txn);
-        let current_of = self.txn.current_of.filter(|own| own.depth == self.frames.depth() && !write.only_inserts());
+        let current_of =
+            self.txn.current_of.filter(|own| own.depth == self.frames.depth() && !write.only_inserts());
         let fetched_at = current_of.map(|own| own.fetched_at);
-        WriteContext { eval, params, slots, txn, row_ids, queries, guard: None, bordered, erasure, fetched_at }
+        WriteContext {
+            eval,
+            params,
+            slots,
+            txn,
+            row_ids,
+            queries,
+            guard: None,
+            bordered,
+            erasure,
+            fetched_at,
+        }
     }
 
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.

@@ -132,8 +132,10 @@ impl Session {
             (portal.state, portal.view) = (PortalState::Ready, self.portal_view(&plan));
         }
         let changes = self.txn.txn.as_ref().and_then(|txn| OwnChanges::watch(txn, &plan, opened_at));
-        self.portals
-            .insert(name.to_string(), Portal { place: Place::new(scroll, changes), _listed: Some(listed), ..portal });
+        self.portals.insert(
+            name.to_string(),
+            Portal { place: Place::new(scroll, changes), _listed: Some(listed), ..portal },
+        );
         self.frames.history().opened_cursors.insert(name.clone());
         Ok(())
     }
