@@ -13,6 +13,7 @@ from cluster import Client, Cluster, Failure, connect, is_transient, until
 
 from .history import Anomaly, History, Outcome, State, Transaction
 from .hot_row import HOT_ROW_SCHEMA, HotRow
+from .job_queue import JOB_QUEUE_SCHEMA, run_job
 from .tickets import TICKETS_SCHEMA, take_ticket
 
 CLIENTS = 4
@@ -30,6 +31,7 @@ STATEMENT_COMPLETION_UNKNOWN = "40003"
 SCHEMA = f"""
 {HOT_ROW_SCHEMA};
 {TICKETS_SCHEMA};
+{JOB_QUEUE_SCHEMA};
 create table lists (key int, position int, txn int not null, primary key (key, position));
 create table accounts (id int primary key, balance int not null, number int generated always as (id) stored unique);
 insert into accounts select generate_series(0, {ACCOUNTS - 1}), 1000"""
@@ -115,6 +117,8 @@ class Clients:
                         self.hot_row.increment(client)
                     if random.random() < 0.25:
                         take_ticket(client, self.ticket_queue, random)
+                    if random.random() < 0.25:
+                        run_job(client, self.ticket_queue, random)
                     if random.random() < 0.1:
                         self.audit(client)
                     else:
