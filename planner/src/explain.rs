@@ -14,7 +14,7 @@ pub use placement::place;
 pub use profile::{Counters, Figures, Profile, Timing};
 
 use crate::eval::{Env, computed_regions};
-use crate::partitions::AppendOrder;
+use crate::partitions::{Append, AppendOrder};
 use crate::plan::*;
 use crate::rules::catalog_keys::searches;
 use crate::rules::for_each_rel_mut;
@@ -24,7 +24,6 @@ use datum::EvalContext;
 use expression::list;
 use scan::alias;
 use std::collections::BTreeSet;
-use std::fmt::Write;
 
 /// Whether nodes carry the planner's estimates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,222 +166,227 @@ fn operator(rel: &Rel, costs: Costs, hook: Hook<'_>) -> Node {
 /// Gives a node the title and the properties of one operator.
 fn describe(rel: &Rel, node: &mut Node) {
     let inputs: Vec<String> = rel.inputs().into_iter().flat_map(names).collect();
-    let s = |e: &Scalar| show(e, &inputs);
-    let keys = |ks: &[SortKey]| -> Vec<String> {
-        let one = |k: &SortKey| {
-            let nulls = match (k.descending, k.nulls_first) {
-                (false, true) => " NULLS FIRST",
-                (true, false) => " NULLS LAST",
-                _ => "",
-            };
-            format!("{}{}{nulls}", s(&k.expr), if k.descending { " DESC" } else { "" })
-        };
-        ks.iter().map(one).collect()
-    };
     match &rel.kind {
         RelKind::Values(rows) if rows.len() == 1 => {
             *node = Node::new("Result");
             if !rows[0].is_empty() {
-                node.add("Output", Value::List(rows[0].iter().map(s).collect()));
+                node.add("Output", Value::List(show_all(&rows[0], &inputs)));
             }
         }
         RelKind::Values(rows) => node.name("Values Scan", format!("Values Scan ({} rows)", rows.len())),
         RelKind::Scan(scan) => scan::describe(scan, node),
-        RelKind::VirtualScan(v) => {
-            let title = format!("Virtual Scan on {}.{}{}", v.schema, v.name, alias(&v.alias, &v.name));
-            node.name("Virtual Scan", title);
-            node.field("Relation Name", &*v.name);
-            node.field("Alias", &*v.alias);
-            for (label, searches) in [("Search Key", &searches(v)), ("Key From Join", &v.awaited)] {
-                let keys =
-                    searches.iter().flat_map(|search| &search.0).filter_map(|probe| v.key(probe.column));
-                let names: BTreeSet<String> = keys.map(|key| key.name.to_string()).collect();
-                if !names.is_empty() {
-                    node.add(label, Value::List(names.into_iter().collect()));
-                }
-            }
-            if let Some(f) = &v.filter {
-                let fetch: Vec<String> = v.fetch.iter().map(|i| format!("#{i}")).collect();
-                node.add("Filter", show(f, &fetch));
-            }
-        }
+        RelKind::VirtualScan(scan) => describe_virtual_scan(scan, node),
         RelKind::TableFunction { calls, .. } => {
-            let calls: Vec<String> = calls.iter().map(|c| set_call(c, &inputs)).collect();
+            let calls: Vec<String> = calls.iter().map(|call| set_call(call, &inputs)).collect();
             node.name("Function Scan", format!("Function Scan: {}", list(&calls)));
         }
+        RelKind::CteScan { cte, .. } => node.name("CTE Scan", format!("CTE Scan {}", cte + 1)),
+        RelKind::WorkingTable { .. } => *node = Node::new("WorkTable Scan"),
+
         RelKind::Filter { predicate, .. } => {
             *node = Node::new("Filter");
-            node.add("Filter", s(predicate));
+            node.add("Filter", show(predicate, &inputs));
         }
         RelKind::Project { exprs, .. } => {
             *node = Node::new("Project");
-            node.add("Output", Value::List(exprs.iter().map(s).collect()));
+            node.add("Output", Value::List(show_all(exprs, &inputs)));
         }
-        RelKind::ProjectSet { exprs, .. } => {
-            *node = Node::new("ProjectSet");
-            let items: Vec<String> = exprs
-                .iter()
-                .map(|e| match e {
-                    ProjectItem::Scalar(e) => s(e),
-                    ProjectItem::Set(c) => set_call(c, &inputs),
-                })
-                .collect();
-            node.add("Output", Value::List(items));
-        }
-        RelKind::Join(j) => {
-            let kind = match j.kind {
-                JoinKind::Inner => "",
-                JoinKind::Left => " Left",
-                JoinKind::Full => " Full",
-                JoinKind::Semi => " Semi",
-                JoinKind::Anti => " Anti",
-            };
-            let (name, title) = match j.strategy {
-                JoinStrategy::Hash { build_left } => {
-                    let side = if build_left { "left" } else { "right" };
-                    node.field("Build Side", side);
-                    ("Hash Join", format!("Hash{kind} Join (build {side})"))
-                }
-                JoinStrategy::Merge => ("Merge Join", format!("Merge{kind} Join")),
-                JoinStrategy::Nested => ("Nested Loop", format!("Nested Loop{kind}")),
-                JoinStrategy::Lookup => ("Lookup Join", format!("Lookup{kind} Join")),
-                JoinStrategy::Interval => ("Interval Join", format!("Interval{kind} Join")),
-            };
-            node.name(name, title);
-            node.field("Join Type", format!("{:?}", j.kind));
-            let (l, r) = (names(&j.left), names(&j.right));
-            if !j.on.is_empty() {
-                let on: Vec<String> =
-                    j.on.iter().map(|k| format!("{} = {}", show(&k.left, &l), show(&k.right, &r))).collect();
-                node.add("Cond", on.join(" AND "));
-            }
-            if let Some(f) = &j.residual {
-                node.add("Join Filter", s(f));
-            }
-        }
-        RelKind::Apply(a) => {
-            let kind = match &a.kind {
-                ApplyKind::Lateral { left: true, .. } => "Lateral Left",
-                ApplyKind::Lateral { .. } => "Lateral",
-                ApplyKind::Scalar | ApplyKind::Lock(_) => "Scalar",
-                ApplyKind::Exists => "Exists",
-                ApplyKind::Array => "Array",
-                ApplyKind::Quantified { all: false, .. } => "Any",
-                ApplyKind::Quantified { .. } => "All",
-            };
-            node.name("Apply", format!("Apply {kind}"));
-            node.field("Apply Type", kind);
-            match &a.kind {
-                ApplyKind::Lateral { on: Some(e), .. } | ApplyKind::Quantified { test: e, .. } => {
-                    node.add("Cond", s(e));
-                }
-                _ => {}
-            }
-        }
-        RelKind::Aggregate(a) => {
-            let (title, strategy) = match (&a.groups[..], &a.presorted[..]) {
-                ([], _) => ("Aggregate", "Plain"),
-                (_, []) => ("HashAggregate", "Hashed"),
-                _ => ("GroupAggregate", "Sorted"),
-            };
-            node.name("Aggregate", title);
-            node.field("Strategy", strategy);
-            if !a.groups.is_empty() {
-                node.add("Group Key", Value::List(a.groups.iter().map(s).collect()));
-            }
-            if !a.presorted.is_empty() {
-                node.add(
-                    "Presorted Key",
-                    Value::List(a.presorted.iter().map(|at| s(&a.groups[*at])).collect()),
-                );
-            }
-            let calls: Vec<String> = a
-                .calls
-                .iter()
-                .map(|c| {
-                    let args = list(&c.args.iter().map(s).collect::<Vec<_>>());
-                    let mut text = match &c.function {
-                        AggregateFunction::Registered(f) if c.args.is_empty() => format!("{}(*)", f.name),
-                        AggregateFunction::Registered(f) => {
-                            format!("{}({}{args})", f.name, if c.distinct { "DISTINCT " } else { "" })
-                        }
-                        AggregateFunction::Own(f) => {
-                            format!("{}({}{args})", f.name, if c.distinct { "DISTINCT " } else { "" })
-                        }
-                        AggregateFunction::Grouping(g) => format!("GROUPING{g:?}"),
-                    };
-                    if let Some(f) = &c.filter {
-                        let _ = write!(text, " FILTER (WHERE {})", s(f));
-                    }
-                    text
-                })
-                .collect();
-            if !calls.is_empty() {
-                node.add("Calls", list(&calls));
-            }
-        }
-        RelKind::Window(w) => {
-            *node = Node::new("WindowAgg");
-            let partition = list(&w.partition.iter().map(s).collect::<Vec<_>>());
-            node.add("Partition", format!("{partition}; Order: {}", list(&keys(&w.order))));
-            if w.is_sorted {
-                node.add("Input", "sorted");
-            }
-        }
-        RelKind::Sort { keys: ks, presorted: presorted @ 1.., .. } => {
+        RelKind::ProjectSet { exprs, .. } => describe_project_set(exprs, &inputs, node),
+        RelKind::Aggregate(aggregate) => describe_aggregate(aggregate, &inputs, node),
+        RelKind::Window(window) => describe_window(window, &inputs, node),
+        RelKind::Sort { keys, presorted: presorted @ 1.., .. } => {
             *node = Node::new("Incremental Sort");
-            node.add("Sort Key", Value::List(keys(ks)));
-            node.add("Presorted Key", Value::List(keys(&ks[..*presorted])));
+            node.add("Sort Key", Value::List(sort_keys(keys, &inputs)));
+            node.add("Presorted Key", Value::List(sort_keys(&keys[..*presorted], &inputs)));
         }
-        RelKind::Sort { keys: ks, fetch, .. } => {
+        RelKind::Sort { keys, fetch, .. } => {
             node.name("Sort", if fetch.is_some() { "Top-N Sort" } else { "Sort" });
-            node.add("Sort Key", Value::List(keys(ks)));
+            node.add("Sort Key", Value::List(sort_keys(keys, &inputs)));
         }
         RelKind::Limit { limit, offset, .. } => {
-            let mut text = "Limit".to_string();
-            if let Some(l) = limit {
-                let _ = write!(text, " {}", s(l));
-            }
-            if let Some(o) = offset {
-                let _ = write!(text, " Offset {}", s(o));
-            }
-            node.name("Limit", text);
+            let limit = limit.as_ref().map(|rows| format!(" {}", show(rows, &inputs))).unwrap_or_default();
+            let offset = offset.as_ref().map(|rows| format!(" Offset {}", show(rows, &inputs))).unwrap_or_default();
+            node.name("Limit", format!("Limit{limit}{offset}"));
         }
         RelKind::Distinct { .. } => node.name("Aggregate", "HashAggregate (distinct)"),
         RelKind::DistinctOn { keys, .. } => {
             *node = Node::new("Unique");
-            node.add("Key", list(&keys.iter().map(s).collect::<Vec<_>>()));
+            node.add("Key", list(&show_all(keys, &inputs)));
         }
+
+        RelKind::Join(join) => describe_join(join, &inputs, node),
+        RelKind::Apply(apply) => describe_apply(apply, &inputs, node),
+        RelKind::Append(append) => describe_append(append, &inputs, node),
         RelKind::SetOp { op, all, .. } => {
             let title = format!("{op:?}{}", if *all { " All" } else { "" });
             node.field("Command", title.as_str());
             node.name("SetOp", title);
         }
-        RelKind::Append(append) => {
-            match &append.order {
-                AppendOrder::Forward => *node = Node::new("Append"),
-                AppendOrder::Backward => node.name("Append", "Append Backward"),
-                AppendOrder::Fallback(rows) => {
-                    *node = Node::new("Fallback");
-                    node.add("Rows Needed", show(rows, &[]));
-                }
-                AppendOrder::Merged(by) => {
-                    *node = Node::new("Merge Append");
-                    node.add("Sort Key", Value::List(keys(by)));
-                }
-            }
-            if !append.operands.is_empty() {
-                node.add(
-                    "Pruned By",
-                    list(&append.operands.iter().map(|e| show(e, &[])).collect::<Vec<_>>()),
-                );
-            }
-        }
-        RelKind::CteScan { cte, .. } => node.name("CTE Scan", format!("CTE Scan {}", cte + 1)),
         RelKind::Recursive { all, .. } => {
             node.name("Recursive Union", if *all { "Recursive Union" } else { "Recursive Union (distinct)" });
         }
-        RelKind::WorkingTable { .. } => *node = Node::new("WorkTable Scan"),
+    }
+}
+
+fn describe_virtual_scan(scan: &VirtualScan, node: &mut Node) {
+    let title = format!("Virtual Scan on {}.{}{}", scan.schema, scan.name, alias(&scan.alias, &scan.name));
+    node.name("Virtual Scan", title);
+    node.field("Relation Name", &*scan.name);
+    node.field("Alias", &*scan.alias);
+
+    for (label, searches) in [("Search Key", &searches(scan)), ("Key From Join", &scan.awaited)] {
+        let keys = searches.iter().flat_map(|search| &search.0).filter_map(|probe| scan.key(probe.column));
+        let names: BTreeSet<String> = keys.map(|key| key.name.to_string()).collect();
+        if !names.is_empty() {
+            node.add(label, Value::List(names.into_iter().collect()));
+        }
+    }
+
+    if let Some(filter) = &scan.filter {
+        let fetch: Vec<String> = scan.fetch.iter().map(|at| format!("#{at}")).collect();
+        node.add("Filter", show(filter, &fetch));
+    }
+}
+
+fn describe_project_set(items: &[ProjectItem], inputs: &[String], node: &mut Node) {
+    let text = |item: &ProjectItem| match item {
+        ProjectItem::Scalar(expr) => show(expr, inputs),
+        ProjectItem::Set(call) => set_call(call, inputs),
+    };
+    *node = Node::new("ProjectSet");
+    node.add("Output", Value::List(items.iter().map(text).collect()));
+}
+
+fn describe_aggregate(aggregate: &AggregateRel, inputs: &[String], node: &mut Node) {
+    let (title, strategy) = match (&aggregate.groups[..], &aggregate.presorted[..]) {
+        ([], _) => ("Aggregate", "Plain"),
+        (_, []) => ("HashAggregate", "Hashed"),
+        _ => ("GroupAggregate", "Sorted"),
+    };
+    node.name("Aggregate", title);
+    node.field("Strategy", strategy);
+
+    if !aggregate.groups.is_empty() {
+        node.add("Group Key", Value::List(show_all(&aggregate.groups, inputs)));
+    }
+    if !aggregate.presorted.is_empty() {
+        let keys = aggregate.presorted.iter().map(|at| show(&aggregate.groups[*at], inputs));
+        node.add("Presorted Key", Value::List(keys.collect()));
+    }
+
+    let calls: Vec<String> = aggregate.calls.iter().map(|call| aggregate_call(call, inputs)).collect();
+    if !calls.is_empty() {
+        node.add("Calls", list(&calls));
+    }
+}
+
+fn describe_window(window: &WindowRel, inputs: &[String], node: &mut Node) {
+    *node = Node::new("WindowAgg");
+    let partition = list(&show_all(&window.partition, inputs));
+    node.add("Partition", format!("{partition}; Order: {}", list(&sort_keys(&window.order, inputs))));
+    if window.is_sorted {
+        node.add("Input", "sorted");
+    }
+}
+
+fn describe_join(join: &Join, inputs: &[String], node: &mut Node) {
+    let kind = match join.kind {
+        JoinKind::Inner => "",
+        JoinKind::Left => " Left",
+        JoinKind::Full => " Full",
+        JoinKind::Semi => " Semi",
+        JoinKind::Anti => " Anti",
+    };
+    let (name, title) = match join.strategy {
+        JoinStrategy::Hash { build_left } => {
+            let side = if build_left { "left" } else { "right" };
+            node.field("Build Side", side);
+            ("Hash Join", format!("Hash{kind} Join (build {side})"))
+        }
+        JoinStrategy::Merge => ("Merge Join", format!("Merge{kind} Join")),
+        JoinStrategy::Nested => ("Nested Loop", format!("Nested Loop{kind}")),
+        JoinStrategy::Lookup => ("Lookup Join", format!("Lookup{kind} Join")),
+        JoinStrategy::Interval => ("Interval Join", format!("Interval{kind} Join")),
+    };
+    node.name(name, title);
+    node.field("Join Type", format!("{:?}", join.kind));
+
+    if !join.on.is_empty() {
+        let (left, right) = (names(&join.left), names(&join.right));
+        let equality = |key: &JoinKey| format!("{} = {}", show(&key.left, &left), show(&key.right, &right));
+        node.add("Cond", join.on.iter().map(equality).collect::<Vec<_>>().join(" AND "));
+    }
+    if let Some(residual) = &join.residual {
+        node.add("Join Filter", show(residual, inputs));
+    }
+}
+
+fn describe_apply(apply: &Apply, inputs: &[String], node: &mut Node) {
+    let kind = match &apply.kind {
+        ApplyKind::Lateral { left: true, .. } => "Lateral Left",
+        ApplyKind::Lateral { .. } => "Lateral",
+        ApplyKind::Scalar | ApplyKind::Lock(_) => "Scalar",
+        ApplyKind::Exists => "Exists",
+        ApplyKind::Array => "Array",
+        ApplyKind::Quantified { all: false, .. } => "Any",
+        ApplyKind::Quantified { .. } => "All",
+    };
+    node.name("Apply", format!("Apply {kind}"));
+    node.field("Apply Type", kind);
+
+    if let ApplyKind::Lateral { on: Some(condition), .. } | ApplyKind::Quantified { test: condition, .. } = &apply.kind {
+        node.add("Cond", show(condition, inputs));
+    }
+}
+
+fn describe_append(append: &Append, inputs: &[String], node: &mut Node) {
+    match &append.order {
+        AppendOrder::Forward => *node = Node::new("Append"),
+        AppendOrder::Backward => node.name("Append", "Append Backward"),
+        AppendOrder::Fallback(rows) => {
+            *node = Node::new("Fallback");
+            node.add("Rows Needed", show(rows, &[]));
+        }
+        AppendOrder::Merged(keys) => {
+            *node = Node::new("Merge Append");
+            node.add("Sort Key", Value::List(sort_keys(keys, inputs)));
+        }
+    }
+
+    if !append.operands.is_empty() {
+        node.add("Pruned By", list(&show_all(&append.operands, &[])));
+    }
+}
+
+fn show_all(exprs: &[Scalar], inputs: &[String]) -> Vec<String> {
+    exprs.iter().map(|expr| show(expr, inputs)).collect()
+}
+
+fn sort_keys(keys: &[SortKey], inputs: &[String]) -> Vec<String> {
+    let text = |key: &SortKey| {
+        let order = match (key.descending, key.nulls_first) {
+            (false, false) => "",
+            (false, true) => " NULLS FIRST",
+            (true, true) => " DESC",
+            (true, false) => " DESC NULLS LAST",
+        };
+        format!("{}{order}", show(&key.expr, inputs))
+    };
+    keys.iter().map(text).collect()
+}
+
+fn aggregate_call(call: &AggregateCall, inputs: &[String]) -> String {
+    let (args, distinct) = (list(&show_all(&call.args, inputs)), if call.distinct { "DISTINCT " } else { "" });
+    let text = match &call.function {
+        AggregateFunction::Registered(function) if call.args.is_empty() => format!("{}(*)", function.name),
+        AggregateFunction::Registered(function) => format!("{}({distinct}{args})", function.name),
+        AggregateFunction::Own(function) => format!("{}({distinct}{args})", function.name),
+        AggregateFunction::Grouping(groups) => format!("GROUPING{groups:?}"),
+    };
+
+    match &call.filter {
+        Some(filter) => format!("{text} FILTER (WHERE {})", show(filter, inputs)),
+        None => text,
     }
 }
 

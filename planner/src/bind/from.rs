@@ -114,6 +114,7 @@ impl Binder<'_> {
             }
         }
     }
+
     pub(super) fn join_tables(
         &mut self,
         (left, lscope): (Rel, Scope),
@@ -122,80 +123,36 @@ impl Binder<'_> {
         constraint: &JoinConstraint,
         at: usize,
     ) -> Result<(Rel, Scope)> {
-        let names: Option<Vec<String>> = match constraint {
-            JoinConstraint::Using { columns, .. } => Some(columns.clone()),
-            JoinConstraint::Natural => {
-                let has = |s: &Scope, n: &str| s.columns.iter().any(|c| !c.hidden && *c.column.name == *n);
-                let common = lscope.columns.iter().filter(|c| !c.hidden && has(&rscope, &c.column.name));
-                Some(common.map(|c| c.column.name.to_string()).collect())
-            }
-            _ => None,
-        };
         let mut scope =
             Scope { tables: [lscope.tables.clone(), rscope.tables.clone()].concat(), ..Scope::default() };
-        let condition = match (&names, constraint) {
-            (Some(names), _) => {
-                let mut parts = Vec::new();
-                let mut merged = Vec::new();
-                for name in names {
-                    let l = using_column(&lscope, name, "left", at)?;
-                    let r = using_column(&rscope, name, "right", at)?;
-                    [&l, &r].into_iter().for_each(|side| self.note_named(side));
-                    let equal = self.operator(&OperatorName::plain("="), Some(l.scalar()), r.scalar(), at)?;
-                    parts.push(equal);
-                    let mut column = match kind {
-                        JoinType::Right => r.clone(),
-                        _ => l.clone(),
-                    };
-                    let types = [l.column.ty.id, r.column.ty.id];
-                    let common = super::resolve::common_type(&types).unwrap_or(l.column.ty.id);
-                    if kind == JoinType::Full {
-                        let (args, ty) = self.unify(vec![l.scalar(), r.scalar()], "JOIN/USING", &[at])?;
-                        column.expr = Some(Scalar::Coalesce { args, ty });
-                        column.column.ty = ty;
-                    } else if column.column.ty.id != common {
-                        let cast = self.coerce(column.scalar(), common.plain(), CastContext::Implicit, at)?;
-                        column.column.ty = common.plain();
-                        column.expr = Some(cast);
-                    }
-                    merged.push(column);
-                }
-                let rest = |s: &Scope| -> Vec<ScopeColumn> {
-                    s.columns
-                        .iter()
-                        .filter(|c| !names.iter().any(|n| **n == *c.column.name))
-                        .cloned()
-                        .collect()
-                };
-                if let JoinConstraint::Using { alias: Some(alias), .. } = constraint {
-                    let shared = Scope::of_table(ScopeTable {
-                        alias: alias.as_str().into(),
-                        schema: None,
-                        presence: Presence::Always,
-                        oid: 0,
-                        columns: merged.clone(),
-                    });
-                    scope.check_aliases(&shared, at)?;
-                    scope.tables.extend(shared.tables);
-                }
-                scope.columns = merged;
-                scope.columns.extend(rest(&lscope));
-                scope.columns.extend(rest(&rscope));
-                Scalar::conjunction(parts)
+        let mut condition = None;
+        if let Some(names) = using_names(constraint, &lscope, &rscope) {
+            let mut equalities = Vec::new();
+            for name in &names {
+                let sides = [using_column(&lscope, name, "left", at)?, using_column(&rscope, name, "right", at)?];
+                sides.iter().for_each(|side| self.note_named(side));
+                let (l, r) = (sides[0].scalar(), sides[1].scalar());
+                equalities.push(self.operator(&OperatorName::plain("="), Some(l), r, at)?);
+                scope.columns.push(self.merged_column(&sides, kind, at)?);
             }
-            (None, JoinConstraint::On(e)) => {
-                scope.columns = [lscope.columns, rscope.columns].concat();
-                self.scopes.push(scope.clone());
-                let bound = self.plain_expr(e, "JOIN conditions");
-                self.scopes.pop();
-                let bound = bound?;
-                Some(self.coerce_bool(bound, "JOIN/ON", e.location())?)
+            condition = Scalar::conjunction(equalities);
+
+            if let JoinConstraint::Using { alias: Some(alias), .. } = constraint {
+                add_using_alias(&mut scope, alias, at)?;
             }
-            _ => {
-                scope.columns = [lscope.columns, rscope.columns].concat();
-                None
-            }
-        };
+            let all = lscope.columns.into_iter().chain(rscope.columns);
+            scope.columns.extend(all.filter(|c| !names.iter().any(|n| **n == *c.column.name)));
+        } else {
+            scope.columns = [lscope.columns, rscope.columns].concat();
+        }
+
+        if let JoinConstraint::On(e) = constraint {
+            self.scopes.push(scope.clone());
+            let bound = self.plain_expr(e, "JOIN conditions");
+            self.scopes.pop();
+            condition = Some(self.coerce_bool(bound?, "JOIN/ON", e.location())?);
+        }
+
         let rel = match kind {
             JoinType::Inner => self.join(left, right, JoinKind::Inner, condition),
             JoinType::Left => self.join(left, right, JoinKind::Left, condition),
@@ -204,6 +161,25 @@ impl Binder<'_> {
         };
         Ok((rel, scope))
     }
+
+    /// The one column that stands for a pair of USING columns, in their common type.
+    fn merged_column(&mut self, [left, right]: &[ScopeColumn; 2], kind: JoinType, at: usize) -> Result<ScopeColumn> {
+        let mut column = if kind == JoinType::Right { right.clone() } else { left.clone() };
+        let types = [left.column.ty.id, right.column.ty.id];
+        let common = super::resolve::common_type(&types).unwrap_or(left.column.ty.id);
+
+        if kind == JoinType::Full {
+            let (args, ty) = self.unify(vec![left.scalar(), right.scalar()], "JOIN/USING", &[at])?;
+            column.expr = Some(Scalar::Coalesce { args, ty });
+            column.column.ty = ty;
+        } else if column.column.ty.id != common {
+            let cast = self.coerce(column.scalar(), common.plain(), CastContext::Implicit, at)?;
+            column.column.ty = common.plain();
+            column.expr = Some(cast);
+        }
+        Ok(column)
+    }
+
     fn table(&mut self, name: &ObjectName, alias: Option<&Alias>, at: usize) -> Result<(Rel, Scope)> {
         if name.schema.is_none()
             && let Some((_, cte)) = self.cte_names.iter().rev().find(|(n, _)| *n == name.name).cloned()
@@ -565,6 +541,33 @@ fn needless_definitions(call: &SetCall) -> PlanError {
         _ => "redundant for a function with OUT parameters",
     };
     PlanError::new(PlanErrorKind::SyntaxError(format!("a column definition list is {why}")))
+}
+
+/// The columns that USING or NATURAL compares. `None`: the join has neither.
+fn using_names(constraint: &JoinConstraint, left: &Scope, right: &Scope) -> Option<Vec<String>> {
+    match constraint {
+        JoinConstraint::Using { columns, .. } => Some(columns.clone()),
+        JoinConstraint::Natural => {
+            let is_shared = |name: &str| right.columns.iter().any(|c| !c.hidden && *c.column.name == *name);
+            let common = left.columns.iter().filter(|c| !c.hidden && is_shared(&c.column.name));
+            Some(common.map(|c| c.column.name.to_string()).collect())
+        }
+        _ => None,
+    }
+}
+
+/// Gives the merged columns, which are all that `scope` has so far, the name of `USING (...) AS alias`.
+fn add_using_alias(scope: &mut Scope, alias: &str, at: usize) -> Result<()> {
+    let shared = Scope::of_table(ScopeTable {
+        alias: alias.into(),
+        schema: None,
+        presence: Presence::Always,
+        oid: 0,
+        columns: scope.columns.clone(),
+    });
+    scope.check_aliases(&shared, at)?;
+    scope.tables.extend(shared.tables);
+    Ok(())
 }
 
 fn using_column(scope: &Scope, name: &str, side: &str, at: usize) -> Result<ScopeColumn> {

@@ -254,64 +254,15 @@ impl Parser<'_> {
         }
         self.unexpected()
     }
+
     fn explain(&mut self) -> Result<StatementKind> {
         self.expect("explain")?;
         if self.eat_all(&["residency", "for"]) {
             return self.explain_residency();
         }
-        let (mut analyze, mut verbose, mut costs, mut distsql) = (false, false, true, false);
-        let (mut json, mut consistency) = (false, false);
-        let (mut timing, mut generic) = (true, false);
-        if self.is_punct('(') && !self.is_query_ahead() {
-            self.pos += 1;
-            loop {
-                let at = self.at();
-                let option = self.label()?;
-                let mut value = None;
-                match self.peek().clone() {
-                    Tok::Ident { name, .. } => value = Some(name),
-                    Tok::String(s) => value = Some(s.to_ascii_lowercase()),
-                    Tok::Number(n) => value = Some(n),
-                    _ => {}
-                }
-                if value.is_some() {
-                    self.pos += 1;
-                }
-                let on = !matches!(value.as_deref(), Some("off" | "false" | "0"));
-                match option.as_str() {
-                    "analyze" | "analyse" => analyze = on,
-                    "verbose" => verbose = on,
-                    "costs" => costs = on,
-                    "distsql" => distsql = on,
-                    "consistency" => consistency = on,
-                    "timing" => timing = on,
-                    "generic_plan" => generic = on,
-                    "memory" | "serialize" if on && value.as_deref() != Some("none") => {
-                        let refusal =
-                            PlanError::not_supported(format!("EXPLAIN ({})", option.to_uppercase()));
-                        return Err(refusal.with_hint("Leave the option out.").at(at));
-                    }
-                    "memory" | "serialize" | "buffers" | "summary" | "settings" | "wal" => {}
-                    "format" if value.as_deref() == Some("text") => json = false,
-                    "format" if value.as_deref() == Some("json") => json = true,
-                    "format" => {
-                        let what = format!("EXPLAIN (FORMAT {})", value.unwrap_or_default().to_uppercase());
-                        return Err(PlanError::not_supported(what).at(at));
-                    }
-                    other => {
-                        let what = format!("unrecognized EXPLAIN option \"{other}\"");
-                        return Err(PlanError::new(crate::PlanErrorKind::SyntaxError(what)).at(at));
-                    }
-                }
-                if !self.eat_punct(',') {
-                    break;
-                }
-            }
-            self.expect_punct(')')?;
-        } else {
-            analyze = self.eat("analyze") || self.eat("analyse");
-            verbose = self.eat("verbose");
-        }
+
+        let ExplainOptions { analyze, verbose, costs, distsql, consistency, json, timing, generic } =
+            self.explain_options()?;
         let mut statement = Box::new(self.inner_statement()?);
         if generic && analyze {
             let what = "EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together".to_owned();
@@ -320,6 +271,7 @@ impl Parser<'_> {
         if generic {
             self.parameters = 0;
         }
+
         if backup::mark_explained(&mut statement.kind) {
             if analyze || json {
                 let option = if analyze { "ANALYZE" } else { "(FORMAT JSON)" };
@@ -338,6 +290,78 @@ impl Parser<'_> {
             generic,
             statement,
         })
+    }
+
+    fn explain_options(&mut self) -> Result<ExplainOptions> {
+        let mut options = ExplainOptions { costs: true, timing: true, ..ExplainOptions::default() };
+        if !self.is_punct('(') || self.is_query_ahead() {
+            options.analyze = self.eat("analyze") || self.eat("analyse");
+            options.verbose = self.eat("verbose");
+            return Ok(options);
+        }
+
+        self.pos += 1;
+        loop {
+            let at = self.at();
+            let name = self.label()?;
+            let value = match self.peek().clone() {
+                Tok::Ident { name, .. } => Some(name),
+                Tok::String(text) => Some(text.to_ascii_lowercase()),
+                Tok::Number(number) => Some(number),
+                _ => None,
+            };
+            self.pos += usize::from(value.is_some());
+            options.set(&name, value.as_deref()).map_err(|error| error.at(at))?;
+            if !self.eat_punct(',') {
+                break;
+            }
+        }
+        self.expect_punct(')')?;
+        Ok(options)
+    }
+
+}
+
+#[derive(Default)]
+struct ExplainOptions {
+    analyze: bool,
+    verbose: bool,
+    costs: bool,
+    distsql: bool,
+    consistency: bool,
+    json: bool,
+    timing: bool,
+    generic: bool,
+}
+
+impl ExplainOptions {
+    fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
+        let on = !matches!(value, Some("off" | "false" | "0"));
+        match name {
+            "analyze" | "analyse" => self.analyze = on,
+            "verbose" => self.verbose = on,
+            "costs" => self.costs = on,
+            "distsql" => self.distsql = on,
+            "consistency" => self.consistency = on,
+            "timing" => self.timing = on,
+            "generic_plan" => self.generic = on,
+            "memory" | "serialize" if on && value != Some("none") => {
+                let refusal = PlanError::not_supported(format!("EXPLAIN ({})", name.to_uppercase()));
+                return Err(refusal.with_hint("Leave the option out."));
+            }
+            "memory" | "serialize" | "buffers" | "summary" | "settings" | "wal" => {}
+            "format" if value == Some("text") => self.json = false,
+            "format" if value == Some("json") => self.json = true,
+            "format" => {
+                let what = format!("EXPLAIN (FORMAT {})", value.unwrap_or_default().to_uppercase());
+                return Err(PlanError::not_supported(what));
+            }
+            other => {
+                let what = format!("unrecognized EXPLAIN option \"{other}\"");
+                return Err(PlanError::new(crate::PlanErrorKind::SyntaxError(what)));
+            }
+        }
+        Ok(())
     }
 }
 

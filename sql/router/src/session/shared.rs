@@ -220,11 +220,45 @@ impl SessionShared {
         }
         self.sequences.lock().setval(sequence, value, called).map(Datum::Int8)
     }
-}
 
-/// Suspends the calling expression.
-fn sleep(micros: i64) -> Result<Datum, DatumError> {
-    if micros > 0 { Err(DatumError::Sleep(micros.unsigned_abs())) } else { Ok(Datum::Void) }
+    fn next_identity(&self, args: &[Datum]) -> Result<Datum, DatumError> {
+        let [Datum::Oid(id)] = args else { return Ok(Datum::Null) };
+        self.sequences.lock().nextval(Allowed::of_identity_column(*id)).map(Datum::Int8)
+    }
+
+    /// Suspends the calling expression for a number of seconds, for an interval, or until a time.
+    fn sleep(&self, args: &[Datum]) -> Result<Datum, DatumError> {
+        let micros = match args.first() {
+            Some(Datum::Float8(seconds)) => (seconds * 1e6) as i64,
+            Some(Datum::Interval(span)) => i64::try_from(span.comparison_value()).unwrap_or(i64::MAX),
+            Some(Datum::Timestamptz(at)) => at.saturating_sub(self.clock_micros()),
+            _ => return Ok(Datum::Null),
+        };
+        if micros > 0 { Err(DatumError::Sleep(micros.unsigned_abs())) } else { Ok(Datum::Void) }
+    }
+
+    fn system_user(&self) -> Datum {
+        let catalog = self.catalog();
+        let (_, name) = identity::log_in_user(&self.settings.lock(), &catalog.snapshot);
+
+        let handle = self.handle.upgrade();
+        let login = handle.as_ref().and_then(|handle| handle.login.as_ref());
+        let identity = |login: &Login| format!("{}:{}", login.method.name(), login.identity().unwrap_or(&name));
+        login.map(identity).map_or(Datum::Null, Datum::text)
+    }
+
+    fn call_virtual_catalog(&self, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
+        if let Some(detail) = virtual_catalog::layout_needed_by(name) {
+            return self.call_with_layout(detail, name, args);
+        }
+        if name == "pg_get_publication_tables" {
+            self.check_initial_copy(args)?;
+        }
+
+        let catalog = self.catalog();
+        catalog.may_call(name, args)?;
+        catalog.virtuals.function(&catalog, name, args)
+    }
 }
 
 fn raised(error: SqlError) -> Raised {
@@ -323,42 +357,32 @@ impl SessionInfo for SessionShared {
     fn catalog_function(&self, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
         match name {
             "setval" => self.setval(args),
-            "next_identity" => match args {
-                [Datum::Oid(id)] => {
-                    self.sequences.lock().nextval(Allowed::of_identity_column(*id)).map(Datum::Int8)
-                }
-                _ => Ok(Datum::Null),
-            },
-            "pg_sleep" => {
-                let Some(Datum::Float8(seconds)) = args.first() else { return Ok(Datum::Null) };
-                sleep((seconds * 1e6) as i64)
-            }
-            "pg_sleep_for" => match args.first() {
-                Some(Datum::Interval(i)) => {
-                    let micros = i64::try_from(i.comparison_value()).unwrap_or(i64::MAX);
-                    sleep(micros)
-                }
-                _ => Ok(Datum::Null),
-            },
-            "pg_sleep_until" => match args.first() {
-                Some(Datum::Timestamptz(at)) => sleep(at.saturating_sub(self.clock_micros())),
-                _ => Ok(Datum::Null),
-            },
+            "next_identity" => self.next_identity(args),
+            datum::table_functions::SEQUENCE_DATA => self.sequence_data(args),
+            "pg_sequence_last_value" => self.sequence_last_value(args),
+
+            "pg_sleep" | "pg_sleep_for" | "pg_sleep_until" => self.sleep(args),
             "pg_notify" => self.notify_by_function(args),
             "pg_listening_channels" => Ok(self.listening_channels()),
             "pg_notification_queue_usage" => {
                 Ok(Datum::Float8(self.services.upgrade().map_or(0.0, |s| s.notifications.usage())))
             }
+
             "pg_cancel_backend" => self.signal(args, Signal::Cancel),
             "pg_terminate_backend" => self.signal(args, Signal::Terminate),
             "pg_stat_statements_reset" => self.reset_statements(args),
             "meridian_inject_fault" => self.order_fault(args),
+            "meridian_residency_report" => self.residency_report(args),
+            lsn::CURRENT | lsn::DROP_SLOT | slots::CALL_NAME => {
+                self.others.lock().slot_calls.call(name, args)
+            }
             tables::policy::WRITTEN => {
                 if let Some(services) = self.services.upgrade() {
                     services.monitor.written(&self.catalog().snapshot, args);
                 }
                 Ok(Datum::Null)
             }
+
             "inet_client_addr" => {
                 Ok(self.of_connection(|c| Datum::Inet(c.client.ip().to_canonical().into())))
             }
@@ -367,45 +391,23 @@ impl SessionInfo for SessionShared {
                 Ok(self.of_connection(|c| Datum::Inet(c.server.ip().to_canonical().into())))
             }
             "inet_server_port" => Ok(self.of_connection(|c| Datum::Int4(c.server.port().into()))),
+            "system_user" => Ok(self.system_user()),
+            "pg_postmaster_start_time" | "pg_conf_load_time" => {
+                Ok(self.services.upgrade().map_or(Datum::Null, |s| Datum::Timestamptz(s.started_micros)))
+            }
+
             "txid_current" => Ok(Datum::Int8(
                 *self.settings.lock().transaction_id.get_or_insert_with(|| self.row_ids.next()),
             )),
             "txid_current_if_assigned" => {
                 Ok(self.settings.lock().transaction_id.map_or(Datum::Null, Datum::Int8))
             }
-            "meridian_residency_report" => self.residency_report(args),
-            lsn::CURRENT | lsn::DROP_SLOT | slots::CALL_NAME => {
-                self.others.lock().slot_calls.call(name, args)
-            }
-            datum::table_functions::SEQUENCE_DATA => self.sequence_data(args),
-            "pg_sequence_last_value" => self.sequence_last_value(args),
             "pg_export_snapshot" => self.export_snapshot(),
             "meridian_commit_timestamp" => Ok(self.commit_timestamp()),
-            "system_user" => {
-                let catalog = self.catalog();
-                let (_, name) = identity::log_in_user(&self.settings.lock(), &catalog.snapshot);
-                let handle = self.handle.upgrade();
-                let login = handle.as_ref().and_then(|handle| handle.login.as_ref());
-                let identity =
-                    |login: &Login| format!("{}:{}", login.method.name(), login.identity().unwrap_or(&name));
-                Ok(login.map(identity).map_or(Datum::Null, Datum::text))
-            }
             "pg_trigger_depth" => Ok(Datum::Int4(self.within().depth)),
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),
-            "pg_postmaster_start_time" | "pg_conf_load_time" => {
-                Ok(self.services.upgrade().map_or(Datum::Null, |s| Datum::Timestamptz(s.started_micros)))
-            }
-            _ => {
-                if let Some(detail) = virtual_catalog::layout_needed_by(name) {
-                    return self.call_with_layout(detail, name, args);
-                }
-                if name == "pg_get_publication_tables" {
-                    self.check_initial_copy(args)?;
-                }
-                let catalog = self.catalog();
-                catalog.may_call(name, args)?;
-                catalog.virtuals.function(&catalog, name, args)
-            }
+
+            _ => self.call_virtual_catalog(name, args),
         }
     }
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError> {

@@ -323,6 +323,12 @@ pub fn is_of_transaction(name: &str) -> bool {
     matches!(name, "transaction_deferrable" | "transaction_isolation" | "transaction_read_only")
 }
 
+/// Qualifies the name of a predefined text search configuration.
+fn search_configuration(name: &str) -> String {
+    let is_bare = !name.contains('.') && datum::search::predefined_named(datum::TypeId::REGCONFIG, name).is_some();
+    if is_bare { format!("pg_catalog.{}", name.to_ascii_lowercase()) } else { name.to_owned() }
+}
+
 fn invalid(p: &Parameter, value: &str) -> SqlError {
     SqlError::new(
         SqlState::INVALID_PARAMETER_VALUE,
@@ -424,67 +430,25 @@ impl Parameter {
     /// # Errors
     /// 22023, 55P02 or 0A000, for the client.
     pub fn check(&self, values: &[String], current: &str) -> SqlResult<String> {
-        let one = || -> SqlResult<&str> {
-            match values {
-                [v] => Ok(v.as_str()),
-                _ => Err(SqlError::new(
-                    SqlState::INVALID_PARAMETER_VALUE,
-                    format!("SET {} takes only one argument", self.name),
-                )),
-            }
-        };
+        let one = || self.only_value(values);
         match self.kind {
             Kind::Fixed => Err(SqlError::new(
                 SqlState::CANT_CHANGE_RUNTIME_PARAM,
                 format!("parameter \"{}\" cannot be changed", self.name),
             )),
-            Kind::Only => {
-                let v = one()?;
-                let same = match (parse_bool(v), parse_bool(self.default)) {
-                    (Some(a), Some(b)) => a == b,
-                    _ => v.eq_ignore_ascii_case(self.default),
-                };
-                if same {
-                    Ok(self.default.to_owned())
-                } else {
-                    Err(SqlError::unsupported(format!("{} = {v} is not supported", self.name)))
-                }
-            }
-            Kind::Bool => match parse_bool(one()?) {
-                Some(b) => Ok(if b { "on" } else { "off" }.to_owned()),
-                None => Err(SqlError::new(
-                    SqlState::INVALID_PARAMETER_VALUE,
-                    format!("parameter \"{}\" requires a Boolean value", self.name),
-                )),
-            },
+            Kind::Only => self.check_default(one()?),
+            Kind::Bool => self.check_bool(one()?),
             Kind::Int { min, max, unit } => {
-                let v = one()?;
-                let n = parse_int(v, unit).ok_or_else(|| invalid(self, v))?;
-                if n < min || n > max {
-                    return Err(SqlError::new(
-                        SqlState::INVALID_PARAMETER_VALUE,
-                        format!(
-                            "{n} is outside the valid range for parameter \"{}\" ({min} .. {max})",
-                            self.name
-                        ),
-                    ));
-                }
-                Ok(show_int(n, unit))
+                let text = one()?;
+                let number = parse_int(text, unit).ok_or_else(|| invalid(self, text))?;
+                Ok(show_int(self.within(number, min, max)?, unit))
             }
             Kind::Real { min, max } => {
-                let v = one()?;
-                let n: f64 = v.trim().parse().map_err(|_| invalid(self, v))?;
-                if !(min..=max).contains(&n) {
-                    return Err(SqlError::new(
-                        SqlState::INVALID_PARAMETER_VALUE,
-                        format!(
-                            "{n} is outside the valid range for parameter \"{}\" ({min} .. {max})",
-                            self.name
-                        ),
-                    ));
-                }
-                Ok(n.to_string())
+                let text = one()?;
+                let number: f64 = text.trim().parse().map_err(|_| invalid(self, text))?;
+                Ok(self.within(number, min, max)?.to_string())
             }
+
             Kind::Enum(names) => {
                 let v = one()?.trim().to_ascii_lowercase();
                 if names.contains(&v.as_str()) {
@@ -504,17 +468,9 @@ impl Parameter {
                     None => Err(invalid(self, &list).with_hint(CLASSES_HINT)),
                 }
             }
+
             Kind::Text | Kind::Database { .. } => Ok(values.join(", ")),
-            Kind::SearchConfiguration => {
-                let name = one()?;
-                let is_bare = !name.contains('.')
-                    && datum::search::predefined_named(datum::TypeId::REGCONFIG, name).is_some();
-                Ok(if is_bare {
-                    format!("pg_catalog.{}", name.to_ascii_lowercase())
-                } else {
-                    name.to_owned()
-                })
-            }
+            Kind::SearchConfiguration => Ok(search_configuration(one()?)),
             Kind::Path => Ok(values.iter().map(|v| quote_ident(v)).collect::<Vec<_>>().join(", ")),
             Kind::Encoding => {
                 let v = one()?;
@@ -532,6 +488,42 @@ impl Parameter {
                 time_zone(v).ok_or_else(|| invalid(self, v))
             }
         }
+    }
+
+    fn only_value<'v>(&self, values: &'v [String]) -> SqlResult<&'v str> {
+        let [value] = values else {
+            let text = format!("SET {} takes only one argument", self.name);
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
+        };
+        Ok(value)
+    }
+
+    /// Accepts only a spelling of the default.
+    fn check_default(&self, value: &str) -> SqlResult<String> {
+        let is_default = match (parse_bool(value), parse_bool(self.default)) {
+            (Some(given), Some(default)) => given == default,
+            _ => value.eq_ignore_ascii_case(self.default),
+        };
+        if !is_default {
+            return Err(SqlError::unsupported(format!("{} = {value} is not supported", self.name)));
+        }
+        Ok(self.default.to_owned())
+    }
+
+    fn check_bool(&self, value: &str) -> SqlResult<String> {
+        let Some(is_on) = parse_bool(value) else {
+            let text = format!("parameter \"{}\" requires a Boolean value", self.name);
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
+        };
+        Ok(if is_on { "on" } else { "off" }.to_owned())
+    }
+
+    fn within<T: Copy + PartialOrd + std::fmt::Display>(&self, number: T, min: T, max: T) -> SqlResult<T> {
+        if (min..=max).contains(&number) {
+            return Ok(number);
+        }
+        let text = format!("{number} is outside the valid range for parameter \"{}\" ({min} .. {max})", self.name);
+        Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text))
     }
 }
 
