@@ -494,6 +494,13 @@ pub struct WindowFrame {
     pub exclude: FrameExclude,
 }
 
+impl WindowFrame {
+    pub fn whole_partition() -> WindowFrame {
+        let (start, end) = (FrameBound::UnboundedPreceding, FrameBound::UnboundedFollowing);
+        WindowFrame { units: FrameUnits::Rows, start, end, exclude: FrameExclude::NoOthers }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FrameUnits {
     Rows,
@@ -822,6 +829,16 @@ impl Rel {
         let columns = self.columns.clone();
         let apply = Apply { input: self, subplan: Rel::one_row(), kind: ApplyKind::Lock(step), guard: None };
         Rel::new(RelKind::Apply(Box::new(apply)), columns)
+    }
+
+    /// Puts a LIMIT on top.
+    pub fn limited(self, rows: Scalar) -> Rel {
+        let (columns, limit) = (self.columns.clone(), Some(rows));
+        Rel::new(RelKind::Limit { input: Box::new(self), limit, offset: None, ties: Vec::new() }, columns)
+    }
+
+    pub fn first_row(self) -> Rel {
+        self.limited(Scalar::constant(datum::Datum::Int8(1), datum::TypeId::INT8))
     }
 
     /// Yields these of its columns, followed by computed ones.

@@ -11,7 +11,6 @@ use crate::program::with_values;
 use crate::rules::{for_each_rel_mut, for_each_scalar_mut};
 use crate::scalar::Scalar;
 use catalog::DatabaseDescriptor;
-use datum::{Datum, TypeId};
 use kv::{DomicileId, Span};
 
 /// Where a subtree runs instead.
@@ -81,7 +80,7 @@ impl Site {
             region: self.region.clone(),
             may_spill: self.may_spill,
             ctes: ctes.map(|cte| Cte { name: cte.name.clone(), rel: detached(&cte.rel) }).collect(),
-            rel: if self.wants_one_row { first_row(detached(rel)) } else { detached(rel) },
+            rel: if self.wants_one_row { detached(rel).first_row() } else { detached(rel) },
             settings: env.ctx.clone(),
             delivery: Delivery::default(),
         }
@@ -124,11 +123,6 @@ pub(super) fn decides_exists(plan: &Plan, rel: &Rel) -> bool {
         }
         std::ptr::eq(body, rel)
     })
-}
-
-pub(super) fn first_row(rel: Rel) -> Rel {
-    let (columns, limit) = (rel.columns.clone(), Some(Scalar::constant(Datum::Int8(1), TypeId::INT8)));
-    Rel::new(RelKind::Limit { input: Box::new(rel), limit, offset: None, ties: Vec::new() }, columns)
 }
 
 /// Adds the numbers of the common table expressions that a tree reads, once for each reader.

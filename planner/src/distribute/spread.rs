@@ -2,7 +2,7 @@
 
 use super::cut::Cut;
 use super::gateway::{Exchanges, Gateway};
-use super::site::{Values, decides_exists, first_row};
+use super::site::{Values, decides_exists};
 use super::slicing::{Slicing, grouping, has_order};
 use super::stage::{Method, Stage, Way, operator};
 use super::survey::{domiciles_of, repeats_second_input, scans};
@@ -125,7 +125,7 @@ impl Spread {
             let rows = count(limit.as_ref()?)?.saturating_add(offset.take().as_ref().map_or(Some(0), count)?);
             *limit = Some(Scalar::constant(Datum::Int8(rows), TypeId::INT8));
         }
-        Some(if self.wants_one_row { first_row(tree) } else { tree })
+        Some(if self.wants_one_row { tree.first_row() } else { tree })
     }
 }
 

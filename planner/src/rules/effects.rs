@@ -8,7 +8,7 @@ use crate::calls::Calls;
 use crate::plan::{JoinStrategy, Plan, PlanKind, Rel, RelKind};
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::functions::advisory::scope_of;
-use datum::{Datum, Function, TypeId};
+use datum::{Datum, Function};
 
 /// Beside the advisory locks and `nextval`.
 const ACTIONS: [&str; 16] = [
@@ -99,12 +99,10 @@ pub(super) fn limit_exists(scalar: &mut Scalar) {
             return;
         }
 
-        let input = match std::mem::replace(&mut sub.rel, Rel::one_row()) {
-            Rel { kind: RelKind::Project { input, .. }, .. } => input,
-            other => Box::new(other),
+        sub.rel = match std::mem::replace(&mut sub.rel, Rel::one_row()) {
+            Rel { kind: RelKind::Project { input, .. }, .. } => input.first_row(),
+            other => other.first_row(),
         };
-        let (columns, limit) = (input.columns.clone(), Some(Scalar::constant(Datum::Int8(1), TypeId::INT8)));
-        sub.rel = Rel::new(RelKind::Limit { input, limit, offset: None, ties: Vec::new() }, columns);
     });
 }
 

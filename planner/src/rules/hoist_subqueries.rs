@@ -1,6 +1,5 @@
 //! Replaces the subqueries in the expressions of one operator by slots, and by columns that its input is made to yield.
 
-use super::effects::tree_acts;
 use super::goal::Wanted;
 use super::group_subqueries::Outer;
 use super::lift_calls::tree_has_calls;
@@ -25,7 +24,7 @@ pub struct Hoisting {
     absent: HashSet<usize>,
     /// Conditions beside the expressions that will be pushed into the input.
     conditions: Vec<Scalar>,
-    /// The expressions are conditions. PostgreSQL may run their subqueries before the first row, as the keys of an index scan.
+    /// The expressions are conditions whose subqueries may run before the first row (`super::defer_conditions`).
     are_conditions: bool,
     /// The expressions have no operator below them.
     needs_slots: bool,
@@ -229,7 +228,7 @@ impl Rules<'_, '_> {
         // A copy of it may stand elsewhere in the tree. Its own subqueries are taken out once, for both ways to compute it.
         if matches!(kind, SubqueryKind::Scalar) {
             self.renumber(&mut rel);
-            rel = self.unnest(rel)?;
+            rel = self.deferring(rel, Self::unnest)?;
         }
 
         let outer = Outer { rel: input, conditions: &state.conditions, is_guarded: !state.guards.is_empty() };
@@ -247,33 +246,32 @@ impl Rules<'_, '_> {
     }
 
     /// Whether somebody could notice that an uncorrelated subquery has run as a slot, although no row needs its value.
-    fn must_wait(&self, rel: &mut Rel, input: &Rel, state: &Hoisting) -> bool {
+    fn must_wait(&mut self, rel: &mut Rel, input: &Rel, state: &Hoisting) -> bool {
         let has_one_row =
             input.columns.is_empty() && matches!(&input.kind, RelKind::Values(rows) if rows.len() == 1);
         if !state.guards.is_empty() {
             // A recursive routine would never end.
-            return tree_has_calls(rel) || tree_acts(rel);
+            return tree_has_calls(rel) || self.acts(rel);
         }
-        (self.is_deferred || !has_one_row && !state.are_conditions) && tree_acts(rel)
+        (self.is_deferred || !has_one_row && !state.are_conditions) && self.acts(rel)
     }
 
     /// Plans a subquery as a common table expression, which its first reader computes once, and returns a scan of that.
     fn deferred(&mut self, rel: Rel, kind: &SubqueryKind) -> Result<Rel> {
-        let (columns, is_exists) = (rel.columns.clone(), matches!(kind, SubqueryKind::Exists));
-        let limit = is_exists.then(|| Scalar::constant(datum::Datum::Int8(1), TypeId::INT8));
-        let mut rel = match limit {
-            Some(_) => Rel::new(
-                RelKind::Limit { input: Box::new(rel), limit, offset: None, ties: Vec::new() },
-                columns.clone(),
-            ),
-            None => rel,
-        };
+        let columns = rel.columns.clone();
+        let mut rel = if matches!(kind, SubqueryKind::Exists) { rel.first_row() } else { rel };
         self.renumber(&mut rel);
 
+        let planned = self.deferring(rel, Self::run)?;
+        Ok(self.held("subquery", planned, columns))
+    }
+
+    /// Applies rules to a subquery that may never run, so that none of its own subqueries has an effect before it does.
+    fn deferring(&mut self, rel: Rel, rules: fn(&mut Self, Rel) -> Result<Rel>) -> Result<Rel> {
         let was_deferred = std::mem::replace(&mut self.is_deferred, true);
-        let planned = self.run(rel);
+        let result = rules(self, rel);
         self.is_deferred = was_deferred;
-        Ok(self.held("subquery", planned?, columns))
+        result
     }
 
     /// Computes a subquery for each row of the input that passes the guard.
@@ -285,7 +283,7 @@ impl Rules<'_, '_> {
         ty: datum::SqlType,
         guard: Option<Scalar>,
     ) -> Result<Scalar> {
-        let subplan = self.unnest(rel)?;
+        let subplan = self.deferring(rel, Self::unnest)?;
         let column = Column { id: self.binder.fresh(), name: "subquery".into(), ty, source: None };
         let mut value = Scalar::column(column.id, ty);
         let kind = match kind {

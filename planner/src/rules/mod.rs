@@ -9,6 +9,7 @@ mod choose_index;
 mod computed_region;
 mod conditions;
 mod copies;
+mod defer_conditions;
 pub mod effects;
 mod equal_keys;
 mod estimate;
@@ -460,7 +461,7 @@ impl Rules<'_, '_> {
         }
         self.limit_windows(&mut rel);
         self.read_ends(&mut rel)?;
-        let has_searches = nearest::branch(&mut rel, &self.methods);
+        let has_searches = nearest::branch(&mut rel, &self.methods, self.binder);
         rel = self.choose(rel, wanted)?.plan;
         self.plan_lock_steps(&mut rel)?;
         if has_searches {

@@ -15,12 +15,17 @@
 //! filters, so a filter does not lower the recall. An index yields a bounded number of rows, and if too few of them pass, the
 //! exact search answers instead. Once paths are chosen, `settle` removes the branch that is not needed.
 //!
+//! An index cuts its candidates off amid equal distances, and cannot know which of those rows a second sort key would prefer. Under
+//! such a key, only the candidates that are nearer than the last one count. If these are too few, the exact search answers.
+//!
 //! A scan whose own filter is the only one gets a `Fallback` of its own (`NearestGoal::or_exact`). Otherwise the rows of one
 //! partition could hide that the entries of another one have run out.
 
 use super::fold::fold;
 use super::goal::{Goal, count};
-use super::{for_each_rel_mut, is_volatile, node_scalars_mut, used_by};
+use super::{for_each_rel_mut, is_volatile, node_scalars_mut, used_by, wrap};
+use crate::bind::Binder;
+use crate::bind::resolve::operator_of_type;
 use crate::bind::same::same;
 use crate::partitions::{Append, AppendOrder, is_widened};
 use crate::plan::*;
@@ -111,17 +116,17 @@ impl<'g> NearestGoal<'g> {
         let exact =
             Rel::new(RelKind::Sort { input: Box::new(scan), keys, fetch, presorted: 0 }, columns.clone());
 
-        let attempt = limited(attempt, self.candidates.clone());
+        let attempt = attempt.limited(self.candidates.clone());
         let kind = fallback(Rel { rows, ..attempt }, Rel { rows, ..exact }, self.enough.clone());
         Rel { rows, ..Rel::new(kind, columns) }
     }
 }
 
 /// Gives each search of a tree its two branches, and says whether there is any. Runs when conditions have reached the scans.
-pub(super) fn branch(rel: &mut Rel, methods: &Methods) -> bool {
+pub(super) fn branch(rel: &mut Rel, methods: &Methods, binder: &mut Binder<'_>) -> bool {
     let mut has_search = false;
     for input in rel.inputs_mut() {
-        has_search |= branch(input, methods);
+        has_search |= branch(input, methods, binder);
     }
     // A search above another one stays exact, because each level would double the plan.
     if has_search {
@@ -152,10 +157,44 @@ pub(super) fn branch(rel: &mut Rel, methods: &Methods) -> bool {
 
     let args = vec![keys[0].expr.clone(), candidates.clone(), enough.clone()];
     let approximate = SortKey { expr: call(&APPROXIMATE, args), ..keys[0] };
-    let attempt = sorted(limited(sorted(rows.clone(), vec![approximate]), candidates), keys.clone());
-    let exact = limited(sorted(rows, keys.clone()), wanted);
-    sort.kind = fallback(attempt, exact, enough);
+    let found = sorted(rows.clone(), vec![approximate]).limited(candidates);
+    let (found, enough) = match &keys[..] {
+        [_] => (Some(found), enough),
+        _ => (before_last_distance(found, &keys[0].expr, enough, binder), wanted.clone()),
+    };
+    let Some(found) = found else { return false };
+
+    let exact = sorted(rows, keys.clone()).limited(wanted);
+    sort.kind = fallback(sorted(found, keys.clone()), exact, enough);
     true
+}
+
+/// The candidates that are nearer than the last one, or none if there are not `enough` candidates.
+fn before_last_distance(candidates: Rel, distance: &Scalar, enough: Scalar, binder: &mut Binder<'_>) -> Option<Rel> {
+    let last_value = datum::window::by_name("last_value").next()?;
+    let count = datum::aggregates::by_name("count").iter().copied().find(|count| count.args.is_empty())?;
+    let calls = [
+        ("last", WindowFunction::Window(last_value), vec![distance.clone()], TypeId::FLOAT8.plain()),
+        ("found", WindowFunction::Aggregate(count), Vec::new(), TypeId::INT8.plain()),
+    ];
+
+    let shown = candidates.columns.clone();
+    let (mut columns, mut results) = (shown.clone(), Vec::new());
+    let mut window =
+        WindowRel { input: candidates, partition: Vec::new(), order: Vec::new(), calls: Vec::new(), is_sorted: false };
+    for (name, function, args, ty) in calls {
+        let id = binder.fresh();
+        columns.push(Column { id, name: name.into(), ty, source: None });
+        results.push(Scalar::column(id, ty));
+        window.calls.push(WindowCall { function, args, filter: None, frame: WindowFrame::whole_partition(), ty });
+    }
+
+    let compare = |name: &str, left: Scalar, right: &Scalar| {
+        let operator = operator_of_type(name, right.ty().id)?;
+        Some(Scalar::Operator { operator, args: vec![left, right.clone()], ty: TypeId::BOOL.plain() })
+    };
+    let conditions = vec![compare("<", distance.clone(), &results[0])?, compare("<=", enough, &results[1])?];
+    Some(wrap(Rel::new(RelKind::Window(Box::new(window)), columns), conditions).project(shown, Vec::new()))
 }
 
 fn below_projections(rel: &mut Rel) -> &mut Rel {
@@ -234,11 +273,6 @@ fn has_threshold(rel: &Rel, distance: &Scalar) -> bool {
 fn sorted(input: Rel, keys: Vec<SortKey>) -> Rel {
     let columns = input.columns.clone();
     Rel::new(RelKind::Sort { input: Box::new(input), keys, fetch: None, presorted: 0 }, columns)
-}
-
-fn limited(input: Rel, rows: Scalar) -> Rel {
-    let (columns, limit) = (input.columns.clone(), Some(rows));
-    Rel::new(RelKind::Limit { input: Box::new(input), limit, offset: None, ties: Vec::new() }, columns)
 }
 
 /// Keeps only the exact branch of a search that uses no vector index, and only the other one if nothing can reject its candidates.

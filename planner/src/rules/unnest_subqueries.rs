@@ -147,30 +147,7 @@ impl Rules<'_, '_> {
             rel = filter(rel, predicates);
         }
         if let RelKind::Filter { input, predicate } = rel.kind {
-            let mut input = *input;
-            let columns: Vec<Column> = input.columns.clone();
-            let mut rest = Vec::new();
-            let conjuncts = predicate.conjuncts();
-            let plain: Vec<Scalar> = conjuncts.iter().filter(|p| !p.has_subquery()).cloned().collect();
-            for mut p in conjuncts {
-                if let Some(inner) = tested_rows(&mut p) {
-                    self.lift_subqueries(&mut input, &plain, inner)?;
-                }
-                match self.as_join(input, p)? {
-                    (i, None) => input = i,
-                    (i, Some(p)) => {
-                        input = i;
-                        rest.push(p);
-                    }
-                }
-            }
-            input = self.hoist(input, &mut rest, Hoisting::beside(plain))?;
-            let out = filter(input, rest);
-            if out.columns.len() == columns.len() {
-                return Ok(out);
-            }
-            let exprs = columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
-            return Ok(Rel::new(RelKind::Project { input: Box::new(out), exprs }, columns));
+            return self.filter_over_subqueries(*input, predicate.conjuncts());
         }
         if let RelKind::Values(rows) = rel.kind {
             return self.values_over_subqueries(rows, rel.columns);
@@ -182,6 +159,31 @@ impl Rules<'_, '_> {
             return self.arguments_first(rel);
         }
         self.over_input(rel)
+    }
+
+    /// The rows of `input` that pass conditions with subqueries.
+    fn filter_over_subqueries(&mut self, mut input: Rel, mut conditions: Vec<Scalar>) -> Result<Rel> {
+        let columns = input.columns.clone();
+        let waiting = self.take_waiting(&input, &mut conditions);
+        let plain: Vec<Scalar> = conditions.iter().filter(|p| !p.has_subquery()).cloned().collect();
+
+        let mut rest = Vec::new();
+        for mut condition in conditions {
+            if let Some(inner) = tested_rows(&mut condition) {
+                self.lift_subqueries(&mut input, &plain, inner)?;
+            }
+            let (joined, left) = self.as_join(input, condition)?;
+            input = joined;
+            rest.extend(left);
+        }
+        input = self.hoist(input, &mut rest, Hoisting::beside(plain))?;
+        input = filter(input, rest);
+
+        for mut condition in waiting {
+            input = self.hoist(input, [&mut condition], Hoisting::default())?;
+            input = filter(input, vec![condition]);
+        }
+        Ok(if input.columns.len() == columns.len() { input } else { input.project(columns, Vec::new()) })
     }
 
     /// An operator whose expressions see no input row runs as a subplan of the one row that holds their subqueries' values.

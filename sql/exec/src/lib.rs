@@ -36,6 +36,7 @@ pub mod program;
 mod scan;
 mod computed;
 mod join;
+mod hashed_rows;
 mod apply;
 mod window;
 mod set;

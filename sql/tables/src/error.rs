@@ -639,6 +639,23 @@ fn source_of(error: &DatumError) -> MessageSource {
     }
 }
 
+impl From<SqlError> for datum::error::Raised {
+    fn from(error: SqlError) -> datum::error::Raised {
+        let fields = *error.0;
+        datum::error::Raised {
+            code: fields.code.bytes(),
+            message: fields.message,
+            detail: fields.detail,
+            hint: fields.hint,
+            schema: fields.schema,
+            table: fields.table,
+            column: fields.column,
+            data_type: fields.data_type,
+            constraint: fields.constraint,
+        }
+    }
+}
+
 fn of_raised(raised: datum::error::Raised) -> SqlError {
     let mut error =
         SqlError::new(SqlState::new(raised.code).unwrap_or(SqlState::INTERNAL_ERROR), raised.message);

@@ -123,7 +123,6 @@ pub fn failed_slot(slot: &Slot, error: &SqlError) -> Option<Datum> {
     const CLASSES: [&str; 4] = ["21", "22", "42704", "P0"];
     let own = &error.0;
     let is_of_data = CLASSES.iter().any(|class| own.code.as_str().starts_with(class));
-    let [detail, hint] = [&own.detail, &own.hint].map(|text| text.as_deref().unwrap_or_default());
     (is_of_data && failed_slot::may_defer(slot))
-        .then(|| failed_slot::holding([own.code.as_str(), &own.message, detail, hint]))
+        .then(|| failed_slot::holding(error.clone().into(), own.context.clone()))
 }

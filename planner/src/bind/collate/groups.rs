@@ -22,8 +22,7 @@ pub(super) fn values_of(columns: &[Column]) -> Vec<Scalar> {
 
 /// A call that sees its whole partition and gives a bigint.
 pub(super) fn counting(function: WindowFunction, filter: Option<Scalar>) -> WindowCall {
-    let (start, end) = (FrameBound::UnboundedPreceding, FrameBound::UnboundedFollowing);
-    let frame = WindowFrame { units: FrameUnits::Rows, start, end, exclude: FrameExclude::NoOthers };
+    let frame = WindowFrame::whole_partition();
     WindowCall { function, args: Vec::new(), filter, frame, ty: TypeId::INT8.plain() }
 }
 

@@ -261,17 +261,6 @@ impl SessionShared {
     }
 }
 
-fn raised(error: SqlError) -> Raised {
-    let fields = *error.0;
-    Raised {
-        code: fields.code.bytes(),
-        message: fields.message,
-        detail: fields.detail,
-        hint: fields.hint,
-        ..Raised::default()
-    }
-}
-
 impl SessionInfo for SessionShared {
     fn setting(&self, name: &str) -> Option<String> {
         let depth = self.pinned.as_ref().map_or(usize::MAX, |pinned| pinned.settings_depth);
@@ -328,7 +317,7 @@ impl SessionInfo for SessionShared {
         type_name: &str,
     ) -> Result<Option<Raised>, DatumError> {
         let catalog = self.catalog();
-        let unbound = |error: planner::PlanError| DatumError::Raised(Box::new(raised(error.into())));
+        let unbound = |error: planner::PlanError| DatumError::Raised(Box::new(Raised::from(SqlError::from(error))));
         let ty = domains::type_named(&*catalog, type_name).map_err(unbound)?;
         let checked = domains::checked_value(&*catalog, ty).map_err(unbound)?;
 
@@ -336,7 +325,7 @@ impl SessionInfo for SessionShared {
         match value.and_then(|value| planner::eval(&checked, &[value], &[], &[], ctx)) {
             Ok(_) => Ok(None),
             Err(error) if error.is_about_input() => {
-                let found = raised(error.into());
+                let found = Raised::from(SqlError::from(error));
                 let named = |text: &str| catalog.name_types(text).into_owned();
                 Ok(Some(Raised {
                     message: named(&found.message),
@@ -426,7 +415,7 @@ impl SessionInfo for SessionShared {
             true => self.ask_read_only(values.as_deref()),
             false => self.set(name, values.as_deref(), local),
         };
-        changed.map_err(|error| DatumError::Raised(Box::new(raised(error))))?;
+        changed.map_err(|error| DatumError::Raised(Box::new(error.into())))?;
         Ok(self.setting(name).unwrap_or_default())
     }
     fn advisory(&self, call: datum::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
