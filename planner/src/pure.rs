@@ -4,7 +4,7 @@
 
 use datum::function::{Accumulator, Volatility};
 use datum::record::RowType;
-use datum::{Datum, DatumError, EvalContext, SqlType};
+use datum::{Datum, DatumError, EvalContext, Function, SqlType};
 use std::sync::{Arc, OnceLock, Weak};
 
 /// What a body reads, from the least to the most.
@@ -53,6 +53,8 @@ pub struct Pure {
     pub fingerprint: u64,
     /// A module of WebAssembly sees many rows at once, so only its word says that a result depends on one row alone.
     pub calls_wasm: bool,
+    /// It calls a built-in function that a job cannot call (`fails_in_jobs`).
+    pub fails_in_jobs: bool,
     pub body: Box<dyn Body>,
 }
 
@@ -221,3 +223,35 @@ pub const OF_CHANCE: [&str; 15] = [
     "uuidv4",
     "uuidv7",
 ];
+
+/// The functions that may ask the session, but also work without one. They need only random numbers, enum labels or the statement's time.
+const OF_JOBS: [&str; 21] = [
+    "array_sample",
+    "array_shuffle",
+    "enum_first",
+    "enum_last",
+    "enum_range",
+    "gen_random_bytes",
+    "gen_random_uuid",
+    "gen_salt",
+    "pg_size_bytes",
+    "pg_size_pretty",
+    "pgp_pub_encrypt",
+    "pgp_pub_encrypt_bytea",
+    "pgp_sym_encrypt",
+    "pgp_sym_encrypt_bytea",
+    "random",
+    "random_normal",
+    "uuid_generate_v1",
+    "uuid_generate_v1mc",
+    "uuid_generate_v4",
+    "uuidv4",
+    "uuidv7",
+];
+
+/// Whether a built-in function needs more of the session than the settings that a job stores.
+pub fn fails_in_jobs(function: &Function) -> bool {
+    datum::functions::asks_session(function)
+        && !OF_JOBS.contains(&function.name)
+        && !datum::search::reads_default_configuration(function)
+}

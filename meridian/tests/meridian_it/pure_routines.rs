@@ -104,8 +104,6 @@ async fn only_what_is_immutable_is_stored(client: &Client) {
         "immutable",
     )
     .await;
-    let converted = "alter table bills alter payer type bigint using counted(payer)";
-    refused(client, converted, "0A000", "counted needs a session").await;
     refused(client, "alter type mood rename value 'sad' to 'blue'", "0A000", "would break a function").await;
     run(client, "alter type mood add value 'merry'").await;
 

@@ -10,6 +10,7 @@ use super::{Env, eval_in};
 use crate::callee::Callee;
 use crate::checked::Rules;
 use crate::plan::Plan;
+use crate::pure::fails_in_jobs;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
 use datum::functions::advisory::{AdvisoryLock, Patience, scope_of};
@@ -105,6 +106,16 @@ pub fn runs_routines(plan: &Plan) -> bool {
 /// Whether an expression may wait for the session, because of a routine or a built-in function.
 pub fn suspends(scalar: &Scalar) -> bool {
     Calls::of(scalar) != Calls::None
+}
+
+/// Whether an expression calls something that only a session can answer, so that no job can compute it.
+pub fn needs_session(scalar: &Scalar) -> bool {
+    suspends(scalar)
+        || scalar.any(&mut |part| match part {
+            Scalar::Call { function, .. } => fails_in_jobs(function),
+            Scalar::Pure { routine, .. } => routine.fails_in_jobs,
+            _ => false,
+        })
 }
 
 /// Whether the text of a stored expression may name a built-in function that waits. False positives are possible.

@@ -243,6 +243,7 @@ fn pure(callee: &Callee, body: Box<dyn Body>, purity: Purity, view: &Copying<'_>
         fields: callee.fields.clone(),
         fingerprint: hasher.finish(),
         calls_wasm: purity.calls_wasm,
+        fails_in_jobs: purity.fails_in_jobs,
         body,
     })
 }

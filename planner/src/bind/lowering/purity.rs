@@ -2,7 +2,7 @@
 
 use crate::bind::clock::reads_start_time;
 use crate::checked::Rules;
-use crate::pure::{OF_CHANCE, OF_SESSION, Reads};
+use crate::pure::{OF_CHANCE, OF_SESSION, Reads, fails_in_jobs};
 use crate::routine::Impure;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
@@ -15,13 +15,14 @@ use datum::search::reads_default_configuration;
 pub struct Purity {
     pub reads: Reads,
     pub calls_wasm: bool,
+    pub fails_in_jobs: bool,
     /// The body is judged for the extended evaluator.
     pub is_extended: bool,
 }
 
 impl Purity {
     pub const OF_ARGUMENTS: Purity =
-        Purity { reads: Reads::Arguments, calls_wasm: false, is_extended: false };
+        Purity { reads: Reads::Arguments, calls_wasm: false, fails_in_jobs: false, is_extended: false };
 
     /// The purity of an empty body that is bound by this view.
     pub fn within(view: &dyn CatalogView) -> Purity {
@@ -47,9 +48,13 @@ impl Purity {
                 Reads::Arguments
             }
             _ if reads_start_time(scalar) => Reads::StartTime,
-            Scalar::Call { function, .. } => reads_of(function)?,
+            Scalar::Call { function, .. } => {
+                self.fails_in_jobs |= fails_in_jobs(function);
+                reads_of(function)?
+            }
             Scalar::Pure { routine, .. } => {
                 self.calls_wasm |= routine.calls_wasm;
+                self.fails_in_jobs |= routine.fails_in_jobs;
                 routine.reads
             }
             Scalar::Checked { rules, .. } => self.add_rules(rules).map(|()| Reads::Arguments)?,

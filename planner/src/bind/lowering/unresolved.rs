@@ -42,6 +42,7 @@ pub fn placeholder(callee: &Callee, detail: Option<String>) -> Arc<Pure> {
         fields: callee.fields.clone(),
         fingerprint: callee.routine.id.into(),
         calls_wasm: false,
+        fails_in_jobs: false,
         body: Box::new(Unresolved(error)),
     })
 }

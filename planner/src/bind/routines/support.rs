@@ -194,6 +194,7 @@ pub(super) fn composed(name: String, reads: Reads, fingerprint: u64, body: impl 
         fields: None,
         fingerprint,
         calls_wasm: false,
+        fails_in_jobs: false,
         body: Box::new(body),
     })
 }

@@ -7,14 +7,12 @@ use catalog::descriptor::ElementState;
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_literal;
-use datum::{Datum, DatumError, TypeId, functions::session::NEXT_IDENTITY};
+use datum::{Datum, TypeId, functions::session::NEXT_IDENTITY};
 use kv::Bytes;
 use planner::Scalar;
 use planner::bind::conversion::assigned_value;
-use planner::calls::Calls;
+use planner::calls::needs_session;
 use planner::parse::ddl::ColumnDef;
-use planner::rules::effects::calls_nextval;
-use tables::compiled::rewrite::settings;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Where the stored rows get their values from.
@@ -39,25 +37,15 @@ impl Filling {
         }
 
         let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
-        Ok(if needs_session(edit, &default) {
+        let is_volatile = planner::rules::is_volatile(&default);
+        Ok(if is_volatile && needs_session(&default) {
             Filling::Numbered
-        } else if planner::rules::is_volatile(&default) || large_constant(edit, def, &default).is_some() {
+        } else if is_volatile || large_constant(edit, def, &default).is_some() {
             Filling::PerRow
         } else {
             Filling::Constant
         })
     }
-}
-
-/// Whether a default differs by row, and a rewrite cannot compute it. Built-in functions tell that only by refusing a call.
-fn needs_session(edit: &Editor<'_>, default: &Scalar) -> bool {
-    let is_refused = || {
-        let ctx = settings::restore(&settings::capture(&edit.session.eval), edit.session.eval.enums.clone());
-        matches!(planner::eval(default, &[], &[], &[], &ctx), Err(DatumError::FeatureNotSupported(_)))
-    };
-    calls_nextval(default)
-        || matches!(Calls::of(default), Calls::Sequence | Calls::Waiting)
-        || planner::rules::is_volatile(default) && is_refused()
 }
 
 /// The value of a default that is the same for all rows, if it is large (`IndexCodec::check_size`). `missing_value` reports a failure.

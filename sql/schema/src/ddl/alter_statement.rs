@@ -100,7 +100,7 @@ pub async fn change(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> S
 /// Runs actions while other writers wait. The new columns get their values between two rewrites at most.
 async fn run_holding(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<()> {
     attached::hold(edit, &[id]).await?;
-    let (before, rest) = actions.split_at(actions.partition_point(|action| phase(action) < Phase::AddColumn));
+    let (before, rest) = actions.split_at(actions.partition_point(precedes_new_columns));
     let (columns, after) = rest.split_at(rest.partition_point(|action| phase(action) == Phase::AddColumn));
     run_together(edit, id, before).await?;
     run(edit, id, columns).await?;
@@ -192,6 +192,11 @@ async fn run(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResul
         super::expiry::check_expression(&edit.catalog, &edit.table_to_edit(id)?)?;
     }
     Ok(())
+}
+
+/// Whether an action belongs to the drops and type changes with which a statement begins.
+pub fn precedes_new_columns(action: &AlterTable) -> bool {
+    phase(action) < Phase::AddColumn
 }
 
 /// Whether no stored row can stand in the way of an action.

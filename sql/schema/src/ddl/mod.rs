@@ -6,6 +6,7 @@ mod database;
 mod postgres_version;
 mod not_null;
 pub use alter::position as column_position;
+pub use alter_statement::precedes_new_columns;
 pub use database::{
     check_database_drop, check_database_name, check_database_rename, check_encoding, checked_limit,
     public_database, public_schema,

@@ -1,22 +1,28 @@
-//! ALTER TABLE with a new default or check that calls a routine which needs the session.
+//! ALTER TABLE with a default, a check or a USING that needs the session.
 //!
-//! No job can run such a routine. So the session changes the descriptor, and then fills or checks the rows by a statement of its
+//! No job can compute such an expression. So the session changes the descriptor, and then fills or checks the rows by a statement of its
 //! own. As for any statement on a table that its transaction has altered, other writers wait until that ends (`held`).
+//!
+//! The values of a USING first go into a temporary column, from which an ordinary rewrite takes them.
 
 use crate::session::Session;
 use crate::session::config::settings::Saved;
 use crate::session::execution::run::{Bound, Mode};
-use crate::session::plans::planning;
 use crate::session::plans::prepared::Prepared;
 use crate::session::shared::SessionShared;
 use crate::wire::Wire;
+use catalog::ColumnDescriptor;
+use catalog::rewrite::Assignment;
 use datum::functions::string_any::quote_ident;
-use planner::calls::Calls;
+use datum::{SqlType, TypeId};
+use planner::bind::conversion::assigned_value;
+use planner::calls::{Calls, needs_session};
 use planner::parse::Statement;
 use planner::parse::ddl::{AlterTable, ColumnDef, Ddl, ObjectName, TableConstraint};
-use planner::{CatalogView, Relation};
-use schema::CheckedBy;
+use planner::{CatalogView, Relation, TableRef};
+use schema::{CheckedBy, precedes_new_columns};
 use std::sync::Arc;
+use tables::SessionCatalog;
 use tables::compiled::stored::violated_by_some_row;
 use tables::error::{SqlError, SqlResult};
 
@@ -41,12 +47,58 @@ impl Drop for AllRows {
     }
 }
 
-/// The expression that an action computes for the stored rows.
-fn computed_by(action: &AlterTable) -> Option<&str> {
+/// The expression that an action computes for the stored rows, and its type.
+fn computed_by<'a>(action: &'a AlterTable, table: &'a TableRef) -> Option<(&'a str, SqlType)> {
+    let condition = |sql: &'a str| Some((sql, TypeId::BOOL.plain()));
     match action {
-        AlterTable::AddColumn { column, .. } => column.default_sql.as_deref(),
-        AlterTable::AddConstraint(TableConstraint::Check { sql, not_valid: false, .. }) => Some(sql),
+        AlterTable::AddColumn { column, .. } => Some((column.default_sql.as_deref()?, column.ty.base())),
+        AlterTable::AlterColumnType { name, ty, using_sql, .. } => {
+            table.descriptor.column_by_name(name)?;
+            Some((using_sql.as_deref()?, ty.base()))
+        }
+        AlterTable::AddConstraint(TableConstraint::Check { sql, not_valid: false, .. }) => condition(sql),
+        AlterTable::ValidateConstraint { name } => {
+            let check = table.descriptor.checks.iter().find(|check| check.name == *name && check.not_valid)?;
+            condition(&check.check_sql)
+        }
         _ => None,
+    }
+}
+
+/// Whether the session must compute an action's expression. The action itself reports one that does not bind.
+fn is_hosted(catalog: &SessionCatalog, table: &TableRef, action: &AlterTable) -> bool {
+    let Some((sql, ty)) = computed_by(action, table) else { return false };
+    let assignment = Assignment { column: ColumnDescriptor::of_type(0, "value", ty), sql: sql.to_owned() };
+    let own = &table.descriptor;
+    let columns: Vec<ColumnDescriptor> = own.columns.iter().filter(|column| !column.is_leaving()).cloned().collect();
+
+    assigned_value(catalog, &own.name, &columns, &assignment).is_ok_and(|value| match action {
+        // The editor numbers the rows of a new column by itself.
+        AlterTable::AddColumn { .. } => Calls::of(&value) > Calls::Sequence,
+        _ => needs_session(&value),
+    })
+}
+
+fn find_table(catalog: &SessionCatalog, name: &ObjectName) -> Option<TableRef> {
+    match catalog.relation(name.schema.as_deref(), &name.name) {
+        Some(Relation::Table(table)) => Some(table),
+        _ => None,
+    }
+}
+
+fn plain_column(name: String, ty: SqlType) -> ColumnDef {
+    ColumnDef {
+        name,
+        ty,
+        type_name: None,
+        collate: Default::default(),
+        not_null: false,
+        default_sql: None,
+        serial: false,
+        identity: None,
+        generated: None,
+        hidden: false,
+        at: 0,
     }
 }
 
@@ -68,25 +120,13 @@ impl Session {
         table: &ObjectName,
         actions: &[AlterTable],
     ) -> SqlResult<bool> {
-        for action in actions {
-            let Some(sql) = computed_by(action) else { continue };
-            // The editor numbers the rows of a new column by itself.
-            let by_editor =
-                if matches!(action, AlterTable::AddColumn { .. }) { Calls::Sequence } else { Calls::None };
-
-            // In a query a routine might become a subquery. The action itself says what is wrong with its expression.
-            let Ok(probe) = parsed(&format!("DELETE FROM {} WHERE ({sql}\n) IS NULL", in_from(table))) else {
-                continue;
-            };
-            let (_, plan) = self.look_up(None, |catalog| planning::plan(&probe, &[], &**catalog)).await?;
-            if plan.is_ok_and(|plan| plan.calls > by_editor) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        let look = |catalog: &Arc<SessionCatalog>| {
+            find_table(catalog, table).is_some_and(|found| actions.iter().any(|action| is_hosted(catalog, &found, action)))
+        };
+        Ok(self.look_up(None, look).await?.1)
     }
 
-    /// Carries out the actions one after the other.
+    /// Carries out the drops and type changes together, and then the other actions one after the other.
     ///
     /// # Errors
     /// For the client, or for a retry; nothing of the statement is left in the transaction then.
@@ -100,8 +140,12 @@ impl Session {
         let before = self.mark_steps();
         self.txn.may_defer_locks = false;
 
-        let mut pending: Vec<AlterTable> = actions.iter().rev().cloned().collect();
+        let (first, mut pending): (Vec<AlterTable>, Vec<AlterTable>) = actions.iter().cloned().partition(precedes_new_columns);
+        pending.reverse();
         let altered = async {
+            if !first.is_empty() {
+                Box::pin(self.change_types(wire, table, first, text)).await?;
+            }
             while let Some(action) = pending.pop() {
                 let is_hosted = self.needs_routines(table, std::slice::from_ref(&action)).await?;
                 match action {
@@ -110,14 +154,64 @@ impl Session {
                             pending.extend(constraints.into_iter().rev().map(AlterTable::AddConstraint));
                         }
                     }
-                    _ if is_hosted => self.add_checked(wire, table, action, text).await?,
-                    _ => drop(self.alter_once(table, action, CheckedBy::Editor, text).await?),
+                    _ if is_hosted => self.check_rows(wire, table, action, text).await?,
+                    _ => drop(self.alter_once(table, vec![action], CheckedBy::Editor, text).await?),
                 }
             }
             Ok("ALTER TABLE".to_owned())
         }
         .await;
         self.end_steps(before, altered)
+    }
+
+    /// Runs drops and type changes. Each USING reads the columns as they were before the statement.
+    async fn change_types(
+        &mut self,
+        wire: &mut Wire,
+        table: &ObjectName,
+        mut actions: Vec<AlterTable>,
+        text: &Arc<str>,
+    ) -> SqlResult<()> {
+        let (mut added, mut assignments, mut emptied, mut dropped) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        for action in &mut actions {
+            if self.needs_routines(table, std::slice::from_ref(&*action)).await?
+                && let AlterTable::AlterColumnType { ty, using_sql: Some(sql), .. } = action
+            {
+                let name = format!("meridian_using_{}", added.len() + 1);
+                let value = std::mem::replace(sql, name.clone());
+                assignments.push(format!("{name} = ({value}\n)"));
+
+                let column = plain_column(name.clone(), ty.base());
+                added.push(AlterTable::AddColumn { column, if_not_exists: false, constraints: Vec::new() });
+                // The values of a dropped column would stay in the rewritten rows.
+                emptied.push(AlterTable::AlterColumnType {
+                    name: name.clone(),
+                    ty: TypeId::BOOL.plain(),
+                    type_name: None,
+                    collate: Default::default(),
+                    using_sql: Some("NULL".to_owned()),
+                });
+                dropped.push(AlterTable::DropColumn { name, if_exists: false, cascade: false });
+            }
+        }
+        if added.is_empty() {
+            return self.alter_once(table, actions, CheckedBy::Editor, text).await.map(drop);
+        }
+
+        self.alter_once(table, added, CheckedBy::Editor, text).await?;
+        self.fill(wire, table, &assignments.join(", ")).await?;
+        actions.append(&mut emptied);
+        self.alter_once(table, actions, CheckedBy::Editor, text).await?;
+        self.alter_once(table, dropped, CheckedBy::Editor, text).await.map(drop)
+    }
+
+    /// Updates all rows, and fires no trigger.
+    async fn fill(&mut self, wire: &mut Wire, table: &ObjectName, assignments: &str) -> SqlResult<()> {
+        let depth = Arc::new(self.frames.depth());
+        self.filling = Arc::downgrade(&depth);
+        self.on_all_rows(wire, &format!("UPDATE {} SET {assignments}", in_from(table))).await?;
+        drop(depth);
+        Ok(())
     }
 
     /// Says whether the column is new.
@@ -132,21 +226,17 @@ impl Session {
         self.refuse_merged_column(table, &name).await?;
         let column = ColumnDef { default_sql: None, not_null: false, ..column };
         let bare = AlterTable::AddColumn { column, if_not_exists, constraints: Vec::new() };
-        if !self.alter_once(table, bare, CheckedBy::Editor, text).await? {
+        if !self.alter_once(table, vec![bare], CheckedBy::Editor, text).await? {
             return Ok(false);
         }
 
         let default = AlterTable::SetDefault { column: name.clone(), sql: sql.unwrap_or_default() };
-        self.alter_once(table, default, CheckedBy::Editor, text).await?;
+        self.alter_once(table, vec![default], CheckedBy::Editor, text).await?;
 
-        let depth = Arc::new(self.frames.depth());
-        self.filling = Arc::downgrade(&depth);
-        self.on_all_rows(wire, &format!("UPDATE {} SET {} = DEFAULT", in_from(table), quote_ident(&name)))
-            .await?;
-        drop(depth);
+        self.fill(wire, table, &format!("{} = DEFAULT", quote_ident(&name))).await?;
 
         if not_null {
-            self.alter_once(table, AlterTable::SetNotNull { column: name }, CheckedBy::Editor, text).await?;
+            self.alter_once(table, vec![AlterTable::SetNotNull { column: name }], CheckedBy::Editor, text).await?;
         }
         Ok(true)
     }
@@ -155,11 +245,9 @@ impl Session {
     async fn refuse_merged_column(&mut self, table: &ObjectName, name: &str) -> SqlResult<()> {
         let has_it = |table: &planner::TableRef| table.descriptor.column_by_name(name).is_some();
         let (_, child) = self
-            .look_up(None, |catalog| match catalog.relation(table.schema.as_deref(), &table.name) {
-                Some(Relation::Table(parent)) if !has_it(&parent) => {
-                    planner::partitions::descendants(&parent, &**catalog).into_iter().find(has_it)
-                }
-                _ => None,
+            .look_up(None, |catalog| {
+                let parent = find_table(catalog, table).filter(|parent| !has_it(parent))?;
+                planner::partitions::descendants(&parent, &**catalog).into_iter().find(has_it)
             })
             .await?;
         let Some(child) = child else { return Ok(()) };
@@ -172,43 +260,47 @@ impl Session {
             .with_hint("Add the column without a default, and set the default afterwards."))
     }
 
-    async fn add_checked(
+    /// Adds or validates a check.
+    async fn check_rows(
         &mut self,
         wire: &mut Wire,
         table: &ObjectName,
         action: AlterTable,
         text: &Arc<str>,
     ) -> SqlResult<()> {
-        let sql = computed_by(&action).unwrap_or_default();
-        let is_own =
-            matches!(action, AlterTable::AddConstraint(TableConstraint::Check { not_inherited: true, .. }));
+        let gone = || SqlError::internal("a table is gone during its change");
+        let before = self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)?;
+        let (name, is_own) = match &action {
+            AlterTable::ValidateConstraint { name } => {
+                let is_own = before.descriptor.checks.iter().any(|check| check.name == *name && check.not_inherited);
+                (Some(name.clone()), is_own)
+            }
+            _ => (None, matches!(action, AlterTable::AddConstraint(TableConstraint::Check { not_inherited: true, .. }))),
+        };
+
         let checked = ObjectName { only: table.only || is_own, ..table.clone() };
+        let (sql, _) = computed_by(&action, &before).ok_or_else(gone)?;
         let violators = format!("SELECT FROM {} WHERE NOT ({sql}\n) LIMIT 1", in_from(&checked));
-        self.alter_once(table, action, CheckedBy::Session, text).await?;
+        self.alter_once(table, vec![action], CheckedBy::Session, text).await?;
         if self.on_all_rows(wire, &violators).await? == 0 {
             return Ok(());
         }
 
-        let (catalog, found) = self
-            .look_up(None, |catalog| catalog.find_relation(table).map(|own| own.map(|(_, id)| id)))
-            .await?;
-        let altered = found?.and_then(|id| catalog.snapshot.table(id));
-        let altered =
-            altered.ok_or_else(|| SqlError::internal("a table is gone after its change"))?.descriptor;
-        let check = altered.checks.iter().max_by_key(|check| check.oid);
-        Err(violated_by_some_row(&altered, check.map_or("", |check| &check.name)))
+        let altered = self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)?.descriptor;
+        let newest = || altered.checks.iter().max_by_key(|check| check.oid).map(|check| check.name.clone());
+        Err(violated_by_some_row(&altered, &name.or_else(newest).unwrap_or_default()))
     }
 
     /// Says whether it has changed anything.
     async fn alter_once(
         &mut self,
         table: &ObjectName,
-        action: AlterTable,
+        actions: Vec<AlterTable>,
         checked_by: CheckedBy,
         text: &Arc<str>,
     ) -> SqlResult<bool> {
         let catalog = self.load_catalog(None).await?;
-        let ddl = Ddl::AlterTable { name: table.clone(), if_exists: false, actions: vec![action] };
+        let ddl = Ddl::AlterTable { name: table.clone(), if_exists: false, actions };
         Ok(Box::pin(self.ddl_checked_by(&catalog, text, &ddl, checked_by)).await?.1)
     }
 
