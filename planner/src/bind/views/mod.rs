@@ -31,7 +31,7 @@ pub use print::{
     Parentheses, StoredIn, print_body, print_condition, print_default, print_policy, print_stored,
     print_view, spelled_out_body,
 };
-pub use routine::{check_definitions, describe_body};
+pub use routine::{check_body, check_definitions, describe_body};
 pub use row_policy::policy_query;
 pub use trigger::{BoundCondition, bind_condition, condition_query, describe_condition};
 pub(super) use write::WriteTarget;

@@ -69,8 +69,16 @@ pub fn check_definitions(routine: &RoutineDescriptor, catalog: &dyn CatalogView)
     for default in routine.parameters.iter().flat_map(|parameter| &parameter.default) {
         super::check_query(default, catalog)?;
     }
+    check_body(routine, &routine.body, catalog)
+}
+
+/// Binds `sql` as the routine's body, if that is in one of the standard's forms.
+///
+/// # Errors
+/// It does not bind.
+pub fn check_body(routine: &RoutineDescriptor, sql: &str, catalog: &dyn CatalogView) -> Result<()> {
     match routine.body_names {
-        Some(_) => Binder::new(catalog, Vec::new()).stored_body(routine, &routine.body),
+        Some(_) => Binder::new(catalog, Vec::new()).stored_body(routine, sql),
         None => Ok(()),
     }
 }

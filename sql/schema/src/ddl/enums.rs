@@ -3,11 +3,13 @@
 use super::types::texts;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
+use catalog::view::ViewDefinition;
 use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor};
 use datum::{DatumError, TypeId, enums, types};
-use planner::PlanErrorKind;
+use planner::bind::views::{check_body, check_query};
 use planner::parse::ddl::{AlterType, ObjectName, ValuePlace};
 use planner::parse::types::replace_label;
+use planner::{PlanError, PlanErrorKind, RoutineRef};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
@@ -215,6 +217,28 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
         })?;
         edit.put_table(table_id, table).await?;
     }
+    // Routines come last, because their writes are bound with the defaults and checks of tables.
+    relabel_routines(edit, &renamed).await
+}
+
+/// Puts a new label into the defaults of parameters, and into bodies in the standard's forms. A quoted body keeps its text.
+async fn relabel_routines(edit: &mut Editor<'_>, renamed: &Renamed<'_>) -> SqlResult<()> {
+    let all = edit.snapshot().routines(edit.session.database_id);
+    let holders: Vec<RoutineRef> = all.filter(|routine| routine.descriptor.definitions().next().is_some()).collect();
+    for RoutineRef { id, descriptor: old, .. } in holders {
+        let mut routine = (*old).clone();
+        for default in routine.parameters.iter_mut().flat_map(|parameter| &mut parameter.default) {
+            let names = default.clone();
+            let refusal = |sql: &str| check_query(&ViewDefinition { sql: sql.to_owned(), ..names.clone() }, &edit.catalog).err();
+            renamed.replace(&mut default.sql, refusal)?;
+        }
+        renamed.replace(&mut routine.body, |sql| check_body(&old, sql, &edit.catalog).err())?;
+
+        if routine != *old {
+            edit.cascade_to(id);
+            edit.put(id, DescriptorKind::Routine(routine)).await?;
+        }
+    }
     Ok(())
 }
 
@@ -272,11 +296,15 @@ struct Renamed<'a> {
 }
 
 impl Renamed<'_> {
+    fn apply(&self, edit: &Editor<'_>, sql: &mut String, place: &texts::Place<'_>) -> SqlResult<()> {
+        self.replace(sql, |sql| place.refusal(edit, sql))
+    }
+
     /// Puts the new label into a stored text. Which of its literals are of the type, the binder tells: it refuses them one after
     /// the other, now that the old label is gone.
-    fn apply(&self, edit: &Editor<'_>, sql: &mut String, place: &texts::Place<'_>) -> SqlResult<()> {
+    fn replace(&self, sql: &mut String, refusal: impl Fn(&str) -> Option<PlanError>) -> SqlResult<()> {
         loop {
-            let Some(refused) = place.refusal(edit, sql) else { return Ok(()) };
+            let Some(refused) = refusal(sql.as_str()) else { return Ok(()) };
             let PlanErrorKind::Datum(DatumError::InvalidEnumLabel { ty, label }) = refused.kind() else {
                 return Ok(());
             };
