@@ -4,10 +4,12 @@
 
 use super::definition::{Definition, Rows, row, texts};
 use super::selection::Selection;
-use catalog::statistics::{Runs, TableCounts};
+use catalog::statistics::{Runs, Spread, TableCounts};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext, TypeId, text_format};
-use planner::statistics::ColumnStatistics;
+use planner::TableRef;
+use planner::statistics::{ColumnStatistics, TableStatistics};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::activity::ShownStatistics;
 use tables::statistics::Analyses;
@@ -47,7 +49,13 @@ pub async fn read(
     };
 
     let Some(session) = catalog.session() else { return Ok(Analyses::new()) };
-    let ids: Vec<u32> = selected.tables(catalog).map(|(id, _)| id).collect();
+    let mut ids: BTreeSet<u32> = selected.tables(catalog).map(|(id, _)| id).collect();
+    if shown == ShownStatistics::Values {
+        let below: Vec<u32> = ids.iter().flat_map(|id| tree_of(catalog, *id)).map(|table| table.id).collect();
+        ids.extend(below);
+    }
+
+    let ids = Vec::from_iter(ids);
     session.read_statistics(catalog.database_id, &ids, shown).await
 }
 
@@ -90,35 +98,87 @@ pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// The columns that the role may read in all rows.
+/// The columns that the role may read in all rows. A parent has further rows, which combine it with the tables below it.
 pub fn pg_stats(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return };
     let shown = Shown(rows.statistics.clone());
     let eval = EvalContext { enums: catalog.snapshot.enums_of(catalog.database_id), ..Default::default() };
+    let fitted = |id: u32, table: &Arc<TableDescriptor>| {
+        shown.0.get(&id)?.fit(database, table).filter(|found| found.rows > 0.0)
+    };
 
     for (id, table) in rows.selected.tables(catalog) {
-        let found = shown.0.get(&id).and_then(|analysis| analysis.fit(database, table));
-        let Some(found) = found.filter(|found| found.rows > 0.0) else { continue };
+        let with_statistics = |own: TableRef| Some((fitted(own.id, &own.descriptor)?, own.descriptor));
+        let tree: Vec<_> = tree_of(catalog, id).into_iter().filter_map(with_statistics).collect();
+        let own = fitted(id, table);
 
-        for column in
-            table.visible_columns().filter(|c| catalog.snapshot.shows_values(catalog.user_id, table, c.id))
-        {
-            let is_dropped =
-                catalog.snapshot.history().is_some_and(|history| history.has_dropped(id, column.id));
-            let Some(known) = found.columns.get(&column.id).filter(|_| !is_dropped) else { continue };
-            let print = |value: &Datum| text_format::output(value, TypeId(column.type_oid), &eval);
-            let (common, histogram) = (&known.common, &known.histogram);
-            let fractions = common.iter().map(|(_, fraction)| Datum::Float4(*fraction as f32));
-            row!(rows, {
-                schemaname: catalog.snapshot.schema_name(table.schema_id), tablename: &table.name, attname: &column.name,
-                inherited: false, null_frac: Datum::Float4(known.null_fraction as f32), avg_width: width(column, known),
-                n_distinct: Datum::Float4(n_distinct(known.distinct, found.rows) as f32),
-                most_common_vals: (!common.is_empty()).then(|| texts(common.iter().map(|(value, _)| print(value)))),
-                most_common_freqs: (!common.is_empty()).then(|| Datum::array(TypeId::FLOAT4, fractions.collect())),
-                histogram_bounds: (!histogram.is_empty()).then(|| texts(histogram.iter().map(print))),
-            });
+        let is_shown = |column: &&ColumnDescriptor| {
+            catalog.snapshot.shows_values(catalog.user_id, table, column.id)
+                && !catalog.snapshot.history().is_some_and(|history| history.has_dropped(id, column.id))
+        };
+        for column in table.visible_columns().filter(is_shown) {
+            let alone = own.as_ref().and_then(|own| Some((own.rows, own.columns.get(&column.id)?.clone())));
+            for (inherited, found) in [(false, alone), (true, combined(column, &tree))] {
+                let Some((count, known)) = found else { continue };
+                let print = |value: &Datum| text_format::output(value, TypeId(column.type_oid), &eval);
+                let (common, histogram) = (&known.common, &known.histogram);
+                let fractions = common.iter().map(|(_, fraction)| Datum::Float4(*fraction as f32));
+                row!(rows, {
+                    schemaname: catalog.snapshot.schema_name(table.schema_id), tablename: &table.name, attname: &column.name,
+                    inherited: inherited, null_frac: Datum::Float4(known.null_fraction as f32), avg_width: width(column, &known),
+                    n_distinct: Datum::Float4(n_distinct(known.distinct, count) as f32),
+                    most_common_vals: (!common.is_empty()).then(|| texts(common.iter().map(|(value, _)| print(value)))),
+                    most_common_freqs: (!common.is_empty()).then(|| Datum::array(TypeId::FLOAT4, fractions.collect())),
+                    histogram_bounds: (!histogram.is_empty()).then(|| texts(histogram.iter().map(print))),
+                });
+            }
         }
     }
+}
+
+/// A table with its partitions or children at all levels, or nothing if it has none.
+fn tree_of(catalog: &SessionCatalog, id: u32) -> Vec<TableRef> {
+    let Some(table) = catalog.snapshot.table(id) else { return Vec::new() };
+    let mut tree = planner::partitions::descendants(&table, catalog);
+    if !tree.is_empty() {
+        tree.push(table);
+    }
+    tree
+}
+
+/// The number of rows in several tables, and the statistics of a column that they share by name.
+fn combined(
+    column: &ColumnDescriptor,
+    tables: &[(Arc<TableStatistics>, Arc<TableDescriptor>)],
+) -> Option<(f64, ColumnStatistics)> {
+    let parts = tables.iter().filter_map(|(found, table)| {
+        Some((found.rows, found.columns.get(&table.column_by_name(&column.name)?.id)?))
+    });
+    let parts: Vec<(f64, &ColumnStatistics)> = parts.collect();
+    let rows = parts.iter().map(|(rows, _)| *rows).reduce(|a, b| a + b)?;
+
+    let (mut all, mut bounds, mut scaling) = (ColumnStatistics::default(), Vec::new(), 0.0_f64);
+    for (own_rows, known) in parts {
+        let share = own_rows / rows;
+        all.null_fraction += known.null_fraction * share;
+        all.width_bytes += known.width_bytes * (1.0 - known.null_fraction) * share;
+        all.common.extend(known.common.iter().map(|(value, fraction)| (value.clone(), fraction * share)));
+
+        let others = 1.0 - known.null_fraction - known.common.iter().map(|(_, fraction)| fraction).sum::<f64>();
+        let weight = others.max(0.0) * share / known.histogram.len().max(1) as f64;
+        bounds.extend(known.histogram.iter().map(|bound| (bound.clone(), weight)));
+
+        // Tables are assumed to share their values if they have few, and otherwise to share none.
+        all.distinct = all.distinct.max(known.distinct);
+        if known.distinct > own_rows * SCALING_SHARE {
+            scaling += known.distinct;
+        }
+    }
+
+    let Spread { common, histogram } = Spread::of_weighted(TypeId(column.type_oid), all.common, bounds);
+    let distinct = all.distinct.max(scaling).max(common.len() as f64);
+    let width_bytes = all.width_bytes / (1.0 - all.null_fraction).max(f64::EPSILON);
+    Some((rows, ColumnStatistics { null_fraction: all.null_fraction, distinct, width_bytes, common, histogram }))
 }
 
 fn width(column: &ColumnDescriptor, known: &ColumnStatistics) -> i32 {

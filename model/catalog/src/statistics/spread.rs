@@ -135,13 +135,18 @@ impl Spread {
             others.extend(histogram.into_iter().map(|bound| (bound, per_bound)));
         }
 
+        Some(Spread::of_weighted(ty, common, others))
+    }
+
+    /// Combines the common values and the bounds of several parts. Each has the fraction of all rows that it stands for.
+    pub fn of_weighted(ty: TypeId, common: Vec<(Datum, f64)>, mut others: Vec<(Datum, f64)>) -> Spread {
         let mut common = add_up(ty, common);
         common.sort_by(|a, b| b.1.total_cmp(&a.1));
         others.extend(common.drain(COMMON_MAX.min(common.len())..));
 
         let others = add_up(ty, others);
         let others: Vec<_> = others.iter().map(|(value, weight)| (value, *weight)).collect();
-        Some(Spread { common, histogram: bounds(&others).into_iter().cloned().collect() })
+        Spread { common, histogram: bounds(&others).into_iter().cloned().collect() }
     }
 }
 
