@@ -205,7 +205,8 @@ fn describe(rel: &Rel, node: &mut Node) {
         }
         RelKind::Limit { limit, offset, .. } => {
             let limit = limit.as_ref().map(|rows| format!(" {}", show(rows, &inputs))).unwrap_or_default();
-            let offset = offset.as_ref().map(|rows| format!(" Offset {}", show(rows, &inputs))).unwrap_or_default();
+            let offset =
+                offset.as_ref().map(|rows| format!(" Offset {}", show(rows, &inputs))).unwrap_or_default();
             node.name("Limit", format!("Limit{limit}{offset}"));
         }
         RelKind::Distinct { .. } => node.name("Aggregate", "HashAggregate (distinct)"),
@@ -334,7 +335,9 @@ fn describe_apply(apply: &Apply, inputs: &[String], node: &mut Node) {
     node.name("Apply", format!("Apply {kind}"));
     node.field("Apply Type", kind);
 
-    if let ApplyKind::Lateral { on: Some(condition), .. } | ApplyKind::Quantified { test: condition, .. } = &apply.kind {
+    if let ApplyKind::Lateral { on: Some(condition), .. } | ApplyKind::Quantified { test: condition, .. } =
+        &apply.kind
+    {
         node.add("Cond", show(condition, inputs));
     }
 }
@@ -376,7 +379,8 @@ fn sort_keys(keys: &[SortKey], inputs: &[String]) -> Vec<String> {
 }
 
 fn aggregate_call(call: &AggregateCall, inputs: &[String]) -> String {
-    let (args, distinct) = (list(&show_all(&call.args, inputs)), if call.distinct { "DISTINCT " } else { "" });
+    let (args, distinct) =
+        (list(&show_all(&call.args, inputs)), if call.distinct { "DISTINCT " } else { "" });
     let text = match &call.function {
         AggregateFunction::Registered(function) if call.args.is_empty() => format!("{}(*)", function.name),
         AggregateFunction::Registered(function) => format!("{}({distinct}{args})", function.name),

@@ -129,7 +129,8 @@ impl Binder<'_> {
         if let Some(names) = using_names(constraint, &lscope, &rscope) {
             let mut equalities = Vec::new();
             for name in &names {
-                let sides = [using_column(&lscope, name, "left", at)?, using_column(&rscope, name, "right", at)?];
+                let sides =
+                    [using_column(&lscope, name, "left", at)?, using_column(&rscope, name, "right", at)?];
                 sides.iter().for_each(|side| self.note_named(side));
                 let (l, r) = (sides[0].scalar(), sides[1].scalar());
                 equalities.push(self.operator(&OperatorName::plain("="), Some(l), r, at)?);
@@ -163,7 +164,12 @@ impl Binder<'_> {
     }
 
     /// The one column that stands for a pair of USING columns, in their common type.
-    fn merged_column(&mut self, [left, right]: &[ScopeColumn; 2], kind: JoinType, at: usize) -> Result<ScopeColumn> {
+    fn merged_column(
+        &mut self,
+        [left, right]: &[ScopeColumn; 2],
+        kind: JoinType,
+        at: usize,
+    ) -> Result<ScopeColumn> {
         let mut column = if kind == JoinType::Right { right.clone() } else { left.clone() };
         let types = [left.column.ty.id, right.column.ty.id];
         let common = super::resolve::common_type(&types).unwrap_or(left.column.ty.id);

@@ -319,7 +319,6 @@ impl Parser<'_> {
         self.expect_punct(')')?;
         Ok(options)
     }
-
 }
 
 #[derive(Default)]

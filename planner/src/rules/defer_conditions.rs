@@ -21,7 +21,9 @@ impl Rules<'_, '_> {
     pub(super) fn acts(&mut self, rel: &mut Rel) -> bool {
         let (mut pending, mut seen) = (ctes_read_by(rel), HashSet::new());
         while let Some(cte) = pending.pop() {
-            let Some(body) = self.binder.ctes[cte].rel.as_mut().filter(|_| seen.insert(cte)) else { continue };
+            let Some(body) = self.binder.ctes[cte].rel.as_mut().filter(|_| seen.insert(cte)) else {
+                continue;
+            };
             if tree_acts(body) {
                 return true;
             }
@@ -78,7 +80,8 @@ impl Rules<'_, '_> {
             self.renumber(&mut input);
             let subplan = std::mem::replace(&mut sub.rel, Rel::one_row());
             let (columns, kind) = (subplan.columns.clone(), ApplyKind::Lateral { left: false, on: None });
-            sub.rel = Rel::new(RelKind::Apply(Box::new(Apply { input, subplan, kind, guard: None })), columns);
+            sub.rel =
+                Rel::new(RelKind::Apply(Box::new(Apply { input, subplan, kind, guard: None })), columns);
         });
     }
 }
@@ -97,18 +100,21 @@ fn ctes_read_by(rel: &mut Rel) -> Vec<usize> {
 fn fixed_column(condition: &Scalar) -> Option<usize> {
     let Scalar::Operator { operator, args, .. } = condition else { return None };
     let ("=", [left, right]) = (operator.name, &args[..]) else { return None };
-    let (_, column) = [(left, right), (right, left)].into_iter().find(|(value, _)| used_by(value).is_empty())?;
+    let (_, column) =
+        [(left, right), (right, left)].into_iter().find(|(value, _)| used_by(value).is_empty())?;
     super::goal::ordered_column(column).filter(|_| !condition.has_subquery())
 }
 
 /// Whether an index might answer a condition. Other conditions equate the columns in `fixed` with values.
 fn may_be_search_key(condition: &Scalar, input: &Rel, fixed: &HashSet<usize>) -> bool {
     let is_search = match condition {
-        Scalar::Operator { operator, .. } | Scalar::InList { operator, .. } | Scalar::Quantified { operator, .. } => {
-            operator.name != "<>"
-        }
+        Scalar::Operator { operator, .. }
+        | Scalar::InList { operator, .. }
+        | Scalar::Quantified { operator, .. } => operator.name != "<>",
         Scalar::RowCompare { .. } => true,
-        Scalar::Subquery(sub) => matches!(sub.kind, SubqueryKind::Quantified { all: false, negated: false, .. }),
+        Scalar::Subquery(sub) => {
+            matches!(sub.kind, SubqueryKind::Quantified { all: false, negated: false, .. })
+        }
         _ => false,
     };
     is_search && names_indexed(condition, input, fixed)
@@ -152,7 +158,9 @@ fn is_key(scan: &Scan, column_id: u32) -> bool {
 
 /// Whether the columns in `fixed` include the whole primary key, so that no other index is of use.
 fn is_one_row(scan: &Scan, columns: &[Column], fixed: &HashSet<usize>) -> bool {
-    let is_fixed = |id: u32| scan.fetch.iter().zip(columns).any(|(own, column)| *own == id && fixed.contains(&column.id));
+    let is_fixed = |id: u32| {
+        scan.fetch.iter().zip(columns).any(|(own, column)| *own == id && fixed.contains(&column.id))
+    };
     let key = &scan.table.descriptor.primary.columns;
     !key.is_empty() && key.iter().all(|own| is_fixed(own.column_id))
 }

@@ -170,7 +170,12 @@ pub(super) fn branch(rel: &mut Rel, methods: &Methods, binder: &mut Binder<'_>) 
 }
 
 /// The candidates that are nearer than the last one, or none if there are not `enough` candidates.
-fn before_last_distance(candidates: Rel, distance: &Scalar, enough: Scalar, binder: &mut Binder<'_>) -> Option<Rel> {
+fn before_last_distance(
+    candidates: Rel,
+    distance: &Scalar,
+    enough: Scalar,
+    binder: &mut Binder<'_>,
+) -> Option<Rel> {
     let last_value = datum::window::by_name("last_value").next()?;
     let count = datum::aggregates::by_name("count").iter().copied().find(|count| count.args.is_empty())?;
     let calls = [
@@ -180,13 +185,24 @@ fn before_last_distance(candidates: Rel, distance: &Scalar, enough: Scalar, bind
 
     let shown = candidates.columns.clone();
     let (mut columns, mut results) = (shown.clone(), Vec::new());
-    let mut window =
-        WindowRel { input: candidates, partition: Vec::new(), order: Vec::new(), calls: Vec::new(), is_sorted: false };
+    let mut window = WindowRel {
+        input: candidates,
+        partition: Vec::new(),
+        order: Vec::new(),
+        calls: Vec::new(),
+        is_sorted: false,
+    };
     for (name, function, args, ty) in calls {
         let id = binder.fresh();
         columns.push(Column { id, name: name.into(), ty, source: None });
         results.push(Scalar::column(id, ty));
-        window.calls.push(WindowCall { function, args, filter: None, frame: WindowFrame::whole_partition(), ty });
+        window.calls.push(WindowCall {
+            function,
+            args,
+            filter: None,
+            frame: WindowFrame::whole_partition(),
+            ty,
+        });
     }
 
     let compare = |name: &str, left: Scalar, right: &Scalar| {

@@ -38,7 +38,8 @@ impl HashedRows {
     ) -> Result<Option<HashedRows>, ExecError> {
         let Some((outer_side, inner_side)) = sides(test, outer_len) else { return Ok(None) };
         let charge = scope.charge("hashed subplan");
-        let mut hashed = HashedRows { outer_side, complete: HashSet::new(), with_nulls: HashSet::new(), charge };
+        let mut hashed =
+            HashedRows { outer_side, complete: HashSet::new(), with_nulls: HashSet::new(), charge };
 
         let (mut rows, mut both): (_, Row) = (scope.stream(subplan)?, Row::new());
         while let Some(batch) = rows.try_next().await? {
@@ -69,17 +70,22 @@ impl HashedRows {
             return Ok(Datum::Bool(true));
         }
 
-        let may_be_equal = |other: &Fields| fields.iter().zip(other).all(|(a, b)| a.is_none() || b.is_none() || a == b);
-        let is_unknown =
-            self.with_nulls.iter().any(may_be_equal) || fields.contains(&None) && self.complete.iter().any(may_be_equal);
+        let may_be_equal =
+            |other: &Fields| fields.iter().zip(other).all(|(a, b)| a.is_none() || b.is_none() || a == b);
+        let is_unknown = self.with_nulls.iter().any(may_be_equal)
+            || fields.contains(&None) && self.complete.iter().any(may_be_equal);
         Ok(if is_unknown { Datum::Null } else { Datum::Bool(false) })
     }
 }
 
 /// The operands of a conjunction of equalities: those over the outer row, and those over the subplan's.
 fn sides(test: &Scalar, outer_len: usize) -> Option<(Side, Side)> {
-    let names_outer = |expr: &Scalar| expr.any(&mut |part| matches!(part, Scalar::Column { index, .. } if *index < outer_len));
-    let names_inner = |expr: &Scalar| expr.any(&mut |part| matches!(part, Scalar::Column { index, .. } if *index >= outer_len));
+    let names_outer = |expr: &Scalar| {
+        expr.any(&mut |part| matches!(part, Scalar::Column { index, .. } if *index < outer_len))
+    };
+    let names_inner = |expr: &Scalar| {
+        expr.any(&mut |part| matches!(part, Scalar::Column { index, .. } if *index >= outer_len))
+    };
 
     let (mut outer, mut inner) = (Side::new(), Side::new());
     for equality in test.clone().conjuncts() {

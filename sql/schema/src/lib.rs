@@ -65,7 +65,8 @@ pub use ddl::truncate::tables_of as truncated_tables;
 pub use ddl::wishes::{checked_class, checked_copies};
 pub use ddl::{
     check_by_row, check_database_drop, check_database_name, check_database_rename, check_encoding,
-    check_key_confinement, checked_limit, column_position, precedes_new_columns, public_database, settle_unique_keys,
+    check_key_confinement, checked_limit, column_position, precedes_new_columns, public_database,
+    settle_unique_keys,
 };
 pub use domiciles::used_domiciles;
 pub use earlier_literals::settle_earlier_literals;

@@ -164,7 +164,8 @@ fn combined(
         all.width_bytes += known.width_bytes * (1.0 - known.null_fraction) * share;
         all.common.extend(known.common.iter().map(|(value, fraction)| (value.clone(), fraction * share)));
 
-        let others = 1.0 - known.null_fraction - known.common.iter().map(|(_, fraction)| fraction).sum::<f64>();
+        let others =
+            1.0 - known.null_fraction - known.common.iter().map(|(_, fraction)| fraction).sum::<f64>();
         let weight = others.max(0.0) * share / known.histogram.len().max(1) as f64;
         bounds.extend(known.histogram.iter().map(|bound| (bound.clone(), weight)));
 
@@ -178,7 +179,10 @@ fn combined(
     let Spread { common, histogram } = Spread::of_weighted(TypeId(column.type_oid), all.common, bounds);
     let distinct = all.distinct.max(scaling).max(common.len() as f64);
     let width_bytes = all.width_bytes / (1.0 - all.null_fraction).max(f64::EPSILON);
-    Some((rows, ColumnStatistics { null_fraction: all.null_fraction, distinct, width_bytes, common, histogram }))
+    Some((
+        rows,
+        ColumnStatistics { null_fraction: all.null_fraction, distinct, width_bytes, common, histogram },
+    ))
 }
 
 fn width(column: &ColumnDescriptor, known: &ColumnStatistics) -> i32 {

@@ -243,7 +243,8 @@ impl SessionShared {
 
         let handle = self.handle.upgrade();
         let login = handle.as_ref().and_then(|handle| handle.login.as_ref());
-        let identity = |login: &Login| format!("{}:{}", login.method.name(), login.identity().unwrap_or(&name));
+        let identity =
+            |login: &Login| format!("{}:{}", login.method.name(), login.identity().unwrap_or(&name));
         login.map(identity).map_or(Datum::Null, Datum::text)
     }
 
@@ -317,7 +318,8 @@ impl SessionInfo for SessionShared {
         type_name: &str,
     ) -> Result<Option<Raised>, DatumError> {
         let catalog = self.catalog();
-        let unbound = |error: planner::PlanError| DatumError::Raised(Box::new(Raised::from(SqlError::from(error))));
+        let unbound =
+            |error: planner::PlanError| DatumError::Raised(Box::new(Raised::from(SqlError::from(error))));
         let ty = domains::type_named(&*catalog, type_name).map_err(unbound)?;
         let checked = domains::checked_value(&*catalog, ty).map_err(unbound)?;
 

@@ -224,12 +224,15 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
 /// Puts a new label into the defaults of parameters, and into bodies in the standard's forms. A quoted body keeps its text.
 async fn relabel_routines(edit: &mut Editor<'_>, renamed: &Renamed<'_>) -> SqlResult<()> {
     let all = edit.snapshot().routines(edit.session.database_id);
-    let holders: Vec<RoutineRef> = all.filter(|routine| routine.descriptor.definitions().next().is_some()).collect();
+    let holders: Vec<RoutineRef> =
+        all.filter(|routine| routine.descriptor.definitions().next().is_some()).collect();
     for RoutineRef { id, descriptor: old, .. } in holders {
         let mut routine = (*old).clone();
         for default in routine.parameters.iter_mut().flat_map(|parameter| &mut parameter.default) {
             let names = default.clone();
-            let refusal = |sql: &str| check_query(&ViewDefinition { sql: sql.to_owned(), ..names.clone() }, &edit.catalog).err();
+            let refusal = |sql: &str| {
+                check_query(&ViewDefinition { sql: sql.to_owned(), ..names.clone() }, &edit.catalog).err()
+            };
             renamed.replace(&mut default.sql, refusal)?;
         }
         renamed.replace(&mut routine.body, |sql| check_body(&old, sql, &edit.catalog).err())?;

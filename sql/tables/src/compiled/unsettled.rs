@@ -36,6 +36,8 @@ pub struct EntryList {
     pub index: IndexDescriptor,
     /// Distinct keys, each with the length of its unique key. The entry may have gone since, and a key may come twice.
     keys: Vec<(Key, usize)>,
+    /// The number of each statement that has deferred some of the keys, with the position of its first one.
+    starts: Vec<(u64, usize)>,
     bytes: usize,
     /// All are of rows that ON CONFLICT DO NOTHING has let in, so a conflict is not the statement's fault.
     would_yield: bool,
@@ -58,6 +60,8 @@ impl Unsettled {
             self.bytes += later.bytes;
             match self.lists.iter_mut().find(|list| list.is_of(&later.table, later.index.id)) {
                 Some(list) => {
+                    let offset = list.keys.len();
+                    list.starts.extend(later.starts.into_iter().map(|(number, at)| (number, offset + at)));
                     list.keys.extend(later.keys);
                     list.bytes += later.bytes;
                     list.would_yield &= later.would_yield;
@@ -134,7 +138,15 @@ impl Unsettled {
                 index.set_timing(Timing::NotDeferrable);
             }
             let (would_yield, is_mirrored) = (false, false);
-            self.lists.push(EntryList { table, index, keys: Vec::new(), bytes: 0, would_yield, is_mirrored });
+            self.lists.push(EntryList {
+                table,
+                index,
+                keys: Vec::new(),
+                starts: Vec::new(),
+                bytes: 0,
+                would_yield,
+                is_mirrored,
+            });
             self.lists.len() - 1
         });
         &mut self.lists[at]
@@ -246,6 +258,20 @@ pub(super) async fn find(
 impl EntryList {
     fn is_of(&self, table: &TableRef, index_id: u32) -> bool {
         (self.table.id, self.index.id) == (table.id, index_id)
+    }
+
+    /// Marks all its keys as those of the statement with this number.
+    pub(super) fn numbered(self, statement: u64) -> EntryList {
+        EntryList { starts: vec![(statement, 0)], ..self }
+    }
+
+    /// A copy without the keys of later statements.
+    pub(super) fn up_to(&self, statement: u64) -> EntryList {
+        let mut list = self.clone();
+        if let Some((_, at)) = self.starts.iter().find(|(number, _)| *number > statement) {
+            list.keys.truncate(*at);
+        }
+        list
     }
 
     /// # Errors

@@ -325,7 +325,8 @@ pub fn is_of_transaction(name: &str) -> bool {
 
 /// Qualifies the name of a predefined text search configuration.
 fn search_configuration(name: &str) -> String {
-    let is_bare = !name.contains('.') && datum::search::predefined_named(datum::TypeId::REGCONFIG, name).is_some();
+    let is_bare =
+        !name.contains('.') && datum::search::predefined_named(datum::TypeId::REGCONFIG, name).is_some();
     if is_bare { format!("pg_catalog.{}", name.to_ascii_lowercase()) } else { name.to_owned() }
 }
 
@@ -522,7 +523,8 @@ impl Parameter {
         if (min..=max).contains(&number) {
             return Ok(number);
         }
-        let text = format!("{number} is outside the valid range for parameter \"{}\" ({min} .. {max})", self.name);
+        let text =
+            format!("{number} is outside the valid range for parameter \"{}\" ({min} .. {max})", self.name);
         Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text))
     }
 }

@@ -58,7 +58,8 @@ fn computed_by<'a>(action: &'a AlterTable, table: &'a TableRef) -> Option<(&'a s
         }
         AlterTable::AddConstraint(TableConstraint::Check { sql, not_valid: false, .. }) => condition(sql),
         AlterTable::ValidateConstraint { name } => {
-            let check = table.descriptor.checks.iter().find(|check| check.name == *name && check.not_valid)?;
+            let check =
+                table.descriptor.checks.iter().find(|check| check.name == *name && check.not_valid)?;
             condition(&check.check_sql)
         }
         _ => None,
@@ -70,7 +71,8 @@ fn is_hosted(catalog: &SessionCatalog, table: &TableRef, action: &AlterTable) ->
     let Some((sql, ty)) = computed_by(action, table) else { return false };
     let assignment = Assignment { column: ColumnDescriptor::of_type(0, "value", ty), sql: sql.to_owned() };
     let own = &table.descriptor;
-    let columns: Vec<ColumnDescriptor> = own.columns.iter().filter(|column| !column.is_leaving()).cloned().collect();
+    let columns: Vec<ColumnDescriptor> =
+        own.columns.iter().filter(|column| !column.is_leaving()).cloned().collect();
 
     assigned_value(catalog, &own.name, &columns, &assignment).is_ok_and(|value| match action {
         // The editor numbers the rows of a new column by itself.
@@ -121,7 +123,8 @@ impl Session {
         actions: &[AlterTable],
     ) -> SqlResult<bool> {
         let look = |catalog: &Arc<SessionCatalog>| {
-            find_table(catalog, table).is_some_and(|found| actions.iter().any(|action| is_hosted(catalog, &found, action)))
+            find_table(catalog, table)
+                .is_some_and(|found| actions.iter().any(|action| is_hosted(catalog, &found, action)))
         };
         Ok(self.look_up(None, look).await?.1)
     }
@@ -140,7 +143,8 @@ impl Session {
         let before = self.mark_steps();
         self.txn.may_defer_locks = false;
 
-        let (first, mut pending): (Vec<AlterTable>, Vec<AlterTable>) = actions.iter().cloned().partition(precedes_new_columns);
+        let (first, mut pending): (Vec<AlterTable>, Vec<AlterTable>) =
+            actions.iter().cloned().partition(precedes_new_columns);
         pending.reverse();
         let altered = async {
             if !first.is_empty() {
@@ -172,7 +176,8 @@ impl Session {
         mut actions: Vec<AlterTable>,
         text: &Arc<str>,
     ) -> SqlResult<()> {
-        let (mut added, mut assignments, mut emptied, mut dropped) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let (mut added, mut assignments, mut emptied, mut dropped) =
+            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for action in &mut actions {
             if self.needs_routines(table, std::slice::from_ref(&*action)).await?
                 && let AlterTable::AlterColumnType { ty, using_sql: Some(sql), .. } = action
@@ -236,7 +241,8 @@ impl Session {
         self.fill(wire, table, &format!("{} = DEFAULT", quote_ident(&name))).await?;
 
         if not_null {
-            self.alter_once(table, vec![AlterTable::SetNotNull { column: name }], CheckedBy::Editor, text).await?;
+            self.alter_once(table, vec![AlterTable::SetNotNull { column: name }], CheckedBy::Editor, text)
+                .await?;
         }
         Ok(true)
     }
@@ -272,10 +278,17 @@ impl Session {
         let before = self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)?;
         let (name, is_own) = match &action {
             AlterTable::ValidateConstraint { name } => {
-                let is_own = before.descriptor.checks.iter().any(|check| check.name == *name && check.not_inherited);
+                let is_own =
+                    before.descriptor.checks.iter().any(|check| check.name == *name && check.not_inherited);
                 (Some(name.clone()), is_own)
             }
-            _ => (None, matches!(action, AlterTable::AddConstraint(TableConstraint::Check { not_inherited: true, .. }))),
+            _ => (
+                None,
+                matches!(
+                    action,
+                    AlterTable::AddConstraint(TableConstraint::Check { not_inherited: true, .. })
+                ),
+            ),
         };
 
         let checked = ObjectName { only: table.only || is_own, ..table.clone() };
@@ -286,7 +299,8 @@ impl Session {
             return Ok(());
         }
 
-        let altered = self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)?.descriptor;
+        let altered =
+            self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)?.descriptor;
         let newest = || altered.checks.iter().max_by_key(|check| check.oid).map(|check| check.name.clone());
         Err(violated_by_some_row(&altered, &name.or_else(newest).unwrap_or_default()))
     }

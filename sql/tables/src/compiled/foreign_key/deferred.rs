@@ -2,6 +2,9 @@
 //!
 //! A rollback to a savepoint forgets the keys that came since. It also brings back those that were checked since, because the
 //! parents that were found may be rolled back.
+//!
+//! All keys of one kind are checked together. If both a foreign key and a unique constraint are violated, the client gets the error of
+//! the earlier statement, as in PostgreSQL. Statements that defer entries are numbered for that.
 
 use super::changes::Suspects;
 use super::link::{Scope, Side};
@@ -9,7 +12,7 @@ use super::verify::{Written, verify};
 use crate::compiled::exclusion::Commit;
 use crate::compiled::triggers::{self, Queue as EventQueue, Triggers};
 use crate::compiled::unsettled::{EntryList, Unsettled, Waiting, WaitingMark};
-use crate::error::{SqlError, SqlResult};
+use crate::error::{SqlError, SqlResult, SqlState};
 use crate::host::TriggerCall;
 use catalog::ForeignKey;
 use catalog::foreign_key::Timing;
@@ -28,6 +31,8 @@ pub struct Deferred {
     queues: Vec<Queue>,
     /// Of deferrable unique constraints.
     entries: Waiting,
+    /// The number of the last statement that has deferred entries.
+    statement: u64,
     events: triggers::Waiting,
     savepoints: Vec<Mark>,
 }
@@ -53,6 +58,8 @@ struct Queue {
     checked: usize,
     /// The tables that its check may read.
     table_ids: Vec<u32>,
+    /// The position of the first key that came under each value of `Deferred::statement`.
+    starts: Vec<(u64, usize)>,
 }
 
 struct Mark {
@@ -81,6 +88,20 @@ impl Modes {
 impl Queue {
     fn is_pending(&self) -> bool {
         self.checked < self.suspects.keys.end()
+    }
+
+    fn truncate(&mut self, end: usize) {
+        self.suspects.keys.truncate(end);
+        self.starts.retain(|(_, at)| *at < end);
+    }
+
+    /// Takes a copy of the unchecked keys, and cuts off those that came after the entries of a later statement.
+    fn up_to(&self, unchecked: &Suspects, statement: u64) -> Suspects {
+        let mut keys = unchecked.keys.since(0);
+        if let Some((_, at)) = self.starts.iter().find(|(number, _)| *number > statement) {
+            keys.truncate(at.saturating_sub(self.checked));
+        }
+        Suspects { link: unchecked.link.clone(), side: unchecked.side, keys }
     }
 }
 
@@ -169,28 +190,59 @@ impl Deferred {
     ) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
             let latest = self.latest_mark();
+            self.statement += 1;
             for list in lists {
                 match self.modes.is_due(&list) {
                     true => list.settle(txn, ctx, commit).await?,
-                    false => self.entries.add(list, latest)?,
+                    false => self.entries.add(list.numbered(self.statement), latest)?,
                 }
             }
             Ok(())
         })
     }
 
-    /// Settles the entries that are not deferred any more, those of one index together.
-    async fn settle_due(&self, scope: &Scope) -> SqlResult<()> {
+    /// Settles the entries up to a statement that are not deferred any more, those of one index together.
+    async fn settle_due(&self, scope: &Scope, statement: u64) -> SqlResult<()> {
+        let lists = self.entries.lists().filter(|list| self.modes.is_due(list));
         let mut due = Unsettled::default();
-        due.absorb(self.entries.lists().filter(|list| self.modes.is_due(list)).cloned().collect());
+        due.absorb(lists.map(|list| list.up_to(statement)).collect());
         for list in due.take() {
             list.settle(&scope.txn, &scope.eval, Commit::Later).await?;
         }
         Ok(())
     }
 
+    /// The violation of a unique or exclusion constraint that came before the first violation in `lists`, if there is one.
+    /// `queues` has the position of each list's queue.
+    async fn earlier_violation(
+        &self,
+        scope: &Scope,
+        queues: &[usize],
+        lists: &[Suspects],
+        hold: Hold,
+    ) -> Option<SqlError> {
+        self.entries.lists().find(|list| self.modes.is_due(list))?;
+
+        let (mut low, mut high) = (0, self.statement);
+        while low < high {
+            let middle = u64::midpoint(low, high);
+            let early: Vec<Suspects> =
+                queues.iter().zip(lists).map(|(at, list)| self.queues[*at].up_to(list, middle)).collect();
+            match verify(scope, &early, Written::MayHaveGone, hold).await {
+                Ok(()) => low = middle + 1,
+                Err(_) => high = middle,
+            }
+        }
+
+        let error = self.settle_due(scope, low).await.err()?;
+        [SqlState::UNIQUE_VIOLATION, SqlState::EXCLUSION_VIOLATION].contains(&error.code()).then_some(error)
+    }
+
     pub(super) fn add(&mut self, scope: &Scope, suspects: Suspects) -> SqlResult<()> {
         if let Some(queue) = self.queues.iter_mut().find(|queue| are_alike(&queue.suspects, &suspects)) {
+            if queue.starts.last().is_none_or(|(number, _)| *number < self.statement) {
+                queue.starts.push((self.statement, queue.suspects.keys.end()));
+            }
             return queue.suspects.keys.append(&suspects.keys);
         }
 
@@ -201,7 +253,7 @@ impl Deferred {
             let children = catalog.inheritance(&link.child.codec.table, link.key.oid);
             table_ids.extend(children.iter().map(|(table, _)| table.id));
         }
-        self.queues.push(Queue { suspects, checked: 0, table_ids });
+        self.queues.push(Queue { suspects, checked: 0, table_ids, starts: vec![(self.statement, 0)] });
         Ok(())
     }
 
@@ -211,9 +263,7 @@ impl Deferred {
     /// 23503, 23505; 40001 if another transaction has changed a key's type; as reads of the transaction.
     pub fn check_due<'a>(&'a mut self, scope: &'a Scope, hold: Hold) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
-            self.settle_due(scope).await?;
-
-            let (mut due, mut lists) = (Vec::new(), Vec::new());
+            let (mut due, mut queues, mut lists) = (Vec::new(), Vec::new(), Vec::new());
             for (at, queue) in self.queues.iter().enumerate().filter(|(_, queue)| queue.is_pending()) {
                 let Suspects { link, side, keys } = &queue.suspects;
                 // The transaction may have changed or dropped the constraint since.
@@ -225,6 +275,7 @@ impl Deferred {
                         if !are_alike(&now, &queue.suspects) {
                             return Err(retyped(&now.link.key));
                         }
+                        queues.push(at);
                         lists.push(now);
                     }
                     None => {}
@@ -234,7 +285,14 @@ impl Deferred {
 
             scope.txn.see_own_writes();
             scope.txn.look_at_present().await?;
-            verify(scope, &lists, Written::MayHaveGone, hold).await?;
+            match verify(scope, &lists, Written::MayHaveGone, hold).await {
+                Err(error) if error.code() == SqlState::FOREIGN_KEY_VIOLATION => {
+                    let earlier = Box::pin(self.earlier_violation(scope, &queues, &lists, hold)).await;
+                    return Err(earlier.unwrap_or(error));
+                }
+                verified => verified?,
+            }
+            self.settle_due(scope, self.statement).await?;
 
             // Only now, for a statement that fails is undone and may run again.
             let latest = self.latest_mark();
@@ -242,7 +300,7 @@ impl Deferred {
             for at in due {
                 let kept =
                     self.savepoints.last().and_then(|mark| mark.positions.get(at)).map_or(0, |(_, end)| *end);
-                self.queues[at].suspects.keys.truncate(kept);
+                self.queues[at].truncate(kept);
                 self.queues[at].checked = kept;
             }
             Ok(())
@@ -279,7 +337,7 @@ impl Deferred {
         self.queues.truncate(mark.positions.len());
         for (queue, (checked, end)) in self.queues.iter_mut().zip(&mark.positions) {
             queue.checked = *checked;
-            queue.suspects.keys.truncate(*end);
+            queue.truncate(*end);
         }
     }
 }
