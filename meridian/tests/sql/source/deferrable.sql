@@ -33,3 +33,7 @@ INSERT INTO df_parted VALUES (1, 1), (1, 2)
 UPDATE df_parted SET u = 3 - u
 INSERT INTO df_parted SELECT 1, i FROM generate_series(2, 400) i
 SELECT count(*) FROM df_parted WHERE k = 1 AND u > 0
+-- Of two deferred violations, the earlier one is reported.
+CREATE TABLE df_owner (id int PRIMARY KEY); INSERT INTO df_owner VALUES (1); CREATE TABLE df_both (u int UNIQUE DEFERRABLE INITIALLY DEFERRED, o int REFERENCES df_owner DEFERRABLE INITIALLY DEFERRED)
+INSERT INTO df_both VALUES (1, 1); INSERT INTO df_both VALUES (2, 9); INSERT INTO df_both VALUES (1, 1)
+INSERT INTO df_both VALUES (1, 1); INSERT INTO df_both VALUES (1, 1); INSERT INTO df_both VALUES (2, 9)

@@ -68,4 +68,25 @@ ALTER SEQUENCE tickets RESTART
 SELECT CASE WHEN id < 0 THEN (SELECT setval('tickets', 50)) END FROM carts
 SELECT id, (SELECT nextval('tickets')) FROM carts
 SELECT nextval('tickets')
+-- A condition runs its subquery for the first row that has passed the others, unless it names no column or is a search key.
+CREATE TABLE bills (id int PRIMARY KEY, n bigint, k bigint); CREATE INDEX ON bills (k); INSERT INTO bills SELECT g, nullif(g, 3), g FROM generate_series(1, 6) g
+TRUNCATE charges RESTART IDENTITY
+UPDATE bills SET k = 0 WHERE id = 99 AND n = (SELECT charge())
+DELETE FROM bills WHERE id = 99 AND n IN (SELECT charge())
+SELECT id FROM bills WHERE id < 0 AND n NOT IN (SELECT charge())
+SELECT id FROM bills WHERE id = 99 AND k <> (SELECT charge())
+INSERT INTO bills SELECT 7 WHERE NOT EXISTS (SELECT FROM bills) AND (SELECT charge()) > 0
+SELECT id FROM bills WHERE id = (SELECT charge()) AND EXISTS (SELECT FROM bills WHERE id = 99)
+SELECT (SELECT id + (SELECT charge())) FROM bills WHERE id = 99
+WITH c AS (SELECT charge()) UPDATE bills SET n = (SELECT * FROM c) WHERE id = 99
+SELECT count(*) FROM charges
+SELECT id FROM bills WHERE id = (SELECT charge())
+SELECT id FROM bills WHERE n = (SELECT charge())
+SELECT id FROM bills WHERE id = 99 AND (SELECT charge()) > 0
+SELECT id FROM bills WHERE EXISTS (SELECT FROM bills) AND id IN (SELECT charge())
+SELECT id FROM bills WHERE (SELECT charge()) < 0 AND (SELECT charge()) > 0
+UPDATE bills SET k = 0 WHERE id > 1 AND n = (SELECT charge()) RETURNING id
+SELECT count(*) FROM charges
+SELECT id, n IN (SELECT id FROM bills WHERE id < 3 AND charge() > 0), id NOT IN (SELECT n FROM bills WHERE id < 5 AND charge() > 0) FROM bills
+SELECT id, (n, id) IN (SELECT nullif(id, 1), nullif(id, 5) FROM bills WHERE id <> 4 AND charge() > 0), n IN (SELECT charge() WHERE false) FROM bills
 DROP TABLE chores, tried; DROP SEQUENCE tickets

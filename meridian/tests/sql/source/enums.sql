@@ -140,3 +140,9 @@ DROP TYPE feeling, other.color, empty;
 DROP TABLE en_key;
 DROP TYPE feeling, other.color, empty;
 SELECT 'okay'::feeling;
+-- Routines that are stored bound follow a new label.
+CREATE TYPE level AS ENUM ('low', 'high'); CREATE TABLE gauges (l level DEFAULT 'low'); INSERT INTO gauges VALUES ('low'), ('high')
+CREATE FUNCTION lowest(given level DEFAULT 'low') RETURNS text RETURN 'low'::level || ' low ' || given
+CREATE FUNCTION lows() RETURNS bigint BEGIN ATOMIC INSERT INTO gauges DEFAULT VALUES; SELECT count(*) FROM gauges WHERE l = 'low'; END
+ALTER TYPE level RENAME VALUE 'low' TO 'small'
+SELECT lowest(), lows()

@@ -174,3 +174,6 @@ select count(*) from readings_2026_02
 CREATE TABLE shape (side int); CREATE TABLE tile (colour text) INHERITS (shape); INSERT INTO tile VALUES (3, 'red')
 CREATE FUNCTION surface(shape) RETURNS int LANGUAGE sql AS 'SELECT $1.side * $1.side'
 SELECT tile.surface, (tile).surface FROM tile
+-- A parent's statistics include its children.
+INSERT INTO tile VALUES (3, 'blue'), (NULL, 'blue'); INSERT INTO shape VALUES (3); ANALYZE shape
+SELECT attname, inherited, null_frac, avg_width FROM pg_stats WHERE tablename = 'shape'

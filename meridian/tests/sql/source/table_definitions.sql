@@ -36,3 +36,16 @@ CREATE FUNCTION stamp() RETURNS timestamptz LANGUAGE plpgsql AS 'BEGIN RETURN cl
 ALTER TABLE stamped ADD COLUMN called timestamptz DEFAULT stamp(), ADD COLUMN tag text DEFAULT current_user || random(), ALTER id TYPE bigint
 SELECT count(seen), count(called), count(DISTINCT tag), bool_and(seen <= called) FROM stamped
 SET deadlock_timeout = '10ms'; SET min_parallel_index_scan_size = 0; SHOW deadlock_timeout
+-- USING and VALIDATE CONSTRAINT can call whatever a statement can.
+CREATE TABLE lands (code text PRIMARY KEY, id int); INSERT INTO lands VALUES ('de', 49), ('fr', 33); CREATE SEQUENCE turns
+CREATE FUNCTION land_id(text) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'asked'; RETURN (SELECT id FROM lands WHERE code = $1); END $$
+CREATE TABLE callers (id int PRIMARY KEY, land text DEFAULT 'de', turn int, who int); CREATE INDEX ON callers (land); INSERT INTO callers VALUES (1, 'de'), (2, 'fr'), (3, 'xx')
+CREATE FUNCTION forbid() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'fired'; END $$; CREATE TRIGGER forbid BEFORE UPDATE ON callers EXECUTE FUNCTION forbid()
+ALTER TABLE callers ADD CONSTRAINT known CHECK (land_id(land) IS NOT NULL) NOT VALID
+ALTER TABLE callers VALIDATE CONSTRAINT known
+DELETE FROM callers WHERE id = 3; ALTER TABLE callers VALIDATE CONSTRAINT known
+SELECT convalidated FROM pg_constraint WHERE conname = 'known'
+ALTER TABLE callers DROP CONSTRAINT known, ALTER land TYPE int USING land_id(land) / (id - 2), ALTER land DROP DEFAULT
+ALTER TABLE callers ALTER land TYPE int USING land_id(land), DROP CONSTRAINT known, ALTER land DROP DEFAULT, ALTER land SET DEFAULT 49, ALTER turn TYPE text USING land || nextval('turns')
+ALTER TABLE callers ALTER who TYPE boolean USING current_user IS NOT NULL
+SELECT * FROM callers WHERE land > 0

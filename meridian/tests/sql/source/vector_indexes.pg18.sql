@@ -102,6 +102,10 @@ CREATE TABLE far_shelf PARTITION OF shelves DEFAULT
 CREATE INDEX ON shelves USING hnsw (p vector_l2_ops)
 INSERT INTO shelves SELECT n, n > 997, ARRAY[n, 0] FROM generate_series(1, 1100) n
 SELECT id FROM shelves WHERE is_lent ORDER BY p <-> '[0,0]' LIMIT 5
+-- More rows have the same distance than the search has candidates.
+CREATE TABLE twins (id int PRIMARY KEY, p vector(2)); INSERT INTO twins SELECT n, ARRAY[greatest(n, 100), 0] FROM generate_series(1, 1000) n; CREATE INDEX ON twins USING hnsw (p vector_l2_ops)
+SELECT id FROM twins ORDER BY p <-> '[0,0]', id DESC LIMIT 3 OFFSET 2
+SELECT id FROM twins ORDER BY p <-> '[500,0]', id DESC LIMIT 2
 -- Settings
 SELECT '[1]'::vector, set_config('hnsw.ef_search', '0', true)
 SELECT '[1]'::vector, set_config('ivfflat.iterative_scan', 'strict_order', true)
