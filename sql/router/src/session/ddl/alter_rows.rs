@@ -77,8 +77,15 @@ fn is_hosted(catalog: &SessionCatalog, table: &TableRef, action: &AlterTable) ->
     assigned_value(catalog, &own.name, &columns, &assignment).is_ok_and(|value| match action {
         // The editor numbers the rows of a new column by itself.
         AlterTable::AddColumn { .. } => Calls::of(&value) > Calls::Sequence,
+        // A subscriber would stop at the temporary column.
+        AlterTable::AlterColumnType { .. } => needs_session(&value) && !has_published_rows(catalog, table),
         _ => needs_session(&value),
     })
+}
+
+fn has_published_rows(catalog: &SessionCatalog, table: &TableRef) -> bool {
+    let below = planner::partitions::descendants(table, catalog);
+    below.iter().chain([table]).any(|own| catalog.snapshot.is_published(own))
 }
 
 fn find_table(catalog: &SessionCatalog, name: &ObjectName) -> Option<TableRef> {

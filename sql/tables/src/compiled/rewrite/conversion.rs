@@ -137,16 +137,18 @@ impl Step {
     }
 }
 
-/// A conversion has no catalog, so it misses the relations that `value` looks up by name, and cannot use a sequence.
-fn without_catalog(error: SqlError, value: &Scalar, table: &TableDescriptor) -> SqlError {
-    let mut uses_sequence = |part: &Scalar| matches!(part, Scalar::Call { function, .. } if matches!(function.name, "nextval" | "currval" | "setval"));
-    let lacks_session = error.code() == SqlState::FEATURE_NOT_SUPPORTED && value.any(&mut uses_sequence);
+/// A conversion has no session, so it misses the relations that `value` looks up by name, and cannot call what needs one.
+fn without_session(error: SqlError, value: &Scalar, table: &TableDescriptor) -> SqlError {
+    let lacks_session =
+        error.code() == SqlState::FEATURE_NOT_SUPPORTED && planner::calls::needs_session(value);
     if error.code() != SqlState::UNDEFINED_TABLE && !lacks_session {
         return error;
     }
     let name = &table.name;
-    SqlError::unsupported(format!("cannot use a sequence or another relation to rewrite table \"{name}\""))
-        .with_hint("Change the table first, and then UPDATE the column.")
+    SqlError::unsupported(format!(
+        "cannot use a sequence, another relation or the session to rewrite table \"{name}\""
+    ))
+    .with_hint("Change the table first, and then UPDATE the column.")
 }
 
 /// Both shapes of a table, and the steps from the old one to the new one.
@@ -222,7 +224,7 @@ impl Conversion {
             let inputs: Vec<Datum> = step.inputs.iter().map(|id| by_id[*id].clone()).collect();
             for (id, value) in &step.assignments {
                 by_id[*id] = planner::eval(value, &inputs, &[], &[], &step.ctx)
-                    .map_err(|error| without_catalog(error.into(), value, new_table))?;
+                    .map_err(|error| without_session(error.into(), value, new_table))?;
                 if !step.allows_dimensions
                     && matches!(&by_id[*id], Datum::Array(array) if array.is_multidimensional())
                 {
