@@ -122,6 +122,14 @@ impl Entry {
         self.wake();
     }
 
+    /// Lowers the transaction's lock in memory to `kept`.
+    pub fn weaken(&mut self, txn: TxnId, kept: LockStrength) {
+        if let Some(own) = self.locks.iter_mut().find(|own| own.txn_id == txn && own.strength.covers(kept)) {
+            own.strength = kept;
+            self.wake();
+        }
+    }
+
     pub fn release(&mut self, txn: TxnId) {
         if self.is_held_by(txn) {
             self.intent.take_if(|intent| intent.txn_id == txn);

@@ -96,10 +96,10 @@ impl LockRuns {
     }
 
     /// Takes out the locks in `span` of the holders that are `chosen`, and returns these.
-    pub fn take(&mut self, span: &Span, chosen: impl Fn(TxnId) -> bool) -> Vec<Holder> {
+    pub fn take(&mut self, span: &Span, chosen: impl Fn(&Holder) -> bool) -> Vec<Holder> {
         let mut holders = Vec::new();
         self.0.retain_mut(|run| {
-            if chosen(run.holder.txn_id) && run.give_up(run.keys.within(span)) {
+            if chosen(&run.holder) && run.give_up(run.keys.within(span)) {
                 holders.push(run.holder.clone());
             }
             run.held > 0

@@ -26,7 +26,7 @@ use super::stored_locks::StoredLocks;
 use crate::mvcc::{Conflict, Holder, MvccError};
 use kv::lock_handover::HeldLocks;
 use kv::stored_lock::StoredLock;
-use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply::TxnReply};
+use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, mvcc::LockStrength, reply::TxnReply};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::{
     collections::{
@@ -298,23 +298,30 @@ impl LockTable {
     }
     /// All locks of the transaction in `span` have ended.
     pub fn release_span(&self, span: &Span, txn: TxnId) {
-        self.change_held(span, txn, Entry::release);
+        self.change_held(span, txn, LockStrength::None, |entry| entry.release(txn));
     }
 
     /// The transaction's locks in memory have ended in `span`.
     pub fn unlock_span(&self, span: &Span, txn: TxnId) {
-        self.change_held(span, txn, Entry::unlock);
+        self.change_held(span, txn, LockStrength::None, |entry| entry.unlock(txn));
     }
 
-    fn change_held(&self, span: &Span, txn: TxnId, change: fn(&mut Entry, TxnId)) {
+    /// The transaction's locks in memory are no stronger than `kept` in `span`.
+    pub fn weaken_span(&self, span: &Span, txn: TxnId, kept: LockStrength) {
+        self.change_held(span, txn, kept, |entry| entry.weaken(txn, kept));
+    }
+
+    /// Changes the transaction's entries in `span`, and takes the span out of its runs that are stronger than `kept`.
+    fn change_held(&self, span: &Span, txn: TxnId, kept: LockStrength, change: impl Fn(&mut Entry)) {
         if self.is_empty() {
             return;
         }
         if self.has_packed() {
-            self.with_packed(|packed| packed.runs.take(span, |holder| holder == txn));
+            let is_ended = |holder: &Holder| holder.txn_id == txn && !kept.covers(holder.strength);
+            self.with_packed(|packed| packed.runs.take(span, is_ended));
         }
         if span.is_point() {
-            return self.shard(&span.start).change(&span.start, |entry| change(entry, txn));
+            return self.shard(&span.start).change(&span.start, &change);
         }
         if span.start >= span.end {
             return;
@@ -327,7 +334,7 @@ impl LockTable {
                 .filter(|(_, entry)| entry.is_held_by(txn));
             let keys: Vec<Key> = held.map(|(key, _)| key.clone()).collect();
             for key in keys {
-                shard.change(&key, |entry| change(entry, txn));
+                shard.change(&key, &change);
             }
         }
     }

@@ -113,6 +113,10 @@ pub enum LockChange {
     Released(Span, TxnId),
     /// It holds no lock in memory there any more; its intents stay.
     Unlocked(Span, TxnId),
+    /// Its locks in memory there are no stronger than this any more.
+    Weakened(Span, TxnId, LockStrength),
+    /// An intent that had replaced this lock in memory is undone.
+    Restored(Key, crate::mvcc::Holder),
     /// Its intent has moved up.
     Moved(Key, TxnId, Timestamp),
     /// A staged intent lies at the key.

@@ -2,14 +2,15 @@
 
 use super::{Evaluator, LockChange, Stop};
 use crate::mvcc::{
+    Holder,
     resolve::{self, Outcome},
     scan,
 };
 use kv::{
-    KvError, Reply, Span, TxnId, TxnStatus,
+    Key, KvError, Reply, Span, Timestamp, TxnId, TxnStatus,
     mvcc::LockStrength,
     reply::{DoneReply, TxnReply},
-    request::ResolveIntent,
+    request::{KeptLock, ResolveIntent},
 };
 
 impl Evaluator<'_> {
@@ -32,8 +33,7 @@ impl Evaluator<'_> {
         }
 
         if r.is_partial_rollback() {
-            let undone = resolved.keys.into_iter().map(|key| LockChange::Released(Span::point(key), txn_id));
-            self.out.locks.extend(undone.chain([LockChange::Unlocked(done, txn_id)]));
+            self.undo_locks(done, resolved.keys, txn_id, r.kept.as_deref());
         } else if status == TxnStatus::Pending {
             let moved = resolved.keys.into_iter().map(|k| LockChange::Moved(k, txn_id, r.commit_ts));
             self.out.locks.extend(moved);
@@ -50,5 +50,23 @@ impl Evaluator<'_> {
         }
 
         Ok(Reply::Done(DoneReply { count, resume }))
+    }
+
+    /// Ends or weakens the locks in memory for a rollback to a savepoint, which has removed the intents at `undone`.
+    fn undo_locks(&mut self, span: Span, undone: Vec<Key>, txn_id: TxnId, kept: Option<&KeptLock>) {
+        let changes = &mut self.out.locks;
+        changes.extend(undone.iter().map(|key| LockChange::Released(Span::point(key.clone()), txn_id)));
+        let Some(kept) = kept else { return changes.push(LockChange::Unlocked(span, txn_id)) };
+
+        let holder = Holder {
+            txn_id,
+            start_ts: kept.txn_start,
+            timestamp: Timestamp::ZERO,
+            strength: kept.strength(),
+            replicated: false,
+            vote_key: None,
+        };
+        changes.extend(undone.into_iter().map(|key| LockChange::Restored(key, holder.clone())));
+        changes.push(LockChange::Weakened(span, txn_id, holder.strength));
     }
 }

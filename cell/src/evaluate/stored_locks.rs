@@ -134,7 +134,7 @@ impl Evaluator<'_> {
             );
         }
 
-        // A lock only grows. An earlier request of this batch may have stored it.
+        // No request weakens a lock. An earlier request of this batch may have stored it.
         let earlier =
             self.out.locks.iter().rev().take_while(|_| !lock.span.is_point()).find_map(
                 |change| match change {
@@ -157,7 +157,7 @@ impl Evaluator<'_> {
         Ok(())
     }
 
-    /// Deletes the stored locks in `span` that a resolution ends, and that its latch covers whole. Returns the key from which on some are left.
+    /// Deletes or weakens the stored locks in `span` that a resolution ends, and that its latch covers whole. Returns the key from which on some are left.
     pub(super) fn delete_locks(
         &mut self,
         r: &ResolveIntent,
@@ -184,12 +184,30 @@ impl Evaluator<'_> {
                     self.resolves_left.saturating_sub(lock.span.start.len() + DELETION_BYTES);
             }
             let is_ended = !r.is_partial_rollback() || lock.generation <= r.lock_generation;
-            if is_ended && self.covers(&r.span, &lock.span) {
+            if !is_ended || !self.covers(&r.span, &lock.span) {
+                continue;
+            }
+            if let Some(kept) = r.kept.as_deref().filter(|_| r.is_partial_rollback()) {
+                self.weaken_lock(lock, kept.strength());
+            } else {
                 self.workspace.delete(Keyspace::Markers, &lock.marker_key(), lock.marker_len());
                 self.out.locks.push(LockChange::Deleted(Box::new(lock), commit_ts));
             }
         }
         Ok(None)
+    }
+
+    /// Lowers the stored lock of a row to `strength`.
+    fn weaken_lock(&mut self, mut lock: StoredLock, strength: LockStrength) {
+        if !lock.span.is_point() || strength.covers(lock.strength()) {
+            return;
+        }
+
+        let marker = lock.marker_key();
+        self.workspace.replaces(&marker, lock.marker_len());
+        lock.strength = strength as i32;
+        self.workspace.put(Keyspace::Markers, &marker, &lock.to_marker(self.input.now));
+        self.out.locks.push(LockChange::Stored(Box::new(lock)));
     }
 
     /// Whether `span` has all of `locked` that lies in this range. A split may just have cut the rest off.

@@ -168,10 +168,13 @@ pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option
             }
             LockChange::Stored(lock) => locks.note_stored(lock),
             LockChange::Deleted(lock, _) => locks.note_deleted(lock),
-            LockChange::Staged(key, holder) => locks.acquired(key, holder.clone()),
+            LockChange::Staged(key, holder) | LockChange::Restored(key, holder) => {
+                locks.acquired(key, holder.clone())
+            }
             LockChange::Concluded(key, id, commit_ts) => locks.conclude(key, *id, *commit_ts),
             LockChange::Released(span, id) => locks.release_span(span, *id),
             LockChange::Unlocked(span, id) => locks.unlock_span(span, *id),
+            LockChange::Weakened(span, id, strength) => locks.weaken_span(span, *id, *strength),
             LockChange::Moved(key, id, at) => locks.moved(key, *id, *at),
             LockChange::Finished(id, record) => locks.note_finished(*id, record),
         }

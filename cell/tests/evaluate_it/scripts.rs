@@ -298,6 +298,7 @@ impl Script {
                     epoch: txn.epoch,
                     ignored: txn.ignored.clone(),
                     lock_generation: 0,
+                    kept: None,
                 };
                 return (header(), vec![Request::ResolveIntent(resolve)]);
             }

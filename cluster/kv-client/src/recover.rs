@@ -170,6 +170,7 @@ pub async fn resolve(
         epoch: record.epoch,
         ignored: record.ignored.clone(),
         lock_generation: 0,
+        kept: None,
     };
     resolve_intents(
         sender,

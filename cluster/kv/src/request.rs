@@ -511,6 +511,18 @@ pub struct ResolveIntent {
     /// A rollback to a savepoint ends the stored locks up to this `Header::lock_generation`, however late it arrives.
     #[prost(uint32, tag = "460")]
     pub lock_generation: u32,
+    /// A rollback to a savepoint only weakens the locks to this one. Cells before 0.11 would end them, so it waits for the upgrade.
+    #[prost(message, optional, boxed, tag = "1500")]
+    pub kept: Option<Box<KeptLock>>,
+}
+
+/// The lock that a transaction held before a savepoint.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
+pub struct KeptLock {
+    #[prost(enumeration = "LockStrength", tag = "1")]
+    pub strength: i32,
+    #[prost(message, required, tag = "2")]
+    pub txn_start: Timestamp,
 }
 
 impl ResolveIntent {

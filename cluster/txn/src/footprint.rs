@@ -1,6 +1,9 @@
 //! Where a transaction may have locks, and in which domiciles it has a record.
 
-use crate::unlock::LockLayers;
+use crate::{
+    unlock::LockLayers,
+    upgrades::{Upgrades, weaken},
+};
 use kv::{DomicileId, Key, Span, Timestamp, key, mvcc::LockStrength};
 use kv_client::spans::{LOCK_SPANS_BYTES_MAX, SpanSet};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +53,7 @@ pub(crate) struct Footprint {
     pub storing_batches: usize,
     /// The locks once more, by savepoint; from the first savepoint on.
     pub layers: Option<LockLayers>,
+    upgrades: Upgrades,
 }
 
 impl Footprint {
@@ -66,6 +70,12 @@ impl Footprint {
             layers.lock(span.clone());
         }
         at.locks.insert(span);
+    }
+
+    /// As `lock`, for a statement's locks that are no intents.
+    pub fn lock_rows(&mut self, span: Span, strength: LockStrength) {
+        self.upgrades.note(&span, strength, self.layers.as_ref().map_or(0, LockLayers::newest));
+        self.lock(span, false);
     }
 
     /// Forgets a domicile whose first request, for `span`, has locked nothing. It stays if another request has gone there meanwhile.
@@ -91,6 +101,13 @@ impl Footprint {
         let freed = self.layers.as_mut().map(|layers| layers.take_since(layer)).unwrap_or_default();
         self.unreplicated.retain(|key, _| !freed.iter().any(|span| span.contains(key)));
         freed
+    }
+
+    /// Undoes the upgrades from `layer` on. Returns where they are, with the strength that stays.
+    pub fn weaken_since(&mut self, layer: u64) -> Vec<(Span, LockStrength)> {
+        let weakened = self.upgrades.take_since(layer);
+        self.unreplicated.iter_mut().for_each(|(key, held)| weaken(key, held, &weakened));
+        weakened
     }
 
     pub fn is_empty(&self) -> bool {

@@ -21,7 +21,7 @@
 //!   sequence           savepoints: sequence numbers that were undone
 //!   view               what a cursor sees
 //!   row_changes        what the transaction has done to the rows of a cursor; row_watch: its handle
-//!   unlock             frees the locks that were taken since a savepoint
+//!   unlock, upgrades   frees the locks that were taken since a savepoint, and weakens those that were upgraded
 //!   stored             locks that outlive their leaseholder
 //!   store_later        such locks of a short transaction, which need no replication
 //!   footprint          where locks may be, and where a record is
@@ -115,6 +115,7 @@ mod uncommitted;
 mod unique;
 mod unlock;
 mod update;
+mod upgrades;
 mod view;
 mod weak;
 mod write;

@@ -534,7 +534,9 @@ impl Coordinator {
         view: View,
     ) -> Result<Header, TxnError> {
         state.usable()?;
-        requests.iter().filter(|r| r.is_write()).for_each(|r| state.footprint.lock(r.span(), false));
+        for request in requests.iter().filter(|request| request.is_write()) {
+            state.footprint.lock_rows(request.span(), strength_of(request));
+        }
         self.check_start(state)?;
 
         // A follower serves only reads of sequence 0. Leaves and readers from `Db::begin_as` may not know where the intents are.
@@ -625,6 +627,17 @@ pub(crate) fn with_references<'r>(
     rows: impl Iterator<Item = (&'r Key, Option<&'r mut Bytes>)>,
 ) -> Vec<(&'r Key, &'r mut Bytes)> {
     rows.filter_map(|(key, row)| Some((key, row.filter(|row| large::has_references(key, row))?))).collect()
+}
+
+/// The strength for which a locking read asks.
+fn strength_of(request: &Request) -> LockStrength {
+    match request {
+        Request::Get(get) => get.lock(),
+        Request::Scan(scan) => scan.lock(),
+        Request::LockRows(rows) => rows.lock(),
+        Request::Presence(_) => LockStrength::KeyShare,
+        _ => LockStrength::Exclusive,
+    }
 }
 
 fn start_keys(requests: &[Request]) -> Vec<Key> {

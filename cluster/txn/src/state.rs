@@ -156,6 +156,8 @@ pub(crate) struct State {
     pub scan_parts: usize,
     /// Whether all cells know the strengths below `Exclusive`.
     pub has_weak_locks: bool,
+    /// See `Transaction::allow_weakening`.
+    pub may_weaken_locks: bool,
     /// Of the innermost statement.
     pub statement_start: Savepoint,
     pub nesting: crate::nesting::Nesting,
@@ -217,6 +219,7 @@ impl State {
             weak: None,
             scan_parts: 0,
             has_weak_locks: false,
+            may_weaken_locks: false,
             statement_start: Savepoint { sequence: 0, layer: None, statement: 0, tasks: 0 },
             nesting: Default::default(),
             row_changes: Default::default(),

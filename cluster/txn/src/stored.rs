@@ -9,7 +9,7 @@
 //! two phases         the record of each such domicile takes part in the decision
 //! ```
 
-use crate::{TxnError, coordinator::Coordinator, state::State, weak::Basis};
+use crate::{TxnError, coordinator::Coordinator, state::State, upgrades::weaken, weak::Basis};
 use kv::{
     BatchReply, DomicileId, Header, Key, Reply, Request, Span, Timestamp, key, mvcc::LockStrength,
     reply::ReplyUnion, stored_lock::Deferral, transaction::HEARTBEAT_EXPIRY_MS,
@@ -66,10 +66,11 @@ impl Stored {
         self.rollbacks.saturating_add(1)
     }
 
-    /// Forgets the deferred locks that a rollback to a savepoint frees.
-    pub fn give_up(&mut self, freed: &[Span]) {
+    /// Forgets the deferred locks that a rollback to a savepoint frees, and lowers those that it weakens.
+    pub fn give_up(&mut self, freed: &[Span], weakened: &[(Span, LockStrength)]) {
         self.has_unlocked = true;
         self.deferred.retain(|key, _| !freed.iter().any(|span| span.contains(key)));
+        self.deferred.iter_mut().for_each(|(key, lock)| weaken(key, &mut lock.strength, weakened));
     }
 
     /// Notes the locks that a request has got in memory. Returns whether it has certainly stored none.

@@ -285,6 +285,11 @@ impl Transaction {
         self.inner.state.lock().has_weak_locks = true;
     }
 
+    /// Says that all cells know `ResolveIntent::kept`. Until then a rollback to a savepoint undoes no upgrade of a lock.
+    pub fn allow_weakening(&self) {
+        self.inner.state.lock().may_weaken_locks = true;
+    }
+
     /// Which keys have a value, after all own writes including those of the current statement. The transaction commits only
     /// where the answers still hold. It does not conflict with writers that overwrite a value.
     pub async fn hold_present(&self, keys: &[Key], hold: Hold) -> Result<Vec<bool>, TxnError> {

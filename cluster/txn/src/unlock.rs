@@ -1,7 +1,7 @@
 //! Frees the locks that were taken since a savepoint, when the transaction rolls back to it.
 //!
-//! The coordinator keeps its lock spans in layers, one for each savepoint. A rollback frees what only the upper layers cover, so a
-//! row that was locked before stays locked, with the greatest strength that it has reached.
+//! The coordinator keeps its lock spans in layers, one for each savepoint. A rollback frees what only the upper layers cover. A
+//! row that was locked before stays locked, and returns to the strength that it had then (`upgrades`).
 //!
 //! Serializability does not depend on this: a range removes only intents whose values are all undone, and locks in memory may be
 //! lost at any time. A release that comes late leaves the stored locks that were taken after it.
@@ -11,7 +11,10 @@ use futures::{
     FutureExt,
     future::{BoxFuture, Shared},
 };
-use kv::{Bytes, Span, TxnStatus, request::ResolveIntent};
+use kv::{
+    Bytes, Span, TxnStatus,
+    request::{KeptLock, ResolveIntent},
+};
 use kv_client::spans::LOCK_SPANS_BYTES_MAX;
 use kv_client::{resolve_intents, spans::SpanSet};
 use std::{sync::Arc, time::Duration};
@@ -45,6 +48,11 @@ impl LockLayers {
         }
         self.newest += 1;
         self.layers.push((self.newest, SpanSet::new(LOCK_SPANS_BYTES_MAX)));
+        self.newest
+    }
+
+    /// The number of the newest savepoint so far.
+    pub fn newest(&self) -> u64 {
         self.newest
     }
 
@@ -83,13 +91,15 @@ impl LockLayers {
 }
 
 impl Coordinator {
-    /// Frees locks in the background. The writes since the savepoint are ignored already.
+    /// Frees and weakens locks in the background. The writes since the savepoint are ignored already.
     pub fn unlock_since(&self, state: &mut State, layer: u64) {
         let lock_generation = state.stored.generation();
         state.stored.rollbacks = lock_generation;
         let freed = state.footprint.give_up_since(layer);
-        let Some(layers) = state.footprint.layers.as_mut().filter(|_| !freed.is_empty()) else { return };
-        state.stored.give_up(&freed);
+        let weakened = if state.may_weaken_locks { state.footprint.weaken_since(layer) } else { Vec::new() };
+        let is_due = !(freed.is_empty() && weakened.is_empty());
+        let Some(layers) = state.footprint.layers.as_mut().filter(|_| is_due) else { return };
+        state.stored.give_up(&freed, &weakened);
 
         // Earlier rollbacks have seen to their own intents, so the newest stretch is enough.
         let template = ResolveIntent {
@@ -99,7 +109,12 @@ impl Coordinator {
             lock_generation,
             ..Default::default()
         };
-        let requests = freed.into_iter().map(|span| ResolveIntent { span, ..template.clone() }).collect();
+        let mut requests: Vec<_> =
+            freed.into_iter().map(|span| ResolveIntent { span, ..template.clone() }).collect();
+        for (span, strength) in weakened {
+            let kept = Some(Box::new(KeptLock { strength: strength as i32, txn_start: self.start_ts }));
+            requests.push(ResolveIntent { span, kept, ..template.clone() });
+        }
 
         let (earlier, relocking) = (layers.unlocking.take(), layers.relocking.clone());
         let (sender, txn) = (self.services.sender.clone(), self.id);

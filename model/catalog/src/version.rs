@@ -120,6 +120,8 @@ pub enum Feature {
     PreparedChanges,
 
     ReplicatedLocks,
+    /// `ResolveIntent::kept`. Older cells would end the lock.
+    WeakenedLocks,
 
     /// `Changes::keeps_references`, and the data files of format 3 that result from it. Older routers could not restore them.
     BackupReferences,
@@ -189,6 +191,7 @@ impl Feature {
             Feature::AllowConnections => (ClusterVersion::V0_11, "ALLOW_CONNECTIONS false"),
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
+            Feature::WeakenedLocks => (ClusterVersion::V0_11, "row locks that become weaker"),
             Feature::AlterColumnType => {
                 (ClusterVersion::V0_2, "ALTER COLUMN TYPE and other rewrites of a table")
             }

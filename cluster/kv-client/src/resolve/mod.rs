@@ -78,6 +78,7 @@ impl Ended {
             epoch: self.epoch,
             ignored: self.ignored.clone(),
             lock_generation: 0,
+            kept: None,
         };
         let spans = self.domiciles.iter().flat_map(|(_, spans, _)| spans);
         spans.map(move |span| ResolveIntent { span: span.clone(), ..template.clone() })

@@ -11,7 +11,7 @@ use kv::{
     request::{AdminTransferLease, WaitPolicy},
 };
 use std::{sync::atomic::Ordering, time::Duration};
-use txn::{Hold, Transaction, TxnError, TxnOptions, Values};
+use txn::{Hold, Isolation, Transaction, TxnError, TxnOptions, Values};
 
 async fn lock(txn: &Transaction, key: Key, strength: LockStrength) -> Result<(), TxnError> {
     txn.lock_many(&[key], Values::None, strength, WaitPolicy::Block).await.map(drop)
@@ -87,4 +87,37 @@ async fn locks_keep_their_strength_when_the_lease_moves() {
     assert!(is_granted(&other, parent(), NoKeyUpdate).await);
     assert!(!is_granted(&other, row(16, 2), NoKeyUpdate).await);
     assert!(is_granted(&other, row(16, 2), Share).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollback_returns_an_upgraded_lock_to_its_earlier_strength() {
+    let (_cells, db) = with_parent().await;
+    let outwaits = async |strength| {
+        let other = begin(&db);
+        other.set_lock_timeout_ms(500);
+        let is_granted = lock(&other, parent(), strength).await.is_ok();
+        other.rollback().await;
+        is_granted
+    };
+
+    // The locks of the weaker level are stored.
+    for level in [Isolation::Serializable, Isolation::ReadCommitted] {
+        let txn = begin(&db).with_isolation(level).for_checks();
+        txn.store_locks();
+        txn.allow_weakening();
+        lock(&txn, parent(), KeyShare).await.unwrap();
+        let outer = txn.savepoint();
+        lock(&txn, parent(), Share).await.unwrap();
+        let inner = txn.savepoint();
+        lock(&txn, parent(), Exclusive).await.unwrap();
+        txn.delete(parent()).await.unwrap();
+        txn.flush().await.unwrap();
+        assert!(!outwaits(KeyShare).await, "{level:?}");
+
+        txn.rollback_to(inner).unwrap();
+        assert_eq!([outwaits(Share).await, outwaits(NoKeyUpdate).await], [true, false], "{level:?}");
+        txn.rollback_to(outer).unwrap();
+        assert_eq!([outwaits(NoKeyUpdate).await, outwaits(Exclusive).await], [true, false], "{level:?}");
+        txn.rollback().await;
+    }
 }

@@ -277,6 +277,9 @@ impl Session {
         if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
             txn.allow_weak_locks();
         }
+        if self.has_savepoints() && catalog.snapshot.cluster_version.allows(catalog::Feature::WeakenedLocks) {
+            txn.allow_weakening();
+        }
         self.store_locks_in_block(&txn, catalog);
         if let Some(watch) = self.watch.as_mut().filter(|watch| watch.profile.is_some()) {
             watch.reads = Some(txn.count_reads());
