@@ -601,10 +601,13 @@ impl Coordinator {
 
         let is_serializable = state.weak.is_none() && state.tasks.rechecked.is_none();
         let columns = limits.values.used_columns().filter(|_| is_serializable);
+        // The caller of `lock_absent` that wants no values depends only on the presence of the other keys.
+        let wants_presence = limits.locks_only_absent && limits.values == Values::None;
         for (request, reply) in requests.iter().zip(&reply.replies) {
             let span = read_span(request, reply);
-            match (request, &reply.reply) {
-                (Request::Presence(_), Some(Reply::Get(got))) if got.value.is_some() => {
+            let is_presence = wants_presence || matches!(request, Request::Presence(_));
+            match &reply.reply {
+                Some(Reply::Get(got)) if is_presence && got.value.is_some() => {
                     if let Some(leaf) = &mut state.tasks.rechecked {
                         leaf.proofs.note_presence(&span, state.read_ts);
                     }

@@ -902,10 +902,9 @@ impl Write {
         conflict: &Conflict,
     ) -> SqlResult<Option<HashMap<Key, kv::Bytes>>> {
         let reads = matches!(conflict.action, ConflictAction::Update { .. });
-        // An update takes the row before its entries, as a deleter does. DO NOTHING needs its conflict to last only if it is serializable.
+        // An update takes the row before its entries, as a deleter does. DO NOTHING locks no row.
         let is_by_row = || conflict.arbiters.iter().any(|at| self.codec.indexes[*at].holds_rows);
-        let keeps_present = if reads { is_by_row() } else { !cx.txn.is_weak() };
-        let locks = if keeps_present { Locks::All } else { Locks::Absent };
+        let locks = if reads && is_by_row() { Locks::All } else { Locks::Absent };
 
         let there = locate_arbiters(&cx.txn, keys, locks).await?;
         let mut wanted = Vec::with_capacity(keys.len() * conflict.arbiters.len());
