@@ -151,6 +151,8 @@ pub struct Evaluation {
     pub collect_below: Option<Timestamp>,
     /// What the leaseholder knows of a counter once the effect is applied.
     pub reserve: Option<(Key, Reserve)>,
+    /// For `BatchReply::deleted_in_tables`.
+    pub deleted_in_tables: Vec<u32>,
 }
 
 /// Why a batch has no outcome.

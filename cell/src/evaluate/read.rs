@@ -77,10 +77,7 @@ impl<'a> Evaluator<'a> {
         let strength = self.strength(r.lock);
         let found = self.row_conflict(&r.key, strength).and_then(|held| match held {
             Some(conflict) => Err(MvccError::Conflict(vec![conflict])),
-            None => match read::get(&self.workspace, &r.key, &self.read_under(strength)) {
-                Err(MvccError::Conflict(met)) => self.read_through(met, &self.read_under(strength)),
-                found => found,
-            },
+            None => self.read_key(&r.key, &self.read_under(strength)),
         });
         let value = match found {
             Ok(value) => value,
@@ -93,12 +90,38 @@ impl<'a> Evaluator<'a> {
         self.finish_get(r, value)
     }
 
+    fn read_key(&self, key: &Key, at: &ReadAt<'_>) -> Result<Option<Bytes>, MvccError> {
+        match read::get(&self.workspace, key, at) {
+            Err(MvccError::Conflict(met)) => self.read_through(met, at),
+            found => found,
+        }
+    }
+
+    /// Reports the table of a key that has no value now, if the transaction's snapshot still sees one.
+    pub(super) fn note_if_in_snapshot(&mut self, key: &[u8]) -> Result<(), Stop> {
+        let Some(read_ts) = self.input.header.snapshot_ts else { return Ok(()) };
+        let Ok((_, table_id, ..)) = kv::key::split_prefix(key) else { return Ok(()) };
+        if self.out.deleted_in_tables.contains(&table_id) {
+            return Ok(());
+        }
+
+        let at = ReadAt { read_ts, uncertainty_limit: read_ts, commit_limit: read_ts, ..self.read_at(false) };
+        let seen = self.read_key(&Key::copy_from_slice(key), &at);
+        if seen.map_err(|e| self.stop(e, LockStrength::NoKeyUpdate))?.is_some() {
+            self.out.deleted_in_tables.push(table_id);
+        }
+        Ok(())
+    }
+
     /// Records the read and the lock of a Get that has found `value`, and makes its reply.
     pub(super) fn finish_get(&mut self, r: &Get, mut value: Option<Bytes>) -> Result<Reply, Stop> {
         let strength = self.strength(r.lock);
         self.out.reads.push(kv::Span::point(r.key.clone()));
         if strength != LockStrength::None && !(self.input.header.locks_only_absent && value.is_some()) {
             self.out.locks.push(LockChange::Locked(r.key.clone(), strength));
+        }
+        if value.is_none() && strength.covers(LockStrength::NoKeyUpdate) {
+            self.note_if_in_snapshot(&r.key)?;
         }
         if let Some(value) = &mut value {
             self.fill_row(&r.key, value)?;

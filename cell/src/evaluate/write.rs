@@ -134,6 +134,9 @@ impl Evaluator<'_> {
                 reads: vec![Span::point(r.key.clone())],
             });
         }
+        if matches!(state.newest(), Some((_, None))) && actual.is_none() {
+            self.note_if_in_snapshot(&r.key)?;
+        }
         self.store(&r.key, state, Some(r.value.clone()), r.sequence)
     }
 

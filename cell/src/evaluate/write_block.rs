@@ -147,6 +147,9 @@ impl Evaluator<'_> {
             }
             self.write_ts.forward(ts.next());
             value = stored.as_deref();
+            if value.is_none() && matches!(writes[0].action, Action::Conditional { .. }) {
+                self.note_if_in_snapshot(key)?;
+            }
         }
 
         for write in writes {

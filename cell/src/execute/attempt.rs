@@ -274,6 +274,7 @@ impl Executor {
         if !self.still_holds(passage, lease.as_deref()) {
             return Ok(Outcome::Again(Again::NeedLease));
         }
-        Ok(Outcome::Reply(self.reply(passage, evaluation.replies, evaluation.write_ts, lease.as_deref())))
+        let reply = self.reply(passage, evaluation.replies, evaluation.write_ts, lease.as_deref());
+        Ok(Outcome::Reply(BatchReply { deleted_in_tables: evaluation.deleted_in_tables, ..reply }))
     }
 }

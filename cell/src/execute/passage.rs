@@ -166,6 +166,7 @@ impl Executor {
             lease: lease.filter(|_| stale).cloned(),
             timestamp: passage.read_ts,
             prefetched: Vec::new(),
+            deleted_in_tables: Vec::new(),
         }
     }
 }

@@ -40,6 +40,7 @@ impl Executor {
             adds_data,
             collect_below,
             reserve,
+            deleted_in_tables,
             ..
         } = evaluation;
         match self.replica.admit_write() {
@@ -95,7 +96,7 @@ impl Executor {
             },
         };
         match fate {
-            Ok(Ok(_)) => Ok(self.reply(passage, replies, write_ts, Some(&lease))),
+            Ok(Ok(_)) => Ok(BatchReply { deleted_in_tables, ..self.reply(passage, replies, write_ts, Some(&lease)) }),
             Ok(Err(e)) => Err(e.into()),
             Err(panic) => {
                 let text = format!("the proposal panicked: {panic}");

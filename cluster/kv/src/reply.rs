@@ -34,6 +34,9 @@ pub struct BatchReply {
     /// Rows that `Header::prefetch` has asked for, read at the read timestamp of `txn`.
     #[prost(message, repeated, tag = "1070")]
     pub prefetched: Vec<Row>,
+    /// The tables in which the batch has locked or inserted a key that has been deleted since `Header::snapshot_ts`.
+    #[prost(uint32, repeated, tag = "1501")]
+    pub deleted_in_tables: Vec<u32>,
 }
 
 /// One reply, as prost wants a oneof to be wrapped.

@@ -177,6 +177,9 @@ pub struct Header {
     /// The batch is one `Get` of this row's key, and returns this row with its large values filled in. Since release 0.10.
     #[prost(message, optional, boxed, tag = "1177")]
     pub row_to_fill: Option<Box<crate::reply::Row>>,
+    /// The snapshot of a REPEATABLE READ transaction, for `BatchReply::deleted_in_tables`. Cells before 0.11 skip it.
+    #[prost(message, optional, tag = "1501")]
+    pub snapshot_ts: Option<Timestamp>,
     /// The sender's span, if its trace is recorded. Cells before 0.9 skip it.
     #[prost(message, optional, boxed, tag = "527")]
     pub trace: Option<Box<crate::TraceParent>>,

@@ -215,6 +215,7 @@ impl Coordinator {
             if state.heartbeats || state.footprint.has_intents() {
                 state.footprint.note_needed_records(|| self.services.clock.now().to_timestamp());
             }
+            state.ask_for_deletions(&mut batch);
             state.prefetched.begin(&mut batch)
         };
 
@@ -238,6 +239,7 @@ impl Coordinator {
                 }
                 state.absorb(reply, forwarded);
                 state.note_number(reply);
+                state.note_deletions(reply);
             }
             Err(e @ (KvError::TxnAborted(_) | KvError::Deadlock(_))) => state.mark_aborted(e),
             Err(_) => {}

@@ -75,6 +75,7 @@ impl Coordinator {
         options: ScanOptions,
         mut view: View,
     ) -> Result<Vec<ScanPage>, TxnError> {
+        self.refuse_reinserted(spans.iter().map(|span| &span.start), view)?;
         let (values, watched) =
             (options.values.clone(), self.returned().map(|returned| (returned, spans.clone())));
         let scanned = match self.copy_writes_or_flush(&spans, &options, &mut view).await? {

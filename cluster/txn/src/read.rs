@@ -235,6 +235,8 @@ impl Coordinator {
         if lock != LockStrength::None && self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
+        self.refuse_reinserted(keys.iter(), view)?;
+
         // What this transaction has written and not sent yet is nobody else's business.
         let own = {
             let state = self.state.lock();

@@ -181,6 +181,7 @@ impl Gathered {
         }
         self.head.now = self.head.now.max(reply.now);
         self.head.timestamp.forward(reply.timestamp);
+        self.head.deleted_in_tables.extend(reply.deleted_in_tables);
         if prefetch::bytes_of(&self.head.prefetched) + prefetch::bytes_of(&reply.prefetched)
             <= prefetch::BYTES_MAX
         {

@@ -17,6 +17,7 @@ mod key_block;
 mod proofs;
 mod rechecks;
 mod snapshot;
+mod reinserted;
 mod reading;
 mod checks;
 mod commit;

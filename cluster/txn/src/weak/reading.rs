@@ -234,6 +234,7 @@ impl Coordinator {
         view: View,
         snapshot: SnapshotView,
     ) -> Result<Option<(Findings, kv::StoreId)>, TxnError> {
+        self.refuse_reinserted(task.spans.iter().map(|span| &span.start), view)?;
         self.catch_up(snapshot).await?;
         let Some(reply) = self.send_reading(&task, view).await? else { return Ok(None) };
 

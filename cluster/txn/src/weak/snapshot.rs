@@ -19,10 +19,14 @@ use crate::{
 use kv::{
     Header, KvError, Timestamp,
     error::{RetryCause, TxnRetry},
+    key::TableId,
     request::Refresh,
 };
 use kv_client::spans::SpanSet;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// How a handle reads a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +47,8 @@ pub(super) struct Snapshot {
     pub failure: Option<TxnError>,
     /// A move proves them. The commit does not.
     pub reads: SpanSet,
+    /// The tables in which the transaction may have inserted a key that the snapshot has too: see `reinserted`.
+    pub reinserted_in: BTreeSet<TableId>,
     handles: usize,
 }
 
@@ -102,7 +108,7 @@ impl Snapshots {
         self.newest = self.taken;
         let uncertainty_limit = self.restart_limit.map_or(uncertainty_limit, |limit| limit.max(at));
         let reads = SpanSet::new(READ_SPANS_BYTES_MAX);
-        let snapshot = Snapshot { at, uncertainty_limit, is_fixed: false, failure: None, reads, handles: 0 };
+        let snapshot = Snapshot { at, uncertainty_limit, is_fixed: false, failure: None, reads, reinserted_in: BTreeSet::new(), handles: 0 };
         self.all.insert(self.newest, snapshot);
         self.newest
     }
@@ -132,6 +138,7 @@ impl State {
         if let Some(snapshot) = weak.snapshots.open() {
             snapshot.at.forward(at);
             snapshot.reads.clear();
+            snapshot.reinserted_in.clear();
             snapshot.failure = None;
         }
     }

@@ -236,3 +236,32 @@ async fn a_child_that_has_lost_its_lock_does_not_outlive_its_parent() {
     assert!(child.commit().await.is_err());
     assert_eq!(db.get(row(17, 1)).await.unwrap(), None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_is_not_read_where_a_reinserted_key_hides_its_row() {
+    let (_cells, db) = with_parent().await;
+    for is_flushed in [false, true] {
+        let txn = begin(&db).with_isolation(Isolation::RepeatableRead);
+        let insert = async |key: kv::Key| {
+            statement(&txn).insert(key, bytes(1), 0).await.unwrap();
+            let checked = if is_flushed { txn.flush().await } else { txn.end_statement().await };
+            checked.unwrap();
+        };
+        statement(&txn).get(row(16, 9)).await.unwrap();
+
+        // The snapshot has never had this row.
+        db.put(row(16, 2), bytes(0)).await.unwrap();
+        for key in [parent(), row(16, 2)] {
+            let other = begin(&db);
+            other.delete(key).await.unwrap();
+            other.commit().await.unwrap();
+        }
+        insert(row(16, 2)).await;
+        assert!(statement(&txn).get(parent()).await.unwrap().is_some());
+
+        insert(parent()).await;
+        assert!(matches!(statement(&txn).get(parent()).await, Err(TxnError::SnapshotTooOld { .. })));
+        txn.rollback().await;
+        db.put(parent(), bytes(0)).await.unwrap();
+    }
+}
