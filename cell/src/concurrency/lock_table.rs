@@ -26,7 +26,9 @@ use super::stored_locks::StoredLocks;
 use crate::mvcc::{Conflict, Holder, MvccError};
 use kv::lock_handover::HeldLocks;
 use kv::stored_lock::StoredLock;
-use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, mvcc::LockStrength, reply::TxnReply};
+use kv::{
+    Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, mvcc::LockStrength, reply::TxnReply,
+};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::{
     collections::{

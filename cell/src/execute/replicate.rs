@@ -96,7 +96,9 @@ impl Executor {
             },
         };
         match fate {
-            Ok(Ok(_)) => Ok(BatchReply { deleted_in_tables, ..self.reply(passage, replies, write_ts, Some(&lease)) }),
+            Ok(Ok(_)) => {
+                Ok(BatchReply { deleted_in_tables, ..self.reply(passage, replies, write_ts, Some(&lease)) })
+            }
             Ok(Err(e)) => Err(e.into()),
             Err(panic) => {
                 let text = format!("the proposal panicked: {panic}");

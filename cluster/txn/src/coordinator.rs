@@ -7,7 +7,7 @@ use crate::{
     returned::ReturnedRows,
     served::ServedDomiciles,
     state::{Phase, State},
-    weak::Rechecks,
+    weak::{Rechecks, RouterClocks},
 };
 use kv::{
     BatchReply, BatchRequest, Header, KvError, Request, Timestamp, TxnId, TxnStatus,
@@ -71,6 +71,8 @@ pub(crate) struct Coordinator {
     pub reads_tally: OnceLock<Arc<ReadsTally>>,
     pub served: OnceLock<Arc<ServedDomiciles>>,
     pub returned: OnceLock<Arc<ReturnedRows>>,
+    /// See `Transaction::keep_uncertainty`.
+    pub router_clocks: OnceLock<Arc<dyn RouterClocks>>,
 }
 
 impl Coordinator {
@@ -126,6 +128,7 @@ impl Coordinator {
             reads_tally: OnceLock::new(),
             served: OnceLock::new(),
             returned: OnceLock::new(),
+            router_clocks: OnceLock::new(),
         })
     }
 

@@ -151,5 +151,5 @@ pub use task::{RemoteTask, TaskCell, TaskCells, TaskHost, TaskRunner, Ticket};
 pub use transaction::Transaction;
 pub use undone_reads::ReadsMark;
 pub use update::{Returns, Updated};
-pub use weak::{AsideSnapshot, Isolation, Recheck};
+pub use weak::{AsideSnapshot, ClockBounds, Isolation, Recheck, RouterClocks};
 pub use write::EntryWrite;

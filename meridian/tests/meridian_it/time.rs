@@ -48,12 +48,14 @@ async fn commits_at_routers_with_skewed_clocks_are_in_the_order_of_real_time() {
     join_all((0..LANES).map(chain)).await;
     assert_eq!(rows(&root, "select count(*) from events").await, (LANES * TURNS).to_string());
 
-    // Without external consistency, too, a snapshot that has read nothing includes the commits of a faster clock.
-    run(&root, "alter database app reset meridian.consistency").await;
+    // Without external consistency, too, a snapshot includes the commits of a faster clock, whatever it has read first.
+    run(&root, "alter database app reset meridian.consistency; create table other (id int primary key)")
+        .await;
     let (fast, slow) = (cluster.connect("eu-west", "app").await, cluster.connect("ap-south", "app").await);
-    for id in 1..=10 {
+    let firsts = ["select 1", "select id from other where id = 1", "select count(*) from other"];
+    for (id, first) in (1..=12).zip(firsts.iter().cycle()) {
         run(&fast, &format!("insert into events values (-{id})")).await;
-        run(&slow, "begin isolation level repeatable read; select 1").await;
+        run(&slow, &format!("begin isolation level repeatable read; {first}")).await;
         assert_eq!(rows(&slow, &format!("select count(*) from events where id = -{id}")).await, "1");
         run(&slow, "commit").await;
     }

@@ -122,6 +122,8 @@ pub enum Feature {
     ReplicatedLocks,
     /// `ResolveIntent::kept`. Older cells would end the lock.
     WeakenedLocks,
+    /// Older routers do not tell what their clocks read earlier, so a snapshot would move for every commit that follows it closely.
+    EarlierClocks,
 
     /// `Changes::keeps_references`, and the data files of format 3 that result from it. Older routers could not restore them.
     BackupReferences,
@@ -191,6 +193,7 @@ impl Feature {
             Feature::AllowConnections => (ClusterVersion::V0_11, "ALLOW_CONNECTIONS false"),
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
+            Feature::EarlierClocks => (ClusterVersion::V0_11, "snapshots that keep their uncertainty"),
             Feature::WeakenedLocks => (ClusterVersion::V0_11, "row locks that become weaker"),
             Feature::AlterColumnType => {
                 (ClusterVersion::V0_2, "ALTER COLUMN TYPE and other rewrites of a table")

@@ -4,6 +4,7 @@
 
 mod physical;
 mod hybrid;
+mod leads;
 mod guard;
 mod compare;
 mod interval;
@@ -14,6 +15,7 @@ use guard::SharedGuard;
 use hybrid::HybridTime;
 pub use interval::MAX_OFFSET_SOURCE;
 use kv::{BatchReply, ClockTimestamp, Header, Reply, StoreId, Timestamp, report::CellReport};
+use leads::Leads;
 use parking_lot::Mutex;
 pub use physical::{ClockError, PhysicalClock, SystemClock};
 use std::{
@@ -37,6 +39,7 @@ const FUTURE_MAX: Duration = Duration::from_secs(5);
 pub struct Clock {
     physical: Arc<dyn PhysicalClock>,
     time: HybridTime,
+    leads: Leads,
     guard: Option<SharedGuard>,
     max_offset_ns: u64,
     role: Mutex<Role>,
@@ -102,6 +105,7 @@ impl Clock {
         Arc::new(Clock {
             physical,
             time: HybridTime::default(),
+            leads: Leads::default(),
             guard,
             max_offset_ns,
             role: Mutex::new(Role::Client),
@@ -158,10 +162,18 @@ impl Clock {
                 self.suspicion.notify_one();
                 return Err(ClockOffsetExceeded { remote, ahead_ns, bound_ns });
             }
+            self.leads.note(remote.wall_ns, wall_ns);
             self.time.forward(remote);
             Ok(())
         })
     }
+
+    /// A timestamp above all readings that are older than `age_ns`, unless the wall clock has been set back since.
+    pub fn bound_before(&self, age_ns: u64) -> Timestamp {
+        let then_ns = self.read_wall(|wall_ns, _| wall_ns).saturating_sub(age_ns);
+        Timestamp::new(then_ns + self.leads.bound_since(then_ns) + 1, 0).min(self.now().to_timestamp())
+    }
+
     /// Waits until this clock has reached `at`, which lies in the near future.
     pub async fn reach(&self, at: Timestamp) {
         if self.time.last().to_timestamp() >= at {

@@ -5,6 +5,7 @@ use crate::{Transaction, TxnError};
 use futures::future::BoxFuture;
 use kv::{Key, Timestamp};
 use std::sync::Arc;
+use tokio::time::Instant;
 
 impl Transaction {
     /// Chooses the level, before the first read and before any clone is made. A read of the past needs none.
@@ -48,12 +49,12 @@ impl Transaction {
         }
 
         let clock = &self.inner.services.clock;
-        let now = clock.now();
+        let (taken, now) = (Instant::now(), clock.now());
         let number = {
             let state = &mut *self.inner.state.lock();
             let weak = state.weak.as_mut().expect("the handle is of a weak transaction");
             let at = now.to_timestamp().max(state.read_ts).max(weak.locked_at);
-            weak.snapshots.take(weak.level, at, clock.uncertainty_limit(now).max(at))
+            weak.snapshots.take(weak.level, at, clock.uncertainty_limit(now).max(at), taken)
         };
         self.at(SnapshotView { number, since, follows: false })
     }
@@ -87,14 +88,20 @@ impl Transaction {
         }
 
         let clock = &self.inner.services.clock;
-        let now = clock.now();
+        let (taken, now) = (Instant::now(), clock.now());
         let mut state = self.inner.state.lock();
         if let Some(snapshot) = state.weak.as_mut().and_then(|weak| weak.snapshots.open())
             && snapshot.reads.is_empty()
         {
+            snapshot.taken = taken;
             snapshot.at.forward(now.to_timestamp());
             snapshot.uncertainty_limit.forward(clock.uncertainty_limit(now));
         }
+    }
+
+    /// Whether a query has taken a snapshot.
+    pub fn has_snapshot(&self) -> bool {
+        self.inner.state.lock().weak.as_mut().is_some_and(|weak| weak.snapshots.newest().is_some())
     }
 
     /// Whether a snapshot may still move, so that its statement may have to restart.
@@ -103,7 +110,7 @@ impl Transaction {
             && self.inner.state.lock().weak.as_mut().is_some_and(|weak| weak.snapshots.open().is_some())
     }
 
-    /// Fixes the open snapshot before its first rows leave: no later read of it asks for a restart.
+    /// Fixes the open snapshot before its first rows leave: no later read of it asks for a restart of its statement.
     ///
     /// # Errors
     /// `Restart`: a read has asked for one already, and the snapshot stays open.

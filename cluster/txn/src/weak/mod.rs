@@ -17,6 +17,7 @@ mod key_block;
 mod proofs;
 mod rechecks;
 mod snapshot;
+mod skew;
 mod reinserted;
 mod reading;
 mod checks;
@@ -28,6 +29,7 @@ pub(crate) use reading::Reads;
 pub use rechecks::Recheck;
 pub(crate) use rechecks::Rechecks;
 pub(crate) use renewal::renew_proofs;
+pub use skew::{ClockBounds, RouterClocks};
 pub use snapshot::AsideSnapshot;
 pub(crate) use snapshot::{KeptSnapshot, SnapshotView};
 

@@ -25,6 +25,7 @@ use kv::{
     mvcc::LockStrength,
     reply::GetReply,
     request::{Get, Scan, WaitPolicy},
+    task::TaskReply,
 };
 use std::sync::Arc;
 
@@ -226,6 +227,40 @@ impl Coordinator {
         Ok(Ok(reply))
     }
 
+    /// Sends a task again while a fixed snapshot stays below the timestamp to which uncertain values have moved the task.
+    async fn send_certain_task(
+        &self,
+        task: &ReadingTask,
+        view: View,
+        snapshot: SnapshotView,
+    ) -> Result<Option<TaskReply>, TxnError> {
+        let is_uncertain = || {
+            let mut state = self.state.lock();
+            let snapshot = state.snapshot(snapshot);
+            snapshot.at < snapshot.uncertainty_limit
+        };
+        if is_uncertain() {
+            // Beside busy writers, a task with the full uncertainty would run in vain.
+            self.narrow_fixed(snapshot).await;
+        }
+
+        for _ in 0..SENDS_MAX {
+            let was_uncertain = is_uncertain();
+            let Some(reply) = self.send_reading(task, view).await? else { return Ok(None) };
+            let at = reply.reads.read_ts;
+            let has_moved = was_uncertain && self.state.lock().snapshot(snapshot).at < at;
+            if !has_moved || self.narrow_fixed(snapshot).await.is_none() {
+                return Ok(Some(reply));
+            }
+
+            // The task does not tell which values it has met, and may have moved further than these.
+            let value_ts = at.min(self.state.lock().snapshot(snapshot).uncertainty_limit);
+            let cause = KvError::UncertainRead(UncertainRead { value_ts, local_limit: at });
+            self.pass_uncertain_fixed(snapshot, value_ts, cause).await?;
+        }
+        Err(self.too_many_refreshes())
+    }
+
     /// As `read_by_task`, once the own writes are flushed.
     /// The two repeat much of each other, so a change usually belongs in both.
     pub(crate) async fn read_snapshot_by_task(
@@ -236,7 +271,7 @@ impl Coordinator {
     ) -> Result<Option<(Findings, kv::StoreId)>, TxnError> {
         self.refuse_reinserted(task.spans.iter().map(|span| &span.start), view)?;
         self.catch_up(snapshot).await?;
-        let Some(reply) = self.send_reading(&task, view).await? else { return Ok(None) };
+        let Some(reply) = self.send_certain_task(&task, view, snapshot).await? else { return Ok(None) };
 
         let at = reply.reads.read_ts;
         let must_move = {

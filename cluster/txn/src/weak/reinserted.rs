@@ -5,7 +5,12 @@
 //! row. Ranges therefore report such keys, and later queries of their tables fail. A transaction that only inserts still commits.
 
 use super::{Basis, Isolation};
-use crate::{TxnError, coordinator::Coordinator, state::{Phase, State}, view::View};
+use crate::{
+    TxnError,
+    coordinator::Coordinator,
+    state::{Phase, State},
+    view::View,
+};
 use kv::{BatchReply, BatchRequest, Key, KvError, error::TxnRetry, key};
 
 impl State {

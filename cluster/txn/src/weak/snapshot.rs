@@ -2,15 +2,12 @@
 //!
 //! ```text
 //! open     the client has seen nothing of it: an uncertain value moves it, or restarts its statement
-//! fixed    the client has seen rows, or its statement has ended: whatever lies above it is not seen
+//! fixed    the client has seen rows, or its statement has ended: `skew` decides about an uncertain value
 //! ```
-//! A fixed snapshot has no uncertainty, so nobody can fail its reads. It may then miss a commit that was acknowledged through
-//! another router just before it was taken, by as much as the clocks really differ.
-//!
 //! Routines take new snapshots even when the client's statement can no longer restart. An uncertain value moves such a snapshot if
 //! it can, and otherwise ends its uncertainty.
 
-use super::Isolation;
+use super::{ClockBounds, Isolation};
 use crate::{
     TxnError,
     coordinator::Coordinator,
@@ -27,6 +24,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
+use tokio::time::Instant;
 
 /// How a handle reads a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +40,10 @@ pub(super) struct Snapshot {
     pub at: Timestamp,
     /// It stays over the restarts of a statement, so that they come to an end.
     pub uncertainty_limit: Timestamp,
+    /// The commits that were acknowledged before this moment belong to the snapshot.
+    pub taken: Instant,
+    /// The routers' clocks at that moment, once they have been asked.
+    pub clock_bounds: Option<ClockBounds>,
     pub is_fixed: bool,
     /// A read has failed because it could not move. The error may still be on its way behind rows.
     pub failure: Option<TxnError>,
@@ -65,6 +67,8 @@ pub(super) struct Snapshots {
     taken: u64,
     /// The `since` of the last statement.
     since: Timestamp,
+    /// See `Transaction::keep_uncertainty`.
+    pub keeps_uncertainty: bool,
     /// See `Transaction::forbid_restart`.
     pub is_restart_forbidden: bool,
     /// The limit of the moment at which uncertainty first restarted the client's statement. It covers every commit from before that
@@ -98,7 +102,13 @@ impl Snapshots {
     }
 
     /// The number of the snapshot for a query that begins now.
-    pub fn take(&mut self, level: Isolation, at: Timestamp, uncertainty_limit: Timestamp) -> u64 {
+    pub fn take(
+        &mut self,
+        level: Isolation,
+        at: Timestamp,
+        uncertainty_limit: Timestamp,
+        taken: Instant,
+    ) -> u64 {
         if self.newest().is_some_and(|newest| !newest.is_fixed || level == Isolation::RepeatableRead) {
             return self.newest;
         }
@@ -108,7 +118,17 @@ impl Snapshots {
         self.newest = self.taken;
         let uncertainty_limit = self.restart_limit.map_or(uncertainty_limit, |limit| limit.max(at));
         let reads = SpanSet::new(READ_SPANS_BYTES_MAX);
-        let snapshot = Snapshot { at, uncertainty_limit, is_fixed: false, failure: None, reads, reinserted_in: BTreeSet::new(), handles: 0 };
+        let snapshot = Snapshot {
+            at,
+            uncertainty_limit,
+            taken,
+            clock_bounds: None,
+            is_fixed: false,
+            failure: None,
+            reads,
+            reinserted_in: BTreeSet::new(),
+            handles: 0,
+        };
         self.all.insert(self.newest, snapshot);
         self.newest
     }
@@ -122,11 +142,14 @@ impl State {
 
     /// Makes a batch read the snapshot, and returns its timestamp.
     pub(crate) fn aim_at(&mut self, view: SnapshotView, header: &mut Header) -> Timestamp {
+        let keeps_uncertainty = self.weak.as_ref().is_some_and(|weak| weak.snapshots.keeps_uncertainty);
         let snapshot = self.snapshot(view);
+        let is_certain = snapshot.is_fixed && !keeps_uncertainty;
         if let Some(txn) = &mut header.txn {
             txn.read_ts = snapshot.at;
             txn.write_ts.forward(snapshot.at);
-            txn.uncertainty_limit = if snapshot.is_fixed { snapshot.at } else { snapshot.uncertainty_limit };
+            txn.uncertainty_limit =
+                if is_certain { snapshot.at } else { snapshot.uncertainty_limit.max(snapshot.at) };
         }
         snapshot.at
     }
@@ -171,7 +194,7 @@ impl Drop for KeptSnapshot {
 
 impl Coordinator {
     /// Moves a snapshot up to `at` if what was read of it is the same there, and says whether it is there now.
-    async fn try_to_move(&self, view: SnapshotView, at: Timestamp) -> Result<bool, TxnError> {
+    pub(super) async fn try_to_move(&self, view: SnapshotView, at: Timestamp) -> Result<bool, TxnError> {
         let _alone = self.read_gate.write().await;
         let refreshes: Vec<_> = {
             let mut state = self.state.lock();
@@ -224,7 +247,7 @@ impl Coordinator {
         cause: KvError,
     ) -> Result<(), TxnError> {
         if self.state.lock().snapshot(view).is_fixed {
-            return Ok(());
+            return self.pass_uncertain_fixed(view, value_ts, cause).await;
         }
 
         // Beside busy writers, a move to the value alone would meet the next one.
@@ -252,7 +275,10 @@ impl Coordinator {
         let mut state = self.state.lock();
         let snapshots = &mut state.weak.as_mut().expect("only a weak transaction has snapshots").snapshots;
         let snapshot = snapshots.all.get_mut(&view.number).expect("a handle keeps its snapshot");
-        if snapshot.is_fixed || snapshots.is_restart_forbidden {
+        if snapshot.is_fixed {
+            return Ok(()); // it was fixed meanwhile, and the next read meets the value again
+        }
+        if snapshots.is_restart_forbidden {
             snapshot.uncertainty_limit = snapshot.at;
             return Ok(());
         }

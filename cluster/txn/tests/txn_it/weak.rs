@@ -7,14 +7,18 @@ use crate::{
     presence::{begin, parent, with_parent},
     row,
 };
+use futures::future::BoxFuture;
 use kv::{
     Request, Span, Timestamp,
     mvcc::LockStrength,
     request::{AdminTransferLease, WaitPolicy},
     transaction::LOCK_AGAIN_INTERVAL_MS,
 };
-use std::sync::atomic::{AtomicBool, Ordering};
-use txn::{Db, Hold, Isolation, ScanOptions, Transaction, TxnError};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+use txn::{ClockBounds, Db, Hold, Isolation, RouterClocks, ScanOptions, Transaction, TxnError};
 
 /// Begins a statement, and gives the handle with which it reads.
 pub fn statement(txn: &Transaction) -> Transaction {
@@ -263,5 +267,43 @@ async fn a_snapshot_is_not_read_where_a_reinserted_key_hides_its_row() {
         assert!(matches!(statement(&txn).get(parent()).await, Err(TxnError::SnapshotTooOld { .. })));
         txn.rollback().await;
         db.put(parent(), bytes(0)).await.unwrap();
+    }
+}
+
+struct GivenClocks(ClockBounds);
+
+impl RouterClocks for GivenClocks {
+    fn bounds_at(&self, _: tokio::time::Instant) -> BoxFuture<'_, ClockBounds> {
+        Box::pin(std::future::ready(self.0))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fixed_snapshot_follows_the_commits_that_the_clocks_of_the_routers_had_reached() {
+    let cells = Cells::start(&[16], 250_000_000).await;
+    let db = cells.db();
+
+    // Each case gives the rows that are written, whether the lower and the upper bound cover them, and the value that is then read.
+    for (written, covers, expected) in [
+        (&[2][..], [false, false], Some(0)),
+        (&[2], [false, true], Some(1)),
+        (&[1, 2], [false, true], Some(0)),
+        (&[1, 2], [true, true], None),
+    ] {
+        for n in [1, 2] {
+            db.put(row(16, n), bytes(0)).await.unwrap();
+        }
+        widen_uncertainty(&db, row(16, 3)).await;
+        let txn = begin(&db).with_isolation(Isolation::RepeatableRead);
+        statement(&txn).get(row(16, 1)).await.unwrap();
+        for n in written {
+            db.put(row(16, *n), bytes(1)).await.unwrap();
+        }
+
+        let [lower, upper] = covers
+            .map(|is_covered| if is_covered { db.clock().now().to_timestamp() } else { Timestamp::ZERO });
+        txn.keep_uncertainty(&Arc::new(GivenClocks(ClockBounds { lower, upper })));
+        let read = statement(&txn).get(row(16, 2)).await;
+        assert_eq!(read.ok().flatten(), expected.map(bytes), "{written:?} {covers:?}");
     }
 }

@@ -140,7 +140,7 @@ pub async fn tell_one(lease: &Lease, member: Member, question: &Question) {
     }
 }
 
-async fn relayed(lease: &Lease, member: Member, question: &Question) -> Option<Answer> {
+pub(super) async fn relayed(lease: &Lease, member: Member, question: &Question) -> Option<Answer> {
     let answer = lease.routers.get()?.ask(member.router_id, question.encode_to_vec().into()).await?;
     Answer::decode(answer).ok().filter(|answer| answer.incarnation == member.incarnation)
 }

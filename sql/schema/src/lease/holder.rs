@@ -500,6 +500,7 @@ impl Lease {
             clock,
             has_prepared: *has_prepared,
             last_write,
+            earlier_clock: question.clock_age_ns.map(|age_ns| self.db.clock().bound_before(age_ns)),
         }
     }
 }

@@ -125,6 +125,9 @@ pub struct Question {
     /// The numbers of the router's lockers that have got the lock for which they wait.
     #[prost(uint64, repeated, tag = 361)]
     pub served: Vec<u64>,
+    /// Asks for `Answer::earlier_clock`.
+    #[prost(uint64, optional, tag = 1500)]
+    pub clock_age_ns: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -146,4 +149,7 @@ pub struct Answer {
     /// For a question with a fence: no writer of its objects that has ended has committed above this. Older routers do not say.
     #[prost(message, optional, tag = 5)]
     pub last_write: Option<Timestamp>,
+    /// Lies above the router's clock readings that are older than `Question::clock_age_ns`. Routers before 0.11 do not say.
+    #[prost(message, optional, tag = 1500)]
+    pub earlier_clock: Option<Timestamp>,
 }

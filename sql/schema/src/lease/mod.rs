@@ -14,6 +14,7 @@
 //! holder       keeps this router's lease, and answers
 //! prepared     the uses of prepared transactions
 //! ask          asks every router of the roster
+//! clocks       asks them what their clocks read when a snapshot was taken
 //! waiter       tells for whom a change waits, and breaks deadlocks
 //! uses         what one transaction holds
 //! locker       takes and gives up the locks of one session
@@ -36,6 +37,7 @@ mod mailbox;
 mod holder;
 pub(crate) mod prepared;
 pub(crate) mod ask;
+mod clocks;
 mod waiter;
 mod uses;
 mod locker;

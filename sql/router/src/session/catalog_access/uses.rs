@@ -103,8 +103,13 @@ impl Session {
     ) -> SqlResult<()> {
         self.txn.not_before.forward(since);
         self.txn.reading.since = since;
+        if self.may_take_block_snapshot() {
+            Box::pin(self.prepare_block_snapshot()).await;
+        }
+
         let txn = self.transaction();
         txn.set_catalog_version(snapshot.version);
+        self.keep_uncertainty(&txn, snapshot);
         if txn.read_ts() < since {
             self.services.db.clock().reach(since).await;
             Box::pin(txn.refresh("the schema has changed since the transaction began"))

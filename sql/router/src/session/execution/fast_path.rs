@@ -38,9 +38,6 @@ impl Session {
         let is_query = matches!(compiled.kind, CompiledKind::Query(_));
         self.shared.read_only.store(self.txn.read_only, Ordering::Relaxed);
         self.check_read_only(&compiled.plan)?;
-        if self.fixes_unread_snapshot(&compiled.plan) {
-            Box::pin(self.pass_acknowledged_commits()).await;
-        }
         let inherited = self.begin_guarding(&compiled.plan, bound);
         if !matches!(shortcut.work, Work::Operators) {
             self.track_reads(&compiled.plan, &bound.params)?;

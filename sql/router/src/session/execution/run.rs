@@ -452,9 +452,6 @@ impl Session {
             self.warn_of_key(&catalog, explained);
         }
         self.read_past(time, &compiled.plan, &catalog).await?;
-        if self.fixes_unread_snapshot(&compiled.plan) {
-            Box::pin(self.pass_acknowledged_commits()).await;
-        }
         self.shared.read_only.store(self.txn.read_only, std::sync::atomic::Ordering::Relaxed);
         // `use_plan` holds these tables too. Notices do not depend on this earlier call.
         if self.txn.schema.has_changes() && !matches!(compiled.kind, CompiledKind::Other) {

@@ -12,8 +12,10 @@ use kv::Timestamp;
 use planner::parse::ddl::IsolationLevel;
 use planner::plan::{Plan, PlanKind, Rel};
 use schema::{Publisher, Use};
+use tables::compiled::{CompiledKind, Reader};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::host::Host;
+use tables::snapshot::CatalogSnapshot;
 use txn::{Isolation, Transaction};
 
 /// The names of the two settings.
@@ -46,6 +48,8 @@ pub(crate) struct Reading {
     pub is_deferred: bool,
     /// Such a transaction has waited for the end of its uncertainty.
     pub has_safe_snapshot: bool,
+    /// The snapshot of the block lies above all commits that were acknowledged before its first query.
+    pub has_passed_commits: bool,
 }
 
 impl Settings {
@@ -139,23 +143,41 @@ impl Session {
         }
     }
 
-    /// Whether `plan` would fix the snapshot of a whole block without reading a table. No uncertain value could then move that
-    /// snapshot above the commits that routers with faster clocks have acknowledged.
-    pub(crate) fn fixes_unread_snapshot(&self, plan: &Plan) -> bool {
-        self.txn.txn.is_none()
-            && self.txn.block == Block::Explicit
+    /// Whether a REPEATABLE READ block has no snapshot yet, and clocks may differ.
+    pub(crate) fn may_take_block_snapshot(&self) -> bool {
+        self.txn.block == Block::Explicit
+            && self.txn.txn.as_ref().is_none_or(|txn| txn.is_weak() && !txn.has_snapshot())
             && self.txn.as_of.is_none()
-            && matches!(plan.kind, PlanKind::Query(_))
-            && plan.versions.is_empty()
-            && !plan.calls.has_routines()
             && self.services.db.clock().max_offset_ns() > 0
             && self.isolation() == Isolation::RepeatableRead
     }
 
-    /// Moves the clock above all commits that any router has acknowledged.
-    pub(crate) async fn pass_acknowledged_commits(&self) {
-        if let Some(lease) = self.services.catalog.lease() {
+    /// Moves the clock above all commits that any router has acknowledged, if the block looks like a report or begins without a read.
+    /// That costs a round trip, but no uncertain value can then fail or move its snapshot. Other blocks ask only if they meet one.
+    pub(crate) async fn prepare_block_snapshot(&mut self) {
+        let is_worthwhile = self.txn.read_only
+            || self.ran.as_ref().is_some_and(|planned| match &planned.compiled.kind {
+                CompiledKind::Query(Reader::Runner) | CompiledKind::CopyTo(_) => {
+                    planned.compiled.plan.read_only
+                }
+                CompiledKind::Query(Reader::Pipeline(_)) => self.txn.uses.held().is_empty(),
+                _ => false,
+            });
+        if is_worthwhile && let Some(lease) = self.services.catalog.lease() {
             Publisher::new(lease.clone()).after_acknowledged_commits().await;
+        }
+        self.txn.reading.has_passed_commits = is_worthwhile;
+    }
+
+    /// Lets the snapshots of `txn` find the commits of faster clocks in their later reads, unless they lie above these already.
+    pub(crate) fn keep_uncertainty(&self, txn: &Transaction, catalog: &CatalogSnapshot) {
+        if txn.is_weak()
+            && !self.txn.reading.has_passed_commits
+            && self.services.db.clock().max_offset_ns() > 0
+            && catalog.cluster_version.allows(catalog::Feature::EarlierClocks)
+            && let Some(lease) = self.services.catalog.lease()
+        {
+            txn.keep_uncertainty(lease);
         }
     }
 

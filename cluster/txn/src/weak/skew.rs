@@ -1,0 +1,98 @@
+//! Keeps a fixed snapshot from missing the commits that a router with a faster clock had acknowledged before it was taken.
+//!
+//! A fixed snapshot keeps its uncertainty interval. But its statements cannot restart, and most values in that interval are from
+//! later commits, which it must not see. At the first such value it therefore asks the routers what their clocks read when it was
+//! taken. Messages take time, so the answer has two bounds:
+//!
+//! ```text
+//!   snapshot                       lower                     upper
+//! -----|-- a clock was this far ahead --|-- one may have been --|-- committed after the snapshot was taken -->
+//! ```
+//! The snapshot ignores the values above the upper bound. For the others it moves up, unless rows that it has read have changed.
+//! If they have, REPEATABLE READ fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree leave
+//! no room below the lower bound, so they fail nobody.
+
+use super::{Isolation, SnapshotView};
+use crate::{Transaction, TxnError, coordinator::Coordinator};
+use futures::future::BoxFuture;
+use kv::{KvError, Timestamp};
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Bounds of the reading that the fastest clock of all routers had at some moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockBounds {
+    pub lower: Timestamp,
+    pub upper: Timestamp,
+}
+
+impl ClockBounds {
+    pub const UNKNOWN: ClockBounds = ClockBounds { lower: Timestamp::ZERO, upper: Timestamp::MAX };
+}
+
+/// Reaches all processes that acknowledge commits to clients.
+pub trait RouterClocks: Send + Sync {
+    fn bounds_at(&self, moment: Instant) -> BoxFuture<'_, ClockBounds>;
+}
+
+impl Transaction {
+    /// Lets the snapshots keep their uncertainty once they are fixed. Without this call they may miss a commit of a faster clock.
+    pub fn keep_uncertainty<C: RouterClocks + 'static>(&self, clocks: &Arc<C>) {
+        if self.is_weak() && self.inner.router_clocks.get().is_none() {
+            let _ = self.inner.router_clocks.set(clocks.clone());
+            self.inner.state.lock().weak.iter_mut().for_each(|weak| weak.snapshots.keeps_uncertainty = true);
+        }
+    }
+}
+
+impl Coordinator {
+    /// Ends the uncertainty of a snapshot at the upper bound. `None`: it is open, or keeps no uncertainty.
+    pub(super) async fn narrow_fixed(&self, view: SnapshotView) -> Option<ClockBounds> {
+        let clocks = self.router_clocks.get()?;
+        let taken = {
+            let mut state = self.state.lock();
+            let snapshot = state.snapshot(view);
+            if snapshot.clock_bounds.is_some() || !snapshot.is_fixed {
+                return snapshot.clock_bounds;
+            }
+            snapshot.taken
+        };
+        let bounds = clocks.bounds_at(taken).await;
+
+        let mut state = self.state.lock();
+        let snapshot = state.snapshot(view);
+        snapshot.uncertainty_limit = snapshot.uncertainty_limit.min(bounds.upper);
+        Some(*snapshot.clock_bounds.get_or_insert(bounds))
+    }
+
+    /// As `pass_uncertain`, for a fixed snapshot.
+    ///
+    /// # Errors
+    /// `SnapshotTooOld` with `cause`.
+    pub(super) async fn pass_uncertain_fixed(
+        &self,
+        view: SnapshotView,
+        value_ts: Timestamp,
+        cause: KvError,
+    ) -> Result<(), TxnError> {
+        let Some(bounds) = self.narrow_fixed(view).await else { return Ok(()) };
+        let limit = self.state.lock().snapshot(view).uncertainty_limit;
+        if value_ts > limit {
+            return Ok(());
+        }
+
+        self.services.clock.reach(limit).await;
+        if self.try_to_move(view, limit).await? {
+            return Ok(());
+        }
+
+        let mut state = self.state.lock();
+        let required =
+            if state.isolation() == Isolation::RepeatableRead { bounds.lower } else { Timestamp::ZERO };
+        if value_ts <= required {
+            return Err(TxnError::SnapshotTooOld { source: cause });
+        }
+        state.snapshot(view).uncertainty_limit = limit.min(required);
+        Ok(())
+    }
+}
