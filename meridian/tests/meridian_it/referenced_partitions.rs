@@ -46,6 +46,8 @@ async fn children_keep_their_parents_among_partitions() {
         a_new_key_waits_for_the_writers_of_partitions(&scene).await;
         racing_sessions_leave_no_orphan(&scene, level).await;
     }
+    let scene = Scene::new(&demo, "detached", "with isolation 'read committed'", TABLES).await;
+    a_concurrent_detach_blocks_nobody_while_it_waits(&scene).await;
     partitions_in_other_regions_are_asked(&demo).await;
     a_restricted_database_looks_at_each_partition(&demo).await;
 }
@@ -86,6 +88,17 @@ async fn a_new_child_and_a_detach_take_turns(s: &Scene) {
     run(&s.one, "alter table t attach partition low for values from (0) to (2)").await;
     run(&s.two, child).await;
     refused(&s.watcher, "delete from low", "23503", "pin").await;
+}
+
+async fn a_concurrent_detach_blocks_nobody_while_it_waits(s: &Scene) {
+    refill(s).await;
+    run(&s.one, "begin; select from t").await;
+    tokio::join!(run(&s.two, "alter table t detach partition low concurrently"), async {
+        s.until_second_waits().await;
+        run(&s.watcher, "insert into pin values (2)").await;
+        run(&s.one, "insert into pin values (2); commit").await;
+    });
+    refused(&s.watcher, "insert into pin values (1)", "23503", "pin").await;
 }
 
 async fn a_new_key_waits_for_the_writers_of_partitions(s: &Scene) {

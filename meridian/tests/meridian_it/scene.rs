@@ -24,10 +24,14 @@ impl Scene {
         Scene { one, two, watcher: session(demo, 2, database).await.0, second_pid }
     }
 
-    /// Commits the first session once the second one waits.
-    pub async fn commit_when_waited_for(&self) {
+    pub async fn until_second_waits(&self) {
         let waits = format!("select cardinality(pg_blocking_pids({})) > 0", self.second_pid);
         until(&self.watcher, &waits, "t").await;
+    }
+
+    /// Commits the first session once the second one waits.
+    pub async fn commit_when_waited_for(&self) {
+        self.until_second_waits().await;
         run(&self.one, "commit").await;
     }
 }

@@ -80,6 +80,9 @@ impl Session {
         }
         let _eviction = Box::pin(self.vacate_database(catalog, ddl)).await?;
 
+        if matches!(ddl, Ddl::AlterPartition(_)) {
+            Box::pin(self.wait_before_detach(catalog, ddl)).await?;
+        }
         let emptied = if matches!(ddl, Ddl::Truncate { .. }) {
             Box::pin(self.use_truncated(catalog, ddl, mode)).await?
         } else {

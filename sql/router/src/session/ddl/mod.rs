@@ -3,6 +3,7 @@
 mod access;
 pub(super) mod copies;
 mod database_sessions;
+mod detach;
 mod editing;
 mod truncate;
 mod pg_cron;
