@@ -33,6 +33,13 @@ async fn a_new_child_waits_only_for_readers_of_the_parent(s: Scene) {
     let create = "create table high () inherits (t); insert into high values (25)";
     tokio::join!(run(&s.two, create), s.commit_when_waited_for());
     assert_eq!(rows(&s.watcher, PLACES).await, "t|0\nlow|1\nlow|2\nmid|15\nhigh|25");
+
+    for client in [&s.one, &s.two] {
+        run(client, "begin isolation level read committed; select from t").await;
+    }
+    run(&s.one, "create table first () inherits (t); insert into first values (35); commit").await;
+    run(&s.two, "create table second () inherits (t)").await;
+    assert_eq!(rows(&s.two, "select max(id) from t; commit").await, "35");
 }
 
 async fn a_prepared_statement_follows_the_children(s: Scene) {

@@ -33,6 +33,8 @@ struct Registered {
     number: u64,
     /// A commit has been sent, and its outcome is not known.
     is_in_doubt: bool,
+    /// It may hold a use of `Access::Children`.
+    has_read_children: bool,
 }
 
 impl Uses {
@@ -54,8 +56,11 @@ impl Uses {
             term: term.clone(),
             number: registry.begin(pid),
             is_in_doubt: false,
+            has_read_children: false,
         };
-        let number = self.0.get_or_insert_with(register).number;
+        let registered = self.0.get_or_insert_with(register);
+        registered.has_read_children |= uses.iter().any(|used| used.access() == Access::Children);
+        let number = registered.number;
         if registry.is_fenced(number, uses) {
             return Entered::Fenced;
         }
@@ -137,6 +142,18 @@ impl Uses {
         if let Some(Registered { lease, number, .. }) = &self.0 {
             lease.state.lock().registry.release(*number, used);
         }
+    }
+
+    pub fn has_read_children(&self) -> bool {
+        self.0.as_ref().is_some_and(|own| own.has_read_children)
+    }
+
+    /// Ends the uses by which new children of a parent wait for the transaction.
+    pub fn release_children(&mut self) {
+        for used in self.held().into_iter().filter(|used| used.access() == Access::Children) {
+            self.release(used);
+        }
+        self.0.iter_mut().for_each(|own| own.has_read_children = false);
     }
 
     /// The transaction writes nothing and never reads above `limit`, so changes need not wait for it after that time.

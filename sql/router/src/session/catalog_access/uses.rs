@@ -2,12 +2,14 @@
 
 use crate::session::Session;
 use crate::session::ddl::rewrite::reach;
+use crate::session::plans::prepared::{Portal, PortalState};
 use planner::plan::AccessObject;
 use planner::{Plan, PlanKind, policy};
 use schema::{Entered, Use};
 use std::sync::Arc;
 use tables::error::SqlResult;
 use tables::snapshot::{CatalogSnapshot, Object};
+use txn::Isolation;
 
 impl Session {
     /// Call it before the plan reads or writes anything.
@@ -73,6 +75,19 @@ impl Session {
             self.txn.reading.since.forward(altered);
         }
         Ok(())
+    }
+
+    /// Lets others add children to the parents that a finished statement has read. READ COMMITTED need not repeat its reads, and its
+    /// next statement finds the new children. A cursor still reads by its old plan.
+    pub(crate) fn release_children(&mut self) {
+        let is_open = |portal: &Portal| !portal.is_held() && matches!(portal.state, PortalState::Ready | PortalState::Suspended(_));
+        if self.txn.uses.has_read_children()
+            && self.isolation() == Isolation::ReadCommitted
+            && !self.txn.schema.has_changes()
+            && !self.portals.values().any(is_open)
+        {
+            self.txn.uses.release_children();
+        }
     }
 
     pub(crate) async fn enter(&mut self, uses: &[Use], snapshot: &CatalogSnapshot) -> SqlResult<()> {

@@ -124,6 +124,9 @@ impl Session {
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.postponed.end_statement(wire, self.txn.txn.as_ref().filter(|_| result.is_ok()));
         self.fix_snapshot();
+        if matches!(result, Ok(None)) {
+            self.release_children();
+        }
 
         self.follow_asked_read_only();
         self.txn.opening = None;
