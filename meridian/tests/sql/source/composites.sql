@@ -149,3 +149,8 @@ SELECT * FROM bare;
 DROP TYPE point2;
 DROP TYPE point2 CASCADE;
 SELECT * FROM box1 ORDER BY id;
+CREATE TYPE measure AS (amount int, unit text);
+CREATE VIEW half AS SELECT (('(3,m)'::measure).amount / 2)::numeric AS amount;
+ALTER TYPE measure ALTER ATTRIBUTE amount TYPE numeric;
+ALTER TYPE measure ALTER ATTRIBUTE unit TYPE varchar;
+SELECT * FROM half;

@@ -97,6 +97,18 @@ impl<'a> Attribute<'a> {
         Ok(found)
     }
 
+    /// # Errors
+    /// 0A000: a view reads it, and would compute something else from another type.
+    pub fn check_new_type(&self, edit: &Editor<'_>) -> SqlResult<()> {
+        let is_view = |id: u32| edit.snapshot().table(id).is_some_and(|table| table.descriptor.view.is_some());
+        let mut readers = self.readers(edit)?.into_iter();
+        let Some((_, _, view)) = readers.find(|(id, part, _)| *part == Part::Whole && is_view(*id)) else {
+            return Ok(());
+        };
+        Err(SqlError::unsupported("cannot alter type of a column used by a view or rule")
+            .with_detail(format!("rule _RETURN on {view} depends on column \"{}\"", self.name)))
+    }
+
     /// Drops, under CASCADE, what reads it, whoever owns that.
     ///
     /// # Errors

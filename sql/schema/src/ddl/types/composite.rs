@@ -71,8 +71,12 @@ pub async fn alter(
     }
 
     for (action, users) in actions {
-        if let AlterTable::DropColumn { name, .. } = action {
-            Box::pin(Attribute { ty: TypeId(id), name }.release(edit, *users)).await?;
+        match action {
+            AlterTable::DropColumn { name, .. } => {
+                Box::pin(Attribute { ty: TypeId(id), name }.release(edit, *users)).await?;
+            }
+            AlterTable::AlterColumnType { name, .. } => Attribute { ty: TypeId(id), name }.check_new_type(edit)?,
+            _ => {}
         }
     }
     let followers = match actions {

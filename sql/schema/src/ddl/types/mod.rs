@@ -8,7 +8,7 @@
 //! texts        the walk over all SQL that tables, views and domains keep as text
 //! literals     settles those that a statement could not settle before it ran
 //! followers    the texts that a change of attributes rewrites
-//! attributes   what reads an attribute that is renamed or dropped
+//! attributes   what reads an attribute that is renamed, retyped or dropped
 //! domain       CREATE and ALTER DOMAIN
 //! typed_table  tables whose columns are the attributes of a type
 //! composite    CREATE TYPE AS, and ALTER TYPE of attributes
