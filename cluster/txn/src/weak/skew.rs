@@ -19,7 +19,7 @@ use kv::{KvError, Timestamp};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Bounds of the reading that the fastest clock of all routers had at some moment.
+/// Bounds of the highest timestamp up to which any router could have acknowledged commits at some moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockBounds {
     pub lower: Timestamp,

@@ -42,6 +42,9 @@ async fn bounds_of(lease: &Lease, member: Member, moment: Instant) -> Option<Clo
         ask::relayed(lease, member, &question).await?
     };
 
-    let upper = answer.earlier_clock?;
-    Some(ClockBounds { lower: upper.saturating_sub_ns(sent.elapsed().as_nanos() as u64 + 1), upper })
+    // The clock of a router that has acknowledged nothing lately does not matter.
+    let clock = answer.earlier_clock?;
+    let upper = clock.min(Timestamp::new(answer.acknowledged_ns, 0));
+    let lower = clock.saturating_sub_ns(sent.elapsed().as_nanos() as u64 + 1).min(upper);
+    Some(ClockBounds { lower, upper })
 }

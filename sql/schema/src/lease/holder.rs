@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use runtime::beat;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
 use tables::activity::{Backend, Survey};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -109,6 +110,8 @@ pub struct Lease {
     behind: Notify,
     /// Held while the rows of the lease are written.
     writing: AsyncMutex<()>,
+    /// A wall time above all commits that this router, or an earlier process of it, has acknowledged to clients.
+    acknowledged_ns: AtomicU64,
 }
 
 /// The version to promise for a catalog; `None` once routers join the roster instead.
@@ -127,6 +130,7 @@ impl Lease {
     pub fn new(db: Db, cache: Arc<CatalogCache>, router_id: u64) -> Arc<Lease> {
         Arc::new(Lease {
             me: Member { router_id, incarnation: db.entropy().below(u64::MAX) },
+            acknowledged_ns: AtomicU64::new(db.clock().now().wall_ns),
             db,
             cache,
             routers: OnceLock::new(),
@@ -140,6 +144,11 @@ impl Lease {
     /// Without this, all questions go through mailboxes.
     pub fn connect(&self, routers: Arc<dyn Routers>) {
         self.routers.get_or_init(|| routers);
+    }
+
+    /// Call it before a client hears of a commit at `at`.
+    pub fn note_acknowledged(&self, at: Timestamp) {
+        self.acknowledged_ns.fetch_max(at.wall_ns + 1, SeqCst);
     }
 
     pub(crate) fn now(&self) -> Timestamp {
@@ -501,6 +510,7 @@ impl Lease {
             has_prepared: *has_prepared,
             last_write,
             earlier_clock: question.clock_age_ns.map(|age_ns| self.db.clock().bound_before(age_ns)),
+            acknowledged_ns: self.acknowledged_ns.load(SeqCst),
         }
     }
 }

@@ -152,4 +152,7 @@ pub struct Answer {
     /// Lies above the router's clock readings that are older than `Question::clock_age_ns`. Routers before 0.11 do not say.
     #[prost(message, optional, tag = 1500)]
     pub earlier_clock: Option<Timestamp>,
+    /// With `earlier_clock`: a wall time above all commits that the router has acknowledged until now.
+    #[prost(uint64, tag = 1501)]
+    pub acknowledged_ns: u64,
 }

@@ -64,12 +64,20 @@ impl Session {
     /// Notes the commit of a transaction that has written. The statements of one query string are one transaction, so a client
     /// easily mistakes the timestamp of the previous commit for that of this one.
     pub(crate) fn note_own_commit(&mut self, at: Timestamp) {
-        self.shared.note_commit(at);
+        self.note_acknowledged(at);
         if self.shared.settings.lock().has_read_commit_timestamp {
             let text =
                 "the result of meridian_commit_timestamp() does not cover the writes of its own transaction";
             let hint = "Call it after COMMIT, or in a separate query.";
             self.notice(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
+        }
+    }
+
+    /// Notes a commit of which the client is about to hear.
+    fn note_acknowledged(&self, at: Timestamp) {
+        self.shared.note_commit(at);
+        if let Some(lease) = self.services.catalog.lease() {
+            lease.note_acknowledged(at);
         }
     }
 
@@ -122,7 +130,7 @@ impl Session {
     /// clock has reached that commit.
     pub(crate) async fn acknowledge_present(&self, is_external: bool) {
         let at = self.shared.clock.now().to_timestamp();
-        self.shared.note_commit(at);
+        self.note_acknowledged(at);
         if is_external {
             self.shared.clock.outwait(at).await;
         }
