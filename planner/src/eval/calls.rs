@@ -129,6 +129,8 @@ pub fn mentions_waiting_function(sql: &str) -> bool {
 pub enum Wait {
     /// Allocates a block of this sequence's values, or carries out a `setval`.
     Sequence(u32),
+    /// Registers the transaction as a user of this sequence, before an operator allocates values by itself.
+    SequenceUse(u32),
     Sleep {
         micros: u64,
     },

@@ -6,6 +6,7 @@ use crate::scope::Scope;
 use datum::{Datum, Function};
 use futures::{StreamExt, TryStreamExt};
 use planner::Scalar;
+use planner::calls::{Wait, Wanted};
 use planner::rules::{is_volatile, used_by};
 use std::sync::Arc;
 
@@ -17,10 +18,16 @@ pub(crate) fn with_values_for(input: RowStream, exprs: &[Scalar], scope: &Scope)
         return input;
     }
 
-    let source = scope.run.ctx.source.clone();
+    let (scope, mut is_used) = (scope.clone(), false);
     let batches = input.and_then(move |batch| {
-        let (source, calls) = (source.clone(), calls.clone());
+        let (scope, calls, is_first) = (scope.clone(), calls.clone(), !std::mem::replace(&mut is_used, true));
         async move {
+            if is_first {
+                for &(_, id) in calls.iter() {
+                    scope.ask(Wanted::Wait(Wait::SequenceUse(id))).await?;
+                }
+            }
+            let source = &scope.run.ctx.source;
             source.draw(&calls, batch.len()).await.map_err(|error| ExecError::Source(error.into()))?;
             Ok(batch)
         }

@@ -326,17 +326,28 @@ impl Session {
         }
         Ok(())
     }
-    /// Gives a sequence a block of values.
+
+    /// Call it before values are allocated. Counters move and restart while nobody uses them, and a plan does not list the sequences
+    /// that its functions name.
     ///
     /// # Errors
-    /// 2200H at the limit of the sequence; 40001, which asks for another attempt, if it has changed.
-    pub(crate) async fn fetch_block(&mut self, id: u32) -> SqlResult<()> {
-        // Counters move and restart while nobody uses them, and a plan does not list a sequence whose name it computes.
+    /// 55P03, 40P01; 40001, which asks for another attempt, if the sequence has changed.
+    pub(crate) async fn use_sequence(&mut self, id: u32) -> SqlResult<()> {
         let (catalog, used) = (self.shared.catalog(), schema::Use::read(id));
         if !self.txn.schema.has_changed(id) && !self.txn.uses.held().contains(&used) {
             Box::pin(self.enter(&[used], &catalog.snapshot)).await?;
         }
+        Ok(())
+    }
 
+    /// Gives a sequence a block of values.
+    ///
+    /// # Errors
+    /// 2200H at the limit of the sequence; as `use_sequence`.
+    pub(crate) async fn fetch_block(&mut self, id: u32) -> SqlResult<()> {
+        self.use_sequence(id).await?;
+
+        let catalog = self.shared.catalog();
         let sequence = catalog.snapshot.sequence(id).map(|s| s.1.clone());
         let sequence = sequence
             .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_TABLE, "the sequence does not exist"))?;

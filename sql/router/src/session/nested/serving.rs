@@ -193,6 +193,7 @@ impl Session {
                 self.shared.sequences.lock().expect_rows(expected_rows);
                 self.fetch_block(id).await
             }
+            Wait::SequenceUse(id) => self.use_sequence(id).await,
             Wait::Sleep { micros } => {
                 tokio::time::sleep(Duration::from_micros(micros)).await;
                 Ok(())
