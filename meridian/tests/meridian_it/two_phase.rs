@@ -82,6 +82,9 @@ async fn schema_changes_wait(a: &Client, b: &Client) {
     for sql in ["drop table t", "alter table t add w int", "create index on t (v, id)", "lock table t"] {
         waits(b, sql).await;
     }
+    run(b, "set lock_timeout = 100").await;
+    refused(b, "create index concurrently on t (v, id)", "55P03", "lock").await;
+    run(b, "reset lock_timeout").await;
     run(b, "alter table sums add w int").await;
 
     let commit = async {

@@ -490,6 +490,7 @@ impl Lease {
         let clock = self.db.clock().now();
         let mut users = registry.users(question, except, clock.to_timestamp());
         users.iter_mut().for_each(|user| user.router_id = self.me.router_id);
+        users.extend(registry.awaited_prepared(question, clock.to_timestamp()));
 
         if let Some(fence) = question.fence.filter(|fence| users.is_empty() || !fence.only_if_unused) {
             registry.raise(fence, &question.uses);

@@ -130,6 +130,13 @@ pub struct Question {
     pub clock_age_ns: Option<u64>,
 }
 
+impl Question {
+    /// Whether a step of a job may be waiting for the users that it finds.
+    pub fn is_of_step(&self) -> bool {
+        self.version != 0 || self.is_for_job
+    }
+}
+
 #[derive(Clone, PartialEq, Message)]
 pub struct Answer {
     /// A restarted router cannot answer for the process before it.

@@ -124,10 +124,11 @@ pub async fn users(lease: &Lease, question: &Question) -> SqlResult<Vec<User>> {
     }
 
     let progress = lease.db.progress_of_all(&entries).await?;
-    Ok(users
-        .into_iter()
-        .zip(progress)
-        .filter(|(_, at)| *at != Progress::Ended)
-        .map(|(user, _)| user)
-        .collect())
+    let open = users.into_iter().zip(progress).filter(|(_, at)| *at != Progress::Ended);
+    let users: Vec<User> = open.map(|(user, _)| user).collect();
+    if question.is_of_step() {
+        let now = lease.now();
+        lease.state.lock().registry.note_awaited_prepared(&users, now);
+    }
+    Ok(users)
 }

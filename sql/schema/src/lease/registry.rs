@@ -19,6 +19,8 @@ pub struct Registry {
     last_number: u64,
     fences: BTreeMap<u64, Raised>,
     lifted: VecDeque<u64>,
+    /// The prepared transactions that steps at this router have asked for, and when, by their number.
+    awaited_prepared: BTreeMap<u64, (User, Timestamp)>,
     pub marks: Marks,
     pub last_writes: LastWrites,
 }
@@ -174,12 +176,28 @@ impl Registry {
         let open = self.transactions.iter_mut().filter(|(number, t)| **number != except && now <= t.ends);
         let users = open.filter_map(|(&number, transaction)| {
             let (used, held) = transaction.held.iter_mut().find(|(used, held)| counts(used, held))?;
-            if question.version != 0 || question.is_for_job {
+            if question.is_of_step() {
                 held.awaited = now;
             }
             Some(User { router_id: 0, number, pid: transaction.pid, object_id: used.id })
         });
         users.take(USERS_MAX).collect()
+    }
+
+    /// Notes the prepared transactions for which a step waits. They have no router of their own that could tell.
+    pub fn note_awaited_prepared(&mut self, users: &[User], now: Timestamp) {
+        self.awaited_prepared.retain(|_, (_, awaited)| now < awaited.add_ns(AWAITED_NS));
+        self.awaited_prepared.extend(users.iter().take(USERS_MAX).map(|user| (user.number, (*user, now))));
+    }
+
+    /// Those of them that a question asks for.
+    pub fn awaited_prepared(&self, question: &Question, now: Timestamp) -> Vec<User> {
+        let counts = |(user, awaited): &&(User, Timestamp)| {
+            question.only_awaited
+                && now < awaited.add_ns(AWAITED_NS)
+                && question.uses.iter().any(|used| used.id == user.object_id)
+        };
+        self.awaited_prepared.values().filter(counts).map(|(user, _)| *user).collect()
     }
 
     /// Raises a fence, or moves its deadline up.
