@@ -236,6 +236,7 @@ parameters! {
     "meridian.snapshot_region" = "", Kind::Text, false, "Limits READ ONLY transactions to the rows of one region, for the initial copy of a change stream.";
     "min_parallel_index_scan_size" = "512kB", BLOCKS, false, "Accepted; of no effect.";
     "min_parallel_table_scan_size" = "8MB", BLOCKS, false, "Accepted; of no effect.";
+    "parallel_leader_participation" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";
     "parallel_tuple_cost" = "0.1", COST, false, "Accepted; of no effect.";
     "password_encryption" = "scram-sha-256", Kind::Only, false, "Chooses the algorithm for encrypting passwords.";
