@@ -123,7 +123,9 @@ async fn a_row_meets_either_the_trigger_or_the_backfill(scene: &Scene) {
 
 async fn a_restarted_sequence_repeats_no_value(scene: &Scene) {
     run(&scene.one, "create sequence numbers").await;
-    for call in ["('numbers')", "((select 'numbers')::regclass)", "('numbers') from generate_series(1, 1) order by 1"] {
+    for call in
+        ["('numbers')", "((select 'numbers')::regclass)", "('numbers') from generate_series(1, 1) order by 1"]
+    {
         let restart = "alter sequence numbers restart with 2; select nextval('numbers')";
         in_turn(scene, restart, &format!("select nextval{call}")).await;
         assert_eq!(rows(&scene.two, "select currval('numbers')").await, "3", "{call}");

@@ -80,7 +80,9 @@ impl Session {
     /// Lets others add children to the parents that a finished statement has read. READ COMMITTED need not repeat its reads, and its
     /// next statement finds the new children. A cursor still reads by its old plan.
     pub(crate) fn release_children(&mut self) {
-        let is_open = |portal: &Portal| !portal.is_held() && matches!(portal.state, PortalState::Ready | PortalState::Suspended(_));
+        let is_open = |portal: &Portal| {
+            !portal.is_held() && matches!(portal.state, PortalState::Ready | PortalState::Suspended(_))
+        };
         if self.txn.uses.has_read_children()
             && self.isolation() == Isolation::ReadCommitted
             && !self.txn.schema.has_changes()

@@ -100,7 +100,8 @@ impl<'a> Attribute<'a> {
     /// # Errors
     /// 0A000: a view reads it, and would compute something else from another type.
     pub fn check_new_type(&self, edit: &Editor<'_>) -> SqlResult<()> {
-        let is_view = |id: u32| edit.snapshot().table(id).is_some_and(|table| table.descriptor.view.is_some());
+        let is_view =
+            |id: u32| edit.snapshot().table(id).is_some_and(|table| table.descriptor.view.is_some());
         let mut readers = self.readers(edit)?.into_iter();
         let Some((_, _, view)) = readers.find(|(id, part, _)| *part == Part::Whole && is_view(*id)) else {
             return Ok(());

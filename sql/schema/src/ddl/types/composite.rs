@@ -75,7 +75,9 @@ pub async fn alter(
             AlterTable::DropColumn { name, .. } => {
                 Box::pin(Attribute { ty: TypeId(id), name }.release(edit, *users)).await?;
             }
-            AlterTable::AlterColumnType { name, .. } => Attribute { ty: TypeId(id), name }.check_new_type(edit)?,
+            AlterTable::AlterColumnType { name, .. } => {
+                Attribute { ty: TypeId(id), name }.check_new_type(edit)?
+            }
             _ => {}
         }
     }
