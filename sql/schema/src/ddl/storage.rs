@@ -62,17 +62,38 @@ pub fn alter_table(
         StorageAction::SetUnlogged if table.is_partitioned() || table.view.is_some() => {}
         StorageAction::SetUnlogged => {
             refuse_listed(edit, table)?;
-            set_unlogged(edit, table);
+            set_unlogged(edit, table, table.parent_id())?;
         }
         StorageAction::NoEffect => {}
     }
     Ok(())
 }
 
-/// Records UNLOGGED for a table with rows of its own. Until an upgrade is finished the clause is ignored, as release 0.10 does.
-pub fn set_unlogged(edit: &Editor<'_>, table: &mut TableDescriptor) {
-    let is_allowed = edit.snapshot().cluster_version.allows(Feature::UnloggedTables);
-    table.edit_storage(|storage| storage.is_unlogged = is_allowed);
+/// Records UNLOGGED for a table with rows of its own. `parent_id`: of a partition.
+///
+/// The clause only keeps a table out of publications, and cannot be recorded until an upgrade is finished. Release 0.10 has accepted it,
+/// so until then it is refused only where it would have acted.
+///
+/// # Errors
+/// 55000: a publication would cover the table.
+pub fn set_unlogged(edit: &mut Editor<'_>, table: &mut TableDescriptor, parent_id: Option<u32>) -> SqlResult<()> {
+    let catalog = edit.snapshot();
+    let Err(refusal) = catalog.cluster_version.require(Feature::UnloggedTables) else {
+        table.edit_storage(|storage| storage.is_unlogged = true);
+        return Ok(());
+    };
+
+    let mut lineage = vec![(0, &*table)];
+    lineage.extend(parent_id.into_iter().flat_map(|id| catalog.lineage(id)));
+    if catalog.publications(table.database_id).iter().any(|own| own.level_in(&lineage).is_some()) {
+        return Err(SqlError::from(refusal).with_detail(format!("Table \"{}\" would be published.", table.name)));
+    }
+
+    edit.warn(
+        format!("table \"{}\" stays logged, because the cluster's upgrade is not finished", table.name),
+        "Run ALTER TABLE ... SET UNLOGGED afterwards, to keep it out of later publications.",
+    );
+    Ok(())
 }
 
 /// A publication that lists a table must not lose it unnoticed.

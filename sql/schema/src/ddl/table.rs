@@ -53,7 +53,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     let (of_expiry, parameters) = super::expiry::partition(&create.storage_parameters);
     super::storage::set_parameters(&mut table, holder, &parameters)?;
     if create.is_unlogged && create.partitioning.by.is_none() {
-        super::storage::set_unlogged(edit, &mut table);
+        let parent = create.partitioning.of.as_ref().map(|of| edit.catalog.find_relation(&of.parent));
+        let parent_id = parent.transpose()?.flatten().map(|(_, id)| id);
+        super::storage::set_unlogged(edit, &mut table, parent_id)?;
     }
     edit.schema.created.insert(id);
     let parents = Inherited::of(edit, create, &mut table)?;
