@@ -636,6 +636,8 @@ pub struct Plan {
     pub kind: PlanKind,
     /// Result columns; empty if it returns no rows.
     pub columns: Vec<Column>,
+    /// The collation of each, or 0 for that of its type. Empty if the statement has met no other.
+    pub column_collations: Vec<u32>,
     pub result_sources: Arc<Sources>,
     /// Types of `$1`, `$2`, ...
     pub parameters: Vec<SqlType>,

@@ -43,6 +43,8 @@ pub struct Pure {
     pub name: String,
     pub volatility: Volatility,
     pub reads: Reads,
+    /// Its results may depend on the time zone.
+    pub reads_time_zone: bool,
     pub is_strict: bool,
     pub is_leakproof: bool,
     /// As the routine declares it, in calls of operators.

@@ -115,9 +115,19 @@ pub struct Definition {
     pub collation: u32,
     /// `RoutineDescriptor::binds_strictly`.
     pub binds_strictly: bool,
+    /// `Callee::ignores_collations`.
+    pub ignores_collations: bool,
 }
 
 impl Definition {
+    /// The collation of a field of a variable, or 0. Before 0.11 only the attributes of a composite type had theirs.
+    pub fn field_collation(&self, row: &RowType, index: usize) -> u32 {
+        let is_of_type = row.id.kind() == Some(datum::TypeKind::Composite);
+        row.collation(index)
+            .filter(|_| is_of_type || self.binds_strictly && !self.ignores_collations)
+            .unwrap_or(0)
+    }
+
     /// Of a routine in SQL or PL/pgSQL.
     pub fn of(callee: &crate::callee::Callee, signature: String) -> Definition {
         use catalog::routine as stored;
@@ -152,6 +162,7 @@ impl Definition {
             names: routine.body_names.clone().map(Arc::new),
             collation: callee.collation,
             binds_strictly: routine.binds_strictly,
+            ignores_collations: callee.ignores_collations,
         }
     }
 
@@ -170,6 +181,7 @@ impl Definition {
             names: None,
             collation: 0,
             binds_strictly: true,
+            ignores_collations: false,
         }
     }
 }

@@ -325,6 +325,10 @@ pub trait CatalogView {
     fn restricts_views(&self) -> bool {
         false
     }
+    /// The name of the session's time zone, if there is a session.
+    fn time_zone(&self) -> Option<Arc<str>> {
+        None
+    }
 
     /// The region to whose rows the transaction's snapshot is limited, and how these are found in a table. `None`: it sees all rows.
     ///

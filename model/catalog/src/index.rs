@@ -115,9 +115,6 @@ pub struct IndexExpression {
     /// Its functions are declared IMMUTABLE, but their bodies may give other results later. Nothing evaluates it.
     #[prost(bool, tag = "790")]
     pub is_mutable: bool,
-    /// Collations reach the bodies of its functions, and `"C"` maps the case of ASCII letters only. Releases before 0.11 did neither.
-    #[prost(bool, tag = "930")]
-    pub obeys_collations: bool,
 }
 
 impl IndexExpression {

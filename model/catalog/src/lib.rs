@@ -48,6 +48,7 @@ pub mod moves;
 pub mod losses;
 pub mod layout;
 mod stored_sql;
+pub mod strict;
 mod callers;
 mod legacy;
 pub mod names;

@@ -307,8 +307,19 @@ impl RoutineDescriptor {
     /// Equal for two versions that give the same results.
     pub fn meaning(&self) -> Vec<u8> {
         let (name, schema_id, parallel, cost, rows, binds_strictly) = Default::default();
-        RoutineDescriptor { name, schema_id, parallel, cost, rows, binds_strictly, ..self.without_rights() }
-            .encode_to_vec()
+        let mut own = RoutineDescriptor {
+            name,
+            schema_id,
+            parallel,
+            cost,
+            rows,
+            binds_strictly,
+            ..self.without_rights()
+        };
+        for default in own.parameters.iter_mut().flat_map(|parameter| &mut parameter.default) {
+            default.binds_strictly = false;
+        }
+        own.encode_to_vec()
     }
 
     /// The routines from which an aggregate, an operator or a cast is built.

@@ -73,7 +73,7 @@ pub struct RoutineCopies {
     pub collations: Vec<NamedType>,
     #[prost(message, repeated, tag = "6")]
     pub collation_rules: Vec<Rules>,
-    /// That of the session which made the first copies. Keys and generated columns are computed in it.
+    /// That of the session which made the first copies. Keys are computed in it, and so are generated columns without a writer.
     #[prost(string, tag = "7")]
     pub time_zone: String,
     /// The configurations and dictionaries of text search that literals name. Each `qualifier` is the type of its literal.

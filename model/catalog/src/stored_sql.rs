@@ -38,6 +38,17 @@ impl TableDescriptor {
         of_rows.chain(of_scaffolds.map(|check| &check.check_sql)).chain(self.key_expressions())
     }
 
+    /// Whether queries find rows by computing a column: it names their region or their shard.
+    pub fn places_rows_by(&self, column_id: u32) -> bool {
+        self.all_indexes().any(|index| [index.region_column_id, index.shard_column_id].contains(&column_id))
+    }
+
+    /// Whether the functions of a generated column run under the settings of each writer, and not under those of the table's copies.
+    pub fn follows_writer(&self, column: &ColumnDescriptor) -> bool {
+        column.generated_sql.as_deref().is_some_and(crate::strict::is_strict)
+            && !self.places_rows_by(column.id)
+    }
+
     /// Its defaults, generated columns, checks and conversions.
     pub fn row_expressions(&self) -> impl Iterator<Item = &String> {
         let of_columns = self.shapes().flat_map(|shape| &shape.columns).flat_map(column_expressions);

@@ -37,12 +37,7 @@ fn row_type<'a>(id: TypeId, columns: impl Iterator<Item = &'a ColumnDescriptor>)
         names: columns.iter().map(|column| Arc::from(column.name.as_str())).collect(),
         types: columns.iter().map(|column| column.sql_type()).collect(),
         numbers: columns.iter().map(|column| column.id).collect(),
-        // Copies of a table's row type have none, and must compare as the original does.
-        collations: columns
-            .iter()
-            .filter(|_| id.table_id().is_none())
-            .map(|column| column.collation_id)
-            .collect(),
+        collations: columns.iter().map(|column| column.collation_id).collect(),
     }
 }
 
@@ -146,10 +141,12 @@ impl TableDescriptor {
         row_type(TypeKind::TableRow.type_id(id), self.visible_columns())
     }
 
-    /// Its row type as another table keeps it.
+    /// Its row type as another table keeps it. The copies that releases before 0.11 have made lack the collations.
     pub fn row_definition(&self) -> TypeDefinition {
-        let bare =
-            |column: &ColumnDescriptor| ColumnDescriptor::of_type(column.id, &column.name, column.sql_type());
+        let bare = |column: &ColumnDescriptor| ColumnDescriptor {
+            collation_id: column.collation_id,
+            ..ColumnDescriptor::of_type(column.id, &column.name, column.sql_type())
+        };
         TypeDefinition { columns: self.visible_columns().map(bare).collect(), ..Default::default() }
     }
 }

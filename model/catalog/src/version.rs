@@ -137,8 +137,8 @@ pub enum Feature {
     DropOlderBackups,
     /// `Partitioning::by_row`. Older routers would create partitions without it.
     PartitionsByRow,
-    /// `IndexExpression::obeys_collations`. Older routers would compute other entries.
-    CollatedIndexExpressions,
+    /// The mark of `catalog::strict`. Older routers would compute other values.
+    StrictExpressions,
     /// `TableStorage::is_unlogged`. Older routers would drop it, and publish the table.
     UnloggedTables,
 
@@ -259,9 +259,7 @@ impl Feature {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }
             Feature::UnloggedTables => (ClusterVersion::V0_11, "unlogged tables"),
-            Feature::CollatedIndexExpressions => {
-                (ClusterVersion::V0_11, "index expressions that obey collations")
-            }
+            Feature::StrictExpressions => (ClusterVersion::V0_11, "stored expressions that obey collations"),
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
@@ -281,6 +279,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         DescriptorKind::Routine(_) => vec![Feature::ROUTINES],
         _ => Vec::new(),
     };
+    if kind.stored_expressions().into_iter().any(|sql| crate::strict::is_strict(sql)) {
+        used.push(Feature::StrictExpressions);
+    }
     if let DescriptorKind::Database(database) = kind {
         used.extend((!database.extensions.is_empty()).then_some(Feature::Extensions));
         used.extend(
@@ -414,9 +415,6 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::ForeignKeys);
     }
     used.extend(table.is_unlogged().then_some(Feature::UnloggedTables));
-    if table.indexes.iter().flat_map(|index| index.expressions()).any(|key| key.obeys_collations) {
-        used.push(Feature::CollatedIndexExpressions);
-    }
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
     if table.checks.iter().any(|check| check.not_enforced)
         || table.foreign_keys.iter().any(|key| key.not_enforced)

@@ -61,6 +61,9 @@ pub struct ViewDefinition {
     /// Absent in a materialized view that was last filled before the upgrade to 0.10 was finished.
     #[prost(message, optional, boxed, tag = "1040")]
     pub filled_from: Option<Box<FillSources>>,
+    /// The query compares arrays and rows as a statement does. One from before 0.11 keeps comparing some by their bytes.
+    #[prost(bool, tag = "1103")]
+    pub binds_strictly: bool,
 }
 
 /// The relations that were read while a materialized view was filled, also within functions. They are not dependencies, so a table
@@ -233,6 +236,7 @@ mod tests {
             row_shapes: Vec::new(),
             routines: Vec::new(),
             filled_from: None,
+            binds_strictly: false,
             sources: vec![source],
             types: vec![NamedType { oid: 9, qualifier: "q".into(), name: "e".into() }],
             kind: ViewKind::Materialized as i32,

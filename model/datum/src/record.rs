@@ -15,7 +15,7 @@ pub struct RowType {
     pub types: Vec<SqlType>,
     /// `attnum` of each field, from 1. A number is never given out again.
     pub numbers: Vec<u32>,
-    /// The collation that each field declares, or 0. Only the binder reads these, and only a composite type has them.
+    /// The collation that each field declares, or 0. Only the binder reads these, and a `record` may have none.
     pub collations: Vec<u32>,
 }
 

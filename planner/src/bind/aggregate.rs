@@ -133,6 +133,15 @@ impl Binder<'_> {
         out
     }
 
+    /// As `stored_expr`, for a text of a descriptor, by the rules that its mark asks for.
+    pub(super) fn stored_sql(&mut self, sql: &str, place: &'static str) -> Result<Scalar> {
+        let expr = crate::parse::parse_expr(sql)?;
+        let before = std::mem::replace(&mut self.lowering.is_strict, catalog::strict::is_strict(sql));
+        let out = self.stored_expr(&expr, place);
+        self.lowering.is_strict = before;
+        out
+    }
+
     pub(super) fn aggregate_call(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
         let inside = std::mem::replace(&mut self.state().in_aggregate, true);
         let bound = self.bind_aggregate(name, call, at);
@@ -282,7 +291,7 @@ impl Binder<'_> {
             .map(|((a, ty), e)| self.coerce(a, ty.plain(), CastContext::Implicit, e.at))
             .collect::<Result<Vec<_>>>()?;
         reg_names::for_function(name, &mut args);
-        let function = if self.compares_any_array() {
+        let function = if self.compares_any_array() || self.views.is_describing() {
             all[i]
         } else {
             crate::eval::incomparable::guarded_aggregate(all[i], &args)

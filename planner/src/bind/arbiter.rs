@@ -26,11 +26,12 @@ impl Binder<'_> {
         let (scope, ids) = self.arbiter_scope(into, alias)?;
         let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
         let mut bind = |obeys: bool| -> Result<(Vec<Scalar>, Option<Scalar>)> {
-            self.lowering.is_of_obeying_index = obeys;
+            self.lowering.is_strict = obeys;
             let keys = written.iter().map(|(key, _)| self.arbiter_part(key, &ids)).collect::<Result<_>>()?;
             Ok((keys, condition.map(|condition| self.arbiter_part(condition, &ids)).transpose()?))
         };
-        let obeys = |index: &IndexDescriptor| index.expressions().any(|key| key.obeys_collations);
+        let obeys =
+            |index: &IndexDescriptor| index.expressions().any(|key| catalog::strict::is_strict(&key.sql));
         let (obeying, plain) = (table.all_indexes().any(obeys).then(|| bind(true)), bind(false));
         self.scopes = scopes;
         let (plain, obeying) = (plain?, obeying.transpose()?);

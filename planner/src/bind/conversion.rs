@@ -30,7 +30,7 @@ pub fn assigned_value(
     let (scope, ids) = binder.definition_scope(table, &named);
     binder.scopes.push(scope);
 
-    let bound = binder.stored_expr(&parse_expr(sql)?, "transform expressions")?;
+    let bound = binder.stored_sql(sql, "transform expressions")?;
     if bound.any(&mut |s| matches!(s, Scalar::Subquery(_))) {
         let what = "cannot use subquery in transform expression".to_owned();
         return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)));
@@ -73,7 +73,7 @@ pub fn converted_default(
     to: SqlType,
 ) -> Result<Option<String>> {
     let Some(sql) = &column.default_sql else { return Ok(None) };
-    let bound = Binder::new(view, vec![]).stored_expr(&parse_expr(sql)?, "DEFAULT expressions")?;
+    let bound = Binder::new(view, vec![]).stored_sql(sql, "DEFAULT expressions")?;
     if matches!(&bound, Scalar::Const { value, .. } if value.is_null()) {
         return Ok(None);
     }

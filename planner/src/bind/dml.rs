@@ -71,8 +71,7 @@ impl Binder<'_> {
             let by_id = |name: &str| self.view.sequence_of_default(c, name).map(|id| id.to_string());
             let sql = &crate::parse::stored::rename_relations(sql, by_id);
             let scopes = std::mem::take(&mut self.scopes);
-            let bound =
-                crate::parse::parse_expr(sql).and_then(|e| self.stored_expr(&e, "DEFAULT expressions"));
+            let bound = self.stored_sql(sql, "DEFAULT expressions");
             self.scopes = scopes;
             return self.fit_default(bound?, &c.name, ty);
         }
@@ -158,8 +157,7 @@ impl Binder<'_> {
         for (name, sql) in checks.chain(policy.map(|sql| (String::new(), sql))) {
             let (scope, ids) = self.row_scope(table, &table.descriptor.name, columns);
             let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
-            let bound =
-                crate::parse::parse_expr(&sql).and_then(|e| self.stored_expr(&e, "check constraints"));
+            let bound = self.stored_sql(&sql, "check constraints");
             self.scopes = scopes;
             let mut condition = self.coerce_bool(bound?, "CHECK", 0)?;
             number_scalar(&mut condition, &ids)?;

@@ -5,7 +5,6 @@ use super::deparse::{Style, deparse};
 use super::generated::NamedColumn;
 use crate::checked::Rules;
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::parse_expr;
 use crate::rules::number_scalar;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
@@ -53,7 +52,7 @@ pub fn checked_value(view: &dyn CatalogView, ty: SqlType) -> Result<Scalar> {
 
 /// A condition of a domain as PostgreSQL prints it; `None` if it is to be shown as written.
 pub fn shown_domain_check(view: &dyn CatalogView, base: SqlType, sql: &str, style: Style) -> Option<String> {
-    let bound = Binder::keeping_calls(view).domain_check(base, sql).ok()?;
+    let bound = Binder::keeping_calls(view).domain_check(base, &catalog::strict::without_marks(sql)).ok()?;
     deparse(&bound, &[VALUE.to_uppercase()], style)
 }
 
@@ -213,7 +212,7 @@ impl Binder<'_> {
             NamedColumn { collation_id, ..NamedColumn::from(&ColumnDescriptor::of_type(1, VALUE, base)) };
         let (scope, ids) = binder.definition_scope("", &[value]);
         binder.scopes.push(scope);
-        let bound = parse_expr(sql).and_then(|expr| binder.stored_expr(&expr, "check constraints"));
+        let bound = binder.stored_sql(sql, "check constraints");
         self.rules = binder.rules;
         self.access.extend(binder.access);
         binder.versions.into_iter().for_each(|(id, version)| self.uses(id, version));

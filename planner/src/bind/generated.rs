@@ -182,9 +182,13 @@ impl Binder<'_> {
             let (scope, ids) = self.definition_scope(&table.descriptor.name, &named);
             let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
             let copies = table.descriptor.routines.as_deref().filter(|_| marked(sql).next().is_some());
+            // A column of regions may come to place the rows.
+            let follows_writer = table.descriptor.follows_writer(c) && !self.is_region(c.sql_type());
             let bound = self.by_copies(copies, |binder| {
-                binder.lowering.refuses_clock |= copies.is_some();
-                binder.stored_expr(&crate::parse::parse_expr(sql)?, PLACE)
+                if copies.is_some() {
+                    (binder.lowering.refuses_clock, binder.lowering.follows_writer) = (true, follows_writer);
+                }
+                binder.stored_sql(sql, PLACE)
             });
             self.scopes = scopes;
             let bound = bound?;

@@ -19,7 +19,7 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::index::IndexExpression;
 use catalog::reserved::FIRST_USER_ID;
-use catalog::{ClusterVersion, ColumnDescriptor, Feature, IndexColumn, IndexDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor, strict};
 use datum::function::Volatility;
 use datum::functions::string_any::quote_ident;
 use datum::{EvalContext, TypeId, collation, extensions};
@@ -67,6 +67,25 @@ pub struct BoundIndex {
 }
 
 impl BoundIndex {
+    /// Whether its entries hold what its functions give in the session's time zone. Routines are computed in the zone of their
+    /// copies, and built-in functions in UTC.
+    pub fn suits_time_zone(&self, view: &dyn CatalogView, index: &IndexDescriptor) -> bool {
+        let has = |test: fn(&Scalar) -> bool| {
+            self.keys.iter().chain(&self.predicate).any(|own| own.any(&mut |part| test(part)))
+        };
+        if has(
+            |part| matches!(part, Scalar::Call { function, .. } if datum::functions::datetime::reads_time_zone(function)),
+        ) {
+            return false;
+        }
+        if !has(|part| matches!(part, Scalar::Pure { routine, .. } if routine.reads_time_zone)) {
+            return true;
+        }
+
+        let mut copies = index.expressions().filter_map(|own| own.routines.as_deref());
+        view.time_zone().is_none_or(|zone| copies.all(|own| own.time_zone == *zone))
+    }
+
     /// # Errors
     /// An expression does not fit the table's columns.
     pub fn new(
@@ -98,12 +117,6 @@ impl BoundIndex {
             keys: index.columns.iter().map(key).collect::<Result<_>>()?,
             predicate: index.predicate.as_ref().map(|stored| folded(stored, Place::Predicate)).transpose()?,
         })
-    }
-
-    /// Whether a query may compute other values than the entries hold, which are computed in UTC.
-    pub fn reads_time_zone(&self) -> bool {
-        let mut reads = |part: &Scalar| matches!(part, Scalar::Call { function, .. } if datum::functions::datetime::reads_time_zone(function));
-        self.keys.iter().chain(&self.predicate).any(|key| key.any(&mut reads))
     }
 }
 
@@ -171,16 +184,9 @@ pub fn define_even_if_mutable(
     };
     let mut expression =
         IndexExpression { sql: with_aliases(table, &sql)?, column_ids, name, ..Default::default() };
-    // The bound of a partition repeats its key as a check, which ignores collations.
-    let version = ctx.session.as_ref().and_then(|session| session.cluster_version());
-    expression.obeys_collations = matches!(place, Place::Key | Place::Predicate)
-        && version.is_some_and(|(major, minor)| {
-            ClusterVersion { major, minor }.allows(Feature::CollatedIndexExpressions)
-        });
     if place != Place::Statistics {
         copy_routines(view, table, &mut expression, ctx)?;
     }
-    expression.obeys_collations &= super::collate::index::is_collated(table, &expression);
 
     let Err(refusal) = check(view, table, &mut expression, place) else { return Ok((expression, None)) };
 
@@ -364,10 +370,10 @@ pub fn shown(
         let binder = Binder::keeping_calls(view).with_copies(expression.routines.as_deref());
         bind_text(binder, table, sql, Place::Key).map(|(_, bound)| bound)
     };
-    let bound = as_written(&expression.sql).ok();
+    let bound = as_written(strict::after_mark(&expression.sql)).ok();
     let binds = |sql: &String| with_aliases(table, sql).and_then(|sql| as_written(&sql)).is_ok();
     let printed = bound.and_then(|bound| deparse(&bound, &names(table), style)).filter(binds);
-    printed.unwrap_or_else(|| with_names(table, expression))
+    printed.unwrap_or_else(|| strict::without_marks(&with_names(table, expression)))
 }
 
 /// A key as it stands in the list of CREATE INDEX, where only a column or a call needs no parentheses.
@@ -415,7 +421,7 @@ fn bind_kept<'v>(
     expression: &IndexExpression,
     place: Place,
 ) -> Result<(Binder<'v>, Scalar)> {
-    let binder = Binder::new(view, Vec::new()).for_key(expression);
+    let binder = Binder::new(view, Vec::new()).with_copies(expression.routines.as_deref());
     bind_text(binder, table, &expression.sql, place)
 }
 
@@ -426,7 +432,7 @@ fn bind_text<'v>(
     place: Place,
 ) -> Result<(Binder<'v>, Scalar)> {
     let (binder, mut bound) =
-        bind_over(binder, table, |c| IndexExpression::alias(c.id), &parse_expr(sql)?, place)?;
+        bind_over(binder.for_text(sql), table, |c| IndexExpression::alias(c.id), &parse_expr(sql)?, place)?;
     read_open_dates(&mut bound)?;
     Ok((binder, bound))
 }

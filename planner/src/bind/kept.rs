@@ -30,7 +30,7 @@ pub fn binds_over(columns: &[catalog::ColumnDescriptor], sql: &str, catalog: &dy
     let mut binder = Binder::new(catalog, Vec::new());
     let scope = binder.scope_of_columns("", columns);
     binder.scopes.push(scope);
-    binder.stored_expr(&crate::parse::parse_expr(sql)?, "stored expressions").map(drop)
+    binder.stored_sql(sql, "stored expressions").map(drop)
 }
 
 /// A query in which the bytes `word` select the field `to` in the place of `from`.

@@ -18,8 +18,8 @@ use crate::parse::parse_expr;
 use crate::plan::OpenLiteral;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
-use catalog::ColumnDescriptor;
 use catalog::view::ViewDefinition;
+use catalog::{ClusterVersion, ColumnDescriptor, Feature, strict};
 use datum::context::{DateOrder, IntervalStyle};
 use datum::format::locale::{self, Category};
 use datum::text_format::{input, output};
@@ -44,6 +44,12 @@ pub enum Site<'a> {
     Query(&'a ViewDefinition),
     /// The body of this routine, in the standard's form.
     Body(&'a catalog::RoutineDescriptor),
+}
+
+impl Site<'_> {
+    fn is_expression(self) -> bool {
+        matches!(self, Site::Default(_) | Site::Row { .. })
+    }
 }
 
 /// A type that the binder has given a literal. One literal can get several, as the left side of BETWEEN does.
@@ -172,7 +178,7 @@ impl Binder<'_> {
         let ids = scope.tables.iter().flat_map(|table| &table.columns).map(|own| own.column.id).collect();
         self.admit_system_columns(&mut scope, &expr)?;
         self.scopes.push(scope);
-        self.is_stored = true;
+        (self.is_stored, self.lowering.is_strict) = (true, strict::is_strict(sql));
 
         let bound = self.plain_expr(&expr, "stored expressions")?;
         let bound = match ty {
@@ -194,6 +200,18 @@ pub(super) fn typed_literals(
     // Whoever stores or uses the text says what is wrong with it.
     binder.bind_at(sql, site).ok();
     binder.literal_notes.unwrap_or_default().types
+}
+
+/// Whether an expression could give other results without the mark of `catalog::strict`, also after a column or a function has changed.
+fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool {
+    let has_parts = |operand: &Scalar| {
+        let ty = operand.ty().id;
+        ty.innermost().is_row() || ty.element().is_some() && !ty.has_order()
+    };
+    let reads_parts = |bound: &Scalar| bound.any(&mut |part| part.children().into_iter().any(has_parts));
+
+    super::collate::index::takes_collation(sql)
+        || matches!(Binder::keeping_calls(view).bind_at(sql, site), Ok(Some((bound, _))) if reads_parts(&bound))
 }
 
 /// Whether a literal holds a date or time that is invalid under the default settings.
@@ -239,6 +257,8 @@ pub struct Settler<'a> {
     origin: Origin,
     /// Why the session cannot read amounts of money, if it cannot.
     money_refusal: Option<DatumError>,
+    /// The cluster's version allows the mark of `catalog::strict`.
+    may_be_strict: bool,
     /// Names that mean no object, with their reg* types. Their literals stay as they were written.
     pub missing: Vec<(TypeId, String)>,
 }
@@ -248,8 +268,21 @@ impl<'a> Settler<'a> {
     pub fn new(view: &'a dyn CatalogView, ctx: &EvalContext, origin: Origin) -> Settler<'a> {
         let money_refusal =
             locale::of_session(ctx, Category::Monetary).err().filter(|_| origin == Origin::Statement);
+        let version = ctx.session.as_ref().and_then(|session| session.cluster_version());
+        let may_be_strict = version
+            .is_some_and(|(major, minor)| ClusterVersion { major, minor }.allows(Feature::StrictExpressions));
+
         let ctx = EvalContext { session: None, ..ctx.clone() };
-        Settler { view, ctx, origin, money_refusal, missing: Vec::new() }
+        Settler { view, ctx, origin, money_refusal, may_be_strict, missing: Vec::new() }
+    }
+
+    /// As `settle`, for a text on which no stored value depends yet. An expression gets the mark of `catalog::strict` if it needs it.
+    pub(super) fn settle_new(&mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
+        self.settle(sql, site)?;
+        if self.may_be_strict && site.is_expression() && needs_strict_rules(self.view, sql, site) {
+            *sql = strict::with_mark(sql);
+        }
+        Ok(())
     }
 
     /// Writes the open literals of a text anew, and names the routines of a new expression by their marks.
@@ -258,8 +291,11 @@ impl<'a> Settler<'a> {
     /// A literal is no value of its type, or names a schema that the role may not use.
     pub fn settle(&mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
         self.settle_literals(sql, site)?;
-        if self.origin == Origin::Statement && !matches!(site, Site::Query(_) | Site::Body(_)) {
-            Binder::keeping_calls(self.view).mark_calls(sql, site)?;
+        if self.origin == Origin::Statement && site.is_expression() {
+            // The expression may be printed anew, which keeps no comment.
+            let mut plain = strict::without_marks(sql);
+            Binder::keeping_calls(self.view).mark_calls(&mut plain, site)?;
+            *sql = if strict::is_strict(sql) { strict::with_mark(&plain) } else { plain };
         }
         Ok(())
     }
@@ -328,9 +364,7 @@ impl<'a> Settler<'a> {
         }
 
         // With its type it keeps its value when a column gets another type. No column of a query can.
-        let needs_cast = !typed.is_explicit
-            && ty.catalog_type().is_none()
-            && !matches!(site, Site::Query(_) | Site::Body(_));
+        let needs_cast = !typed.is_explicit && ty.catalog_type().is_none() && site.is_expression();
         let new = quoted(&output(&value, ty, &EvalContext::default()));
         Ok(Some(if needs_cast { format!("{new}::{ty}") } else { new }))
     }
@@ -448,6 +482,6 @@ pub fn require_objects(view: &dyn CatalogView, names: &[(TypeId, String)]) -> Re
 /// As `Settler::settle` and `require_objects`.
 pub fn settled(view: &dyn CatalogView, ctx: &EvalContext, sql: &str, site: Site<'_>) -> Result<String> {
     let (mut settler, mut sql) = (Settler::new(view, ctx, Origin::Statement), sql.to_owned());
-    settler.settle(&mut sql, site)?;
+    settler.settle_new(&mut sql, site)?;
     require_objects(view, &settler.missing).map(|()| sql)
 }

@@ -59,7 +59,7 @@ impl Settler<'_> {
                 let Some(id) = found.filter(|ty| ty.is_domain()) else { return Ok(()) };
                 let value = column(VALUE, self.view.enums().domain(id)?.base);
                 match &mut **action {
-                    AlterTable::SetDefault { sql, .. } => self.settle(sql, Site::Default(&value)),
+                    AlterTable::SetDefault { sql, .. } => self.settle_new(sql, Site::Default(&value)),
                     other => self.actions("", &[value], std::slice::from_mut(other)),
                 }
             }
@@ -92,7 +92,7 @@ impl Settler<'_> {
         for option in create.partitioning.of.iter_mut().flat_map(|of| &mut of.options) {
             let inherited = columns.iter().find(|column| column.name == option.name);
             if let Some((sql, column)) = option.default_sql.as_mut().zip(inherited) {
-                self.settle(sql, Site::Default(column))?;
+                self.settle_new(sql, Site::Default(column))?;
             }
         }
         self.checks(&create.name.name, &columns, &mut create.constraints)
@@ -100,11 +100,11 @@ impl Settler<'_> {
 
     fn new_column(&mut self, table: &str, columns: &[ColumnDescriptor], def: &mut ColumnDef) -> Result<()> {
         if let Some(sql) = &mut def.default_sql {
-            self.settle(sql, Site::Default(&column(&def.name, def.ty)))?;
+            self.settle_new(sql, Site::Default(&column(&def.name, def.ty)))?;
         }
         match &mut def.generated {
             Some(generation) => {
-                self.settle(&mut generation.sql, Site::Row { table, columns, ty: Some(def.ty) })
+                self.settle_new(&mut generation.sql, Site::Row { table, columns, ty: Some(def.ty) })
             }
             None => Ok(()),
         }
@@ -118,7 +118,7 @@ impl Settler<'_> {
     ) -> Result<()> {
         for constraint in constraints {
             if let TableConstraint::Check { sql, .. } = constraint {
-                self.settle(sql, Site::Row { table, columns, ty: None })?;
+                self.settle_new(sql, Site::Row { table, columns, ty: None })?;
             }
         }
         Ok(())
@@ -153,15 +153,15 @@ impl Settler<'_> {
                 }
                 AlterTable::SetDefault { column, sql } => {
                     if let Some(column) = columns.iter().find(|own| own.name == *column) {
-                        self.settle(sql, Site::Default(column))?;
+                        self.settle_new(sql, Site::Default(column))?;
                     }
                 }
                 AlterTable::SetExpression { column, generation } => {
                     let ty = columns.iter().find(|own| own.name == *column).map(ColumnDescriptor::sql_type);
-                    self.settle(&mut generation.sql, Site::Row { table, columns: &columns, ty })?;
+                    self.settle_new(&mut generation.sql, Site::Row { table, columns: &columns, ty })?;
                 }
                 AlterTable::AlterColumnType { ty, using_sql: Some(sql), .. } => {
-                    self.settle(sql, Site::Row { table, columns: before, ty: Some(*ty) })?;
+                    self.settle_new(sql, Site::Row { table, columns: before, ty: Some(*ty) })?;
                 }
                 _ => {}
             }

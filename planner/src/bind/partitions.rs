@@ -202,9 +202,12 @@ pub fn bound_value(view: &dyn CatalogView, expr: &Expr, column: &str, ty: SqlTyp
 
 /// Whether two checks say the same of a table's rows.
 pub fn is_same_check(view: &dyn CatalogView, table: &TableDescriptor, a: &str, b: &str) -> bool {
-    let bound =
-        |sql| with_aliases(table, sql).and_then(|sql| bind_stored(view, table, &sql, Place::Predicate)).ok();
-    a == b || bound(a).zip(bound(b)).is_some_and(|(a, b)| same(&a, &b))
+    // A parent and its child may come from different releases.
+    let [a, b] = [a, b].map(catalog::strict::without_marks);
+    let bound = |sql: &str| {
+        with_aliases(table, sql).and_then(|sql| bind_stored(view, table, &sql, Place::Predicate)).ok()
+    };
+    a == b || bound(&a).zip(bound(&b)).is_some_and(|(a, b)| same(&a, &b))
 }
 
 /// The text of a value as a constant of its type.

@@ -706,9 +706,13 @@ impl Binder<'_> {
     /// Whether arrays such as `json[]` compare by their bytes. Earlier releases did so, and the definitions and routines that they
     /// stored must keep working. The same goes for rows with such fields.
     pub(super) fn compares_any_array(&self) -> bool {
-        self.is_stored
-            || self.views.binds_definition()
-            || self.variables.as_ref().is_some_and(|own| !own.binds_strictly)
+        if self.is_stored {
+            !self.lowering.is_strict
+        } else if self.views.is_in_statement() {
+            self.variables.as_ref().is_some_and(|own| !own.binds_strictly)
+        } else {
+            !self.views.binds_strictly()
+        }
     }
 
     /// Applies an operator to bound operands.

@@ -120,6 +120,7 @@ impl Fragment {
         Plan {
             kind: PlanKind::Query(Box::new(self.rel.clone())),
             columns: self.rel.columns.clone(),
+            column_collations: Vec::new(),
             parameters: Vec::new(),
             slots: Vec::new(),
             ctes: self.ctes.clone(),

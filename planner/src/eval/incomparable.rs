@@ -190,7 +190,7 @@ pub(crate) fn is_comparison(node: &Scalar) -> bool {
 }
 
 /// Makes a node that compares such arrays or rows fail where it does in PostgreSQL. Any other node stays as it is.
-pub(crate) fn guard(node: &mut Scalar, has_incomparable_field: impl Fn(TypeId) -> bool) {
+pub(crate) fn guard(node: &mut Scalar, has_incomparable_field: impl Fn(&Scalar) -> bool) {
     let (operator, operand) = match node {
         Scalar::Call { function, args, .. } => {
             *function = replacement(function, args).unwrap_or(*function);
@@ -215,7 +215,7 @@ pub(crate) fn guard(node: &mut Scalar, has_incomparable_field: impl Fn(TypeId) -
             "<>" | "array_ne" => &NOT_EQUAL,
             _ => &COMPARE,
         };
-    } else if operator.left == Some(TypeId::RECORD) && has_incomparable_field(operand.ty().id) {
+    } else if operator.left == Some(TypeId::RECORD) && has_incomparable_field(operand) {
         *operator = OF_ROWS.iter().find(|(name, _)| *name == operator.name).map_or(*operator, |(_, own)| own);
     }
 }

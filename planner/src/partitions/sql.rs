@@ -1,6 +1,7 @@
 //! Bounds and constraints of partitions as SQL, in the forms that PostgreSQL prints.
 
 use crate::bind::Style;
+use crate::bind::collate::index::ignores_collations;
 use crate::bind::index::{shown, shown_key, with_names};
 use crate::bind::partitions::typed_literal;
 use crate::error::{PlanError, Result};
@@ -142,7 +143,7 @@ impl Printer<'_> {
     /// # Errors
     /// A parent is not loaded, or a descriptor is malformed.
     pub fn constraint(&self, table: &TableRef, reader: Reader) -> Result<Option<String>> {
-        let (mut parts, mut child) = (Vec::new(), table.clone());
+        let (mut parts, mut child, mut has_older_key) = (Vec::new(), table.clone(), false);
         for _ in 0..LEVELS_MAX {
             let Some(parent_id) = child.descriptor.parent_id() else { break };
             let lost = || PlanError::internal(format!("partition {} has lost its parent", child.id));
@@ -155,7 +156,18 @@ impl Printer<'_> {
                 .ok_or_else(lost)?;
 
             parts.splice(..0, self.conditions(&parent, &bound_of(&parent.descriptor, member)?, reader)?);
+            let mut keys =
+                parent.descriptor.partition_keys().iter().filter_map(|key| key.expression.as_ref());
+            has_older_key |= keys.any(|key| ignores_collations(&parent.descriptor, key));
             child = parent;
+        }
+
+        // The writers bind all conditions as one check.
+        if has_older_key && parts.iter().any(|sql| catalog::strict::is_strict(sql)) {
+            let what = "combining this partition key with one from before 0.11 that ignores collations";
+            return Err(
+                PlanError::not_supported(what).with_hint("Copy the rows into a new partitioned table.")
+            );
         }
         Ok((!parts.is_empty()).then(|| joined(&parts, " AND ")))
     }

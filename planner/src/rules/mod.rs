@@ -688,6 +688,7 @@ pub(crate) fn finish(
     }
     let mut plan = Plan {
         kind,
+        column_collations: b.result_collations(&columns),
         columns,
         result_sources,
         parameters,

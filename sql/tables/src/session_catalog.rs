@@ -80,6 +80,8 @@ pub struct SessionCatalog {
     pub row_security: bool,
     /// The setting `restrict_nonsystem_relation_kind` names views.
     pub restricts_views: bool,
+    /// The setting `TimeZone`; `None` without a client.
+    pub time_zone: Option<Arc<str>>,
     /// The transaction sees only the rows of this region (`meridian.snapshot_region`).
     pub snapshot_region: Option<Arc<str>>,
     /// The region of the session's router; empty if it has none.
@@ -233,7 +235,8 @@ impl SessionCatalog {
         let text = catalog::routine_copies::name_marked(text, |id| {
             Some(self.routine_name(&self.routine_by_id(id)?))
         });
-        datum::collation::name_marked(text, |oid| self.shown_collation(oid))
+        let text = datum::collation::name_marked(text, |oid| self.shown_collation(oid));
+        if catalog::strict::is_strict(&text) { catalog::strict::without_marks(&text).into() } else { text }
     }
     /// Puts names in the place of the OIDs that stored text holds in literals of reg* types.
     pub fn name_objects(&self, sql: &str) -> String {
@@ -295,6 +298,9 @@ impl CatalogView for SessionCatalog {
     }
     fn restricts_views(&self) -> bool {
         self.restricts_views
+    }
+    fn time_zone(&self) -> Option<Arc<str>> {
+        self.time_zone.clone()
     }
     fn snapshot_region(
         &self,

@@ -12,6 +12,7 @@ pub fn shown(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<Stri
 
 /// A default as it may stand in a column's definition, where an expression such as `a AND b` needs parentheses.
 fn default_text(sql: &str) -> String {
+    let sql = catalog::strict::after_mark(sql);
     let plain = planner::parse(&format!("CREATE TABLE t (c text DEFAULT {sql})")).is_ok();
     if plain { sql.to_owned() } else { format!("({sql})") }
 }

@@ -256,7 +256,7 @@ pub fn expression(sql: &str, pretty: bool) -> &str {
 }
 
 fn without_parentheses(sql: &str) -> &str {
-    let mut bare = sql.trim();
+    let mut bare = catalog::strict::after_mark(sql).trim();
     while parenthesized(bare) {
         bare = bare[1..bare.len() - 1].trim();
     }

@@ -36,7 +36,7 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         && datetime::has_clock_word(text)
     {
         let what = format!(
-            "a generated column cannot read \"{text}\" as {}, because it depends on the clock",
+            "an index or a generated column cannot read \"{text}\" as {}, because it depends on the clock",
             ty.id
         );
         return Err(DatumError::FeatureNotSupported(what + "; store the date itself"));

@@ -10,10 +10,13 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::collation::SortKeys;
 use catalog::index::IndexExpression;
-use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor};
+use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor, routine_copies, strict};
 use datum::collation::{self, KEYS_VERSION, Order};
 use datum::operator_class::OperatorClass;
 use datum::{DatumError, Operator, TypeId};
+
+/// The functions and operators that map the case of letters.
+const CASE_WORDS: [&str; 6] = ["upper", "lower", "initcap", "casefold", "ilike", "~~*"];
 
 /// What an index is for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,7 +45,9 @@ pub fn collation_of(
         (_, 0, None) => Ok(table.column(key.column_id).and_then(|column| column.collation_oid())),
         (_, 0, Some(expression)) => {
             let (binder, bound, _) = bind_with(
-                Binder::keeping_calls(view).with_copies(expression.routines.as_deref()),
+                Binder::keeping_calls(view)
+                    .with_copies(expression.routines.as_deref())
+                    .for_text(&expression.sql),
                 table,
                 |c| IndexExpression::alias(c.id),
                 &parse_expr(&expression.sql)?,
@@ -57,10 +62,15 @@ pub fn collation_of(
     }
 }
 
-/// Whether the value of an expression may depend on `IndexExpression::obeys_collations`.
-pub(in crate::bind) fn is_collated(table: &TableDescriptor, key: &IndexExpression) -> bool {
-    // Such a key is a plain column.
-    if key.sort_keys.as_ref().is_some_and(|keys| keys.is_of_column) {
+/// Whether a stored text may call a routine, or map the case of letters.
+pub(in crate::bind) fn takes_collation(sql: &str) -> bool {
+    let text = sql.to_ascii_lowercase();
+    routine_copies::marked(sql).next().is_some() || CASE_WORDS.iter().any(|word| text.contains(word))
+}
+
+/// Whether a key of an earlier release may have other values than a strict one would (`catalog::strict`).
+pub(crate) fn ignores_collations(table: &TableDescriptor, key: &IndexExpression) -> bool {
+    if strict::is_strict(&key.sql) || !takes_collation(&key.sql) {
         return false;
     }
     let has_collation = |column: &ColumnDescriptor| {

@@ -252,11 +252,11 @@ impl Binder<'_> {
 
     /// Whether collations reach the bodies of functions, and `"C"` maps the case of ASCII letters only.
     ///
-    /// Releases before 0.11 did neither, and the values that a table has stored by its expressions must stay valid. A statement
-    /// follows the older indexes of its tables, so that it can use them and agrees with their uniqueness.
+    /// Releases before 0.11 did neither (`catalog::strict`). A statement follows the older indexes of its tables, so that it can use
+    /// them and agrees with their uniqueness.
     pub(super) fn obeys_collations(&self) -> bool {
         if self.is_stored {
-            return self.lowering.is_of_obeying_index;
+            return self.lowering.is_strict;
         }
         !self.lowering.has_ignoring_index && self.view.enclosing().is_none_or(|own| !own.ignores_collations)
     }
@@ -381,9 +381,10 @@ impl Binder<'_> {
         Ok(order.filter(|order| matches!(purpose, Purpose::Compare | Purpose::Sort) || !order.is_exact()))
     }
 
-    /// Whether the text at hand was stored, perhaps by a release that compared some rows by their bytes. It must keep working.
+    /// Whether the text at hand was stored by a release that compared some rows by their bytes. It must keep working.
     fn binds_kept_text(&self) -> bool {
-        self.binds_stored_text() || self.views.is_inside() || self.view.binds_copies()
+        (self.binds_stored_text() || self.views.is_inside()) && self.compares_any_array()
+            || self.view.binds_copies() && !self.obeys_collations()
     }
 
     /// Refuses rows, or arrays of them, that would be compared by bytes although their fields have sort keys.
@@ -397,6 +398,13 @@ impl Binder<'_> {
         Err(refusal
             .with_hint("Compare single rows with an operator or ORDER BY, or compare their fields.")
             .at(at))
+    }
+
+    /// Whether a row has a field without an order, as far as its fields are known.
+    fn is_incomparable_row(&self, row: &Scalar) -> bool {
+        let is_incomparable =
+            |field: &SqlType| !field.id.has_order() || self.has_incomparable_field(field.id);
+        self.row_type(row).is_some_and(|own| own.types.iter().any(is_incomparable))
     }
 
     /// Whether a field of a composite type, at any level, has no order, as `json` has none.

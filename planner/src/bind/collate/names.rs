@@ -145,13 +145,19 @@ impl Binder<'_> {
     /// The collation of a field whose attribute declares one.
     pub(super) fn collation_of_attribute(&self, value: &Scalar) -> Option<u32> {
         let Scalar::Field { arg, index, .. } = value else { return None };
-        let ty = Some(arg.ty().id).filter(|ty| ty.kind() == Some(TypeKind::Composite))?;
+        let ty = Some(arg.ty().id).filter(|ty| self.has_attribute_collations(*ty))?;
         self.composite(ty).ok()?.collation(*index)
     }
 
     pub(super) fn has_collated_attribute(&self, ty: TypeId) -> bool {
-        ty.kind() == Some(TypeKind::Composite)
+        self.has_attribute_collations(ty)
             && self.composite(ty).is_ok_and(|row| row.collations.iter().any(|oid| *oid != 0))
+    }
+
+    /// Before 0.11 the row type of a table lacked the collations of its columns.
+    fn has_attribute_collations(&self, ty: TypeId) -> bool {
+        ty.kind() == Some(TypeKind::Composite)
+            || ty.kind() == Some(TypeKind::TableRow) && self.obeys_collations()
     }
 
     /// Notes that the statement reads fields of a value of this type.
@@ -167,6 +173,16 @@ impl Binder<'_> {
     /// The text to keep for an expression that a statement has written.
     pub(in crate::bind) fn mark_collations(&self, sql: &str) -> Result<String> {
         rename_collations(sql, |name| self.find_collation(name).map(collation::written))
+    }
+
+    /// `Plan::column_collations`.
+    pub(crate) fn result_collations(&self, columns: &[Column]) -> Vec<u32> {
+        if !self.collations.is_used {
+            return Vec::new();
+        }
+        let own =
+            |column: &Column| self.stored_collations(std::slice::from_ref(column), "column").ok()?.pop();
+        columns.iter().map(|column| own(column).unwrap_or(0)).collect()
     }
 
     /// See `column_collations`. `what`: what an error calls a column.

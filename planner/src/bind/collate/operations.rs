@@ -68,9 +68,9 @@ impl Binder<'_> {
     /// # Errors
     /// `CollationMismatch`, `IndeterminateCollation`; `FeatureNotSupported` for a search under a nondeterministic collation.
     pub(in crate::bind) fn collated(&self, mut expr: Scalar, at: usize) -> Result<Scalar> {
-        // Every comparison passes through here.
-        if !self.compares_any_array() {
-            crate::eval::incomparable::guard(&mut expr, |ty| self.has_incomparable_field(ty));
+        // Every comparison passes through here. A view is printed with the operators that it names.
+        if !self.compares_any_array() && !self.views.is_describing() {
+            crate::eval::incomparable::guard(&mut expr, |row| self.is_incomparable_row(row));
         }
 
         match &mut expr {

@@ -7,7 +7,7 @@ use super::purity::Purity;
 use super::sql::Bound;
 use super::unresolved::placeholder;
 use crate::bind::Binder;
-use crate::bind::collate::index::is_collated;
+use crate::bind::collate::index::ignores_collations;
 use crate::callee::Callee;
 use crate::error::{PlanError, Result};
 use crate::plan::AccessObject;
@@ -16,7 +16,6 @@ use crate::scalar::Scalar;
 use crate::view::{CatalogView, RoutineRef};
 use catalog::TableDescriptor;
 use catalog::descriptor::privilege::EXECUTE;
-use catalog::index::IndexExpression;
 use catalog::routine::RoutineKind;
 use catalog::routine_copies::{RoutineCopies, add_once, marked};
 use datum::function::Volatility;
@@ -44,12 +43,14 @@ pub struct Lowering {
     /// Those of the index or the generated column at hand.
     copies: Option<Arc<RoutineCopies>>,
     known: Vec<(Callee, Arc<Lowered>)>,
-    /// The stored expression at hand is that of an index with `IndexExpression::obeys_collations`.
-    pub is_of_obeying_index: bool,
+    /// The stored expression at hand has the mark of `catalog::strict`.
+    pub is_strict: bool,
     /// The statement names a table with an index that ignores collations.
     pub has_ignoring_index: bool,
     /// The expression at hand computes a generated column, which must not take `'today'` for a fixed day.
     pub refuses_clock: bool,
+    /// That column is computed under the settings and by the clock of its writer, if that has a session.
+    pub follows_writer: bool,
     /// While calls are kept: the position of each, and its routine.
     pub(super) calls: Vec<(usize, RoutineRef)>,
     /// The positions of the operators of extensions that hide built-in ones, each with the name of its extension.
@@ -78,7 +79,7 @@ impl Lowering {
         for key in
             table.indexes.iter().filter(|index| !index.is_invalid()).flat_map(|index| index.expressions())
         {
-            self.has_ignoring_index |= !key.obeys_collations && is_collated(table, key);
+            self.has_ignoring_index |= ignores_collations(table, key);
             if let Some(copies) = key.routines.as_deref().filter(|copies| copies.is_extended) {
                 let copies = Arc::new(copies.clone());
                 self.indexed.extend(marked(&key.sql).map(|id| (id, copies.clone())));
@@ -121,10 +122,10 @@ impl<'a> Binder<'a> {
         self
     }
 
-    /// A binder for an expression of an index, by its copies and its rules for collations.
-    pub(in crate::bind) fn for_key(mut self, key: &IndexExpression) -> Binder<'a> {
-        self.lowering.is_of_obeying_index = key.obeys_collations;
-        self.with_copies(key.routines.as_deref())
+    /// A binder for one stored text, by the rules that its mark asks for.
+    pub(in crate::bind) fn for_text(mut self, sql: &str) -> Binder<'a> {
+        self.lowering.is_strict = catalog::strict::is_strict(sql);
+        self
     }
 
     /// Binds a part of a statement by a table's copies. The statement needs no right for these, and follows the table alone.
@@ -299,8 +300,8 @@ impl<'a> Binder<'a> {
         Ok(lowered)
     }
 
-    /// The value that an index or a generated column stores must not depend on the settings of its writer. A query takes the settings of
-    /// an index with the extended evaluator, and so gets the same rows with and without that index.
+    /// The value that an index stores must not depend on the settings of its writer. A query takes the styles and the configuration
+    /// of an index with the extended evaluator, and so gets the same rows with and without that index.
     fn as_stored(&self, id: u32, routine: &Arc<Pure>, evaluator: Evaluator) -> Arc<Pure> {
         let is_extended = evaluator == Evaluator::Extended;
         let copies =
@@ -309,10 +310,11 @@ impl<'a> Binder<'a> {
         else {
             return routine.clone();
         };
+        let refuses_clock = self.lowering.refuses_clock || self.lowering.is_strict;
         let ctx = EvalContext {
             time_zone: copies.time_zone.as_str().into(),
             search_configuration: copies.default_configuration(),
-            statement_micros: if self.lowering.refuses_clock { EvalContext::NO_CLOCK } else { 0 },
+            statement_micros: if refuses_clock { EvalContext::NO_CLOCK } else { 0 },
             ..EvalContext::default()
         };
 
@@ -322,7 +324,12 @@ impl<'a> Binder<'a> {
             (fingerprint, &ctx.time_zone, ctx.search_configuration).hash(&mut hasher);
             fingerprint = hasher.finish();
         }
-        let body = Box::new(Settled { routine: routine.clone(), ctx });
+        let from_session = match self.lowering.copies {
+            None => FromSession::Time,
+            Some(_) if self.lowering.follows_writer => FromSession::Everything,
+            Some(_) => FromSession::Nothing,
+        };
+        let body = Box::new(Settled { routine: routine.clone(), ctx, from_session });
         Arc::new(Pure {
             name: routine.name.clone(),
             fields: routine.fields.clone(),
@@ -354,14 +361,35 @@ impl<'a> Binder<'a> {
     }
 }
 
+/// The fixed settings that give way to those of a caller with a session.
+#[derive(Clone, Copy)]
+enum FromSession {
+    Nothing,
+    /// The time zone and the clock.
+    Time,
+    Everything,
+}
+
 /// A routine under fixed settings.
 struct Settled {
     routine: Arc<Pure>,
     ctx: EvalContext,
+    from_session: FromSession,
 }
 
 impl Body for Settled {
     fn call(&self, args: &[Datum], ctx: &EvalContext) -> Result<Datum, DatumError> {
-        self.routine.body.call(args, &EvalContext { enums: ctx.enums.clone(), ..self.ctx.clone() })
+        let fixed = || EvalContext { enums: ctx.enums.clone(), ..self.ctx.clone() };
+        let own = match (self.from_session, &ctx.session) {
+            (FromSession::Everything, Some(_)) => return self.routine.body.call(args, ctx),
+            (FromSession::Time, Some(_)) => EvalContext {
+                time_zone: ctx.time_zone.clone(),
+                transaction_micros: ctx.transaction_micros,
+                statement_micros: ctx.statement_micros,
+                ..fixed()
+            },
+            _ => fixed(),
+        };
+        self.routine.body.call(args, &own)
     }
 }

@@ -237,6 +237,7 @@ fn pure(callee: &Callee, body: Box<dyn Body>, purity: Purity, view: &Copying<'_>
         name: routine.name.clone(),
         volatility: purity.volatility(routine.volatility()),
         reads: purity.reads,
+        reads_time_zone: purity.reads_time_zone,
         is_strict: routine.is_strict,
         is_leakproof: routine.is_leakproof,
         cost: routine.cost.min(1e6) as usize,

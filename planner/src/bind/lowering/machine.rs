@@ -2,7 +2,7 @@
 
 use super::host::{QueryHost, prepare};
 use super::names::{Copied, Copying};
-use super::purity::Purity;
+use super::purity::{Purity, has_time_zone};
 use crate::callee::Callee;
 use crate::error::PlanErrorKind;
 use crate::pure::Body;
@@ -43,6 +43,9 @@ impl MachineBody {
             program.expressions(view)?
         };
         expressions.iter().try_for_each(|expression| purity.add(expression))?;
+        // The casts of assignments and of RETURN are in no expression.
+        purity.reads_time_zone |=
+            expressions.iter().map(|own| own.ty()).chain([callee.result]).any(has_time_zone);
 
         let catalog = Copied { copies: Arc::new(view.copies()), enums: view.enums() };
         let (is_extended, ignores_collations) = (purity.is_extended, callee.ignores_collations);

@@ -6,14 +6,15 @@ use crate::pure::{OF_CHANCE, OF_SESSION, Reads, fails_in_jobs};
 use crate::routine::Impure;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
-use datum::Function;
 use datum::function::Volatility;
 use datum::search::reads_default_configuration;
+use datum::{Function, SqlType, TypeId};
 
 /// What has been found in a body so far.
 #[derive(Clone, Copy)]
 pub struct Purity {
     pub reads: Reads,
+    pub reads_time_zone: bool,
     pub calls_wasm: bool,
     pub fails_in_jobs: bool,
     /// The body is judged for the extended evaluator.
@@ -21,8 +22,13 @@ pub struct Purity {
 }
 
 impl Purity {
-    pub const OF_ARGUMENTS: Purity =
-        Purity { reads: Reads::Arguments, calls_wasm: false, fails_in_jobs: false, is_extended: false };
+    pub const OF_ARGUMENTS: Purity = Purity {
+        reads: Reads::Arguments,
+        reads_time_zone: false,
+        calls_wasm: false,
+        fails_in_jobs: false,
+        is_extended: false,
+    };
 
     /// The purity of an empty body that is bound by this view.
     pub fn within(view: &dyn CatalogView) -> Purity {
@@ -61,6 +67,7 @@ impl Purity {
             _ => Reads::Arguments,
         };
         self.reads = self.reads.max(reads);
+        self.reads_time_zone |= reads_time_zone(scalar);
         scalar.children().into_iter().try_for_each(|child| self.add(child))
     }
 
@@ -83,6 +90,25 @@ impl Purity {
             Reads::Chance => Volatility::Volatile,
         }
     }
+}
+
+/// Whether a conversion from or to the type may need a time zone.
+pub fn has_time_zone(ty: SqlType) -> bool {
+    matches!(ty.id.innermost(), TypeId::TIMESTAMPTZ | TypeId::TIMETZ)
+}
+
+/// Whether this node itself may give another result in another time zone.
+fn reads_time_zone(node: &Scalar) -> bool {
+    let volatility = match node {
+        Scalar::Pure { routine, .. } => return routine.reads_time_zone,
+        Scalar::Call { function, .. } => function.volatility,
+        Scalar::Operator { operator, .. } => operator.volatility,
+        Scalar::Cast { cast, .. } | Scalar::CastArray { cast, .. } => cast.volatility,
+        Scalar::CastViaText { .. } => Volatility::Stable,
+        _ => Volatility::Immutable,
+    };
+    volatility != Volatility::Immutable
+        && (has_time_zone(node.ty()) || node.children().into_iter().any(|child| has_time_zone(child.ty())))
 }
 
 fn reads_of(function: &Function) -> Result<Reads, Impure> {

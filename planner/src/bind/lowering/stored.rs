@@ -35,7 +35,6 @@ impl<'a> Binder<'a> {
         let columns: Vec<ColumnDescriptor> = table.columns.iter().map(named).collect();
 
         let mut copier = Copier::new(view, table, key.routines.as_deref(), ctx);
-        copier.obeys_collations = key.obeys_collations;
         copier.add_computed(&key.sql, Site::Row { table: &table.name, columns: &columns, ty: None });
         copier
     }
@@ -104,8 +103,6 @@ pub struct Copier<'a> {
     /// Stored values may depend on these routines of the earlier copies, so they never become unresolved.
     resolved_ids: Vec<u32>,
     is_extended: bool,
-    /// `IndexExpression::obeys_collations`.
-    obeys_collations: bool,
     /// Has the default configuration of text search: that of the earlier copies, or else the session's.
     ctx: EvalContext,
 }
@@ -142,7 +139,6 @@ impl<'a> Copier<'a> {
             unresolved_ids: Vec::new(),
             resolved_ids: resolved.map(|copy| copy.id).collect(),
             is_extended: false,
-            obeys_collations: false,
             ctx: EvalContext {
                 search_configuration: earlier.and_then(RoutineCopies::default_configuration),
                 ..ctx.clone()
@@ -171,7 +167,6 @@ impl<'a> Copier<'a> {
 
         // A text that does not bind now does not bind by the copies either, and whoever uses it says why.
         let mut binder = Binder { lowering, ..Binder::new(&copying, Vec::new()) };
-        binder.lowering.is_of_obeying_index = self.obeys_collations;
         binder.bind_at(sql, site).ok();
         self.is_extended |= binder.lowering.is_extended;
         marked(sql).for_each(|id| drop(copying.routine_by_id(id)));

@@ -36,6 +36,7 @@ pub fn placeholder(callee: &Callee, detail: Option<String>) -> Arc<Pure> {
         name,
         volatility: Volatility::Immutable,
         reads: Reads::Arguments,
+        reads_time_zone: false,
         is_strict: false,
         is_leakproof: false,
         cost: 1,

@@ -188,6 +188,7 @@ pub(super) fn composed(name: String, reads: Reads, fingerprint: u64, body: impl 
         name,
         volatility: if reads == Reads::Chance { Volatility::Volatile } else { Volatility::Stable },
         reads,
+        reads_time_zone: false,
         is_strict: false,
         is_leakproof: false,
         cost: 100,

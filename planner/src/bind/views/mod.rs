@@ -105,6 +105,11 @@ impl Views {
         role_of(&self.frames.last()?.view).filter(|_| self.invoker_depth != Some(self.frames.len()))
     }
 
+    /// `ViewDefinition::binds_strictly` of the query at hand.
+    pub fn binds_strictly(&self) -> bool {
+        self.definition().is_some_and(|own| own.binds_strictly)
+    }
+
     fn definition(&self) -> Option<&ViewDefinition> {
         self.frames.last()?.view.descriptor.view.as_deref()
     }

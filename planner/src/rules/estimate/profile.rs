@@ -74,7 +74,7 @@ impl TableFacts {
         let computed = usable.filter(|index| index.is_computed());
         let computed_indexes = computed.filter_map(|index| {
             let bound = BoundIndex::new(view, &table.descriptor, index).ok()?;
-            (!bound.reads_time_zone()).then(|| Arc::new(ComputedIndex { id: index.id, bound }))
+            bound.suits_time_zone(view, index).then(|| Arc::new(ComputedIndex { id: index.id, bound }))
         });
 
         let far_ms = round_trip_ms.filter(|_| view.is_remote(table)).map(|set_ms| match set_ms {

@@ -180,8 +180,13 @@ fn database_of(session: &SessionShared) -> SqlResult<Arc<DatabaseDescriptor>> {
 }
 
 fn write_row(wire: &mut Wire, eval: &EvalContext, columns: [(&str, TypeId, Datum); 4]) -> SqlResult<()> {
-    let field =
-        |name: &str, ty: TypeId| Field { name: name.to_owned(), table_oid: 0, column_id: 0, ty: ty.plain() };
+    let field = |name: &str, ty: TypeId| Field {
+        name: name.to_owned(),
+        table_oid: 0,
+        column_id: 0,
+        collation_id: 0,
+        ty: ty.plain(),
+    };
     let (fields, values): (Vec<_>, Vec<_>) =
         columns.into_iter().map(|(name, ty, value)| (field(name, ty), value)).unzip();
     wire.row_description(&fields, |_| 0);

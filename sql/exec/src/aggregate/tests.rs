@@ -38,6 +38,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         steps: Default::default(),
         partitions: Vec::new(),
         kind: PlanKind::Empty,
+        column_collations: Vec::new(),
         columns: Vec::new(),
         parameters: Vec::new(),
         slots: Vec::new(),

@@ -164,6 +164,7 @@ impl Session {
             methods: Default::default(),
             row_security: true,
             restricts_views: false,
+            time_zone: None,
             snapshot_region: None,
             gateway_region: services.options.region.as_str().into(),
             session: Default::default(),
@@ -339,6 +340,7 @@ impl Session {
         let methods = self.shared.settings.lock().methods();
         let row_security = self.shared.settings.lock().row_security();
         let restricts_views = self.shared.settings.lock().restricts_views();
+        let time_zone = Some(self.shared.settings.lock().derived().time_zone.clone());
         let snapshot_region = self.shared.settings.lock().snapshot_region();
         let shared = Arc::downgrade(&self.shared);
         let surveyor = shared.clone();
@@ -354,6 +356,7 @@ impl Session {
             methods,
             row_security,
             restricts_views,
+            time_zone,
             snapshot_region,
             gateway_region: self.services.options.region.as_str().into(),
             session: Some(shared.clone()),

@@ -179,7 +179,13 @@ mod tests {
     #[test]
     fn a_row_description_has_postgres_layout() {
         let mut out = BytesMut::new();
-        let f = Field { name: "a".into(), table_oid: 101, column_id: 2, ty: TypeId::INT4.plain() };
+        let f = Field {
+            name: "a".into(),
+            table_oid: 101,
+            column_id: 2,
+            collation_id: 0,
+            ty: TypeId::INT4.plain(),
+        };
         row_description(&mut out, &[f], |_| 1);
         assert_eq!(&out[..], b"T\0\0\0\x1a\0\x01a\0\0\0\0\x65\0\x02\0\0\0\x17\0\x04\xff\xff\xff\xff\0\x01");
     }

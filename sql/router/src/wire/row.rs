@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     fn field(id: TypeId) -> Field {
-        Field { name: "c".into(), table_oid: 0, column_id: 0, ty: id.plain() }
+        Field { name: "c".into(), table_oid: 0, column_id: 0, collation_id: 0, ty: id.plain() }
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::simple::Evaluation;
 use super::sites::{Surroundings, Typed};
 use crate::code::{Code, SiteId};
 use crate::error::Result;
-use planner::routine::Trigger;
+use planner::routine::{Definition, Trigger};
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -112,13 +112,14 @@ impl Cache {
         text: Arc<str>,
         shapes: Vec<Shape>,
         trigger: Option<&Arc<Trigger>>,
+        routine: &Definition,
     ) -> Result<Arc<Script>> {
         if let Some(script) =
             locked(&self.scripts).iter().rfind(|script| script.fits(&text, &shapes, trigger))
         {
             return Ok(script.clone());
         }
-        let script = Arc::new(Script::parse(text, shapes, trigger)?);
+        let script = Arc::new(Script::parse(text, shapes, trigger, routine)?);
         if script.text.len() <= SCRIPT_BYTES_MAX {
             push_bounded(&mut locked(&self.scripts), script.clone(), SCRIPTS_MAX);
         }

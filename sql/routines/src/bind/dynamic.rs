@@ -3,7 +3,7 @@
 use super::layout::Shape;
 use super::sites::{Collected, Parameter, Surroundings, Typed};
 use crate::error::Result;
-use planner::routine::Trigger;
+use planner::routine::{Definition, Trigger};
 use std::sync::Arc;
 
 pub struct Script {
@@ -16,9 +16,15 @@ pub struct Script {
 impl Script {
     /// # Errors
     /// Those of parsing.
-    pub fn parse(text: Arc<str>, shapes: Vec<Shape>, trigger: Option<&Arc<Trigger>>) -> Result<Script> {
+    pub fn parse(
+        text: Arc<str>,
+        shapes: Vec<Shape>,
+        trigger: Option<&Arc<Trigger>>,
+        routine: &Definition,
+    ) -> Result<Script> {
         let typed = |statement| {
             let mut collected = Collected::default();
+            collected.variables.binds_strictly = routine.binds_strictly;
             for (at, shape) in shapes.iter().enumerate() {
                 collected.add(vec![format!("${}", at + 1)], Parameter::Operand(at), shape, 0);
             }

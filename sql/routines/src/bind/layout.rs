@@ -9,7 +9,7 @@ use datum::record::RowType;
 use datum::{SqlType, TypeId};
 use planner::bind::collate::find_collation;
 use planner::bind::variables::{declared_type, fields_of};
-use planner::routine::{Failure, Mode};
+use planner::routine::{Definition, Failure, Mode};
 use planner::{CatalogView, Relation};
 use std::sync::Arc;
 
@@ -65,7 +65,7 @@ impl Layout {
         };
         for variable in &code.variables {
             layout
-                .add(variable, code.definition.collation, catalog)
+                .add(variable, &code.definition, catalog)
                 .map_err(|error| code.faulted(error, variable.line, describe))?;
         }
         layout.finish(code, catalog).map_err(|error| code.faulted(error, 1, describe))?;
@@ -85,8 +85,8 @@ impl Layout {
         reference.meanings.iter().find(|meaning| meaning.field.is_none() || self.is_row(meaning.variable))
     }
 
-    /// `of_call`: the collation of the call, which a variable gets unless it declares one.
-    fn add(&mut self, variable: &Variable, of_call: u32, catalog: &dyn CatalogView) -> Result<()> {
+    /// A variable gets the collation of the call, unless it declares one.
+    fn add(&mut self, variable: &Variable, routine: &Definition, catalog: &dyn CatalogView) -> Result<()> {
         let (shape, mut collation) = match &variable.ty {
             Declared::Known(ty) => (Shape::of(*ty, catalog)?, 0),
             Declared::Named(name) => {
@@ -97,13 +97,13 @@ impl Layout {
                 }
                 (Shape::of(ty, catalog)?, 0)
             }
-            Declared::Like(reference) => self.shape_like(reference, catalog)?,
+            Declared::Like(reference) => self.shape_like(reference, routine, catalog)?,
             Declared::RowOf(name) => (Shape::of_row(row_named(name, catalog)?), 0),
             Declared::Operand => (Shape::plain(TypeId::UNKNOWN.plain()), 0),
         };
 
-        if of_call != 0 && datum::collation::of_type(shape.ty.id).is_some() {
-            collation = of_call;
+        if routine.collation != 0 && datum::collation::of_type(shape.ty.id).is_some() {
+            collation = routine.collation;
         }
         if let Some(name) = &variable.collation {
             if datum::collation::of_type(shape.ty.id).is_none() {
@@ -118,7 +118,12 @@ impl Layout {
     }
 
     /// With the collation.
-    fn shape_like(&self, reference: &Reference, catalog: &dyn CatalogView) -> Result<(Shape, u32)> {
+    fn shape_like(
+        &self,
+        reference: &Reference,
+        routine: &Definition,
+        catalog: &dyn CatalogView,
+    ) -> Result<(Shape, u32)> {
         let (row, name) = match (self.meaning(reference), &reference.name[..]) {
             (Some(Meaning { variable, field: None }), _) => {
                 return Ok((self.shapes[*variable].clone(), self.collations[*variable]));
@@ -142,7 +147,7 @@ impl Layout {
                 format!("column \"{name}\" of relation \"{table}\" does not exist"),
             ));
         };
-        Ok((Shape::of(row.types[at], catalog)?, row.collation(at).unwrap_or(0)))
+        Ok((Shape::of(row.types[at], catalog)?, routine.field_collation(&row, at)))
     }
 
     fn finish(&mut self, code: &Code, catalog: &dyn CatalogView) -> Result<()> {

@@ -117,7 +117,8 @@ impl Typed {
                 .and_then(|row| Ok((row, row.position(field).ok_or_else(|| missing_field(record, field))?)))
             {
                 Ok((row, at)) => {
-                    let (shape, collation) = (Shape::plain(row.types[at]), row.collation(at).unwrap_or(0));
+                    let (shape, collation) =
+                        (Shape::plain(row.types[at]), code.definition.field_collation(row, at));
                     collected.add(name, Parameter::Field(*variable, at), &shape, collation);
                 }
                 Err(error) => {

@@ -181,6 +181,7 @@ impl Runner<'_> {
             text.clone(),
             values.iter().map(shape).collect(),
             self.trigger_with_tables(),
+            &self.code.definition,
         );
         let script = script.map_err(|error| self.located(error, &Shown::statement(text)))?;
         self.state.script = Some((script.clone(), 0));

@@ -152,6 +152,9 @@ pub async fn add(
     column.missing_value = missing;
     let needs_no_rows = column.not_null && column.missing_value.is_none();
 
+    if filling == Filling::Generated {
+        edit.renew_time_zone(&mut table);
+    }
     if in_steps::is_needed(edit, id, &table) || filling == Filling::Generated && !attached::owns(edit, id) {
         return in_steps::add_column(edit, id, table).await;
     }

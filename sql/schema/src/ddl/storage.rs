@@ -76,7 +76,11 @@ pub fn alter_table(
 ///
 /// # Errors
 /// 55000: a publication would cover the table.
-pub fn set_unlogged(edit: &mut Editor<'_>, table: &mut TableDescriptor, parent_id: Option<u32>) -> SqlResult<()> {
+pub fn set_unlogged(
+    edit: &mut Editor<'_>,
+    table: &mut TableDescriptor,
+    parent_id: Option<u32>,
+) -> SqlResult<()> {
     let catalog = edit.snapshot();
     let Err(refusal) = catalog.cluster_version.require(Feature::UnloggedTables) else {
         table.edit_storage(|storage| storage.is_unlogged = true);
@@ -86,7 +90,9 @@ pub fn set_unlogged(edit: &mut Editor<'_>, table: &mut TableDescriptor, parent_i
     let mut lineage = vec![(0, &*table)];
     lineage.extend(parent_id.into_iter().flat_map(|id| catalog.lineage(id)));
     if catalog.publications(table.database_id).iter().any(|own| own.level_in(&lineage).is_some()) {
-        return Err(SqlError::from(refusal).with_detail(format!("Table \"{}\" would be published.", table.name)));
+        return Err(
+            SqlError::from(refusal).with_detail(format!("Table \"{}\" would be published.", table.name))
+        );
     }
 
     edit.warn(

@@ -1,6 +1,7 @@
 //! A table's own copies of routines (`catalog::routine_copies`). Each edit of the table makes them anew.
 
 use super::edit::Editor;
+use catalog::partitioning::is_bound_check;
 use catalog::routine_copies::{RoutineCopies, marked};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use planner::bind::literals::Site;
@@ -18,6 +19,20 @@ impl Editor<'_> {
         let mut copier = Copier::new(&self.catalog, table, table.routines.as_deref(), &self.session.eval);
         copier.add_table(table);
         NewCopies(copier.finish())
+    }
+
+    /// Lets the job that fills a new generated column use the session's time zone, unless other values depend on the earlier one.
+    pub fn renew_time_zone(&self, table: &mut TableDescriptor) {
+        let calls = |sql: &String| marked(sql).next().is_some();
+        let is_fixed = |column: &ColumnDescriptor| {
+            column.generated_sql.as_ref().is_some_and(calls) && !table.follows_writer(column)
+        };
+        let is_needed = table.columns.iter().any(is_fixed)
+            || table.checks.iter().any(|check| is_bound_check(&check.name) && calls(&check.check_sql));
+
+        if let Some(copies) = table.routines.as_mut().filter(|_| !is_needed) {
+            copies.time_zone = self.session.eval.time_zone.to_string();
+        }
     }
 
     /// Call it before stored rows are checked. A job runs the routines without asking for rights.
@@ -63,14 +78,11 @@ impl NewCopies {
                 .with_detail(format!("The {what} needs IMMUTABLE functions that touch no table.")));
             }
 
-            let places_rows = table
-                .all_indexes()
-                .any(|index| [index.region_column_id, index.shard_column_id].contains(&column.id));
             let old = table
                 .routines
                 .as_deref()
                 .filter(|old| marks(column).iter().all(|id| old.routine(*id).is_some()));
-            if places_rows
+            if table.places_rows_by(column.id)
                 && old.is_some_and(|old| !is_computed_alike(&edit.catalog, table, column, [old, new]))
             {
                 return Err(SqlError::unsupported(format!(

@@ -10,4 +10,6 @@ pub struct Field {
     pub table_oid: u32,
     pub column_id: u16,
     pub ty: SqlType,
+    /// For the fields of a `record` variable; 0: that of its type.
+    pub collation_id: u32,
 }

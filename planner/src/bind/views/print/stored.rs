@@ -26,6 +26,7 @@ pub enum StoredIn<'a> {
 /// Prints a stored expression as PostgreSQL does. `None`: it cannot be printed, or it is no table's check and has neither an
 /// extension's operator or overload, nor a call with key words. The caller then shows it in its usual way.
 pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, style: Style) -> Option<String> {
+    let sql = &catalog::strict::without_marks(sql);
     let expr = parse_expr(sql).ok()?;
     let mut is_needed = matches!(place, StoredIn::Check(_));
     expr.walk(&mut |part| {

@@ -40,8 +40,13 @@ pub(crate) fn ends_failed(command: &Command) -> bool {
 
 /// Result columns of a command.
 pub(crate) fn command_fields(command: &Command) -> Vec<Field> {
-    let field =
-        |name: &str, ty: TypeId| Field { name: name.to_owned(), table_oid: 0, column_id: 0, ty: ty.plain() };
+    let field = |name: &str, ty: TypeId| Field {
+        name: name.to_owned(),
+        table_oid: 0,
+        column_id: 0,
+        collation_id: 0,
+        ty: ty.plain(),
+    };
     match command {
         Command::Show { name: Some(name) } => {
             vec![field(parameter::find(name).map_or(name.as_str(), |p| p.name), TypeId::TEXT)]

@@ -49,6 +49,7 @@ impl Kept {
         kept.take_if(|row| {
             let own = row.names.iter().map(|name| &**name).zip(&row.types);
             own.ne(fields.iter().map(|field| (field.name.as_str(), &field.ty)))
+                || row.collations.iter().ne(fields.iter().map(|field| &field.collation_id))
         });
         kept.get_or_insert_with(|| columns_of(fields)).clone()
     }
@@ -56,7 +57,8 @@ impl Kept {
 
 pub(super) fn columns_of(fields: &[Field]) -> Arc<RowType> {
     let names: Vec<Arc<str>> = fields.iter().map(|field| field.name.as_str().into()).collect();
-    Arc::new(RowType::anonymous(names.into(), fields.iter().map(|field| field.ty).collect()))
+    let row = RowType::anonymous(names.into(), fields.iter().map(|field| field.ty).collect());
+    Arc::new(RowType { collations: fields.iter().map(|field| field.collation_id).collect(), ..row })
 }
 
 /// What the enclosing statement has of the session.

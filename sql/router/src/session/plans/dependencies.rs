@@ -131,6 +131,10 @@ impl CatalogView for Recorder<'_> {
         self.ask(("restricts_views", None, ""), |c, _, _| c.restricts_views, PartialEq::eq)
     }
 
+    fn time_zone(&self) -> Option<Arc<str>> {
+        self.ask(("time_zone", None, ""), |c, _, _| c.time_zone.clone(), PartialEq::eq)
+    }
+
     fn snapshot_region(&self, table: &TableRef) -> Result<Option<(Arc<str>, RegionFilter)>, DatumError> {
         if self.ask(("snapshot_region", None, ""), |c, _, _| c.snapshot_region.is_none(), PartialEq::eq) {
             return Ok(None);

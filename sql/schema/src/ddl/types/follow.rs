@@ -191,9 +191,12 @@ fn check_values(
         }
         None => nesting::columns_of(edit, ty),
     };
+    // Only a strict expression sees the collations of a table's row type, and an older copy of the type lacks them.
+    let sees_collations =
+        table.is_none() || user.stored_expressions().any(|sql| catalog::strict::is_strict(sql));
     let needs_rewrite = |column: &ColumnDescriptor| match old.iter().find(|old| old.id == column.id) {
         Some(old) => {
-            old.sql_type() != column.sql_type() || table.is_none() && old.collation_id != column.collation_id
+            old.sql_type() != column.sql_type() || sees_collations && old.collation_id != column.collation_id
         }
         None => {
             column.default_sql.as_deref().is_some_and(|sql| !is_null(sql)) || column.generated_sql.is_some()

@@ -63,7 +63,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
 
 /// A query as it is stored, with what its names and literals mean now.
 pub fn definition_of(edit: &Editor<'_>, sql: &str, described: Described) -> SqlResult<ViewDefinition> {
-    let mut definition = described.into_names();
+    let mut definition = ViewDefinition { binds_strictly: true, ..described.into_names() };
     let sql = settled(&edit.catalog, &edit.session.eval, sql, Site::Query(&definition))?;
     definition.sql = with_oids(edit, &sql, &mut definition.sources)?;
 

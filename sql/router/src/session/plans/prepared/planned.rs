@@ -56,7 +56,10 @@ impl Planned {
 
         let fields = match &plan.kind {
             PlanKind::Session(command) => crate::session::execution::control::command_fields(command),
-            _ => fields(&plan.columns[..plan.columns.len() - plan.cursor_keys.width()]),
+            _ => fields(
+                &plan.columns[..plan.columns.len() - plan.cursor_keys.width()],
+                &plan.column_collations,
+            ),
         };
         let planned = Planned {
             tenant: planner::tenant::tenant_of(&plan).map(Box::new),
@@ -125,10 +128,12 @@ fn shows_database_option(command: &Session) -> bool {
 }
 
 /// As RowDescription shows the columns of a plan.
-fn fields(columns: &[Column]) -> Vec<Field> {
+fn fields(columns: &[Column], collations: &[u32]) -> Vec<Field> {
     columns
         .iter()
-        .map(|c| Field {
+        .enumerate()
+        .map(|(at, c)| Field {
+            collation_id: collations.get(at).copied().unwrap_or(0),
             name: c.name.to_string(),
             table_oid: c.source.map_or(0, |s| s.0),
             column_id: c.source.map_or(0, |s| s.1 as u16),
