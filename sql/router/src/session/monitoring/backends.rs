@@ -16,12 +16,16 @@ use planner::rules::backends::{STATEMENT_VIEWS, TENANT_VIEWS};
 use proto::wire::InjectFaultRequest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::activity::past::StatementKey;
 use tables::error::{SqlError, SqlState};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
 /// Cells and routers that the warning of a survey names.
 const SILENT_NAMED_MAX: usize = 12;
+/// Between two searches for a terminated session.
+const ENDING_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A session's dealings with the others.
 #[derive(Default)]
@@ -34,6 +38,8 @@ pub struct Others {
     pub(crate) sequence_data: Option<BTreeMap<u32, [datum::Datum; 2]>>,
     /// Signals on their way to other routers, by process id and signal: a statement sends each once.
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
+    /// The sessions whose end the statement waits for, by router and process id, each with the timeout of its `pg_terminate_backend`.
+    ending: BTreeMap<(u64, i32), Duration>,
     /// The calls of `pg_stat_statements_reset` that other routers have not heard of.
     pub(crate) resets: Vec<StatementKey>,
     /// What the statement's calls of `meridian_inject_fault` have ordered: the last for each cell and kind.
@@ -101,14 +107,14 @@ impl Session {
 
     /// Waits for the signals and resets that a statement has sent, so that they arrive before anything that its client does next.
     pub(crate) async fn await_signals(&mut self, wire: &mut Wire) {
-        let (signals, resets, faults) = {
+        let (signals, resets, faults, ending) = {
             let mut others = self.shared.others.lock();
             others.reports.clear();
-            if others.signals.is_empty() && others.resets.is_empty() && others.faults.is_empty() {
+            if others.signals.is_empty() && others.resets.is_empty() && others.faults.is_empty() && others.ending.is_empty() {
                 return;
             }
-            let faults = std::mem::take(&mut others.faults);
-            (std::mem::take(&mut others.signals), std::mem::take(&mut others.resets), faults)
+            let (faults, ending) = (std::mem::take(&mut others.faults), std::mem::take(&mut others.ending));
+            (std::mem::take(&mut others.signals), std::mem::take(&mut others.resets), faults, ending)
         };
         if !faults.is_empty() {
             Box::pin(self.inject_faults(wire, faults.into_values().collect())).await;
@@ -124,6 +130,29 @@ impl Session {
                 self.notice(warning.with_detail("The session has ended, or its router did not answer."));
                 self.take_notices(wire);
             }
+        }
+        if !ending.is_empty() {
+            Box::pin(self.await_ends(wire, ending)).await;
+        }
+    }
+
+    /// Waits until each terminated session has ended, or its timeout has passed.
+    async fn await_ends(&mut self, wire: &mut Wire, mut ending: BTreeMap<(u64, i32), Duration>) {
+        let started = Instant::now();
+        loop {
+            let survey = ask::survey(&self.services).await;
+            ending.retain(|(router_id, pid), _| survey.with_pid(*pid).iter().any(|own| own.router_id == *router_id));
+
+            let waited = started.elapsed();
+            for ((_, pid), timeout) in ending.iter().filter(|(_, timeout)| **timeout <= waited) {
+                let text = format!("backend with PID {pid} did not terminate within {} milliseconds", timeout.as_millis());
+                self.notice(SqlError::warning(SqlState::WARNING, text));
+            }
+            ending.retain(|_, timeout| *timeout > waited);
+            if ending.is_empty() {
+                return self.take_notices(wire);
+            }
+            tokio::time::sleep(ENDING_POLL_INTERVAL).await;
         }
     }
 }
@@ -190,6 +219,13 @@ impl SessionShared {
             }
         };
         self.may_signal(user_id, signal)?;
+
+        let Ok(timeout_ms) = u64::try_from(args.get(1).and_then(Datum::as_i64).unwrap_or(0)) else {
+            return Err(DatumError::NumericValueOutOfRange("\"timeout\" must not be negative".to_owned()));
+        };
+        if timeout_ms > 0 && (router_id, pid) != (services.options.router_id, self.pid) {
+            self.others.lock().ending.insert((router_id, pid), Duration::from_millis(timeout_ms));
+        }
 
         if router_id == services.options.router_id {
             let is_delivered = services.signal(pid, signal);
