@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use tokio_postgres::{Client, Error, GenericClient, error::SqlState};
 
 const ROLES: &str = "select rolname, rolsuper, rolcanlogin, rolinherit, rolcreatedb, rolcreaterole, rolreplication, rolbypassrls,
-    rolconnlimit, rolvaliduntil, rolconfig from pg_roles";
+    rolconnlimit, nullif(rolvaliduntil, 'infinity'), rolconfig from pg_roles";
 const MEMBERS: &str = "select pg_get_userbyid(member), pg_get_userbyid(roleid) from pg_auth_members";
 const DECLARATIONS: &str = "select role_name, declaration from meridian_catalog.declared_roles";
 

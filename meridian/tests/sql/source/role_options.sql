@@ -1,6 +1,7 @@
 DROP ROLE IF EXISTS ro_boss, ro_team, ro_ann, ro_copy, ro_super
 CREATE ROLE ro_boss CREATEROLE; CREATE GROUP ro_team; CREATE ROLE ro_ann VALID UNTIL '2031-02-03 04:05:06+00'; CREATE ROLE ro_copy REPLICATION; CREATE ROLE ro_super SUPERUSER
 SELECT rolname, rolreplication, rolvaliduntil = '2031-02-03 04:05:06+00' FROM pg_roles WHERE rolname IN ('ro_ann', 'ro_copy')
+ALTER ROLE ro_copy VALID UNTIL 'infinity'; SELECT rolvaliduntil FROM pg_roles WHERE rolname = 'ro_copy'
 ALTER ROLE ro_ann VALID UNTIL 'some day'
 ALTER ROLE ro_ann LOGIN NOLOGIN
 ALTER ROLE ro_ann CONNECTION LIMIT -2

@@ -19,7 +19,7 @@ fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) ->
     if let Some(text) = &options.valid_until {
         let until = datum::text_format::input(TypeId::TIMESTAMPTZ.plain(), text, &edit.session.eval)?;
         role.valid_until_micros = match until {
-            Datum::Timestamptz(micros) if micros != i64::MAX => Some(micros),
+            Datum::Timestamptz(micros) => Some(micros),
             _ => None,
         };
     }
