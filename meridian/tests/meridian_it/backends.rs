@@ -64,7 +64,10 @@ async fn a_lock_wait_is_seen_and_ended_from_a_third_router() {
     // With a timeout, the session is gone when the statement has ended.
     refused(&watcher, &format!("select pg_terminate_backend({waiter_pid}, -1)"), "22003", "negative").await;
     assert_eq!(rows(&watcher, &format!("select pg_terminate_backend({waiter_pid}, 60000)")).await, "t");
-    assert_eq!(rows(&watcher, &format!("select count(*) from pg_stat_activity where pid = {waiter_pid}")).await, "0");
+    assert_eq!(
+        rows(&watcher, &format!("select count(*) from pg_stat_activity where pid = {waiter_pid}")).await,
+        "0"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -93,19 +93,6 @@ impl Binder<'_> {
         self.in_plain_place(place, |binder| binder.expr(e))
     }
 
-    /// Binds the parts of a conditional expression. A set-returning function there would multiply the rows whichever branch applies.
-    pub(super) fn in_conditional<T>(&mut self, place: &'static str, bind: impl FnOnce(&mut Self) -> T) -> T {
-        if self.views.is_inside() || self.selects.is_empty() {
-            return bind(self);
-        }
-
-        let saved = self.state().no_sets;
-        self.state().no_sets = saved.or(Some(place));
-        let out = bind(self);
-        self.state().no_sets = saved;
-        out
-    }
-
     /// As `plain_expr`, but set-returning functions are allowed.
     pub(super) fn expr_with_sets(&mut self, e: &Expr, place: &'static str) -> Result<Scalar> {
         self.in_plain_place(place, |binder| {
@@ -291,7 +278,7 @@ impl Binder<'_> {
             .map(|((a, ty), e)| self.coerce(a, ty.plain(), CastContext::Implicit, e.at))
             .collect::<Result<Vec<_>>>()?;
         reg_names::for_function(name, &mut args);
-        let function = if self.compares_any_array() || self.views.is_describing() {
+        let function = if self.binds_leniently() || self.views.is_describing() {
             all[i]
         } else {
             crate::eval::incomparable::guarded_aggregate(all[i], &args)
@@ -311,6 +298,17 @@ impl Binder<'_> {
         let id = self.fresh();
         self.selects[level].groupings.push((id, bound, at));
         Ok(Scalar::Placeholder { index: id, ty: TypeId::INT4.plain() })
+    }
+
+    /// Binds a conditional expression. A set in it would multiply the rows whichever branch is taken.
+    pub(super) fn without_sets<T>(&mut self, place: &'static str, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.state().no_sets;
+        if !self.binds_leniently() {
+            self.state().no_sets = outer.or(Some(place));
+        }
+        let out = bind(self);
+        self.state().no_sets = outer;
+        out
     }
 
     /// Refuses a set-returning function where none may stand.
@@ -573,7 +571,7 @@ impl Binder<'_> {
         if s.ty().id == TypeId::RECORD {
             return Ok(());
         }
-        let has_order = s.ty().id.has_order() || self.compares_any_array();
+        let has_order = s.ty().id.has_order() || self.binds_leniently();
         // The order of hstore has operators of other names.
         let has_operator = s.ty().id.codec().is_some() && s.ty().id.has_order()
             || self.self_operator("<", s.ty().id, at).is_ok();

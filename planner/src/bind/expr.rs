@@ -121,12 +121,12 @@ impl Binder<'_> {
                 self.quantified_query(expr, op, *all, query, *negated, at)
             }
             ExprKind::Call(call) => self.call(call, at),
-            ExprKind::Case { operand, whens, otherwise } => self.in_conditional("CASE", |binder| {
+            ExprKind::Case { operand, whens, otherwise } => self.without_sets("CASE", |binder| {
                 binder.case(operand.as_deref(), whens, otherwise.as_deref(), at)
             }),
             ExprKind::Coalesce(list) => {
                 let (args, ty) =
-                    self.in_conditional("COALESCE", |binder| binder.unified_list(list, "COALESCE"))?;
+                    self.without_sets("COALESCE", |binder| binder.unified_list(list, "COALESCE"))?;
                 Ok(Scalar::Coalesce { args, ty })
             }
             ExprKind::MinMax { greatest, args } => {

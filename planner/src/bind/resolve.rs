@@ -703,9 +703,9 @@ impl Binder<'_> {
         }
     }
 
-    /// Whether arrays such as `json[]` compare by their bytes. Earlier releases did so, and the definitions and routines that they
-    /// stored must keep working. The same goes for rows with such fields.
-    pub(super) fn compares_any_array(&self) -> bool {
+    /// Whether the text at hand may come from a release that accepted more than PostgreSQL does. It must keep working: arrays such as
+    /// `json[]` and rows with such fields compare by their bytes, and a set may stand in CASE.
+    pub(super) fn binds_leniently(&self) -> bool {
         if self.is_stored {
             !self.lowering.is_strict
         } else if self.views.is_in_statement() {

@@ -264,8 +264,11 @@ fn of_domain(
     match view {
         "domains" => {
             let facets = facets(base);
+            // Unlike the view of columns, this one names an array of a built-in type.
+            let is_built_in = base.id.catalog_type().is_none() && !base.id.innermost().is_of_extension();
+            let data_type = if is_built_in { base.id.to_string() } else { "USER-DEFINED".to_owned() };
             row!(rows, {
-                domain_catalog: database, domain_schema: schema, domain_name: name, data_type: type_name(base.id),
+                domain_catalog: database, domain_schema: schema, domain_name: name, data_type: data_type,
                 character_maximum_length: facets.characters, character_octet_length: facets.octets,
                 numeric_precision: facets.precision, numeric_precision_radix: facets.radix, numeric_scale: facets.scale,
                 datetime_precision: facets.datetime, domain_default: shown_default(catalog, value), udt_catalog: database,

@@ -383,7 +383,7 @@ impl Binder<'_> {
 
     /// Whether the text at hand was stored by a release that compared some rows by their bytes. It must keep working.
     fn binds_kept_text(&self) -> bool {
-        (self.binds_stored_text() || self.views.is_inside()) && self.compares_any_array()
+        (self.binds_stored_text() || self.views.is_inside()) && self.binds_leniently()
             || self.view.binds_copies() && !self.obeys_collations()
     }
 
@@ -427,7 +427,7 @@ impl Binder<'_> {
     fn key_of(&self, value: &Scalar, purpose: Purpose, at: usize) -> Result<Option<Scalar>> {
         let ty = value.ty().id;
         if matches!(purpose, Purpose::Sort | Purpose::Group)
-            && !self.compares_any_array()
+            && !self.binds_leniently()
             && self.has_incomparable_field(ty)
         {
             let kind = if purpose == Purpose::Sort { "ordering" } else { "equality" };

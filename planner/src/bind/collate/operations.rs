@@ -69,7 +69,7 @@ impl Binder<'_> {
     /// `CollationMismatch`, `IndeterminateCollation`; `FeatureNotSupported` for a search under a nondeterministic collation.
     pub(in crate::bind) fn collated(&self, mut expr: Scalar, at: usize) -> Result<Scalar> {
         // Every comparison passes through here. A view is printed with the operators that it names.
-        if !self.compares_any_array() && !self.views.is_describing() {
+        if !self.binds_leniently() && !self.views.is_describing() {
             crate::eval::incomparable::guard(&mut expr, |row| self.is_incomparable_row(row));
         }
 

@@ -11,7 +11,7 @@ use datum::functions::string_any::quote_ident;
 use planner::bind::system_columns::SYSTEM_COLUMNS;
 use planner::parse::ddl::{ConstraintChange, ForeignKeyDef};
 use std::sync::Arc;
-use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_table};
+use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, is_shifted, verify_table};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Columns of a foreign key at most, as in PostgreSQL.
@@ -123,6 +123,7 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         derived: Vec::new(),
     };
     check_types(&key, table, &parent)?;
+    check_time_zone(edit, &key, table, &parent)?;
     Ok(key)
 }
 
@@ -277,6 +278,26 @@ pub fn check_types(key: &ForeignKey, child: &TableDescriptor, parent: &TableDesc
         }
     }
     Ok(())
+}
+
+/// PostgreSQL compares a `timestamptz` with a date or a timestamp in each session's time zone, and Meridian in UTC.
+fn check_time_zone(
+    edit: &Editor<'_>,
+    key: &ForeignKey,
+    child: &TableDescriptor,
+    parent: &TableDescriptor,
+) -> SqlResult<()> {
+    let pairs = key.column_ids.iter().zip(&key.parent_column_ids);
+    let mut columns = pairs.filter_map(|(own, other)| child.column(*own).zip(parent.column(*other)));
+    let Some((own, other)) =
+        columns.find(|(own, other)| is_shifted(own.sql_type().id, other.sql_type().id, &edit.session.eval))
+    else {
+        return Ok(());
+    };
+
+    let text = format!("a foreign key can compare \"{}\" with \"{}\" only in UTC", own.name, other.name);
+    Err(SqlError::unsupported(text)
+        .with_hint("Give both columns the same type, or add the key under SET TIME ZONE 'UTC'."))
 }
 
 pub fn prepare(edit: &Editor<'_>, table_id: u32, oid: u32) -> SqlResult<(Scope, Arc<Link>)> {

@@ -110,7 +110,11 @@ impl Session {
         let (signals, resets, faults, ending) = {
             let mut others = self.shared.others.lock();
             others.reports.clear();
-            if others.signals.is_empty() && others.resets.is_empty() && others.faults.is_empty() && others.ending.is_empty() {
+            if others.signals.is_empty()
+                && others.resets.is_empty()
+                && others.faults.is_empty()
+                && others.ending.is_empty()
+            {
                 return;
             }
             let (faults, ending) = (std::mem::take(&mut others.faults), std::mem::take(&mut others.ending));
@@ -141,11 +145,16 @@ impl Session {
         let started = Instant::now();
         loop {
             let survey = ask::survey(&self.services).await;
-            ending.retain(|(router_id, pid), _| survey.with_pid(*pid).iter().any(|own| own.router_id == *router_id));
+            ending.retain(|(router_id, pid), _| {
+                survey.with_pid(*pid).iter().any(|own| own.router_id == *router_id)
+            });
 
             let waited = started.elapsed();
             for ((_, pid), timeout) in ending.iter().filter(|(_, timeout)| **timeout <= waited) {
-                let text = format!("backend with PID {pid} did not terminate within {} milliseconds", timeout.as_millis());
+                let text = format!(
+                    "backend with PID {pid} did not terminate within {} milliseconds",
+                    timeout.as_millis()
+                );
                 self.notice(SqlError::warning(SqlState::WARNING, text));
             }
             ending.retain(|_, timeout| *timeout > waited);

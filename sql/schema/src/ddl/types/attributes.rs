@@ -65,7 +65,7 @@ impl<'a> Attribute<'a> {
                 if !self.words(edit, sql, &place).is_empty() {
                     let what = match &place.part {
                         Part::Check(name) => format!("constraint {name}"),
-                        _ => format!("default value for type {}", ty.name),
+                        _ => format!("type {}", ty.name),
                     };
                     found.push((id, place.part, what));
                 }

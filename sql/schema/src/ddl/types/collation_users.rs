@@ -19,18 +19,17 @@ fn without(
     oid: u32,
 ) -> (Option<TypeDefinition>, Vec<String>) {
     let (name, mut left, mut parts) = (shown(edit, ty), definition.clone(), Vec::new());
-    if !ty.is_composite() && left.columns.iter().any(|column| column.collation_id == oid) {
+    let is_marked = |sql: &str| collation::marked(sql).any(|marked| marked == oid);
+    // As in PostgreSQL, a default is no object of its own.
+    let is_user = |value: &catalog::ColumnDescriptor| {
+        value.collation_id == oid || value.default_sql.as_deref().is_some_and(is_marked)
+    };
+    if !ty.is_composite() && left.columns.iter().any(is_user) {
         return (None, vec![format!("type {name}")]);
     }
 
-    let is_marked = |sql: &str| collation::marked(sql).any(|marked| marked == oid);
     for column in left.columns.extract_if(.., |column| column.collation_id == oid) {
         parts.push(format!("column {} of composite type {name}", column.name));
-    }
-    for column in &mut left.columns {
-        if column.default_sql.take_if(|sql| is_marked(sql)).is_some() {
-            parts.push(format!("default value for type {name}"));
-        }
     }
     for check in left.checks.extract_if(.., |check| is_marked(&check.check_sql)) {
         parts.push(format!("constraint {}", check.name));

@@ -43,7 +43,8 @@ fn of_type(edit: &Editor<'_>, id: u32, other: &EnumDescriptor, ty: TypeId) -> Ve
         } else if column.declared_type() == Some(ty) {
             return vec![Dependent { id, part: Part::Whole, what: format!("type {name}"), on }];
         } else if column.default_sql.as_ref().is_some_and(|sql| names(sql, ty)) {
-            add(Part::Default(column.name.clone()), format!("default value for type {name}"), ty);
+            // As in PostgreSQL, a default is no object of its own.
+            return vec![Dependent { id, part: Part::Whole, what: format!("type {name}"), on: ty }];
         }
     }
     for check in definition.checks.iter().filter(|check| names(&check.check_sql, ty)) {
@@ -183,9 +184,9 @@ async fn drop_of_type(edit: &mut Editor<'_>, id: u32, mut ty: EnumDescriptor, pa
             edit.put(id, DescriptorKind::Enum(ty)).await?;
             return super::follow::refresh_users(edit, TypeId(id)).await;
         }
-        Part::Default(_) => definition.columns.iter_mut().for_each(|column| column.default_sql = None),
         Part::Check(name) => definition.checks.retain(|check| check.name != name),
         Part::Whole
+        | Part::Default(_)
         | Part::Index(_)
         | Part::Statistics(_)
         | Part::Policy(_)

@@ -41,13 +41,17 @@ pub async fn release_sequence(
     users.retain(|(id, _)| !going.contains(id));
 
     for (id, mut domain) in users {
-        let Some(own) = &mut domain.definition else { continue };
-        for value in &mut own.columns {
-            if defaults::relations(&edit.catalog, value).contains(&sequence) {
-                let user = format!("default value for type {}", shown(edit, TypeId(id)));
-                cascade(edit, &user, sequence, what, dependents)?;
-                value.default_sql = None;
-            }
+        // An earlier one may have taken it along.
+        let is_there = edit.snapshot().enum_by_id(id).is_some();
+        let Some(own) = domain.definition.as_mut().filter(|_| is_there) else { continue };
+
+        // As in PostgreSQL, a default is no object of its own.
+        if own.columns.iter().any(|value| defaults::relations(&edit.catalog, value).contains(&sequence)) {
+            let user = format!("type {}", shown(edit, TypeId(id)));
+            cascade(edit, &user, sequence, what, dependents)?;
+            edit.cascade_to(id);
+            Box::pin(enums::drop_one(edit, id, Dependents::Cascade)).await?;
+            continue;
         }
 
         for check in std::mem::take(&mut own.checks) {

@@ -45,7 +45,7 @@ mod statement;
 mod serve;
 
 pub use changes::Changes;
-pub use compare::are_comparable;
+pub use compare::{are_comparable, is_shifted};
 pub use deferred::{Deferred, Due};
 pub use detach::verify_detach;
 pub use link::{Link, Links, Scope};
