@@ -2,6 +2,8 @@
 //!
 //! One whose operators are all `=` is a unique index. Any other is *searched*: its index is not unique, and writers look in it for
 //! rows that conflict with theirs. Its keys begin with the columns that `=` compares, so that such rows lie together.
+//!
+//! A *temporal key*, `UNIQUE (a, b WITHOUT OVERLAPS)`, is the searched constraint `EXCLUDE (a WITH =, b WITH &&)` under another name.
 
 use crate::descriptor::{IndexColumn, IndexDescriptor};
 use crate::index::KeyForm;
@@ -41,6 +43,21 @@ impl IndexDescriptor {
     /// Whether it forbids two rows for what their keys are.
     pub fn keeps_rows_apart(&self) -> bool {
         self.unique || self.is_searched()
+    }
+
+    /// Whether its constraint was declared with EXCLUDE.
+    pub fn is_declared_exclusion(&self) -> bool {
+        self.is_exclusion && !self.without_overlaps
+    }
+
+    /// Whether it was declared with UNIQUE or PRIMARY KEY.
+    pub fn is_declared_unique(&self) -> bool {
+        self.unique && !self.is_exclusion || self.without_overlaps
+    }
+
+    /// The id of the column that a temporal key declares WITHOUT OVERLAPS.
+    pub fn period_column_id(&self) -> Option<u32> {
+        self.columns.last().filter(|_| self.without_overlaps).map(IndexColumn::declared_column_id)
     }
 
     /// `columns` in the order of the stored key.

@@ -76,6 +76,9 @@ pub struct ForeignKey {
     /// NOT ENFORCED: writers of both tables ignore it. It implies `not_valid`.
     #[prost(bool, tag = "1818")]
     pub not_enforced: bool,
+    /// PERIOD: the last column holds ranges, and the parents that agree in the other columns must together cover a child's range.
+    #[prost(bool, tag = "1819")]
+    pub has_period: bool,
 }
 
 /// The constraint that PostgreSQL derives from a foreign key for one partition of its parent. Catalogs and errors name it.

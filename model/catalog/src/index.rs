@@ -234,6 +234,12 @@ impl TableDescriptor {
         deferrable.or_else(|| (!self.has_hidden_primary()).then_some(&self.primary))
     }
 
+    /// The names of its constraints that have WITHOUT OVERLAPS or PERIOD.
+    pub fn temporal_keys(&self) -> impl Iterator<Item = &String> {
+        let unique = self.indexes.iter().filter(|index| index.without_overlaps).map(|index| &index.name);
+        unique.chain(self.foreign_keys.iter().filter(|key| key.has_period).map(|key| &key.name))
+    }
+
     pub fn is_primary_key(&self, index: &IndexDescriptor) -> bool {
         self.primary_key().is_some_and(|key| key.id == index.id)
     }

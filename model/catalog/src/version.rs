@@ -141,6 +141,10 @@ pub enum Feature {
     StrictExpressions,
     /// `TableStorage::is_unlogged`. Older routers would drop it, and publish the table.
     UnloggedTables,
+    /// `IndexDescriptor::without_overlaps` and `ForeignKey::has_period`. Older routers would compare periods for equality.
+    TemporalKeys,
+    /// Exclusion constraints and NOT VALID foreign keys of a partitioned table. Older routers would not pass them on as they are.
+    PartitionedConstraints,
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
@@ -257,6 +261,10 @@ impl Feature {
             }
             Feature::PartitionsByRow => {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
+            }
+            Feature::TemporalKeys => (ClusterVersion::V0_11, "WITHOUT OVERLAPS and PERIOD"),
+            Feature::PartitionedConstraints => {
+                (ClusterVersion::V0_11, "this constraint on a partitioned table")
             }
             Feature::UnloggedTables => (ClusterVersion::V0_11, "unlogged tables"),
             Feature::StrictExpressions => (ClusterVersion::V0_11, "stored expressions that obey collations"),
@@ -413,6 +421,10 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     }
     if table.has_references() {
         used.push(Feature::ForeignKeys);
+    }
+    used.extend(table.temporal_keys().next().map(|_| Feature::TemporalKeys));
+    if table.is_partitioned() && table.indexes.iter().any(|index| index.is_exclusion) {
+        used.push(Feature::PartitionedConstraints);
     }
     used.extend(table.is_unlogged().then_some(Feature::UnloggedTables));
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));

@@ -1,6 +1,7 @@
 //! REFERENCES, the attributes of constraints, ALTER CONSTRAINT and SET CONSTRAINTS.
 
 use super::ddl::{AlterTable, ConstraintChange, ConstraintMode, ForeignKeyDef, Session, TableConstraint};
+use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::foreign_key::{Action, Timing};
@@ -17,11 +18,12 @@ impl Parser<'_> {
     pub(super) fn references(
         &mut self,
         name: Option<String>,
-        columns: Vec<String>,
+        (columns, has_period): (Vec<String>, bool),
     ) -> Result<TableConstraint> {
         self.expect("references")?;
         let parent = self.object_name()?;
-        let parent_columns = if self.is_punct('(') { self.paren_names()? } else { vec![] };
+        let (parent_columns, parent_has_period) =
+            if self.is_punct('(') { self.foreign_key_columns()? } else { (vec![], false) };
         let match_full = self.match_full()?;
 
         let (mut on_delete, mut on_update, mut delete_set_columns) = (None, None, vec![]);
@@ -50,6 +52,8 @@ impl Parser<'_> {
             columns,
             parent,
             parent_columns,
+            has_period,
+            parent_has_period,
             match_full,
             on_delete: on_delete.unwrap_or_default(),
             on_update: on_update.unwrap_or_default(),
@@ -58,6 +62,18 @@ impl Parser<'_> {
             not_valid: false,
             not_enforced: false,
         }))
+    }
+
+    /// The columns of one side of a foreign key, and whether the last one says PERIOD. A column may be called `period` too.
+    pub(super) fn foreign_key_columns(&mut self) -> Result<(Vec<String>, bool)> {
+        self.expect_punct('(')?;
+        let (mut columns, mut has_period) = (vec![self.name()?], false);
+        while !has_period && self.eat_punct(',') {
+            has_period = matches!(self.peek_at(1), Tok::Ident { .. }) && self.eat("period");
+            columns.push(self.name()?);
+        }
+        self.expect_punct(')')?;
+        Ok((columns, has_period))
     }
 
     fn match_full(&mut self) -> Result<bool> {

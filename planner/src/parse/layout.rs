@@ -27,6 +27,8 @@ pub struct KeyLayout {
     pub split_at: Vec<Vec<Expr>>,
     /// PostgreSQL's storage parameters, which move no key.
     pub parameters: Parameters,
+    /// The last column of a constraint says WITHOUT OVERLAPS.
+    pub without_overlaps: bool,
     /// The first column says ASC or DESC.
     is_ordered: bool,
     has_using_hash: bool,
@@ -123,7 +125,21 @@ impl Parser<'_> {
 
     /// The columns of a primary key or a unique constraint.
     pub(super) fn constraint_columns(&mut self, layout: &mut KeyLayout) -> Result<Vec<String>> {
-        let columns = self.key_list(layout, |p| Ok((p.name()?, !p.eat("asc") && p.eat("desc"))))?;
+        let (at, mut without_overlaps) = (self.at(), false);
+        let columns = self.key_list(layout, |p| {
+            let column = (p.name()?, !p.eat("asc") && p.eat("desc"));
+            without_overlaps = p.eat_all(&["without", "overlaps"]);
+            if without_overlaps && !p.is_punct(')') {
+                return p.unexpected();
+            }
+            Ok(column)
+        })?;
+        if without_overlaps && columns.len() < 2 {
+            let what = "constraint using WITHOUT OVERLAPS needs at least two columns".to_owned();
+            return Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(at));
+        }
+
+        layout.without_overlaps = without_overlaps;
         layout.descending = (0..columns.len()).filter(|at| columns[*at].1).collect();
         Ok(columns.into_iter().map(|(name, _)| name).collect())
     }

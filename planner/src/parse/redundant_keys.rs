@@ -64,7 +64,7 @@ fn unique_key(constraint: &TableConstraint) -> Option<impl PartialEq> {
 
 /// A layout without its storage parameters, which PostgreSQL does not compare.
 fn arrangement(layout: &KeyLayout) -> impl PartialEq {
-    (&layout.buckets, &layout.descending, &layout.split_at)
+    (&layout.buckets, &layout.descending, &layout.split_at, layout.without_overlaps)
 }
 
 /// Expressions are compared by their text, because their syntax trees contain positions.

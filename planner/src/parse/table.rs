@@ -247,7 +247,7 @@ impl Parser<'_> {
                 not_inherited: false,
             })
         } else if self.eat_all(&["foreign", "key"]) {
-            let columns = self.paren_names()?;
+            let columns = self.foreign_key_columns()?;
             self.references(name, columns)?
         } else if self.eat("exclude") {
             TableConstraint::Exclude { index: Box::new(self.exclusion(name)?), timing: Timing::NotDeferrable }
@@ -387,7 +387,7 @@ impl Parser<'_> {
                 let c = self.check(constraint_name)?;
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.is("references") {
-                let c = self.references(constraint_name, vec![name.clone()])?;
+                let c = self.references(constraint_name, (vec![name.clone()], false))?;
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.is("as") || self.are(&["generated", "always", "as"]) && !self.is_at(3, "identity")
             {

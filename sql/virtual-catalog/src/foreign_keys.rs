@@ -67,11 +67,17 @@ pub fn definition(catalog: &SessionCatalog, child: &TableDescriptor, key: &Forei
     let list = |table: &TableDescriptor, ids: &[u32]| {
         ids.iter().filter_map(|id| Some(quote_ident(&table.column(*id)?.name))).collect::<Vec<_>>().join(", ")
     };
+    let side = |table: &TableDescriptor, ids: &[u32]| match ids.split_last() {
+        Some((period, others)) if key.has_period => {
+            format!("{}, PERIOD {}", list(table, others), list(table, &[*period]))
+        }
+        _ => list(table, ids),
+    };
     let mut out = format!(
         "FOREIGN KEY ({}) REFERENCES {}({})",
-        list(child, &key.column_ids),
+        side(child, &key.column_ids),
         names::relation_name(catalog, key.parent_id)?,
-        list(&catalog.snapshot.table(key.parent_id)?.descriptor, &key.parent_column_ids)
+        side(&catalog.snapshot.table(key.parent_id)?.descriptor, &key.parent_column_ids)
     );
 
     if key.match_full {
@@ -112,8 +118,8 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             confmatchtype: if key.match_full { b'f' } else { b's' }, conislocal: above.is_none(),
             connoinherit: !r.child.is_partitioned() && above.is_none(), conparentid: above.unwrap_or(0), coninhcount: i32::from(above.is_some()),
             conkey: numbers(&key.column_ids), confkey: numbers(&key.parent_column_ids),
-            conpfeqop: equalities(&other, &own), conppeqop: equalities(&other, &other), conffeqop: equalities(&own, &own),
-            confdelsetcols: numbers(&key.delete_set_column_ids),
+            conpfeqop: operators(key, &other, &own), conppeqop: operators(key, &other, &other),
+            conffeqop: operators(key, &own, &own), conperiod: key.has_period, confdelsetcols: numbers(&key.delete_set_column_ids),
         });
     }
 }
@@ -129,7 +135,7 @@ fn letter(action: Action) -> u8 {
 }
 
 /// The operators that compare each pair of types.
-fn equalities(left: &[TypeId], right: &[TypeId]) -> Datum {
+fn operators(key: &ForeignKey, left: &[TypeId], right: &[TypeId]) -> Datum {
     let operand = |ty: TypeId| match ty {
         _ if ty.is_range() => TypeId::ANYRANGE,
         _ if ty.is_multirange() => TypeId::ANYMULTIRANGE,
@@ -138,10 +144,11 @@ fn equalities(left: &[TypeId], right: &[TypeId]) -> Datum {
         _ if ty.is_enum() => TypeId::ANYENUM,
         _ => ty,
     };
-    let find = |l, r| {
-        datum::operators::by_name("=").iter().find(|o| o.left == Some(operand(l)) && o.right == operand(r))
-    };
-    oids(left.iter().zip(right).map(|(l, r)| find(*l, *r).or_else(|| find(*l, *l)).map_or(0, |o| o.oid)))
+    oids(left.iter().zip(right).enumerate().map(|(at, (l, r))| {
+        let named = datum::operators::by_name(if key.has_period && at + 1 == left.len() { "&&" } else { "=" });
+        let find = |l, r| named.iter().find(|o| o.left == Some(operand(l)) && o.right == operand(r));
+        find(*l, *r).or_else(|| find(*l, *l)).map_or(0, |o| o.oid)
+    }))
 }
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {

@@ -274,7 +274,7 @@ fn not_nulls<'t>(catalog: &SessionCatalog, t: &'t TableDescriptor) -> Vec<(Strin
 }
 /// The standard knows no exclusion constraints.
 fn standard_keys(table: &TableDescriptor) -> impl Iterator<Item = &catalog::IndexDescriptor> {
-    relations::key_constraints(table).filter(|index| !index.is_exclusion)
+    relations::key_constraints(table).filter(|index| !index.is_declared_exclusion())
 }
 pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let said = |holds: bool| if holds { YES } else { NO };

@@ -125,7 +125,7 @@ pub fn index_definition(
     let only = if table.is_partitioned() { "ONLY " } else { "" };
     let text = format!(
         "CREATE {}INDEX {} ON {only}{table_name} USING {} ({}){}{}{}{}",
-        if index.unique && !index.is_exclusion { "UNIQUE " } else { "" },
+        if index.is_declared_unique() { "UNIQUE " } else { "" },
         quote_ident(&index.name),
         index.method().name(),
         key_columns(catalog, table, index, style).join(", "),
@@ -160,7 +160,7 @@ pub fn key_constraint(
         Timing::InitiallyImmediate => " DEFERRABLE",
         Timing::InitiallyDeferred => " DEFERRABLE INITIALLY DEFERRED",
     };
-    if index.is_exclusion {
+    if index.is_declared_exclusion() {
         let with = |(text, key): (String, &IndexColumn)| {
             let symbol = key.comparison().operator();
             let home = catalog.schema_of_operators(table, key, index.method());
@@ -183,7 +183,8 @@ pub fn key_constraint(
     let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
     let columns: Vec<String> =
         index.columns.iter().map(|c| column_name(table, c.declared_column_id())).collect();
-    format!("{kind}{} ({}){}{timing}", nulls(index), columns.join(", "), include(table, index))
+    let overlaps = if index.without_overlaps { " WITHOUT OVERLAPS" } else { "" };
+    format!("{kind}{} ({}{overlaps}){}{timing}", nulls(index), columns.join(", "), include(table, index))
 }
 
 /// The expression of a generated column.

@@ -346,7 +346,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let primary = t.is_primary_key(index);
             row!(rows, {
                 indexrelid: index.oid, indrelid: id, indnatts: count(index_columns(index).count()),
-                indnkeyatts: count(index.columns.len()), indisunique: index.unique && !index.is_exclusion || primary,
+                indnkeyatts: count(index.columns.len()), indisunique: index.is_declared_unique() || primary,
                 indisprimary: primary, indisexclusion: index.is_exclusion,
                 indisclustered: storage::is_clustered(t, index), indisreplident: storage::is_identity(t, index),
                 indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
@@ -376,7 +376,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::user_types::pg_constraint(rows, catalog);
     for (id, t) in rows.selected.tables(catalog) {
         for index in key_constraints(t) {
-            let kind = match index.is_exclusion {
+            let kind = match index.is_declared_exclusion() {
                 true => b'x',
                 false if t.is_primary_key(index) => b'p',
                 false => b'u',
@@ -391,7 +391,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: parent.is_none(),
                 conparentid: parent.map_or(0, key_oids::of_index), coninhcount: i32::from(parent.is_some()),
                 connoinherit: parent.is_none(), conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
-                conexclop: super::gist::exclusion_operators(t, index),
+                conexclop: super::gist::exclusion_operators(t, index), conperiod: index.without_overlaps,
             });
         }
         for check in t.declared_checks() {

@@ -70,7 +70,7 @@ pub fn statements(table: &TableDescriptor, schema: &str, name: &str) -> Vec<Stri
 
         let wishes = index.wish.as_deref().into_iter().flat_map(wish_actions);
         of_indexes.extend(wishes.map(|action| format!("ALTER INDEX {schema}.{own} {action}")));
-        if index.constraint && !index.is_exclusion && !index.parameters.is_empty() {
+        if index.constraint && !index.is_declared_exclusion() && !index.parameters.is_empty() {
             of_indexes.push(format!("ALTER INDEX {schema}.{own} SET ({})", list(&index.parameters)));
         }
         for (number, target) in &index.statistics_targets {

@@ -167,7 +167,7 @@ pub struct IndexDescriptor {
     /// Of a unique constraint: when it is checked.
     #[prost(enumeration = "crate::foreign_key::Timing", tag = "333")]
     pub timing: i32,
-    /// It is the index of a deferrable primary key. The rows lie under hidden row ids, since two may have its key for a while.
+    /// It is the index of a primary key that cannot hold the rows, such as a deferrable or a temporal one. They have hidden row ids.
     #[prost(bool, tag = "334")]
     pub stands_for_primary: bool,
     #[prost(enumeration = "crate::index::KeyForm", tag = "335")]
@@ -175,6 +175,10 @@ pub struct IndexDescriptor {
     /// It is the index of an EXCLUDE constraint (`exclusion`).
     #[prost(bool, tag = "360")]
     pub is_exclusion: bool,
+    /// It is the index of a temporal key: an exclusion constraint that was declared as PRIMARY KEY or UNIQUE. Its last key is the
+    /// period, which no row may leave empty.
+    #[prost(bool, tag = "1819")]
+    pub without_overlaps: bool,
     /// The primary index to whose key its entries refer; 0: `TableDescriptor::primary`.
     #[prost(uint32, tag = "10")]
     pub primary_id: u32,

@@ -317,16 +317,22 @@ impl TableDescriptor {
 
     /// The index to which a foreign key of another table belongs. If the key names none of them, it is the first that serves.
     pub fn index_of_key(&self, key: &crate::ForeignKey) -> Option<&IndexDescriptor> {
-        let named = self.key_indexes(&key.parent_column_ids).find(|index| index.oid == key.parent_index_oid);
-        named.or_else(|| self.key_indexes(&key.parent_column_ids).next())
+        let named = self.indexes_serving(key).find(|index| index.oid == key.parent_index_oid);
+        named.or_else(|| self.indexes_serving(key).next())
+    }
+
+    /// Those of `key_indexes` to which a foreign key can belong. A key with PERIOD needs a temporal key with the same period.
+    pub fn indexes_serving(&self, key: &ForeignKey) -> impl Iterator<Item = &IndexDescriptor> {
+        let period_id = key.parent_column_ids.last().copied().filter(|_| key.has_period);
+        self.key_indexes(&key.parent_column_ids).filter(move |index| index.period_column_id() == period_id)
     }
 
     /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come
     /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
     pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
         self.all_indexes()
-            .filter(|index| index.is_always_unique() && index.is_named())
-            .filter(|index| index.is_total() && !index.is_exclusion)
+            .filter(|index| index.is_declared_unique() && !index.is_deferrable())
+            .filter(|index| index.is_named() && index.is_total())
             .filter(|index| index.columns.iter().all(|key| self.has_column_equality(key)))
             .filter(move |index| {
                 let declared = || index.columns.iter().map(IndexColumn::declared_column_id);

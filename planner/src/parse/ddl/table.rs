@@ -161,6 +161,10 @@ pub struct ForeignKeyDef {
     pub parent: ObjectName,
     /// Empty: the parent's primary key.
     pub parent_columns: Vec<String>,
+    /// The last of `columns` says PERIOD.
+    pub has_period: bool,
+    /// The last of `parent_columns` does.
+    pub parent_has_period: bool,
     pub match_full: bool,
     pub on_delete: Action,
     pub on_update: Action,

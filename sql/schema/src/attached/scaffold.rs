@@ -45,7 +45,7 @@ impl Versions<'_> {
             && only_checks(key.on_delete())
             && only_checks(key.on_update())
             && key.parent_column_ids.iter().all(|id| self.shared_column(*id).is_some())
-            && self.stored.key_indexes(&key.parent_column_ids).any(IndexDescriptor::is_public)
+            && self.stored.indexes_serving(key).any(IndexDescriptor::is_public)
     }
 
     /// The scaffold that lets other writers go on, if there is one.

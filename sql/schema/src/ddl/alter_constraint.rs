@@ -2,7 +2,7 @@
 
 use super::foreign_key::{self, Occasion};
 use super::views::{self, Going};
-use super::{index, key_layout, keys, not_null, references, table as create_table};
+use super::{index, keys, not_null, references, table as create_table};
 use crate::attached::{self, Need};
 use crate::editor::Editor;
 use catalog::{TableDescriptor, rights::Dependents};
@@ -32,10 +32,8 @@ pub async fn add(
             keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index, *timing).await
         }
         TableConstraint::Unique { name, columns, layout, include, nulls_not_distinct, timing } => {
-            let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
-            index.nulls_not_distinct = *nulls_not_distinct;
-            index::set_timing(edit, &mut index, *timing);
-            key_layout::apply(&mut index, layout)?;
+            let key = keys::NewKey { name: name.as_deref(), columns, layout, include, timing: *timing };
+            let index = index::unique(edit, &mut table, key, *nulls_not_distinct).await?;
             index::add(edit, id, table, index).await
         }
         TableConstraint::Exclude { index: written, timing } => {

@@ -261,8 +261,8 @@ async fn needs_rewrite(
             is_in_key(name) || alter::generated_from(table, name)?.iter().any(is_in_key)
         }
         AlterTable::AddConstraint(TableConstraint::UsingIndex { primary, .. }) => *primary,
-        AlterTable::AddConstraint(TableConstraint::PrimaryKey { timing, .. })
-            if *timing != Timing::NotDeferrable =>
+        AlterTable::AddConstraint(TableConstraint::PrimaryKey { layout, timing, .. })
+            if *timing != Timing::NotDeferrable || layout.without_overlaps =>
         {
             true
         }

@@ -81,6 +81,7 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
 
     let column_ids = columns(table, &def.columns)?;
     let delete_set_column_ids = delete_set_columns(table, def, &column_ids)?;
+    check_periods(def, &parent)?;
     let parent_column_ids = parent_columns(&parent, &def.parent_columns)?;
     if parent.is_partitioned()
         && !parent
@@ -96,18 +97,8 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         return Err(invalid("number of referencing and referenced columns for foreign key disagree"));
     }
 
-    // As in PostgreSQL, it belongs to the primary key if it names no columns, and otherwise to the oldest index that serves.
-    let parent_index_oid = {
-        let reaches_all_rows = |index: &&catalog::IndexDescriptor| {
-            !parent.is_partitioned() || referenced::reaches_all_rows(edit, parent_id, &parent, index)
-        };
-        let mut serving =
-            parent.key_indexes(&parent_column_ids).filter(reaches_all_rows).map(|index| index.oid);
-        if def.parent_columns.is_empty() { serving.next() } else { serving.min() }.unwrap_or(0)
-    };
-
-    let key = ForeignKey {
-        parent_index_oid,
+    let mut key = ForeignKey {
+        parent_index_oid: 0,
         oid: edit.new_id().await?,
         name,
         column_ids,
@@ -120,11 +111,61 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         timing: def.timing as i32,
         not_valid: true,
         not_enforced: def.not_enforced,
+        has_period: def.has_period,
         derived: Vec::new(),
     };
+    key.parent_index_oid = choose_index(edit, &key, &parent, def)?;
     check_types(&key, table, &parent)?;
     check_time_zone(edit, &key, table, &parent)?;
     Ok(key)
+}
+
+/// The OID of the index to which a new foreign key belongs. As in PostgreSQL, that is the primary key if it names no columns, and
+/// otherwise the oldest index that serves.
+fn choose_index(
+    edit: &Editor<'_>,
+    key: &ForeignKey,
+    parent: &TableDescriptor,
+    def: &ForeignKeyDef,
+) -> SqlResult<u32> {
+    let reaches_all_rows = |index: &&catalog::IndexDescriptor| {
+        !parent.is_partitioned() || referenced::reaches_all_rows(edit, key.parent_id, parent, index)
+    };
+    let mut serving = parent.indexes_serving(key).filter(reaches_all_rows).map(|index| index.oid);
+    match if def.parent_columns.is_empty() { serving.next() } else { serving.min() } {
+        Some(oid) => Ok(oid),
+        None if key.has_period && def.parent_columns.is_empty() => Err(one_sided_period(def)),
+        None if key.has_period => Err(no_key(parent, &def.parent_columns)),
+        None if parent.key_indexes(&key.parent_column_ids).any(|index| index.without_overlaps) => {
+            Err(invalid("foreign key must use PERIOD when referencing a primary key using WITHOUT OVERLAPS"))
+        }
+        None => Ok(0),
+    }
+}
+
+/// Checks that both sides have a period or neither has, and that a key with a period has no action.
+fn check_periods(def: &ForeignKeyDef, parent: &TableDescriptor) -> SqlResult<()> {
+    let is_one_sided = match def.parent_columns.is_empty() {
+        true => !def.has_period && parent.primary_key().is_some_and(|key| key.without_overlaps),
+        false => def.has_period != def.parent_has_period,
+    };
+    if is_one_sided {
+        return Err(one_sided_period(def));
+    }
+
+    let actions = [("UPDATE", def.on_update), ("DELETE", def.on_delete)];
+    match actions.into_iter().find(|(_, action)| def.has_period && *action != Action::NoAction) {
+        Some((event, _)) => Err(SqlError::unsupported(format!(
+            "unsupported ON {event} action for foreign key constraint using PERIOD"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn one_sided_period(def: &ForeignKeyDef) -> SqlError {
+    let (with, without) =
+        if def.has_period { ("referencing", "referenced") } else { ("referenced", "referencing") };
+    invalid(format!("foreign key uses PERIOD on the {with} table but not the {without} table"))
 }
 
 /// The error for a parent without a key over the named columns, or without a primary key if none are named.
@@ -319,7 +360,7 @@ pub fn prepare(edit: &Editor<'_>, table_id: u32, oid: u32) -> SqlResult<(Scope, 
 pub fn is_complete(link: &Link) -> bool {
     let columns = &link.child.codec.descriptor().columns;
     let is_rewritten = [&link.child, &link.parent].iter().any(|end| end.codec.descriptor().rewrite.is_some());
-    !is_rewritten && link.parent.is_point() && link.child.positions.iter().all(|at| columns[*at].is_public())
+    !is_rewritten && link.has_parent_index() && link.child.positions.iter().all(|at| columns[*at].is_public())
 }
 
 fn advise_index(edit: &mut Editor<'_>, link: &Link) {

@@ -74,6 +74,15 @@ pub fn require_extension(
         .with_hint(format!("Run CREATE EXTENSION {extension} first.")))
 }
 
+/// # Errors
+/// 0A000 in a database of PostgreSQL 15.
+pub fn allow_partitioned_exclusion(edit: &Editor<'_>) -> SqlResult<()> {
+    if edit.catalog.postgres_version().is_18() {
+        return Ok(());
+    }
+    Err(SqlError::unsupported("exclusion constraints are not supported on partitioned tables"))
+}
+
 /// What a key of an exclusion constraint stores of its operator.
 ///
 /// # Errors

@@ -136,7 +136,7 @@ fn can_try_rows(edit: &Editor<'_>, link: &Link) -> SqlResult<bool> {
         table.rewrite.is_none() && table.filling_column().is_none() && !has_residency
     };
     let are_plain = is_plain(link.child.codec.descriptor()) && is_plain(link.parent.codec.descriptor());
-    Ok(are_plain && link.parent.is_point() && !edit.database()?.confines_any())
+    Ok(are_plain && link.has_parent_index() && !edit.database()?.confines_any())
 }
 
 /// Checks the first stored rows, so that an orphan among them fails the statement and with it the whole transaction. Only the

@@ -3,7 +3,7 @@
 use super::index_keys::Keys;
 use super::keys::NewKey;
 use super::storage_parameters::{Holder, checked};
-use super::{distribution, in_steps, index_keys, key_layout, locality, references, vector_index};
+use super::{distribution, gist, in_steps, index_keys, key_layout, locality, references, vector_index};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::exclusion::Comparison;
@@ -13,7 +13,9 @@ use catalog::rights::Dependents;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
 use futures::future::try_join_all;
 use planner::bind::collate::index::Serves;
+use planner::parse::ast::OperatorName;
 use planner::parse::ddl::{CreateIndex, ObjectName};
+use planner::parse::layout::KeyLayout;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{ScanOptions, TxnError, Values};
 
@@ -140,6 +142,7 @@ pub async fn refer_to_new_primary(
             key_form: old.key_form,
             stands_for_primary: old.stands_for_primary,
             is_exclusion: old.is_exclusion,
+            without_overlaps: old.without_overlaps,
             parameters: old.parameters,
             statistics_targets: old.statistics_targets,
             wish: old.wish,
@@ -236,19 +239,23 @@ pub async fn primary_key(
     distribution::pass_on(table, IndexDescriptor { constraint: true, ..index })
 }
 
-/// Gives a table without rows, or a draft, a primary key that does not hold the rows: a deferrable one, or one of sort keys.
+/// Gives a table without rows, or a draft, a primary key that does not hold the rows: a deferrable or temporal one, or one of
+/// sort keys.
 pub async fn add_deferrable_primary_key(
     edit: &mut Editor<'_>,
     table: &mut TableDescriptor,
     NewKey { name, columns, layout, include, timing }: NewKey<'_>,
 ) -> SqlResult<()> {
-    key_layout::refuse(layout, index_keys::separate_key(timing))?;
     let mut index = primary_key(edit, table, name, columns, include).await?;
     index_keys::collate(edit, table, &mut index)?;
+    if layout.without_overlaps {
+        make_temporal(edit, table, &mut index, layout)?;
+    }
+    key_layout::refuse(layout, index_keys::separate_key(timing))?;
     set_timing(edit, &mut index, timing);
     table.indexes.push(IndexDescriptor {
         stands_for_primary: true,
-        parameters: checked(Holder::Index(Method::Btree), &layout.parameters)?,
+        parameters: checked(Holder::Index(index.method()), &layout.parameters)?,
         // The distribution stays with the hidden primary index, which holds the rows.
         shard_column_id: 0,
         buckets: None,
@@ -287,9 +294,8 @@ pub fn constraint_name(
 pub async fn unique(
     edit: &Editor<'_>,
     table: &mut TableDescriptor,
-    name: Option<&str>,
-    columns: &[String],
-    include: &[String],
+    NewKey { name, columns, layout, include, timing }: NewKey<'_>,
+    nulls_not_distinct: bool,
 ) -> SqlResult<IndexDescriptor> {
     let mut key = constraint_keys(table, columns, "unique")?;
     let stored = include.iter().map(|c| key_column_id(table, c)).collect::<SqlResult<_>>()?;
@@ -297,7 +303,47 @@ pub async fn unique(
         constraint_name(edit, table, name, &index_keys::names(table, &mut key, include).join("_"), "key")?;
     let mut index = new_index(edit, table, name, true, key, stored).await?;
     index_keys::collate(edit, table, &mut index)?;
-    Ok(IndexDescriptor { constraint: true, ..index })
+
+    (index.constraint, index.nulls_not_distinct) = (true, nulls_not_distinct);
+    if layout.without_overlaps {
+        make_temporal(edit, table, &mut index, layout)?;
+    }
+    set_timing(edit, &mut index, timing);
+    key_layout::apply(&mut index, layout)?;
+    Ok(index)
+}
+
+/// Turns the new index of a primary key or unique constraint into the exclusion constraint that WITHOUT OVERLAPS stands for.
+fn make_temporal(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    index: &mut IndexDescriptor,
+    layout: &KeyLayout,
+) -> SqlResult<()> {
+    // The catalogs of 15 cannot show it, so pg_dump would write an ordinary key.
+    if !edit.catalog.postgres_version().is_18() {
+        return Err(SqlError::unsupported("WITHOUT OVERLAPS is not supported in a database of PostgreSQL 15")
+            .with_hint("Run ALTER DATABASE ... POSTGRES_VERSION 18, or use an exclusion constraint."));
+    }
+    key_layout::refuse(layout, "a key with WITHOUT OVERLAPS")?;
+    if index.nulls_not_distinct {
+        return Err(SqlError::unsupported("NULLS NOT DISTINCT is not supported with WITHOUT OVERLAPS")
+            .with_hint("Declare the columns NOT NULL."));
+    }
+
+    (index.unique, index.is_exclusion, index.without_overlaps) = (false, true, true);
+    index.set_method(Method::Gist);
+    index_keys::check_period(table, index)?;
+
+    let last = index.columns.len() - 1;
+    for (position, key) in index.columns.iter_mut().enumerate() {
+        let wanted = if position == last { Comparison::Overlaps } else { Comparison::Equal };
+        index_keys::check_type(table, key, Method::Gist)?;
+        gist::settle_class(edit, table, key, Method::Gist)?;
+        let operator = OperatorName::plain(wanted.operator());
+        key.comparison = gist::comparison(table, key, Method::Gist, &operator)? as i32;
+    }
+    locality::place(&*edit.database()?, &table.locality, table, index)
 }
 
 /// The index of an EXCLUDE constraint.
@@ -308,6 +354,9 @@ pub async fn exclusion(
     timing: Timing,
 ) -> SqlResult<IndexDescriptor> {
     edit.snapshot().cluster_version.require(catalog::Feature::ComputedIndexes)?;
+    if table.is_partitioned() {
+        gist::allow_partitioned_exclusion(edit)?;
+    }
     let Keys { columns: mut key, predicate, refusal } =
         index_keys::of_statement(edit, table, written, |name| key_column_id(table, name))?;
     refusal.map_or(Ok(()), Err)?;

@@ -232,6 +232,17 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
     Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text).with_hint(hint))
 }
 
+/// # Errors
+/// 42804: the column that a temporal key declares WITHOUT OVERLAPS holds no ranges.
+pub fn check_period(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()> {
+    let Some(column) = index.period_column_id().and_then(|id| table.column(id)) else { return Ok(()) };
+    if column.sql_type().id.range_type().is_some() {
+        return Ok(());
+    }
+    let text = format!("column \"{}\" in WITHOUT OVERLAPS is not a range or multirange type", column.name);
+    Err(SqlError::new(SqlState::DATATYPE_MISMATCH, text))
+}
+
 /// Binds the indexes of a table anew, whose columns have got other types.
 ///
 /// # Errors
@@ -285,6 +296,7 @@ pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult
 
     // An index without a name has been dropped.
     for index in table.all_indexes().filter(|index| index.is_named()) {
+        check_period(table, index)?;
         for (position, key) in index.columns.iter().enumerate() {
             let method = index.method().of_key(position, index.columns.len());
             check_type(table, key, method)?;

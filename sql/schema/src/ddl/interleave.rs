@@ -84,6 +84,8 @@ pub async fn join(edit: &mut Editor<'_>, id: u32, clause: &Interleave) -> SqlRes
         columns,
         parent: clause.parent.clone(),
         parent_columns: Vec::new(),
+        has_period: false,
+        parent_has_period: false,
         match_full: false,
         on_delete,
         on_update: Action::NoAction,

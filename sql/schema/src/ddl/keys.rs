@@ -1,7 +1,7 @@
 //! Primary keys that come and go, constraints that take over an index, and the names that a table's constraints share.
 
 use super::alter::position;
-use super::{index, index_keys, key_layout, locality, table::hidden_primary};
+use super::{index, index_keys, key_layout, locality, not_null, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
@@ -45,7 +45,12 @@ pub async fn add_primary_key(
     for column in columns.iter().filter(|name| planner::column_named(&table, name).is_none()) {
         position(&table, column)?;
     }
-    if timing != Timing::NotDeferrable || index_keys::need_sort_keys(edit, &table, columns) {
+    columns.iter().try_for_each(|column| not_null::check_under_primary_key(edit, &table, column))?;
+
+    if timing != Timing::NotDeferrable
+        || layout.without_overlaps
+        || index_keys::need_sort_keys(edit, &table, columns)
+    {
         // `alter_statement` has made the table a draft.
         index::add_deferrable_primary_key(
             edit,
@@ -152,7 +157,7 @@ pub async fn unique_using(
         key_layout::refuse(&KeyLayout::with_buckets(adopted.buckets), "a deferrable key")?;
     }
     let needs_it =
-        |key: &ForeignKey| table.key_indexes(&key.parent_column_ids).any(|index| index.id == index_id);
+        |key: &ForeignKey| table.indexes_serving(key).any(|index| index.id == index_id);
     if timing != Timing::NotDeferrable
         && edit.snapshot().references_to(id).iter().any(|(_, key)| needs_it(key))
     {

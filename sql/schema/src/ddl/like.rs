@@ -172,7 +172,17 @@ pub async fn copy_index(
         parent.columns.iter().filter_map(|column| Some((column.id, table.shared_column(column)?.id)));
     let source = Arc::new(TableDescriptor { columns: parent.columns.clone(), ..Default::default() });
     let copied = Copied { like: &Like::of_parent(name), source, column_ids: shared.collect() };
-    copied.index(edit, table, old, if old.constraint { "key" } else { "idx" }).await
+    copied.index(edit, table, old, name_suffix(old)).await
+}
+
+/// The end of the default name of an index that does not hold the rows.
+fn name_suffix(index: &IndexDescriptor) -> &'static str {
+    match index.constraint {
+        true if index.stands_for_primary => "pkey",
+        true if index.is_declared_exclusion() => "excl",
+        true => "key",
+        false => "idx",
+    }
 }
 
 impl Copied<'_> {
@@ -232,13 +242,7 @@ impl Copied<'_> {
         for old in
             self.source.indexes.iter().filter(|old| old.is_public() && self.like.includes(Included::Indexes))
         {
-            let suffix = match old.constraint {
-                true if old.stands_for_primary => "pkey",
-                true if old.is_exclusion => "excl",
-                true => "key",
-                false => "idx",
-            };
-            let index = self.index(edit, table, old, suffix).await?;
+            let index = self.index(edit, table, old, name_suffix(old)).await?;
             table.indexes.push(index);
         }
 

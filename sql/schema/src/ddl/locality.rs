@@ -175,12 +175,13 @@ fn settle_uniqueness(
     let border = Rule::between_regions(database);
     if index.is_searched() && !index.unique && !index.is_leaving() {
         let Some(rule) = border else { return Ok(()) };
+        let operator = if index.without_overlaps { "" } else { " WITH =" };
         let text = format!(
             "exclusion constraint \"{}\" of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which {rule} forbids",
             index.name
         );
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
-            .with_hint(format!("Add \"{region}\" WITH = to it.")));
+            .with_hint(format!("Add \"{region}\"{operator} to it.")));
     }
 
     // Row ids are never given by hand, and an index that leaves promises nothing.

@@ -182,6 +182,30 @@ fn check_repeated(table: &TableDescriptor, existing: &NotNull<'_>, def: &NotNull
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
 }
 
+/// Checks that a new primary key can rely on the NOT NULL constraint that its column may have.
+///
+/// # Errors
+/// 55000: the constraint is NO INHERIT or NOT VALID.
+pub fn check_under_primary_key(edit: &Editor<'_>, table: &TableDescriptor, column: &str) -> SqlResult<()> {
+    let Some(own) = table.not_null_on(column).filter(|_| edit.catalog.postgres_version().is_18()) else {
+        return Ok(());
+    };
+    let (mark, hint) = if own.not_inherited {
+        ("NO INHERIT", "Use ALTER CONSTRAINT ... INHERIT.")
+    } else if !own.column.not_null {
+        ("NOT VALID", "Use VALIDATE CONSTRAINT.")
+    } else {
+        return Ok(());
+    };
+
+    let text = format!("cannot create primary key on column \"{column}\"");
+    let detail = format!(
+        "The constraint \"{}\" on column \"{column}\" of table \"{}\", marked {mark}, is incompatible with a primary key.",
+        own.name, table.name
+    );
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_detail(detail).with_hint(hint))
+}
+
 /// RENAME CONSTRAINT.
 pub fn rename(table: &mut TableDescriptor, column_id: u32, to: &str) -> SqlResult<()> {
     if table.not_null_named(to).is_some() {

@@ -183,6 +183,7 @@ impl Change {
             reasons.extend(
                 unproven.map(|constraint| format!("has the NOT VALID constraint {}", constraint.name)),
             );
+            reasons.extend(own.temporal_keys().map(|name| format!("has the temporal key {name}")));
         }
         reasons
     }

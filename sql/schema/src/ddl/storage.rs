@@ -133,7 +133,7 @@ fn clusterable(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
 fn identifying(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
     let index = index_named(table, name)?;
     let refusal = |kind: &str| format!("cannot use {kind} index \"{name}\" as replica identity");
-    if !index.unique || index.is_exclusion {
+    if !index.is_declared_unique() {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, refusal("non-unique")));
     }
     let unfit = [

@@ -113,11 +113,13 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     }
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
-        Some(TableConstraint::PrimaryKey { name, columns, include, timing, .. })
-            if *timing != Timing::NotDeferrable || index_keys::need_sort_keys(edit, &table, columns) =>
+        Some(TableConstraint::PrimaryKey { name, columns, layout, include, timing })
+            if *timing != Timing::NotDeferrable
+                || layout.without_overlaps
+                || index_keys::need_sort_keys(edit, &table, columns) =>
         {
             table.primary = hidden_primary(edit, &mut table)?;
-            let layout = &create.layout.primary;
+            let layout = if layout.without_overlaps { layout } else { &create.layout.primary };
             let key = NewKey { name: name.as_deref(), columns, layout, include, timing: *timing };
             index::add_deferrable_primary_key(edit, &mut table, key).await?;
         }
@@ -140,10 +142,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {
             TableConstraint::Unique { name, columns, layout, include, nulls_not_distinct, timing } => {
-                let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
-                index.nulls_not_distinct = *nulls_not_distinct;
-                index::set_timing(edit, &mut index, *timing);
-                key_layout::apply(&mut index, layout)?;
+                let key = NewKey { name: name.as_deref(), columns, layout, include, timing: *timing };
+                let index = index::unique(edit, &mut table, key, *nulls_not_distinct).await?;
                 table.indexes.push(index);
             }
             TableConstraint::Exclude { index: written, timing } => {

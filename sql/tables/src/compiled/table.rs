@@ -48,6 +48,31 @@ pub struct IndexEntry {
     /// It is unique, but entries of this transaction may wait behind their key (`unsettled`).
     pub is_deferrable: bool,
     computation: Option<Box<Computation>>,
+    period: Option<Box<Period>>,
+}
+
+/// The column that a temporal key declares WITHOUT OVERLAPS.
+struct Period {
+    table: Arc<TableDescriptor>,
+    position: usize,
+}
+
+impl Period {
+    fn of(table: &TableRef, index: &IndexDescriptor) -> Option<Box<Period>> {
+        let id = index.period_column_id().filter(|_| !index.is_leaving())?;
+        let position = table.descriptor.columns.iter().position(|column| column.id == id)?;
+        Some(Box::new(Period { table: table.descriptor.clone(), position }))
+    }
+
+    /// Refuses an empty range. It overlaps nothing, so two rows could have the same key.
+    fn check(&self, row: &[Datum]) -> SqlResult<()> {
+        if !matches!(&row[self.position], Datum::Range(range) if range.is_empty()) {
+            return Ok(());
+        }
+        let (column, table) = (&self.table.columns[self.position].name, &self.table.name);
+        let text = format!("empty WITHOUT OVERLAPS value found in column \"{column}\" in relation \"{table}\"");
+        Err(SqlError::new(SqlState::CHECK_VIOLATION, text))
+    }
 }
 
 impl IndexEntry {
@@ -83,6 +108,7 @@ impl IndexEntry {
             is_total: index.is_total(),
             is_deferrable: unique && index.is_deferrable(),
             computation: Computation::of(table, index),
+            period: Period::of(table, index),
         })
     }
 
@@ -98,8 +124,12 @@ impl IndexEntry {
     /// Replaces `out` by the entries of a row, which is laid out as the table's columns.
     ///
     /// # Errors
-    /// For the client: an expression fails, a key or the row is too long, or the region is unknown. `out` is empty then.
+    /// For the client: an expression fails, a period is empty, a key or the row is too long, or the region is unknown. `out` is empty
+    /// then.
     pub fn encode(&self, row: &[Datum], parts: Parts, out: &mut RowEntries) -> SqlResult<()> {
+        if let Some(period) = &self.period {
+            period.check(row).inspect_err(|_| out.clear())?;
+        }
         out.encode(&self.codec, self.computation.as_deref(), row, parts)
     }
 

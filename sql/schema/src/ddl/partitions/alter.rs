@@ -99,13 +99,13 @@ fn spread(edit: &Editor<'_>, ids: &[u32], name: &ObjectName, actions: &[AlterTab
     for id in ids {
         let (parent, own) = (table(edit, *id)?.descriptor, all.get(id).cloned().unwrap_or_default());
         if parent.is_partitioned() {
-            own.iter().try_for_each(|action| guard::check_on_partitioned(&parent, action))?;
+            own.iter().try_for_each(|action| guard::check_on_partitioned(edit, &parent, action))?;
         }
 
         // Under ONLY, a key still takes with it those that stand for it.
         let is_passed = |action: &&AlterTable| {
             !name.only
-                || matches!(action, AlterTable::DropConstraint { .. } | AlterTable::AlterConstraint { .. })
+                || matches!(action, AlterTable::DropConstraint { .. } | AlterTable::AlterConstraint { .. } | AlterTable::ValidateConstraint { .. })
         };
         for child_id in member_ids(&parent) {
             let child = table(edit, child_id)?.descriptor;
@@ -160,6 +160,10 @@ fn of_partition(
             (*name, *if_exists) = (own_name(name)?, true);
         }
         AlterTable::AlterConstraint { name, .. } => *name = own_name(name)?,
+        AlterTable::ValidateConstraint { name } => {
+            parent.foreign_keys.iter().any(|key| key.name == *name && key.not_valid).then_some(())?;
+            *name = own_name(name)?;
+        }
         AlterTable::Triggers(switch) => switch.is_inherited = true,
         AlterTable::Columnar(wish) => wish.is_inherited = true,
         AlterTable::RenameConstraint { from, .. } => {

@@ -31,7 +31,7 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
 
     let excludes = create.constraints.iter().any(|c| matches!(c, TableConstraint::Exclude { .. }));
     if excludes && create.partitioning.by.is_some() {
-        return Err(guard::no_exclusion());
+        crate::ddl::gist::allow_partitioned_exclusion(edit)?;
     }
 
     let (mut complete, mut joins) = (create.clone(), None);

@@ -4,17 +4,14 @@ use super::{invalid_table, table, wrong_type};
 use crate::ddl::foreign_key::cannot_alter_derived;
 use crate::ddl::inheritance::compatible;
 use crate::editor::Editor;
-use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
+use catalog::exclusion::Comparison;
+use catalog::{Feature, IndexColumn, IndexDescriptor, TableDescriptor};
 use planner::parse::ddl::{AlterTable, NotNullDef, TableConstraint};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 fn for_partitions(what: &str, table: &TableDescriptor) -> SqlError {
     SqlError::unsupported(format!("{what} is not supported on partitioned table \"{}\"", table.name))
         .with_hint("It holds no rows. Each of its partitions can have that.")
-}
-
-pub fn no_exclusion() -> SqlError {
-    SqlError::unsupported("exclusion constraints are not supported on partitioned tables")
 }
 
 /// Checks a partitioned table after a change.
@@ -45,12 +42,12 @@ pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
 
 /// Each partition keeps only its own rows apart, so equal keys must mean the same partition.
 fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()> {
-    if index.is_exclusion {
-        return Err(no_exclusion());
-    }
-
-    let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
-    for (at, key) in table.partition_keys().iter().enumerate().filter(|_| index.unique) {
+    let kind = match index.is_declared_exclusion() {
+        true => "EXCLUDE",
+        false if table.is_primary_key(index) => "PRIMARY KEY",
+        false => "UNIQUE",
+    };
+    for (at, key) in table.partition_keys().iter().enumerate().filter(|_| index.keeps_rows_apart()) {
         let Some(column) = table.column(key.column_id) else {
             return Err(SqlError::unsupported(format!(
                 "unsupported {kind} constraint with partition key definition"
@@ -67,13 +64,21 @@ fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()
                     .order()
                     .is_none_or(|order| order.is_exact() || Some(order) == table.partition_order(at))
         };
-        if !index.columns.iter().any(is_key) {
+        let comparison = index.columns.iter().filter(|own| is_key(own)).map(IndexColumn::comparison);
+        let Some(comparison) = comparison.min_by_key(|own| *own != Comparison::Equal) else {
             return Err(SqlError::unsupported(
                 "unique constraint on partitioned table must include all partitioning columns",
             )
             .with_detail(format!(
                 "{kind} constraint on table \"{}\" lacks column \"{}\" which is part of the partition key.",
                 table.name, column.name
+            )));
+        };
+        if comparison != Comparison::Equal {
+            return Err(SqlError::unsupported(format!(
+                "cannot match partition key to index on column \"{}\" using non-equal operator \"{}\"",
+                column.name,
+                comparison.operator()
             )));
         }
     }
@@ -111,7 +116,7 @@ pub fn check_dropped_index(
 }
 
 /// Checks an action on a partitioned table, be it named or a partition of the named one.
-pub fn check_on_partitioned(table: &TableDescriptor, action: &AlterTable) -> SqlResult<()> {
+pub fn check_on_partitioned(edit: &Editor<'_>, table: &TableDescriptor, action: &AlterTable) -> SqlResult<()> {
     Err(match action {
         AlterTable::DropColumn { name, .. } => return check_key_column(table, name, "drop"),
         AlterTable::AlterColumnType { name, .. } => return check_key_column(table, name, "alter"),
@@ -121,6 +126,11 @@ pub fn check_on_partitioned(table: &TableDescriptor, action: &AlterTable) -> Sql
         AlterTable::AddConstraint(TableConstraint::UsingIndex { .. }) => SqlError::unsupported(
             "ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables",
         ),
+        AlterTable::AddConstraint(TableConstraint::ForeignKey(key))
+            if key.not_valid && edit.catalog.postgres_version().is_18() =>
+        {
+            return Ok(edit.snapshot().cluster_version.require(Feature::PartitionedConstraints)?);
+        }
         AlterTable::AddConstraint(TableConstraint::ForeignKey(key)) if key.not_valid => wrong_type(format!(
             "cannot add NOT VALID foreign key on partitioned table \"{}\" referencing relation \"{}\"",
             table.name, key.parent.name

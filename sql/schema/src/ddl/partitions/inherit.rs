@@ -103,7 +103,8 @@ pub fn is_alike(
         let keys: Vec<_> = index.columns.iter().map(key).collect();
         let predicate =
             index.predicate.as_ref().map(|stored| shown(&edit.catalog, table, stored, Style::Plain));
-        let kind = (index.unique, index.nulls_not_distinct, index.is_exclusion, index.method, index.timing);
+        let rule = (index.unique, index.nulls_not_distinct, index.is_exclusion, index.without_overlaps);
+        let kind = (rule, index.method, index.timing);
         (keys, names(table, &index.stored_column_ids), predicate, kind)
     });
     a == b
@@ -116,6 +117,7 @@ pub fn primary_key(table: &TableDescriptor) -> Option<TableConstraint> {
     let include = names(table, &key.stored_column_ids);
     let mut layout = KeyLayout::default();
     layout.descending = descending_in_key(table);
+    layout.without_overlaps = key.without_overlaps;
     Some(TableConstraint::PrimaryKey { name: None, columns, layout, include, timing: key.timing() })
 }
 
@@ -222,11 +224,19 @@ async fn add_foreign_key(
     let is_free = |other: &&ForeignKey| {
         own.inherited_from(other.oid).is_none_or(|oid| parent.foreign_key(oid).is_none())
     };
+    // PostgreSQL 15 has no NOT VALID keys in a partition tree.
+    let is_18 = edit.catalog.postgres_version().is_18();
+    let needs_proof = !(is_18 && wanted.not_valid);
     let is_alike = |other: &&ForeignKey| {
         let (name, parent_index_oid) = (other.name.clone(), other.parent_index_oid);
-        other.without_derived() == ForeignKey { oid: other.oid, name, parent_index_oid, ..key.clone() }
+        let not_valid = if is_18 { other.not_valid } else { key.not_valid };
+        other.without_derived()
+            == ForeignKey { oid: other.oid, name, parent_index_oid, not_valid, ..key.clone() }
     };
     if let Some(found) = own.foreign_keys.iter().filter(is_free).find(is_alike) {
+        if needs_proof && found.not_valid && !found.not_enforced {
+            foreign_key::validate(edit, id, found.oid, Occasion::Validate).await?;
+        }
         return Ok(found.oid);
     }
 
@@ -250,7 +260,10 @@ async fn add_foreign_key(
     target.referenced_by.retain(|other| *other != id);
     target.referenced_by.push(id);
     edit.put_table(wanted.parent_id, target).await?;
-    foreign_key::validate(edit, id, oid, Occasion::Add).await.map(|()| oid)
+    if needs_proof {
+        foreign_key::validate(edit, id, oid, Occasion::Add).await?;
+    }
+    Ok(oid)
 }
 
 /// Drops the indexes of partitions that stand for one which their table has lost.

@@ -115,7 +115,7 @@ impl JobKind for ValidateForeignKey {
 /// Asks for a later attempt while another job adds what the constraint needs. Jobs that routers have adopted run in any order.
 fn must_be_built(link: &Link) -> SqlResult<()> {
     let columns = &link.child.codec.descriptor().columns;
-    let text = if !link.parent.is_point() {
+    let text = if !link.has_parent_index() {
         format!("the unique index of table \"{}\" is still being built", link.parent.name())
     } else if link.child.positions.iter().any(|at| !columns[*at].is_public()) {
         format!("a column of table \"{}\" is still being added", link.child.name())
@@ -181,7 +181,7 @@ fn link(catalog: Arc<CatalogSnapshot>, details: &ValidateForeignKey) -> SqlResul
     let Some(key) = table.descriptor.foreign_key(details.constraint_oid) else { return Ok(None) };
 
     let has_key = |link: &Arc<Link>| {
-        link.parent.codec.descriptor().key_indexes(&key.parent_column_ids).next().is_some()
+        link.parent.codec.descriptor().indexes_serving(key).next().is_some()
     };
     let link = Links::new(catalog).get(table.id, key.oid)?.filter(has_key);
     link.map(Some).ok_or_else(|| {

@@ -14,7 +14,7 @@ use crate::compiled::write::MovedEntries;
 use crate::error::SqlResult;
 use crate::reads::SharedRowSources;
 use catalog::DatabaseDescriptor;
-use datum::Datum;
+use datum::{Datum, RangeValue};
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use kv::{DomicileId, Key};
@@ -29,8 +29,41 @@ const SEARCHES_MAX: usize = 1_000;
 struct Children<'l> {
     link: &'l Link,
     search: Search<'l>,
-    /// The number of each key, by its identity.
-    numbers: HashMap<Vec<u8>, usize>,
+    numbers: Numbers,
+}
+
+/// Tells the number of the key that a child has.
+enum Numbers {
+    /// By the key's identity.
+    Equal(HashMap<Vec<u8>, usize>),
+    /// For periods that parents have given up: by the identity of the other columns, with the period that a child must overlap.
+    Overlapping(HashMap<Vec<u8>, Vec<(usize, RangeValue)>>),
+}
+
+impl Numbers {
+    fn new(link: &Link, side: Side, keys: &[KeyValues]) -> Numbers {
+        if !link.key.has_period || side == Side::Child {
+            return Numbers::Equal(keys.iter().enumerate().map(|(n, key)| (link.identity(side, key), n)).collect());
+        }
+
+        let mut groups: HashMap<_, Vec<_>> = HashMap::new();
+        for (number, key) in keys.iter().enumerate() {
+            if let Some((group, period)) = link.split_period(side, key) {
+                groups.entry(group).or_default().push((number, period.clone()));
+            }
+        }
+        Numbers::Overlapping(groups)
+    }
+
+    fn of_child(&self, link: &Link, key: &[Datum]) -> Option<usize> {
+        match self {
+            Numbers::Equal(numbers) => numbers.get(&link.identity(Side::Child, key)).copied(),
+            Numbers::Overlapping(groups) => {
+                let (group, period) = link.split_period(Side::Child, key)?;
+                groups.get(&group)?.iter().find(|(_, gone)| gone.overlaps(period)).map(|(number, _)| *number)
+            }
+        }
+    }
 }
 
 impl<'l> Children<'l> {
@@ -44,8 +77,7 @@ impl<'l> Children<'l> {
     ) -> SqlResult<Children<'l>> {
         let searched: Vec<KeyValues> = keys.iter().filter_map(|key| link.as_child(side, key)).collect();
         let search = link.child.search(&scope.links.catalog, domicile, &searched)?;
-        let numbers = keys.iter().enumerate().map(|(n, key)| (link.identity(side, key), n)).collect();
-        Ok(Children { link, search, numbers })
+        Ok(Children { link, search, numbers: Numbers::new(link, side, keys) })
     }
 
     /// The child with the lowest key number in the first page that has any.
@@ -61,7 +93,7 @@ impl<'l> Children<'l> {
     /// The next children, perhaps none: the entry of each in the primary index, and the number of its key.
     async fn next(&mut self, scope: &Scope) -> SqlResult<Option<Vec<(Key, usize)>>> {
         let Some(rows) = self.search.next(&scope.txn.for_search()).await? else { return Ok(None) };
-        let number = |key: &KeyValues| self.numbers.get(&self.link.identity(Side::Child, key)).copied();
+        let number = |key: &KeyValues| self.numbers.of_child(self.link, key);
         Ok(Some(rows.into_iter().filter_map(|found| Some((found.row, number(&found.key)?))).collect()))
     }
 }

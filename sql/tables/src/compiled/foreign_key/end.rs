@@ -6,6 +6,7 @@ use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::policy;
 use crate::snapshot::CatalogSnapshot;
+use catalog::LocalityKind;
 use catalog::descriptor::{ElementState, TableDescriptor};
 use catalog::row::bucket::Bucketing;
 use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, KeyColumn, Part};
@@ -13,9 +14,9 @@ use datum::collation::Order;
 use datum::{Datum, DatumError, SqlType, TypeId};
 use kv::{DomicileId, Key, Span};
 use std::cmp::Reverse;
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use txn::{ScanOptions, Transaction, Values};
+use txn::{Hold, ScanOptions, Transaction, Values};
 
 /// Rows of a search's first page; often the first row decides.
 const PAGE_ROWS_FIRST: u64 = 16;
@@ -23,6 +24,8 @@ const PAGE_ROWS_MAX: u64 = 1_024;
 const PAGE_BYTES_MAX: u64 = 1 << 20;
 /// Spans that one request names.
 const PAGE_SPANS_MAX: usize = 1_024;
+/// Entries that one request asks for.
+pub const ASKED_KEYS_MAX: usize = 4_096;
 
 pub struct End {
     pub codec: Arc<TableCodec>,
@@ -125,8 +128,8 @@ impl End {
         };
         let public = (0..codec.indexes.len()).filter(|at| codec.indexes[*at].state == ElementState::Public);
         let total = public.filter(|at| codec.indexes[*at].is_total);
-        let best =
-            total.map(by_index).max_by_key(|end| (end.is_point(), end.leading.len(), Reverse(end.index)));
+        let rank = |end: &End| (end.is_point(), end.is_by_temporal_key(), end.leading.len(), Reverse(end.index));
+        let best = total.map(by_index).max_by_key(rank);
         best.expect("the primary index is public")
     }
 
@@ -154,6 +157,20 @@ impl End {
         self.codec.indexes[self.index].has_point_keys()
             && self.leading.len() == self.index().given_columns().len()
             && (0..self.positions.len()).all(is_used)
+    }
+
+    /// Whether the index is that of a temporal key over these columns. An entry then exists as long as its row has its key.
+    pub fn is_by_temporal_key(&self) -> bool {
+        let (table, id) = (self.codec.descriptor(), self.codec.indexes[self.index].id);
+        let ids: Vec<u32> = self.positions.iter().map(|at| table.columns[*at].id).collect();
+        table.key_indexes(&ids).any(|index| index.id == id && index.period_column_id() == ids.last().copied())
+    }
+
+    /// How entries of this table are held instead of `wanted`. A lock is taken at the leaseholder, and a GLOBAL table is there to
+    /// be read at home.
+    pub fn hold(&self, wanted: Hold) -> Hold {
+        let is_global = self.codec.descriptor().locality.kind() == LocalityKind::Global;
+        if is_global && wanted == Hold::Lock { Hold::Await } else { wanted }
     }
 
     pub fn domiciles(&self) -> Vec<DomicileId> {
@@ -275,7 +292,8 @@ impl End {
         let mut found = Vec::with_capacity(entries.len());
         for (key, value) in entries {
             index.decode(key, value, &wanted, &mut row)?;
-            found.push(Found { row: primary.encode_key(&row)?, key: self.key_of(&row).cloned().collect() });
+            let values = self.key_of(&row).cloned().collect();
+            found.push(Found { entry: key.clone(), row: primary.encode_key(&row)?, key: values });
         }
         Ok(found)
     }
@@ -331,6 +349,8 @@ impl Shard {
 
 /// A row that a search has met.
 pub struct Found {
+    /// Its entry in the index that was read.
+    pub entry: Key,
     /// Its entry in the primary index.
     pub row: Key,
     pub key: KeyValues,
@@ -369,8 +389,10 @@ impl Search<'_> {
             return Ok(Some(found));
         }
 
-        let rows = found.into_iter().map(|found| found.row).collect();
+        let rows = found.iter().map(|found| found.row.clone()).collect();
         let rows = entries::get(txn, rows, &Values::All, None).await?;
-        end.decode(end.codec.primary(), &rows).map(Some)
+        let mut by_row: HashMap<Key, Key> = found.into_iter().map(|found| (found.row, found.entry)).collect();
+        let with_entry = |whole: Found| Found { entry: by_row.remove(&whole.row).unwrap_or(whole.entry), ..whole };
+        Ok(Some(end.decode(end.codec.primary(), &rows)?.into_iter().map(with_entry).collect()))
     }
 }

@@ -12,7 +12,7 @@ use crate::snapshot::CatalogSnapshot;
 use catalog::foreign_key::Action;
 use catalog::{ForeignKey, TableDescriptor};
 use datum::collation::Order;
-use datum::{Datum, EvalContext};
+use datum::{Datum, EvalContext, RangeValue};
 use parking_lot::Mutex;
 use planner::TableRef;
 use planner::calls::mentions_waiting_function;
@@ -31,6 +31,8 @@ pub enum Side {
 #[derive(Clone, Copy)]
 pub(super) enum Cause {
     Write,
+    /// A write under ON DELETE or ON UPDATE RESTRICT.
+    Restricted,
     Detach,
 }
 
@@ -200,14 +202,17 @@ impl Link {
 
         let order = |at: &usize| parent.descriptor().inexact_order(&parent.descriptor().columns[*at]);
         let equal_by: Vec<_> = of_parent.iter().map(order).collect();
-        let parent = End::new(parent, of_parent, &vec![true; of_child.len()], &equal_by);
+        let compared = of_child.len() - usize::from(key.has_period);
+        let mut searchable: Vec<bool> = (0..of_child.len()).map(|n| n < compared).collect();
+        let parent = End::new(parent, of_parent, &searchable, &equal_by);
         let child_types = of_child.iter().map(|at| child.descriptor().columns[*at].sql_type());
         if !child_types.clone().zip(&parent.types).all(|(c, p)| compare::are_comparable(c.id, p.id)) {
             return None;
         }
 
-        let searchable: Vec<bool> =
-            child_types.zip(&parent.types).map(|(c, p)| compare::is_reversible(c.id, p.id)).collect();
+        for (is_searchable, (c, p)) in searchable.iter_mut().zip(child_types.zip(&parent.types)) {
+            *is_searchable &= compare::is_reversible(c.id, p.id);
+        }
         Some(Link { key, child: End::new(child, of_child, &searchable, &equal_by), parent, equal_by })
     }
 
@@ -225,6 +230,21 @@ impl Link {
 
     pub fn width(&self) -> usize {
         self.key.column_ids.len()
+    }
+
+    /// Whether the index of the parent's key is built.
+    pub fn has_parent_index(&self) -> bool {
+        if self.key.has_period { self.parent.is_by_temporal_key() } else { self.parent.is_point() }
+    }
+
+    /// The `identity` of the columns before the period, and the period. `None`: the constraint has none, or it is NULL.
+    pub fn split_period<'k>(&self, side: Side, key: &'k [Datum]) -> Option<(Vec<u8>, &'k RangeValue)> {
+        match key.get(..self.width())? {
+            [others @ .., Datum::Range(period)] if self.key.has_period => {
+                Some((self.identity(side, others), &**period))
+            }
+            _ => None,
+        }
     }
 
     /// Whether a child with this key violates the constraint unless it has a parent.
@@ -293,24 +313,30 @@ impl Link {
         self.child.codec.name_table(error.with_detail(detail).with_constraint(name))
     }
 
-    /// 23503 for a key that the parent loses. As in PostgreSQL, it names the table that has declared the constraint.
+    /// 23503 or 23001 for a key that the parent loses. As in PostgreSQL, it names the table that has declared the constraint.
     pub(super) fn still_referenced(&self, scope: &Scope, cause: Cause, key: &[Datum]) -> SqlError {
         let (table, oid) = scope.links.catalog.declaration(&self.child.codec.table, self.key.oid);
         let declared = table.descriptor.foreign_key(oid).unwrap_or(&self.key);
         let name = declared.derived_for(self.parent_id()).map_or(&declared.name, |derived| &derived.name);
 
         let (child, parent) = (&table.descriptor.name, self.parent.name());
+        let database = scope.links.catalog.database_by_id(table.descriptor.database_id);
+        let is_18 = database.is_some_and(|database| database.postgres_version().is_18());
+        let (code, setting, still) = match cause {
+            Cause::Restricted if is_18 => (SqlState::RESTRICT_VIOLATION, "RESTRICT setting of ", ""),
+            _ => (SqlState::FOREIGN_KEY_VIOLATION, "", "still "),
+        };
         let text = match cause {
-            Cause::Write => format!(
-                "update or delete on table \"{parent}\" violates foreign key constraint \"{name}\" on table \"{child}\""
+            Cause::Write | Cause::Restricted => format!(
+                "update or delete on table \"{parent}\" violates {setting}foreign key constraint \"{name}\" on table \"{child}\""
             ),
             Cause::Detach => {
                 format!("removing partition \"{parent}\" violates foreign key constraint \"{name}\"")
             }
         };
         let shown = self.describe(scope, Side::Parent, key);
-        let error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, text)
-            .with_detail(format!("{shown} is still referenced from table \"{child}\"."))
+        let error = SqlError::new(code, text)
+            .with_detail(format!("{shown} is {still}referenced from table \"{child}\"."))
             .with_constraint(name);
         of_table(&table.descriptor, error)
     }

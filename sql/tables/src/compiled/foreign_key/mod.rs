@@ -6,6 +6,7 @@
 //! end         one table of a foreign key: where rows with a key lie
 //! link        a foreign key with both of its tables, and its errors
 //! task        sends work on rows of another region there
+//! periods     which parts of their periods the keys of a temporal foreign key find no parent for
 //! parents     which keys have no parent
 //! changes     what a pass over one table has done to keys
 //! fired       the triggers of a child table during an action
@@ -30,6 +31,7 @@ mod compare;
 mod end;
 mod link;
 mod task;
+mod periods;
 mod parents;
 mod changes;
 mod fired;

@@ -1,19 +1,19 @@
 //! Finds the keys that have no parent. The keys of all constraints go out together: first to the nearest place where each parent
 //! may lie, then those that were not there to all other regions.
 
+use super::end::ASKED_KEYS_MAX;
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
+use super::periods;
 use super::task::{self, Task, Work};
 use crate::compiled::levels::Routed;
 use crate::error::SqlResult;
-use catalog::{ColumnDescriptor, LocalityKind};
+use catalog::ColumnDescriptor;
+use datum::RangeValue;
 use kv::{DomicileId, Key};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use txn::{Hold, Transaction};
-
-/// Entries that one request asks for.
-const ASKED_KEYS_MAX: usize = 4_096;
 
 /// Distinct keys of one side of a constraint.
 #[derive(Clone)]
@@ -85,6 +85,18 @@ impl Batch {
         Ok(entries)
     }
 
+    /// As `periods::gaps`, in all partitions of the parent.
+    ///
+    /// # Errors
+    /// As `periods::gaps`.
+    pub async fn gaps(&self, scope: &Scope, hold: Hold) -> SqlResult<HashMap<Vec<u8>, RangeValue>> {
+        let mut gaps = HashMap::new();
+        for Batch { link, side, keys } in self.clone().by_partition(scope)? {
+            gaps.extend(periods::gaps(scope, &link, side, &keys, hold).await?);
+        }
+        Ok(gaps)
+    }
+
     /// The keys that a parent can have: their numbers, and their values in its types.
     fn as_parents(&self) -> (Vec<usize>, Vec<KeyValues>) {
         self.keys
@@ -136,27 +148,28 @@ fn identities(batches: &[Batch], numbers: &[usize], parts: &[Batch]) -> HashSet<
 async fn retain_missing_in_tables(scope: &Scope, batches: &mut [Batch], hold: Hold) -> SqlResult<()> {
     let entries = batches.iter().map(|batch| batch.entries(scope)).collect::<SqlResult<Vec<_>>>()?;
 
-    let without_lock = if hold == Hold::Lock { Hold::Await } else { hold };
     let mut present = HashSet::new();
     for (skipped, taken) in [(0, 1), (1, usize::MAX)] {
         let (mut held, mut global) = (Vec::new(), Vec::new());
         for (batch, entries) in batches.iter().zip(&entries) {
-            // A lock is taken at the leaseholder, and a GLOBAL table is there to be read at home.
-            let is_global = batch.link.parent.codec.descriptor().locality.kind() == LocalityKind::Global;
-            let asked = if is_global { &mut global } else { &mut held };
+            let asked = if batch.link.parent.hold(hold) == hold { &mut held } else { &mut global };
             for places in entries.iter().filter(|places| !places.iter().any(|key| present.contains(key))) {
                 asked.extend(places.iter().skip(skipped).take(taken).cloned());
             }
         }
         let (held, global) =
-            tokio::try_join!(ask(&scope.txn, held, hold), ask(&scope.txn, global, without_lock))?;
+            tokio::try_join!(ask(&scope.txn, held, hold), ask(&scope.txn, global, Hold::Await))?;
         present.extend(held.into_iter().chain(global));
     }
 
     for (batch, entries) in batches.iter_mut().zip(entries) {
         let mut entries = entries.into_iter();
         batch.keys.retain(|_| !entries.next().unwrap_or_default().iter().any(|key| present.contains(key)));
-        if !batch.link.parent.is_point() {
+        if batch.link.key.has_period {
+            let gaps = Box::pin(batch.gaps(scope, hold)).await?;
+            let Batch { link, side, keys } = batch;
+            keys.retain(|key| !periods::is_covered(key, gaps.get(&link.identity(*side, key))));
+        } else if !batch.link.parent.is_point() {
             search(scope, batch).await?;
         }
     }

@@ -113,7 +113,7 @@ impl Serving<'_> {
             }
             Work::OnDelete => changes = self.act(Event::Delete).await?,
             Work::OnUpdate => changes = self.act(Event::Update).await?,
-            Work::Restrict => refuse_children(scope, link, side, &keys().await?.parked).await?,
+            Work::Restrict => refuse_children(scope, link, &keys().await?.parked).await?,
             Work::Verify => {
                 let mut suspects = Suspects::new(link, side);
                 keys().await?.parked.iter().try_for_each(|key| suspects.keys.push(key))?;

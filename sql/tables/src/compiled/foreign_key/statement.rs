@@ -9,6 +9,7 @@ use super::fired::Fired;
 use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Scope, Side};
 use super::parents::Batch;
+use super::periods::HeldParents;
 use super::recheck;
 use super::regions;
 use super::task::{self, Work};
@@ -191,6 +192,12 @@ pub async fn run_actions(scope: &Scope, mut changes: Changes, commit: Commit) ->
         queue.extend(passes(scope, more_removals));
     }
 
+    // Without a recheck, any other writer of the same parents would fail the commit.
+    let has_new_periods = suspects.iter().any(|list| list.link.key.has_period && list.side == Side::Child);
+    if has_new_periods && commit == Commit::Later && scope.txn.is_weak() {
+        scope.txn.add_recheck(Arc::new(HeldParents), size_of::<Arc<HeldParents>>());
+    }
+
     scope.txn.see_own_writes();
     suspects.sort_by_key(|list| list.side);
     Ok(Acted { suspects, written })
@@ -235,7 +242,7 @@ async fn restrict(scope: &Scope, pass: &[Removals]) -> SqlResult<()> {
     for Removals { link, keys, .. } in pass {
         let mut batches = keys.batches();
         while let Some(keys) = batches.unpack()? {
-            refuse_children(scope, link, Side::Parent, &keys).await?;
+            refuse_children(scope, link, &keys).await?;
         }
         task::send_parked(scope, link, Work::Restrict, Side::Parent, &batches.tickets).await?;
     }

@@ -4,7 +4,7 @@ use super::changes::Suspects;
 use super::children;
 use super::end::Found;
 use super::keys::{KeyList, KeyValues};
-use super::link::{Link, Scope, Side};
+use super::link::{Cause, Link, Scope, Side};
 use super::parents::{self, Batch};
 use super::regions;
 use super::task::{self, Task, Work};
@@ -51,6 +51,11 @@ async fn verify_batches(
     written: Written,
     hold: Hold,
 ) -> SqlResult<()> {
+    let is_of_periods = |batch: &mut Batch| batch.link.key.has_period && batch.side == Side::Parent;
+    let of_periods: Vec<Batch> = batches.extract_if(.., is_of_periods).collect();
+    for batch in &of_periods {
+        Box::pin(refuse_children_in_gaps(scope, batch, hold)).await?;
+    }
     parents::retain_missing(scope, &mut batches, hold).await?;
 
     for Batch { link, side, keys } in &batches {
@@ -58,16 +63,42 @@ async fn verify_batches(
         if *side == Side::Child && written == Written::StillThere {
             return Err(link.violation(scope, *side, first));
         }
-        refuse_children(scope, link, *side, keys).await?;
+        if let Some(number) = regions::find(scope, link, *side, keys).await? {
+            return Err(link.violation(scope, *side, &keys[number]));
+        }
     }
     Ok(())
 }
 
+/// Checks periods that parents have given up: no child may overlap a part of them that no parent covers now.
+async fn refuse_children_in_gaps(scope: &Scope, batch: &Batch, hold: Hold) -> SqlResult<()> {
+    let (link, gaps) = (&batch.link, batch.gaps(scope, hold).await?);
+
+    let (mut removed, mut uncovered) = (Vec::new(), Vec::new());
+    for key in &batch.keys {
+        let mut rest = key.clone();
+        match gaps.get(&link.identity(Side::Parent, key)) {
+            Some(gaps) if gaps.is_empty() => continue,
+            Some(gaps) => rest[link.width() - 1] = gaps.clone().into(),
+            None => {}
+        }
+        removed.push(key);
+        uncovered.push(rest);
+    }
+
+    match regions::find(scope, link, Side::Parent, &uncovered).await? {
+        Some(number) => Err(link.violation(scope, Side::Parent, removed[number])),
+        None => Ok(()),
+    }
+}
+
+/// Applies RESTRICT to keys that parents have given up.
+///
 /// # Errors
-/// 23503 if a child in any region has one of the keys.
-pub async fn refuse_children(scope: &Scope, link: &Link, side: Side, keys: &[KeyValues]) -> SqlResult<()> {
-    match regions::find(scope, link, side, keys).await? {
-        Some(number) => Err(link.violation(scope, side, &keys[number])),
+/// 23001 if a child in any region has one of them; 23503 in a database of PostgreSQL 15.
+pub async fn refuse_children(scope: &Scope, link: &Link, keys: &[KeyValues]) -> SqlResult<()> {
+    match regions::find(scope, link, Side::Parent, keys).await? {
+        Some(number) => Err(link.still_referenced(scope, Cause::Restricted, &keys[number])),
         None => Ok(()),
     }
 }
