@@ -67,6 +67,7 @@ impl ColumnDescriptor {
         self.set_direction(Direction::Leaving);
         self.name = format!("{DROPPED_COLUMN_PREFIX}{}........", self.id);
         (self.not_null, self.default_sql, self.generated_sql) = (false, None, None);
+        self.is_virtual = false;
     }
 }
 

@@ -10,6 +10,15 @@ use std::collections::BTreeSet;
 const NAME_BYTES_MAX: usize = 63;
 pub const SUFFIX: &str = "not_null";
 
+/// A virtual column has no value to test, so writers enforce its constraint as a check. The name of that check is this prefix, which
+/// is too long for an identifier, and the column's name.
+const VIRTUAL_CHECK_PREFIX: &str = "not-null constraint, which tests the expression of the virtual column ";
+
+/// The name of the check that stands for the NOT NULL constraint of a virtual column.
+pub fn virtual_check(column: &ColumnDescriptor) -> String {
+    format!("{VIRTUAL_CHECK_PREFIX}{}", column.name)
+}
+
 /// A NOT NULL constraint. It is validated if its column's `not_null` is set.
 pub struct NotNull<'t> {
     pub column: &'t ColumnDescriptor,
@@ -37,6 +46,17 @@ impl TableDescriptor {
     /// Whether the column has a NOT NULL constraint, validated or not.
     pub fn refuses_null(&self, column: &ColumnDescriptor) -> bool {
         column.not_null || self.guards_new_rows(column.id)
+    }
+
+    /// As `refuses_null`, or an open transaction is adding such a constraint.
+    pub fn writers_refuse_null(&self, column: &ColumnDescriptor) -> bool {
+        self.refuses_null(column) || self.scaffolds.iter().any(|own| own.not_null_column_ids.contains(&column.id))
+    }
+
+    /// The position of the column whose `virtual_check` has this name.
+    pub fn position_of_virtual_check(&self, check: &str) -> Option<usize> {
+        let name = check.strip_prefix(VIRTUAL_CHECK_PREFIX)?;
+        self.columns.iter().position(|column| column.name == name)
     }
 
     /// The table's NOT NULL constraints, in the order of their columns. Their names differ from those of its other constraints.

@@ -145,6 +145,8 @@ pub enum Feature {
     TemporalKeys,
     /// Exclusion constraints and NOT VALID foreign keys of a partitioned table. Older routers would not pass them on as they are.
     PartitionedConstraints,
+    /// `ColumnDescriptor::is_virtual`. Older routers would read NULL.
+    VirtualColumns,
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
@@ -262,6 +264,7 @@ impl Feature {
             Feature::PartitionsByRow => {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }
+            Feature::VirtualColumns => (ClusterVersion::V0_11, "virtual generated columns"),
             Feature::TemporalKeys => (ClusterVersion::V0_11, "WITHOUT OVERLAPS and PERIOD"),
             Feature::PartitionedConstraints => {
                 (ClusterVersion::V0_11, "this constraint on a partitioned table")
@@ -422,6 +425,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.has_references() {
         used.push(Feature::ForeignKeys);
     }
+    used.extend(table.columns.iter().any(|column| column.is_virtual).then_some(Feature::VirtualColumns));
     used.extend(table.temporal_keys().next().map(|_| Feature::TemporalKeys));
     if table.is_partitioned() && table.indexes.iter().any(|index| index.is_exclusion) {
         used.push(Feature::PartitionedConstraints);

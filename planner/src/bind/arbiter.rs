@@ -71,7 +71,7 @@ impl Binder<'_> {
     fn arbiter_scope(&mut self, into: &WriteTarget, alias: &str) -> Result<(Scope, Vec<usize>)> {
         let columns = &into.table.descriptor.columns;
         if into.is_view() {
-            let (row, ids) = self.row_scope(&into.table, alias, columns);
+            let (row, ids) = self.stored_row_scope(&into.table, alias, columns);
             return Ok((self.target_scope(into, row)?, ids));
         }
 

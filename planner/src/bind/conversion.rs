@@ -27,7 +27,8 @@ pub fn assigned_value(
 ) -> Result<Scalar> {
     let mut binder = Binder::new(view, vec![]);
     let named: Vec<NamedColumn> = inputs.iter().map(NamedColumn::from).collect();
-    let (scope, ids) = binder.definition_scope(table, &named);
+    let (mut scope, ids) = binder.definition_scope(table, &named);
+    binder.expand_virtual_in((table, inputs), &mut scope)?;
     binder.scopes.push(scope);
 
     let bound = binder.stored_sql(sql, "transform expressions")?;

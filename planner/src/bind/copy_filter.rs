@@ -18,7 +18,7 @@ impl Binder<'_> {
         table: &TableRef,
         columns: &[ColumnDescriptor],
     ) -> Result<Scalar> {
-        let (scope, ids) = self.row_scope(table, &table.descriptor.name, columns);
+        let (scope, ids) = self.row_scope(table, &table.descriptor.name, columns)?;
         self.scopes.push(scope);
         let bound = self.plain_expr(filter, "COPY FROM WHERE conditions");
         self.scopes.pop();

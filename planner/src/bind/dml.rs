@@ -117,6 +117,18 @@ impl Binder<'_> {
         table: &TableRef,
         alias: &str,
         columns: &[ColumnDescriptor],
+    ) -> Result<(Scope, Vec<usize>)> {
+        let (mut scope, ids) = self.stored_row_scope(table, alias, columns);
+        self.expand_virtual_in((&table.descriptor.name, columns), &mut scope)?;
+        Ok((scope, ids))
+    }
+
+    /// As `row_scope`, but a virtual column stands for its place in the row.
+    pub(super) fn stored_row_scope(
+        &mut self,
+        table: &TableRef,
+        alias: &str,
+        columns: &[ColumnDescriptor],
     ) -> (Scope, Vec<usize>) {
         let mut ids = Vec::new();
         let mut shown = Vec::new();
@@ -151,11 +163,12 @@ impl Binder<'_> {
         let mut checks: Vec<_> = table.descriptor.enforced_checks().collect();
         checks.sort_by_key(|&c| (catalog::partitioning::is_bound_check(&c.name), &c.name));
         let checks = checks.into_iter().map(|c| (c.name.clone(), c.check_sql.clone()));
+        let checks = Self::virtual_not_nulls(&table.descriptor).chain(checks);
         // What a policy refuses that is about to be in force, or may be so again, is not written. (It says so itself.)
         let change = table.descriptor.residency_change.as_ref();
         let policy = change.and_then(|c| c.generated_sql.as_ref()).map(|sql| format!("{sql} IS NOT NULL"));
         for (name, sql) in checks.chain(policy.map(|sql| (String::new(), sql))) {
-            let (scope, ids) = self.row_scope(table, &table.descriptor.name, columns);
+            let (scope, ids) = self.row_scope(table, &table.descriptor.name, columns)?;
             let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
             let bound = self.stored_sql(&sql, "check constraints");
             self.scopes = scopes;
@@ -192,7 +205,7 @@ impl Binder<'_> {
         let (table, clause) = (&into.table, (&s.returning[..], &s.row_names));
         let row = |binder: &mut Self| -> Result<(Scope, Vec<usize>)> {
             let (scope, ids) =
-                binder.row_scope(table, s.alias.as_ref().unwrap_or(&table.descriptor.name), columns);
+                binder.row_scope(table, s.alias.as_ref().unwrap_or(&table.descriptor.name), columns)?;
             binder.mark_target(table, &scope.columns);
             Ok((binder.target_scope(into, scope)?, ids))
         };
@@ -489,8 +502,8 @@ impl Binder<'_> {
         let visible =
             if into.is_view() { self.view_conditions(into, columns, |_| true)? } else { Vec::new() };
         let alias = s.alias.clone().unwrap_or_else(|| descriptor.name.clone());
-        let (scope, mut ids) = self.row_scope(table, &alias, columns);
-        let (excluded, excluded_ids) = self.row_scope(table, "excluded", columns);
+        let (scope, mut ids) = self.row_scope(table, &alias, columns)?;
+        let (excluded, excluded_ids) = self.row_scope(table, "excluded", columns)?;
         ids.extend(excluded_ids);
         [&scope, &excluded].into_iter().for_each(|row| self.mark_target(table, &row.columns));
         let (mut scope, excluded) = (self.target_scope(into, scope)?, self.target_scope(into, excluded)?);
@@ -528,8 +541,8 @@ impl Binder<'_> {
         alias: &str,
         columns: &[ColumnDescriptor],
         strength: LockStrength,
-    ) -> (Rel, Scope) {
-        let (scope, ids) = self.row_scope(table, alias, columns);
+    ) -> Result<(Rel, Scope)> {
+        let (scope, ids) = self.row_scope(table, alias, columns)?;
         self.mark_target(table, &scope.columns);
         let out: Vec<Column> = columns
             .iter()
@@ -549,7 +562,7 @@ impl Binder<'_> {
             s.output = (0..columns.len()).collect();
         }
         rel.columns = out;
-        (rel, scope)
+        Ok((rel, scope))
     }
 
     /// As `target_scan`, or the rows of a view for its INSTEAD OF triggers. Nothing locks those.
@@ -561,11 +574,11 @@ impl Binder<'_> {
         strength: LockStrength,
     ) -> Result<(Rel, Scope)> {
         if !table.descriptor.is_plain_view() {
-            return Ok(self.target_scan(table, alias, columns, strength));
+            return self.target_scan(table, alias, columns, strength);
         }
 
         let (rows, shown) = self.rows_of(table, alias)?;
-        let (scope, _) = self.row_scope(table, alias, columns);
+        let (scope, _) = self.row_scope(table, alias, columns)?;
         self.mark_target(table, &scope.columns);
         let own = scope.columns.iter().map(|own| own.column.clone());
         Ok((rows.project(Vec::new(), own.zip(shown.iter().map(ScopeColumn::scalar)).collect()), scope))

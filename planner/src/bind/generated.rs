@@ -1,6 +1,10 @@
-//! Generated columns: which expressions they may have, and what writes compute for them.
+//! Generated columns: which expressions they may have, what writes compute for stored ones, and what reads compute for virtual ones.
+//!
+//! A virtual column has its place in every row, but holds NULL there. Its entry in a scope carries its expression over the other
+//! columns of that row, so it is computed only where a statement uses it, after filters and policies. Privileges go by the entry.
 
 use super::Binder;
+use super::collate::with_implicit_collation;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
 use super::system_columns::SYSTEM_COLUMNS;
 use super::whole_row::Presence;
@@ -12,9 +16,11 @@ use crate::plan::{Column, Generated};
 use crate::rules::{is_immutable, number_scalar};
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
-use catalog::ColumnDescriptor;
-use catalog::routine_copies::marked;
+use catalog::not_null::virtual_check;
+use catalog::routine_copies::{RoutineCopies, marked};
 use catalog::trigger::{Moment, Operation};
+use catalog::{ColumnDescriptor, TableDescriptor};
+use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType};
 use std::sync::Arc;
 
@@ -51,6 +57,14 @@ impl From<&ColumnDef> for NamedColumn {
             hidden: false,
         }
     }
+}
+
+/// The routines that a generated column calls.
+#[derive(Clone, Copy)]
+struct CopiedCalls<'a> {
+    copies: &'a RoutineCopies,
+    /// They run in the time zone of the session that writes the row.
+    follows_writer: bool,
 }
 
 impl Binder<'_> {
@@ -163,45 +177,106 @@ impl Binder<'_> {
         self.check_calls()
     }
 
-    /// What the generated columns of a row laid out as `columns` hold.
+    /// What the stored generated columns of a row laid out as `columns` hold.
     pub(crate) fn generated(
         &mut self,
         table: &TableRef,
         columns: &[ColumnDescriptor],
     ) -> Result<Vec<Generated>> {
         let mut out = Vec::new();
-        for (column, c) in columns.iter().enumerate() {
+        for (column, c) in columns.iter().enumerate().filter(|(_, c)| !c.is_virtual) {
             if c.id == catalog::row::XMIN_STAMP_ID {
                 out.push(Generated { column, value: super::xmin::new_stamp() });
                 continue;
             }
 
             let Some(sql) = &c.generated_sql else { continue };
-            // Columns on their way in are named, too: one statement may add a column and another that reads it.
-            let named: Vec<NamedColumn> = columns.iter().map(NamedColumn::from).collect();
-            let (scope, ids) = self.definition_scope(&table.descriptor.name, &named);
-            let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
             let copies = table.descriptor.routines.as_deref().filter(|_| marked(sql).next().is_some());
             // A column of regions may come to place the rows.
             let follows_writer = table.descriptor.follows_writer(c) && !self.is_region(c.sql_type());
-            let bound = self.by_copies(copies, |binder| {
-                if copies.is_some() {
-                    (binder.lowering.refuses_clock, binder.lowering.follows_writer) = (true, follows_writer);
-                }
-                binder.stored_sql(sql, PLACE)
-            });
-            self.scopes = scopes;
-            let bound = bound?;
-
-            // The text calls the function of the user's cast, if there was one. A later cast must not change the values.
-            let was_stored = std::mem::replace(&mut self.is_stored, true);
-            let value = self.coerce(bound, c.sql_type(), CastContext::Assignment, 0);
-            self.is_stored = was_stored;
-            let mut value = value?;
-            number_scalar(&mut value, &ids)?;
+            let calls = copies.map(|copies| CopiedCalls { copies, follows_writer });
+            let value = self.generation((&table.descriptor.name, columns), sql, c.sql_type(), calls)?;
             out.push(Generated { column, value });
         }
         Ok(out)
+    }
+
+    /// Binds the expression of a generated column of type `ty`, over the positions of `columns`.
+    fn generation(
+        &mut self,
+        (table, columns): (&str, &[ColumnDescriptor]),
+        sql: &str,
+        ty: SqlType,
+        calls: Option<CopiedCalls<'_>>,
+    ) -> Result<Scalar> {
+        // Columns on their way in are named, too: one statement may add a column and another that reads it.
+        let named: Vec<NamedColumn> = columns.iter().map(NamedColumn::from).collect();
+        let (scope, ids) = self.definition_scope(table, &named);
+        let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
+        let bound = self.by_copies(calls.map(|calls| calls.copies), |binder| {
+            if let Some(calls) = calls {
+                (binder.lowering.refuses_clock, binder.lowering.follows_writer) = (true, calls.follows_writer);
+            }
+            binder.stored_sql(sql, PLACE)
+        });
+        self.scopes = scopes;
+        let bound = bound?;
+
+        // The text calls the function of the user's cast, if there was one. A later cast must not change the values.
+        let was_stored = std::mem::replace(&mut self.is_stored, true);
+        let value = self.coerce(bound, ty, CastContext::Assignment, 0);
+        self.is_stored = was_stored;
+        let mut value = value?;
+        number_scalar(&mut value, &ids)?;
+        Ok(value)
+    }
+
+    /// Gives the virtual columns in `row` their expressions. `row` must still have the names of `columns`.
+    ///
+    /// The definition of a view is bound without them, because it depends on the column that it names.
+    pub(super) fn expand_virtual(
+        &mut self,
+        (table, columns): (&str, &[ColumnDescriptor]),
+        row: &mut [ScopeColumn],
+    ) -> Result<()> {
+        if self.views.is_describing() {
+            return Ok(());
+        }
+        let place = |row: &[ScopeColumn], name: &str| row.iter().position(|own| *own.column.name == *name);
+        for column in columns {
+            let Some(sql) = column.virtual_sql() else { continue };
+            let Some(at) = place(row, &column.name) else { continue };
+
+            // The text must not see the names of a view or a routine around the statement.
+            let ty = column.sql_type();
+            let mut value = Binder::new(self.view, Vec::new()).generation((table, columns), sql, ty, None)?;
+            value.transform(&mut |part| {
+                if let Scalar::Column { index, ty } = *part {
+                    let input = place(row, &columns[index].name);
+                    *part = input.map_or(Scalar::null(ty), |input| row[input].scalar());
+                }
+            });
+
+            let value = Scalar::Relabel { arg: Box::new(value), ty };
+            row[at].expr = Some(with_implicit_collation(value, column.collation_id));
+            self.virtual_ids.push(row[at].column.id);
+        }
+        Ok(())
+    }
+
+    /// As `expand_virtual`, for the scope of one table.
+    pub(super) fn expand_virtual_in(&mut self, table: (&str, &[ColumnDescriptor]), scope: &mut Scope) -> Result<()> {
+        if table.1.iter().any(|column| column.is_virtual) {
+            self.expand_virtual(table, &mut scope.columns)?;
+            scope.tables[0].columns.clone_from(&scope.columns);
+        }
+        Ok(())
+    }
+
+    /// The checks that stand for the NOT NULL constraints of virtual columns, each as its name and its text.
+    pub(super) fn virtual_not_nulls(table: &TableDescriptor) -> impl Iterator<Item = (String, String)> {
+        let columns = table.columns.iter().filter(|column| column.is_virtual && table.writers_refuse_null(column));
+        columns.map(|column| (virtual_check(column), format!("{} IS NOT NULL", quote_ident(&column.name))))
     }
 }
 

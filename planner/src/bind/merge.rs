@@ -169,7 +169,7 @@ impl Binder<'_> {
         let keeps_target = s.clauses.iter().any(|clause| clause.kind == MatchKind::OnlyInTarget);
 
         let alias = s.alias.as_ref().unwrap_or(&s.table.name);
-        let (mut target, scope) = self.target_scan(&table, alias, &columns, strength);
+        let (mut target, scope) = self.target_scan(&table, alias, &columns, strength)?;
         // Without an action the statement needs only SELECT, which is no right to lock rows.
         if let RelKind::Scan(scan) = &mut target.kind
             && !has(|action| !matches!(action, MergeAction::Nothing))
@@ -335,7 +335,7 @@ impl Binder<'_> {
 
         let into = narrowed.as_ref().unwrap_or(&matches.into);
         let columns = written(&into.table);
-        let (stored, row) = self.row_scope(&into.table, &matches.target.tables[0].alias, &columns);
+        let (stored, row) = self.row_scope(&into.table, &matches.target.tables[0].alias, &columns)?;
         self.mark_target(&into.table, &stored.columns);
         let target = self.target_scope(into, stored)?;
         let (returning, extras) = self.merged_returning(s, Operation::Insert, (&target, &row), matches)?;

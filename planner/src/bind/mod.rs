@@ -102,6 +102,8 @@ pub struct Binder<'a> {
     cte_names: Vec<(String, usize)>,
     /// Columns of CTEs that `*` leaves out at the moment, by identity.
     unexpanded: Vec<usize>,
+    /// The identities of the virtual columns whose scopes hold their expressions.
+    virtual_ids: Vec<usize>,
     pub(crate) access: Vec<Access>,
     reads: column_rights::Reads,
     /// Row-security policies filter one of its tables.
@@ -168,6 +170,7 @@ impl<'a> Binder<'a> {
             ctes: vec![],
             cte_names: vec![],
             unexpanded: vec![],
+            virtual_ids: vec![],
             access: vec![],
             reads: column_rights::Reads::default(),
             has_policies: false,

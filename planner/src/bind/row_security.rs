@@ -224,7 +224,8 @@ impl Binder<'_> {
 
     /// The condition that the USING clauses for these commands put on the rows of a scan.
     fn using(&mut self, policies: &Policies<'_>, commands: &[Command], scan: &Rel) -> Result<Scalar> {
-        let columns = named_columns(policies.table, scan);
+        let (table, mut columns) = (&policies.table.descriptor, named_columns(policies.table, scan));
+        self.expand_virtual((&table.name, &table.columns), &mut columns)?;
         let is_locking = matches!(&scan.kind, RelKind::Scan(scan) if scan.lock.is_some());
         let mut choices: Vec<Choice<'_>> = Vec::new();
         for choice in commands.iter().flat_map(|command| policies.choices(*command, Clause::Using)) {
@@ -296,7 +297,7 @@ impl Binder<'_> {
         choice: &Choice<'_>,
         columns: &[ColumnDescriptor],
     ) -> Result<RowTest> {
-        let (scope, ids) = self.row_scope(policies.table, "", columns);
+        let (scope, ids) = self.row_scope(policies.table, "", columns)?;
         let ctes = self.ctes.len();
         let mut condition = self.choice(policies, choice, &scope.columns)?;
         if self.ctes.len() == ctes && !needs_query(&condition) {
@@ -314,7 +315,7 @@ impl Binder<'_> {
             markers: self.markers,
             ..Binder::new(self.view, types.iter().copied().map(Some).collect())
         };
-        let (scope, ids) = own.row_scope(policies.table, "", columns);
+        let (scope, ids) = own.row_scope(policies.table, "", columns)?;
         let mut condition = own.choice(policies, choice, &scope.columns)?;
         as_parameters(&mut condition, &ids);
         for rel in own.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut()) {

@@ -65,11 +65,28 @@ impl Binder<'_> {
                 }
                 None => Presence::Unmarked,
             };
+            self.pad_virtual(table, &mut scope.columns);
         }
 
         let Some(marker) = marker else { return (rel, scope) };
         let columns = rel.columns.clone();
         (rel.project(columns, vec![(marker, Scalar::bool(true))]), scope)
+    }
+
+    /// Makes the virtual columns of a table NULL where an outer join pads it. `unqualified` may hold copies of them.
+    fn pad_virtual(&mut self, table: &mut ScopeTable, unqualified: &mut [ScopeColumn]) {
+        let mut ids: Vec<usize> = table.columns.iter().map(|own| own.column.id).collect();
+        ids.retain(|id| self.virtual_ids.contains(id));
+        if ids.is_empty() {
+            return;
+        }
+        let Some(witness) = self.witness(table) else { return };
+
+        for own in table.columns.iter_mut().chain(unqualified).filter(|own| ids.contains(&own.column.id)) {
+            let (is_padded, ty) = (Scalar::IsNull { arg: witness.clone(), negated: false }, own.column.ty);
+            let whens = vec![(is_padded, Scalar::null(ty))];
+            own.expr = Some(Scalar::Case { whens, otherwise: Box::new(own.scalar()), ty });
+        }
     }
 
     fn key_column(&self, table: &ScopeTable) -> Option<Column> {

@@ -148,11 +148,11 @@ fn identity(column: &ColumnDescriptor) -> u8 {
     }
 }
 
-/// `pg_attribute.attgenerated`. PostgreSQL 15 knows no virtual columns, and ours are stored anyway.
-pub fn generated(catalog: &SessionCatalog, column: &ColumnDescriptor) -> u8 {
+/// `pg_attribute.attgenerated`.
+pub fn generated(column: &ColumnDescriptor) -> u8 {
     match column.generated_sql {
         None => 0,
-        Some(_) if column.is_virtual && catalog.postgres_version().is_18() => b'v',
+        Some(_) if column.is_virtual => b'v',
         Some(_) => b's',
     }
 }
@@ -211,7 +211,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 has_default: has_default(c) || c.generated_sql.is_some(),
                 origin: inheritance::origin(catalog, t, Part::Column(&c.name)),
                 identity: identity(c),
-                generated: generated(catalog, c),
+                generated: generated(c),
                 collation: c.collation_id,
                 access_list: print::column_access_list(&catalog.snapshot, t, c.id),
                 storage: t.column_storage(c.id).cloned().unwrap_or_default(),

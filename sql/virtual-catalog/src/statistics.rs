@@ -113,7 +113,8 @@ pub fn pg_stats(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let own = fitted(id, table);
 
         let is_shown = |column: &&ColumnDescriptor| {
-            catalog.snapshot.shows_values(catalog.user_id, table, column.id)
+            !column.is_virtual
+                && catalog.snapshot.shows_values(catalog.user_id, table, column.id)
                 && !catalog.snapshot.history().is_some_and(|history| history.has_dropped(id, column.id))
         };
         for column in table.visible_columns().filter(is_shown) {

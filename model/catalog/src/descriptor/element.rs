@@ -62,11 +62,13 @@ pub struct ColumnDescriptor {
     /// What rows written before ADD COLUMN hold (datum::value encoding); absent: NULL.
     #[prost(bytes = "bytes", optional, tag = "11")]
     pub missing_value: Option<kv::Bytes>,
-    /// SQL text of GENERATED ALWAYS AS (...) STORED: every write computes the value from the row's other columns.
+    /// SQL text of GENERATED ALWAYS AS (...). Unless `is_virtual`, every write computes the value from the row's other columns.
     #[prost(string, optional, tag = "12")]
     pub generated_sql: Option<String>,
-    /// The generated column was declared VIRTUAL. It is stored all the same, and only the catalog tells the difference.
-    #[prost(bool, tag = "1818")]
+    /// The generated column is NULL in all stored rows, and the binder puts its expression in its place.
+    ///
+    /// Release 0.10 stored the values of such columns, and marked them under tag 1818. They count as STORED.
+    #[prost(bool, tag = "1819")]
     pub is_virtual: bool,
     #[prost(enumeration = "Direction", tag = "150")]
     pub direction: i32,
@@ -90,6 +92,11 @@ impl ColumnDescriptor {
 
     pub fn is_leaving(&self) -> bool {
         self.direction() == Direction::Leaving
+    }
+
+    /// The expression of a virtual column.
+    pub fn virtual_sql(&self) -> Option<&str> {
+        self.generated_sql.as_deref().filter(|_| self.is_virtual)
     }
 
     /// Its default in lower case, without spaces, outer parentheses and `pg_catalog`. It is empty if there is none.

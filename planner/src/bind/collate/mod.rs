@@ -98,6 +98,9 @@ impl Collations {
     }
 }
 
+/// In the place of a COLLATE clause's OID, it makes the clause inside of it implicit.
+const IMPLICIT: u32 = 0;
+
 pub(super) fn call(function: &'static Function, args: Vec<Scalar>, ty: impl Into<SqlType>) -> Scalar {
     Scalar::Call { function, args, spread: false, ty: ty.into() }
 }
@@ -130,6 +133,14 @@ pub(crate) fn keyed_value(expr: &Scalar) -> Option<(&Scalar, Order)> {
 pub(super) fn with_collate(value: Scalar, oid: u32) -> Scalar {
     let ty = value.ty();
     call(&COLLATE, vec![value, Scalar::constant(Datum::Oid(oid), TypeId::OID)], ty)
+}
+
+/// Gives a value the collation that a column declares (0: that of its type), as weakly as a column has it.
+pub(super) fn with_implicit_collation(value: Scalar, oid: u32) -> Scalar {
+    match collation::of_type(value.ty().id) {
+        Some(of_type) => with_collate(with_collate(value, if oid == 0 { of_type } else { oid }), IMPLICIT),
+        None => value,
+    }
 }
 
 /// The operand of a COLLATE clause, and its collation.
@@ -191,8 +202,11 @@ impl Binder<'_> {
     /// # Errors
     /// `CollationMismatch`.
     pub(super) fn derive(&self, value: &Scalar, at: usize) -> Result<Derived> {
-        if let Some((_, oid)) = collate_clause(value) {
-            return Ok(Derived::Explicit(oid));
+        if let Some((operand, oid)) = collate_clause(value) {
+            return Ok(match collate_clause(operand) {
+                Some((_, declared)) if oid == IMPLICIT => Derived::Implicit(declared),
+                _ => Derived::Explicit(oid),
+            });
         }
         let Some(of_type) = collation::of_type(value.ty().id) else { return Ok(Derived::None) };
 

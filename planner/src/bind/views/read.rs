@@ -21,7 +21,11 @@ impl Binder<'_> {
     ) -> Result<(Rel, Vec<ScopeColumn>)> {
         let view = match &relation.descriptor.view {
             Some(view) if !self.views.is_describing && !view.is_populated => view,
-            _ => return Ok(self.scan(relation, alias, None)),
+            _ => {
+                let (rel, mut columns) = self.scan(relation, alias, None);
+                self.expand_virtual((&relation.descriptor.name, &relation.descriptor.columns), &mut columns)?;
+                return Ok((rel, columns));
+            }
         };
         if !relation.descriptor.is_plain_view() {
             let what = format!("materialized view \"{}\" has not been populated", relation.descriptor.name);

@@ -17,7 +17,7 @@ impl Binder<'_> {
         let (name, all) = (table.descriptor.name.clone(), written(&table));
         let columns = all.iter().map(|column| column.id).collect();
         if half == Refill::Clear {
-            let (source, _) = self.target_scan(&table, &name, &all, LockStrength::Exclusive);
+            let (source, _) = self.target_scan(&table, &name, &all, LockStrength::Exclusive)?;
             return Ok(PlanKind::Delete(Box::new(Delete {
                 table,
                 source,

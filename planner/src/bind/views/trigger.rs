@@ -154,7 +154,7 @@ pub fn bind_condition(
         let mut both = Scope::default();
         for row in &rows {
             let TableExpr::Table { name, alias, .. } = row else { continue };
-            let (scope, own) = binder.row_scope(table, "", &table.descriptor.columns);
+            let (scope, own) = binder.row_scope(table, "", &table.descriptor.columns)?;
             ids.extend(own);
             both.merge(binder.as_defined(name, alias.as_ref(), scope.columns)?);
         }

@@ -244,7 +244,7 @@ impl Binder<'_> {
 
         // The default of an outer view goes before that of an inner one. As in PostgreSQL, UPDATE knows only those of the named view.
         let mut table = (*target.table.descriptor).clone();
-        let (scope, ids) = self.row_scope(&target.table, "", &table.columns);
+        let (scope, ids) = self.stored_row_scope(&target.table, "", &table.columns);
         for (seen, layer) in self.see(&target, scope)?.iter().zip(target.layers.iter_mut().rev()) {
             target.shown.clear();
             for (column, own) in seen.columns.iter().zip(&layer.view.descriptor.columns) {
@@ -445,7 +445,7 @@ impl Binder<'_> {
         columns: &[ColumnDescriptor],
         mut counts: impl FnMut(CheckOption) -> bool,
     ) -> Result<Vec<ViewCheck>> {
-        let (row, ids) = self.row_scope(&target.table, "", columns);
+        let (row, ids) = self.row_scope(&target.table, "", columns)?;
         let mut checks = Vec::new();
         for (seen, layer) in self.see(target, row)?.into_iter().rev().zip(&target.layers) {
             let is_wanted = counts(definition(&layer.view)?.options.check_option());

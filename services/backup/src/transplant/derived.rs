@@ -42,7 +42,7 @@ impl<'t> Derived<'t> {
 
         let (mut recomputed, mut stale) = (Vec::new(), Vec::new());
         for (position, column) in table.columns.iter().enumerate() {
-            let is_derived = column.generated_sql.as_ref().is_some_and(|sql| {
+            let is_derived = column.generated_sql.as_ref().filter(|_| !column.is_virtual).is_some_and(|sql| {
                 has_oid_literal(sql)
                     || inputs.iter().any(|input| names_column(sql, &input.name).unwrap_or(false))
             });

@@ -28,7 +28,9 @@ impl Versions<'_> {
     /// The stored form of a column that has the same values in both.
     fn shared_column(&self, id: u32) -> Option<&ColumnDescriptor> {
         let own = self.own.column(id)?;
-        self.stored.column(id).filter(|stored| stored.is_public() && stored.type_oid == own.type_oid)
+        self.stored.column(id).filter(|stored| {
+            stored.is_public() && stored.type_oid == own.type_oid && stored.virtual_sql() == own.virtual_sql()
+        })
     }
 
     /// A column that the transaction has added, and in which all rows of other writers have its missing value.

@@ -18,7 +18,7 @@ use tables::error::{SqlError, SqlResult, SqlState};
 /// Where the stored rows get their values from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Filling {
-    /// All rows have the same value, which the descriptor keeps.
+    /// All rows have the same value, which the descriptor keeps. That of a virtual column is NULL.
     Constant,
     Generated,
     /// The default is written into each row, because it is volatile or counts towards the row's size limit.
@@ -32,8 +32,8 @@ impl Filling {
         if def.serial || def.identity.is_some() {
             return Ok(Filling::Numbered);
         }
-        if def.generated.is_some() {
-            return Ok(Filling::Generated);
+        if let Some(generation) = &def.generated {
+            return Ok(if generation.is_virtual { Filling::Constant } else { Filling::Generated });
         }
 
         let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;

@@ -70,6 +70,10 @@ pub async fn drop_expression(
         ));
     }
 
+    if table.columns[at].is_virtual {
+        let text = "ALTER TABLE / DROP EXPRESSION is not supported for virtual generated columns";
+        return Err(of_virtual(text, &table, column));
+    }
     if table.columns[at].generated_sql.take().is_none() {
         let what =
             format!("column \"{column}\" of relation \"{}\" is not a stored generated column", table.name);
@@ -83,7 +87,7 @@ pub async fn drop_expression(
     edit.put_table(id, table).await
 }
 
-/// SET EXPRESSION. `alter_statement` has made the table a draft, whose conversion computes the new values.
+/// SET EXPRESSION. For a stored column `alter_statement` has made the table a draft, whose conversion computes the new values.
 pub async fn set_expression(
     edit: &mut Editor<'_>,
     id: u32,
@@ -97,6 +101,10 @@ pub async fn set_expression(
     if table.columns[at].generated_sql.is_none() {
         let text = format!("{it} is not a generated column");
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+    }
+
+    if table.columns[at].is_virtual {
+        return set_virtual_expression(edit, id, table, at, sql).await;
     }
 
     // A rewrite leaves every row in its region.
@@ -116,6 +124,39 @@ pub async fn set_expression(
     }
     super::draft::fill_column(edit, &mut table, column_id)?;
     edit.put_table(id, table).await
+}
+
+async fn set_virtual_expression(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    at: usize,
+    sql: &str,
+) -> SqlResult<()> {
+    let column = &table.columns[at];
+    let refusal = |tables: &str| {
+        let text = format!("ALTER TABLE / SET EXPRESSION is not supported for virtual generated columns in tables with {tables}");
+        Err(of_virtual(&text, &table, &column.name))
+    };
+    if table.declared_checks().next().is_some() {
+        return refusal("check constraints");
+    }
+    // A scan of another parent would go on computing the old expression.
+    if table.inherits_from.len() > 1 {
+        return refusal("several parents");
+    }
+
+    let need = column.not_null.then_some(Need::NotNull(column.id));
+    table.columns[at].generated_sql = Some(sql.to_owned());
+    match need {
+        Some(need) => attached::declare(edit, id, table, need).await,
+        None => edit.put_table(id, table).await,
+    }
+}
+
+fn of_virtual(text: &str, table: &TableDescriptor, column: &str) -> SqlError {
+    let detail = format!("Column \"{column}\" of relation \"{}\" is a virtual generated column.", table.name);
+    SqlError::unsupported(text).with_detail(detail)
 }
 
 pub async fn set_not_null(

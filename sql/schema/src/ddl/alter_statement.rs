@@ -251,7 +251,9 @@ async fn needs_rewrite(
         AlterTable::AlterColumnType { .. } => {
             TypeChange::of(action).is_some_and(|change| change.rewrites(edit, table))
         }
-        AlterTable::SetExpression { .. } => true,
+        AlterTable::SetExpression { column, .. } => {
+            table.column_by_name(column).is_none_or(|own| !own.is_virtual)
+        }
         AlterTable::Distribute(wanted) => distribution::rewrites(table, wanted),
         AlterTable::DropConstraint { name, .. } => keys().any(|key| key.name == *name),
         AlterTable::DropColumn { name, .. } => {

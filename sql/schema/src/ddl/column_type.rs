@@ -172,6 +172,7 @@ fn conversion_sql(edit: &Editor<'_>, old: &ColumnDescriptor, change: &TypeChange
                 .with_detail(format!("Column \"{}\" is a generated column.", old.name)))
         }
         Some(sql) => Ok(sql.to_owned()),
+        None if old.is_virtual => Ok("NULL".to_owned()),
         None if has_own_cast(&edit.catalog, old.sql_type().id, ty.id) => {
             let text = format!(
                 "cannot alter type of column \"{}\" by a cast of CREATE CAST without USING",

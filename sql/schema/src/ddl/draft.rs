@@ -105,6 +105,12 @@ pub fn add_step(
         named.extend(column_names(&planner::parse::parse_expr(&assignment.sql)?));
     }
 
+    for column in columns {
+        if let Some(sql) = column.virtual_sql().filter(|_| named.contains(&column.name)) {
+            named.extend(column_names(&planner::parse::parse_expr(sql)?));
+        }
+    }
+
     let inputs = columns.iter().filter(|column| named.contains(&column.name)).cloned().collect();
     let rewrite =
         draft.rewrite.as_mut().ok_or_else(|| SqlError::internal("only a draft has a conversion"))?;
@@ -119,7 +125,8 @@ pub fn add_step(
 /// Lets the conversion compute the default or the generated value of a column that was just added to a draft.
 pub fn fill_column(edit: &Editor<'_>, draft: &mut TableDescriptor, column_id: u32) -> SqlResult<()> {
     // A serial column is added only to a table without rows.
-    let Some(column) = draft.column(column_id).filter(|column| column.owned_sequence == 0).cloned() else {
+    let is_filled = |column: &&ColumnDescriptor| column.owned_sequence == 0 && !column.is_virtual;
+    let Some(column) = draft.column(column_id).filter(is_filled).cloned() else {
         return Ok(());
     };
     let default =

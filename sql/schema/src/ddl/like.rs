@@ -93,6 +93,7 @@ pub async fn copy_columns<'a>(
             id,
             default_sql: default_sql.filter(|_| like.includes(Included::Defaults) && old.identity == 0),
             generated_sql: old.generated_sql.clone().filter(|_| like.includes(Included::Generated)),
+            is_virtual: old.is_virtual && like.includes(Included::Generated),
             owned_sequence: 0,
             identity: 0,
             missing_value: None,

@@ -183,6 +183,8 @@ impl Change {
             reasons.extend(
                 unproven.map(|constraint| format!("has the NOT VALID constraint {}", constraint.name)),
             );
+            let computed = own.columns.iter().filter(|column| column.is_virtual);
+            reasons.extend(computed.map(|column| format!("has the virtual column {}", column.name)));
             reasons.extend(own.temporal_keys().map(|name| format!("has the temporal key {name}")));
         }
         reasons

@@ -164,6 +164,10 @@ fn alter_column(
 
     let mut own = table.column_storage(id).cloned().unwrap_or_default();
     match option {
+        ColumnOption::Statistics(_) if column.is_virtual => {
+            let text = format!("cannot alter statistics on virtual generated column \"{name}\"");
+            return Err(SqlError::unsupported(text));
+        }
         ColumnOption::Statistics(target) => own.statistics_target = statistics_target(edit, *target)?,
         ColumnOption::Parameters(change) => {
             own.parameters = changed(Holder::Column, &own.parameters, change)?

@@ -14,6 +14,7 @@ mod evaluate;
 mod routine_copies;
 mod paused_reshard;
 mod not_null_names;
+mod virtual_columns;
 mod table;
 mod names;
 mod load;

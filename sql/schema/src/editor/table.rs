@@ -48,6 +48,7 @@ impl Editor<'_> {
                 );
             }
             check_expiry(&table)?;
+            super::virtual_columns::check(self, id, &table)?;
             // Whatever copies or creates an unenforced constraint, nothing may rely on it.
             table.checks.iter_mut().for_each(|check| check.not_valid |= check.not_enforced);
             table.foreign_keys.iter_mut().for_each(|key| key.not_valid |= key.not_enforced);

@@ -81,24 +81,24 @@ fn rules(subject: &Subject, links: &Links, unproven: &[u32]) -> SqlResult<Vec<(R
     };
     let mut rules = Vec::new();
 
+    let mut checks = Vec::new();
     for (at, column) in table.columns.iter().enumerate() {
         if column.not_null && column.is_public() && !column.hidden && !unproven.contains(&column.id) {
-            rules.push((Rule::NotNull(at), Finding::new(&column.name, "not null")));
+            let finding = Finding::new(&column.name, "not null");
+            match column.is_virtual {
+                true => checks.push((catalog::not_null::virtual_check(column), finding)),
+                false => rules.push((Rule::NotNull(at), finding)),
+            }
         }
     }
 
-    if !table.checks.is_empty() {
+    let valid = table.checks.iter().filter(|check| !check.not_valid);
+    checks.extend(valid.map(|check| (check.name.clone(), Finding::new(&check.name, "check"))));
+    if !checks.is_empty() {
         let (insert, positions) = bound_insert(&subject.table)?;
-        for check in table.checks.iter().filter(|check| !check.not_valid) {
-            let bound = insert
-                .checks
-                .iter()
-                .find(|bound| bound.name == check.name)
-                .ok_or_else(|| unbound(&check.name))?;
-            rules.push((
-                Rule::Check(bound.condition.clone(), positions.clone()),
-                Finding::new(&check.name, "check"),
-            ));
+        for (name, finding) in checks {
+            let bound = insert.checks.iter().find(|bound| bound.name == name).ok_or_else(|| unbound(&name))?;
+            rules.push((Rule::Check(bound.condition.clone(), positions.clone()), finding));
         }
     }
 

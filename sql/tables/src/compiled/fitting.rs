@@ -30,14 +30,20 @@ impl Fitting {
         let codec = TableCodec::new(table)?;
         let indexes =
             (0..codec.indexes.len()).filter(|at| fit.index_ids.contains(&codec.indexes[*at].id)).collect();
-        let not_null = codec.positions(&fit.not_null_column_ids)?;
+        let (of_virtual, not_null): (Vec<usize>, Vec<usize>) = codec
+            .positions(&fit.not_null_column_ids)?
+            .into_iter()
+            .partition(|at| table.descriptor.columns[*at].is_virtual);
 
         let (mut checks, mut positions) = (Vec::new(), Vec::new());
-        if !fit.check_oids.is_empty() {
+        if !fit.check_oids.is_empty() || !of_virtual.is_empty() {
             let new = || table.descriptor.checks.iter().filter(|check| fit.check_oids.contains(&check.oid));
             let bound = bound_insert(table)?;
             (checks, positions) = (bound.0.checks, bound.1);
-            checks.retain(|bound| new().any(|check| check.name == bound.name));
+            checks.retain(|bound| match table.descriptor.position_of_virtual_check(&bound.name) {
+                Some(at) => of_virtual.contains(&at),
+                None => new().any(|check| check.name == bound.name),
+            });
         }
         Ok(Fitting { codec, indexes, not_null, checks, positions, ctx })
     }

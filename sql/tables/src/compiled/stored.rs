@@ -87,8 +87,11 @@ pub fn contains_nulls(table: &TableDescriptor, position: usize) -> SqlError {
     of_table(table, SqlError::new(SqlState::NOT_NULL_VIOLATION, text).with_column(column.clone()))
 }
 
-/// 23514.
+/// 23514, or 23502 for the NOT NULL constraint of a virtual column.
 pub fn violated_by_some_row(table: &TableDescriptor, check: &str) -> SqlError {
+    if let Some(position) = table.position_of_virtual_check(check) {
+        return contains_nulls(table, position);
+    }
     let (name, error) =
         (&table.name, |text: String| of_table(table, SqlError::new(SqlState::CHECK_VIOLATION, text)));
     match check {

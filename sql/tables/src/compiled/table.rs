@@ -270,9 +270,8 @@ impl TableCodec {
             .enumerate()
             .filter(|(_, c)| {
                 c.element_state() != ElementState::DeleteOnly
-                    && (d.refuses_null(c)
-                        || key_ids.contains(&c.id)
-                        || d.scaffolds.iter().any(|s| s.not_null_column_ids.contains(&c.id)))
+                    && (d.writers_refuse_null(c) || key_ids.contains(&c.id))
+                    && !c.is_virtual
                     && Some(c.id) != row_id
             })
             .map(|(at, _)| at)
@@ -367,25 +366,24 @@ impl TableCodec {
     /// # Errors
     /// 23502.
     pub fn check_not_null(&self, row: &[Datum], ctx: &EvalContext) -> SqlResult<()> {
-        for at in &self.not_null {
-            if row[*at].is_null() {
-                let d = self.descriptor();
-                let name = &d.columns[*at].name;
-                let error = SqlError::new(
-                    SqlState::NOT_NULL_VIOLATION,
-                    format!(
-                        "null value in column \"{name}\" of relation \"{}\" violates not-null constraint",
-                        d.name
-                    ),
-                )
-                .with_column(name.clone());
-                return Err(self.name_table(self.show_row(error, row, ctx)));
-            }
+        match self.not_null.iter().find(|at| row[**at].is_null()) {
+            Some(at) => Err(self.not_null_violation(*at, row, ctx)),
+            None => Ok(()),
         }
-        Ok(())
     }
-    /// 23514.
+
+    fn not_null_violation(&self, position: usize, row: &[Datum], ctx: &EvalContext) -> SqlError {
+        let (table, name) = (&self.descriptor().name, &self.descriptor().columns[position].name);
+        let text = format!("null value in column \"{name}\" of relation \"{table}\" violates not-null constraint");
+        let error = SqlError::new(SqlState::NOT_NULL_VIOLATION, text).with_column(name.clone());
+        self.name_table(self.show_row(error, row, ctx))
+    }
+
+    /// 23514, or 23502 for the NOT NULL constraint of a virtual column.
     pub fn check_violation(&self, name: &str, row: &[Datum], ctx: &EvalContext) -> SqlError {
+        if let Some(position) = self.descriptor().position_of_virtual_check(name) {
+            return self.not_null_violation(position, row, ctx);
+        }
         if catalog::partitioning::is_bound_check(name) {
             let text = format!("new row for relation \"{}\" {OUT_OF_BOUND}", self.descriptor().name);
             return self.name_table(self.show_row(SqlError::new(SqlState::CHECK_VIOLATION, text), row, ctx));
@@ -427,7 +425,7 @@ impl TableCodec {
             .zip(row)
             .filter(|(c, _)| c.is_public() && !c.hidden)
             .map(|(c, v)| {
-                let mut text = if v.is_null() { "null".to_owned() } else { show(v, TypeId(c.type_oid), ctx) };
+                let mut text = if c.is_virtual { "virtual".to_owned() } else { show(v, TypeId(c.type_oid), ctx) };
                 if text.chars().count() > SHOWN_CHARS_MAX {
                     text = text.chars().take(SHOWN_CHARS_MAX).chain("...".chars()).collect();
                 }

@@ -39,8 +39,8 @@ pub fn check_definition(edit: &Editor<'_>, parent: &TableDescriptor, own: &Table
                 format!("column \"{name}\" in child table must be marked NOT NULL")
             }
             (Some(_), None) => format!("column \"{name}\" in child table must be a generated column"),
-            // Rows are routed before it is computed.
-            (None, Some(_)) if parent.is_partitioned() => {
+            // Rows are routed before it is computed, and a scan of the parent would not compute a virtual one.
+            (None, Some(_)) if parent.is_partitioned() || column.is_virtual => {
                 format!("column \"{name}\" in child table must not be a generated column")
             }
             (Some(_), Some(_)) if wanted.is_virtual != column.is_virtual => {
@@ -167,6 +167,9 @@ pub fn check_only(parent: &TableDescriptor, action: &AlterTable) -> SqlResult<()
             ));
         }
         AlterTable::AddColumn { .. } => "column must be added to child tables too".to_owned(),
+        AlterTable::SetExpression { column, .. } if is_virtual(parent, column) => {
+            "expression must be set in child tables too".to_owned()
+        }
         AlterTable::AddConstraint(TableConstraint::Check { not_inherited: false, .. }) => {
             "constraint must be added to child tables too".to_owned()
         }
@@ -205,6 +208,10 @@ pub fn check_on_child(own: &TableDescriptor, parent: &TableDescriptor, action: &
         AlterTable::DropExpression { column, .. } if is_column(column) => {
             "cannot drop generation expression from inherited column".to_owned()
         }
+        AlterTable::SetExpression { column, .. } if is_column(column) && is_virtual(own, column) => {
+            return Err(SqlError::unsupported("a child cannot have its own expression for a virtual column")
+                .with_hint("Set the expression of the parent."));
+        }
         AlterTable::DropConstraint { name, .. } if is_check(name) => {
             return Err(inherited_constraint(own, name));
         }
@@ -213,6 +220,25 @@ pub fn check_on_child(own: &TableDescriptor, parent: &TableDescriptor, action: &
         }
         _ => return Ok(()),
     }))
+}
+
+/// A scan of a parent computes a virtual column by the parent's expression, so all children must have the same one.
+fn is_virtual(table: &TableDescriptor, column: &str) -> bool {
+    table.column_by_name(column).is_some_and(|own| own.is_virtual)
+}
+
+/// Checks that a column of `own` may merge with a new one of its parent, whose expression is `wanted` if it is virtual.
+pub fn check_virtual(
+    edit: &Editor<'_>,
+    own: &TableDescriptor,
+    column: &ColumnDescriptor,
+    wanted: Option<&str>,
+) -> SqlResult<()> {
+    match (column.virtual_sql(), wanted) {
+        (None, None) => Ok(()),
+        (Some(a), Some(b)) if is_same_value(edit, own, a, b) => Ok(()),
+        _ => Err(mismatch(format!("inherited column \"{}\" has a generation conflict", column.name))),
+    }
 }
 
 /// The error for a drop of a constraint that a parent requires.

@@ -81,7 +81,8 @@ impl Inherited {
         edit.notice(format!("merging multiple inherited definitions of column \"{name}\""));
         check_same_type(edit, "inherited column", &earlier.column, &column)?;
         merge_storage("inherited column", name, &mut earlier.storage, &storage)?;
-        if earlier.column.generated_sql.is_some() != column.generated_sql.is_some() {
+        let kind = |own: &ColumnDescriptor| (own.generated_sql.is_some(), own.is_virtual);
+        if kind(&earlier.column) != kind(&column) {
             return Err(mismatch(format!("inherited column \"{name}\" has a generation conflict")));
         }
 
@@ -255,6 +256,12 @@ impl InheritedColumn {
                     ..own.clone()
                 })
             }
+            (None, Some(_), _) if own.is_virtual => {
+                Err(invalid_column(format!("child column \"{name}\" specifies generation expression")))
+            }
+            (Some(_), Some(_), _) if own.is_virtual != inherited.is_virtual => Err(invalid_column(format!(
+                "column \"{name}\" inherits from generated column of different kind"
+            ))),
             // LIKE ... INCLUDING ALL repeats the parent's expression.
             (Some(a), Some(b), _) if !is_same_value(edit, table, a, b) => {
                 Err(invalid_column(format!("child column \"{name}\" specifies generation expression"))

@@ -54,7 +54,10 @@ impl JobKind for Validate {
             let rule = if self.constraint_oid == 0 {
                 let at = descriptor.columns.iter().position(|c| c.id == self.column_id);
                 let Some(at) = at else { return Ok(()) }; // the column is gone
-                Rule::NotNull(at)
+                match &descriptor.columns[at] {
+                    column if column.is_virtual => bound_check(&table, &catalog::not_null::virtual_check(column))?,
+                    _ => Rule::NotNull(at),
+                }
             } else {
                 let check = descriptor.checks.iter().find(|c| c.oid == self.constraint_oid);
                 let Some(check) = check else { return Ok(()) }; // the constraint is gone

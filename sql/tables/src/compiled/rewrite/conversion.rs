@@ -36,8 +36,10 @@ impl Shape {
     fn new(table: &TableRef, descriptor: TableDescriptor, ctx: EvalContext) -> SqlResult<Shape> {
         let table = TableRef { descriptor: Arc::new(descriptor), ..*table };
         let (insert, positions) = bound_insert(&table)?;
-        let is_valid =
-            |check: &Check| table.descriptor.checks.iter().any(|c| c.name == check.name && !c.not_valid);
+        let is_valid = |check: &Check| match table.descriptor.position_of_virtual_check(&check.name) {
+            Some(at) => table.descriptor.columns[at].not_null,
+            None => table.descriptor.checks.iter().any(|c| c.name == check.name && !c.not_valid),
+        };
         let checks = insert.checks.into_iter().filter(is_valid).collect();
 
         // Stored rows may also violate a NOT NULL constraint that is NOT VALID.
@@ -67,6 +69,11 @@ impl Shape {
 
     /// Leaves out the checks that the `old` shape has validated, unless they read a column that the rewrite assigns.
     fn skip_proven_checks(&mut self, old: &TableDescriptor, rewrite: &Rewrite) {
+        // A bound check does not show which virtual columns it names.
+        if rewrite.assignments().any(|assignment| assignment.column.is_virtual) {
+            return;
+        }
+
         let table = self.codec.descriptor();
         let is_assigned =
             |at: usize| rewrite.assignments().any(|a| a.column.id == table.columns[self.positions[at]].id);
