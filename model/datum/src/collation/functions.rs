@@ -60,6 +60,15 @@ pub static ILIKE: Function = f(
     eval!(|s: &str, pattern: &str, l: &str| text_like(&lower(s, l), &lower(pattern, l))),
 );
 
+/// `(text, pattern, locale)`, under a nondeterministic collation.
+pub static LIKE: Function = f(
+    0,
+    "like_by",
+    &[T::TEXT, T::TEXT, T::TEXT],
+    T::BOOL,
+    eval!(|s: &str, pattern: &str, l: &str| super::like::matches(s, pattern, l)),
+);
+
 /// These four serve the collations that know only the letters of ASCII. They take no locale.
 pub static ASCII_UPPER: Function =
     f(0, "upper_ascii", &[T::TEXT], T::TEXT, pure!(|s: &str| s.to_ascii_uppercase()));
@@ -86,7 +95,7 @@ pub fn all() -> impl Iterator<Item = &'static Function> {
     of_keys
         .into_iter()
         .chain([&UPPER, &LOWER, &INITCAP, &CASEFOLD, &ILIKE, &crate::functions::array_order::COLLATED_SORT])
-        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE, &ASCII_PATTERN])
+        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE, &ASCII_PATTERN, &LIKE])
         .chain(crate::extensions::citext::SEARCHES)
 }
 

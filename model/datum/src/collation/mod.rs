@@ -13,6 +13,7 @@
 pub mod locale;
 pub mod predefined;
 mod order;
+mod like;
 pub mod functions;
 
 pub use order::{KEYS_VERSION, Order};

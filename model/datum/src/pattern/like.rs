@@ -70,7 +70,7 @@ fn width(text: &[u8], at: usize, chars: bool) -> usize {
     end - at
 }
 
-fn ends_with_escape() -> DatumError {
+pub(crate) fn ends_with_escape() -> DatumError {
     DatumError::InvalidEscapeSequence("LIKE pattern must not end with escape character".into())
 }
 

@@ -7,7 +7,7 @@ use crate::scalar::{RowComparison, Scalar, SubqueryKind};
 use catalog::ClusterVersion;
 use datum::collation::functions::{
     ARRAY_REMOVE, ARRAY_REPLACE, ASCII_ILIKE, ASCII_INITCAP, ASCII_LOWER, ASCII_PATTERN, ASCII_UPPER,
-    CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
+    CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LIKE, LOWER, NULLIF, UPPER,
 };
 use datum::collation::{Collation, Order, predefined};
 use datum::extensions::citext_support;
@@ -78,6 +78,8 @@ impl Binder<'_> {
                 let Some(ty) = args.first().map(|first| first.ty().id) else { return Ok(expr) };
                 if ty.is_row() {
                     self.compare_records(operator, args.iter_mut().collect(), at)?;
+                } else if let Some(found) = self.inexact_like(operator, args, at)? {
+                    return Ok(found);
                 } else if self.may_have_keys(ty) || ty.innermost().is_composite() {
                     let searched = self.compare(operator, args.iter_mut().collect(), at)?;
                     let found = match searched.filter(|_| operator.name.ends_with("~~*")) {
@@ -152,6 +154,22 @@ impl Binder<'_> {
             _ => {}
         }
         Ok(expr)
+    }
+
+    /// LIKE or NOT LIKE under a nondeterministic collation, which PostgreSQL has since 18. The definition of a table cannot use it,
+    /// because a router of 0.10 must be able to bind that.
+    fn inexact_like(&self, operator: &Operator, args: &[Scalar], at: usize) -> Result<Option<Scalar>> {
+        let is_like = matches!(operator.name, "~~" | "!~~") && self.may_have_keys(args[0].ty().id);
+        if !is_like || !self.collations.is_used || self.is_stored || !self.view.postgres_version().is_18() {
+            return Ok(None);
+        }
+        let collation = self.collation_for(args, "LIKE", at)?;
+        if collation.is_deterministic {
+            return Ok(None);
+        }
+
+        let found = call(&LIKE, [args, &[locale(&collation)]].concat(), TypeId::BOOL);
+        Ok(Some(if operator.name == "~~" { found } else { Scalar::Not(Box::new(found)) }))
     }
 
     /// Whether only the letters of ASCII have a case under a collation.
