@@ -71,6 +71,8 @@ pub enum Declared {
     Like(Reference),
     /// `%ROWTYPE`
     RowOf(Vec<String>),
+    /// `%TYPE[]` or `%ROWTYPE[]`
+    ArrayOf(Box<Declared>),
     /// The operand of CASE has the type of whatever it holds.
     Operand,
 }

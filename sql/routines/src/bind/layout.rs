@@ -87,21 +87,7 @@ impl Layout {
 
     /// A variable gets the collation of the call, unless it declares one.
     fn add(&mut self, variable: &Variable, routine: &Definition, catalog: &dyn CatalogView) -> Result<()> {
-        let (shape, mut collation) = match &variable.ty {
-            Declared::Known(ty) => (Shape::of(*ty, catalog)?, 0),
-            Declared::Named(name) => {
-                let ty = declared_type(name, catalog)?;
-                if matches!(ty.id.category(), 'P' | 'X') && ty.id != TypeId::RECORD {
-                    let message = format!("variable \"{}\" has pseudo-type {ty}", variable.name);
-                    return Err(Error::new(FEATURE_NOT_SUPPORTED, message));
-                }
-                (Shape::of(ty, catalog)?, 0)
-            }
-            Declared::Like(reference) => self.shape_like(reference, routine, catalog)?,
-            Declared::RowOf(name) => (Shape::of_row(row_named(name, catalog)?), 0),
-            Declared::Operand => (Shape::plain(TypeId::UNKNOWN.plain()), 0),
-        };
-
+        let (shape, mut collation) = self.shape_of(&variable.ty, &variable.name, routine, catalog)?;
         if routine.collation != 0 && datum::collation::of_type(shape.ty.id).is_some() {
             collation = routine.collation;
         }
@@ -115,6 +101,34 @@ impl Layout {
         self.shapes.push(shape);
         self.collations.push(collation);
         Ok(())
+    }
+
+    /// The shape and the collation of a variable that is declared with this type.
+    fn shape_of(&self, ty: &Declared, variable: &str, routine: &Definition, catalog: &dyn CatalogView) -> Result<(Shape, u32)> {
+        Ok(match ty {
+            Declared::Known(ty) => (Shape::of(*ty, catalog)?, 0),
+            Declared::Named(name) => {
+                let ty = declared_type(name, catalog)?;
+                if matches!(ty.id.category(), 'P' | 'X') && ty.id != TypeId::RECORD {
+                    let message = format!("variable \"{variable}\" has pseudo-type {ty}");
+                    return Err(Error::new(FEATURE_NOT_SUPPORTED, message));
+                }
+                (Shape::of(ty, catalog)?, 0)
+            }
+            Declared::Like(reference) => self.shape_like(reference, routine, catalog)?,
+            Declared::RowOf(name) => (Shape::of_row(row_named(name, catalog)?), 0),
+            Declared::ArrayOf(element) => {
+                let (shape, collation) = self.shape_of(element, variable, routine, catalog)?;
+                let is_array = shape.ty.id.element().is_some() && !shape.ty.domain.is_domain();
+                let array = if is_array { Some(shape.ty) } else { shape.ty.array() };
+                let Some(array) = array.filter(|_| shape.ty.id != TypeId::RECORD) else {
+                    let message = format!("variable \"{variable}\" cannot be an array of type {}", shape.ty);
+                    return Err(Error::new(FEATURE_NOT_SUPPORTED, message));
+                };
+                (Shape::of(array, catalog)?, collation)
+            }
+            Declared::Operand => (Shape::plain(TypeId::UNKNOWN.plain()), 0),
+        })
     }
 
     /// With the collation.

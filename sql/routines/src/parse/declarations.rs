@@ -182,11 +182,8 @@ impl Parser<'_> {
             let is_like = self.tokens.spells(after, "type");
             if is_like || self.tokens.spells(after, "rowtype") {
                 self.tokens.skip(2 * name.len() + 1);
-                return Ok(if is_like {
-                    Declared::Like(self.scopes.find(&name))
-                } else {
-                    Declared::RowOf(name)
-                });
+                let ty = if is_like { Declared::Like(self.scopes.find(&name)) } else { Declared::RowOf(name) };
+                return self.array_bounds(ty);
             }
         }
 
@@ -211,6 +208,20 @@ impl Parser<'_> {
         let mut name = parsed.map_err(|error| Error::from(error).shifted(self.shift_to(&span)))?;
         name.at = self.tokens.get(first).at;
         Ok(Declared::Named(name))
+    }
+
+    /// `ARRAY` or any number of `[n]` after a copied type. As everywhere, sizes and dimensions mean nothing.
+    fn array_bounds(&mut self, element: Declared) -> Result<Declared> {
+        let mut is_array = self.tokens.eat("array");
+        while self.tokens.eat("[") {
+            let size = self.tokens.next..self.tokens.next + 1;
+            if !self.tokens.is_at_end() && self.tokens.text_of(&size).parse::<i32>().is_ok() {
+                self.tokens.skip(1);
+            }
+            self.tokens.expect("]")?;
+            is_array = true;
+        }
+        Ok(if is_array { Declared::ArrayOf(Box::new(element)) } else { element })
     }
 
     fn collation(&mut self) -> Result<ObjectName> {
