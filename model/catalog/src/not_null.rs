@@ -50,7 +50,8 @@ impl TableDescriptor {
 
     /// As `refuses_null`, or an open transaction is adding such a constraint.
     pub fn writers_refuse_null(&self, column: &ColumnDescriptor) -> bool {
-        self.refuses_null(column) || self.scaffolds.iter().any(|own| own.not_null_column_ids.contains(&column.id))
+        self.refuses_null(column)
+            || self.scaffolds.iter().any(|own| own.not_null_column_ids.contains(&column.id))
     }
 
     /// The position of the column whose `virtual_check` has this name.

@@ -265,7 +265,11 @@ impl Binder<'_> {
     }
 
     /// As `expand_virtual`, for the scope of one table.
-    pub(super) fn expand_virtual_in(&mut self, table: (&str, &[ColumnDescriptor]), scope: &mut Scope) -> Result<()> {
+    pub(super) fn expand_virtual_in(
+        &mut self,
+        table: (&str, &[ColumnDescriptor]),
+        scope: &mut Scope,
+    ) -> Result<()> {
         if table.1.iter().any(|column| column.is_virtual) {
             self.expand_virtual(table, &mut scope.columns)?;
             scope.tables[0].columns.clone_from(&scope.columns);
@@ -275,7 +279,8 @@ impl Binder<'_> {
 
     /// The checks that stand for the NOT NULL constraints of virtual columns, each as its name and its text.
     pub(super) fn virtual_not_nulls(table: &TableDescriptor) -> impl Iterator<Item = (String, String)> {
-        let columns = table.columns.iter().filter(|column| column.is_virtual && table.writers_refuse_null(column));
+        let columns =
+            table.columns.iter().filter(|column| column.is_virtual && table.writers_refuse_null(column));
         columns.map(|column| (virtual_check(column), format!("{} IS NOT NULL", quote_ident(&column.name))))
     }
 }

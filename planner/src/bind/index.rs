@@ -173,7 +173,8 @@ pub fn define_even_if_mutable(
     if bound.any(&mut |part| matches!(part, Scalar::WholeRow { .. })) {
         return Err(PlanError::not_supported(format!("{subject} on a whole row")));
     }
-    if place == Place::RowFilter && column_ids.iter().filter_map(|id| table.column(*id)).any(|c| c.is_virtual) {
+    if place == Place::RowFilter && column_ids.iter().filter_map(|id| table.column(*id)).any(|c| c.is_virtual)
+    {
         return Err(PlanError::not_supported("a row filter on a virtual generated column")
             .with_hint("Repeat the column's expression in the filter."));
     }

@@ -137,7 +137,9 @@ impl Binder<'_> {
         let (mut names, mut labels, mut fields) = (Vec::<Arc<str>>::new(), Vec::new(), Vec::new());
         for column in &table.columns {
             let own = id_of(column).and_then(|id| descriptor.column(id));
-            if let Some(own) = own.filter(|own| !(own.is_virtual || own.hidden && descriptor.is_in_partition_tree())) {
+            if let Some(own) =
+                own.filter(|own| !(own.is_virtual || own.hidden && descriptor.is_in_partition_tree()))
+            {
                 self.need_to_read(column);
                 names.push(own.name.as_str().into());
                 labels.push(label(descriptor, own));

@@ -145,7 +145,8 @@ fn operators(key: &ForeignKey, left: &[TypeId], right: &[TypeId]) -> Datum {
         _ => ty,
     };
     oids(left.iter().zip(right).enumerate().map(|(at, (l, r))| {
-        let named = datum::operators::by_name(if key.has_period && at + 1 == left.len() { "&&" } else { "=" });
+        let named =
+            datum::operators::by_name(if key.has_period && at + 1 == left.len() { "&&" } else { "=" });
         let find = |l, r| named.iter().find(|o| o.left == Some(operand(l)) && o.right == operand(r));
         find(*l, *r).or_else(|| find(*l, *l)).map_or(0, |o| o.oid)
     }))

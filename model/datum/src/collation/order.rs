@@ -132,7 +132,10 @@ fn key_of_text(order: &str, text: &str) -> Result<Vec<u8>, DatumError> {
     Ok(key)
 }
 
-pub(super) fn with_collator(locale: &str, work: impl FnOnce(&CollatorBorrowed<'static>)) -> Result<(), DatumError> {
+pub(super) fn with_collator(
+    locale: &str,
+    work: impl FnOnce(&CollatorBorrowed<'static>),
+) -> Result<(), DatumError> {
     thread_local! {
         static OPEN: RefCell<Vec<(String, CollatorBorrowed<'static>)>> = const { RefCell::new(Vec::new()) };
     }

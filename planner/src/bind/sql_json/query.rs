@@ -13,7 +13,7 @@ use crate::scalar::Scalar;
 use datum::function::Volatility;
 use datum::functions::sql_json::{OUTCOME, QUERY};
 use datum::jsonpath::sql_query::{Operation, Options};
-use datum::{CastContext, Datum, JsonPath, Jsonb, SqlType, TypeId};
+use datum::{CastContext, Datum, DatumError, JsonPath, Jsonb, SqlType, TypeId};
 
 /// The RETURNING type, and the results that ON EMPTY and ON ERROR give.
 pub(super) struct Results {
@@ -30,6 +30,34 @@ struct PathCall {
     results: Results,
     /// The names and values of PASSING, alternating.
     passing: Vec<Scalar>,
+}
+
+/// Raises 42804 with its argument as the message. No text can name it.
+static MISMATCH: datum::Function = datum::Function {
+    oid: 0,
+    name: "mismatch",
+    args: &[TypeId::TEXT],
+    variadic: false,
+    optional: 0,
+    result: TypeId::ANY,
+    strict: false,
+    volatility: Volatility::Stable,
+    eval: |_, args| Err(DatumError::DatatypeMismatch(args[0].as_str().unwrap_or_default().to_owned())),
+    since: datum::Release::V0_11,
+};
+
+/// Reports the result of an ON EMPTY or ON ERROR that violates the returned domain as a mismatch, as PostgreSQL does.
+fn within_domain(value: Scalar, behavior: JsonBehavior, clause: &str) -> Scalar {
+    if !matches!(value, Scalar::Checked { .. }) {
+        return value;
+    }
+    let written = if matches!(behavior, JsonBehavior::Default(_)) { "DEFAULT" } else { "NULL" };
+    let message = format!("could not coerce ON {clause} expression ({written}) to the RETURNING type");
+
+    let ty = value.ty();
+    let raise = call_of(&MISMATCH, vec![Scalar::constant(Datum::text(&message), TypeId::TEXT)], ty);
+    let whens = vec![(call_of(&FAILS, vec![value.clone()], TypeId::BOOL), raise)];
+    Scalar::Case { whens, otherwise: Box::new(value), ty }
 }
 
 /// Refuses an ON EMPTY or ON ERROR that the function does not allow. `column`: the column of JSON_TABLE that it computes.
@@ -112,8 +140,11 @@ impl Binder<'_> {
             raises_on_error: on_error == JsonBehavior::Error,
         };
 
-        let on_empty = self.json_behavior(on_empty, call, operation, returning)?;
-        let on_error = self.json_behavior(on_error, call, operation, returning)?;
+        let mut result = |behavior: JsonBehavior, clause: &str| -> Result<Scalar> {
+            let value = self.json_behavior(behavior, call, operation, returning)?;
+            Ok(if options.raises_on_error { value } else { within_domain(value, behavior, clause) })
+        };
+        let (on_empty, on_error) = (result(on_empty, "EMPTY")?, result(on_error, "ERROR")?);
         Ok(Results { options, returning, on_empty, on_error })
     }
 

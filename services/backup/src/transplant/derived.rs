@@ -42,10 +42,11 @@ impl<'t> Derived<'t> {
 
         let (mut recomputed, mut stale) = (Vec::new(), Vec::new());
         for (position, column) in table.columns.iter().enumerate() {
-            let is_derived = column.generated_sql.as_ref().filter(|_| !column.is_virtual).is_some_and(|sql| {
-                has_oid_literal(sql)
-                    || inputs.iter().any(|input| names_column(sql, &input.name).unwrap_or(false))
-            });
+            let is_derived =
+                column.generated_sql.as_ref().filter(|_| !column.is_virtual).is_some_and(|sql| {
+                    has_oid_literal(sql)
+                        || inputs.iter().any(|input| names_column(sql, &input.name).unwrap_or(false))
+                });
             // A row cannot change its region here, and no policy module is loaded.
             let is_fixed = column.hidden || column.id == table.primary.region_column_id;
             if is_derived && !is_fixed {

@@ -182,7 +182,8 @@ impl Parser<'_> {
             let is_like = self.tokens.spells(after, "type");
             if is_like || self.tokens.spells(after, "rowtype") {
                 self.tokens.skip(2 * name.len() + 1);
-                let ty = if is_like { Declared::Like(self.scopes.find(&name)) } else { Declared::RowOf(name) };
+                let ty =
+                    if is_like { Declared::Like(self.scopes.find(&name)) } else { Declared::RowOf(name) };
                 return self.array_bounds(ty);
             }
         }

@@ -135,7 +135,9 @@ async fn set_virtual_expression(
 ) -> SqlResult<()> {
     let column = &table.columns[at];
     let refusal = |tables: &str| {
-        let text = format!("ALTER TABLE / SET EXPRESSION is not supported for virtual generated columns in tables with {tables}");
+        let text = format!(
+            "ALTER TABLE / SET EXPRESSION is not supported for virtual generated columns in tables with {tables}"
+        );
         Err(of_virtual(&text, &table, &column.name))
     };
     if table.declared_checks().next().is_some() {

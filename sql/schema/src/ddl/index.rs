@@ -322,8 +322,10 @@ fn make_temporal(
 ) -> SqlResult<()> {
     // The catalogs of 15 cannot show it, so pg_dump would write an ordinary key.
     if !edit.catalog.postgres_version().is_18() {
-        return Err(SqlError::unsupported("WITHOUT OVERLAPS is not supported in a database of PostgreSQL 15")
-            .with_hint("Run ALTER DATABASE ... POSTGRES_VERSION 18, or use an exclusion constraint."));
+        return Err(SqlError::unsupported(
+            "WITHOUT OVERLAPS is not supported in a database of PostgreSQL 15",
+        )
+        .with_hint("Run ALTER DATABASE ... POSTGRES_VERSION 18, or use an exclusion constraint."));
     }
     key_layout::refuse(layout, "a key with WITHOUT OVERLAPS")?;
     if index.nulls_not_distinct {

@@ -156,8 +156,7 @@ pub async fn unique_using(
     if timing != Timing::NotDeferrable {
         key_layout::refuse(&KeyLayout::with_buckets(adopted.buckets), "a deferrable key")?;
     }
-    let needs_it =
-        |key: &ForeignKey| table.indexes_serving(key).any(|index| index.id == index_id);
+    let needs_it = |key: &ForeignKey| table.indexes_serving(key).any(|index| index.id == index_id);
     if timing != Timing::NotDeferrable
         && edit.snapshot().references_to(id).iter().any(|(_, key)| needs_it(key))
     {

@@ -115,8 +115,7 @@ pub async fn release_index(
         |other: &IndexDescriptor| other.is_public() && edit.snapshot().is_on_all_partitions(&table, other);
     // A foreign key whose own index is not finished rests on the last one that is.
     let needs_it = |key: &ForeignKey| {
-        let (this, others): (Vec<_>, Vec<_>) =
-            table.indexes_serving(key).partition(|i| i.id == index_id);
+        let (this, others): (Vec<_>, Vec<_>) = table.indexes_serving(key).partition(|i| i.id == index_id);
         table.index_of_key(key).is_some_and(|own| own.id == index_id)
             || !this.is_empty() && !others.into_iter().any(is_finished)
     };

@@ -97,7 +97,8 @@ fn rules(subject: &Subject, links: &Links, unproven: &[u32]) -> SqlResult<Vec<(R
     if !checks.is_empty() {
         let (insert, positions) = bound_insert(&subject.table)?;
         for (name, finding) in checks {
-            let bound = insert.checks.iter().find(|bound| bound.name == name).ok_or_else(|| unbound(&name))?;
+            let bound =
+                insert.checks.iter().find(|bound| bound.name == name).ok_or_else(|| unbound(&name))?;
             rules.push((Rule::Check(bound.condition.clone(), positions.clone()), finding));
         }
     }

@@ -70,7 +70,8 @@ impl Period {
             return Ok(());
         }
         let (column, table) = (&self.table.columns[self.position].name, &self.table.name);
-        let text = format!("empty WITHOUT OVERLAPS value found in column \"{column}\" in relation \"{table}\"");
+        let text =
+            format!("empty WITHOUT OVERLAPS value found in column \"{column}\" in relation \"{table}\"");
         Err(SqlError::new(SqlState::CHECK_VIOLATION, text))
     }
 }
@@ -374,7 +375,8 @@ impl TableCodec {
 
     fn not_null_violation(&self, position: usize, row: &[Datum], ctx: &EvalContext) -> SqlError {
         let (table, name) = (&self.descriptor().name, &self.descriptor().columns[position].name);
-        let text = format!("null value in column \"{name}\" of relation \"{table}\" violates not-null constraint");
+        let text =
+            format!("null value in column \"{name}\" of relation \"{table}\" violates not-null constraint");
         let error = SqlError::new(SqlState::NOT_NULL_VIOLATION, text).with_column(name.clone());
         self.name_table(self.show_row(error, row, ctx))
     }
@@ -425,7 +427,8 @@ impl TableCodec {
             .zip(row)
             .filter(|(c, _)| c.is_public() && !c.hidden)
             .map(|(c, v)| {
-                let mut text = if c.is_virtual { "virtual".to_owned() } else { show(v, TypeId(c.type_oid), ctx) };
+                let mut text =
+                    if c.is_virtual { "virtual".to_owned() } else { show(v, TypeId(c.type_oid), ctx) };
                 if text.chars().count() > SHOWN_CHARS_MAX {
                     text = text.chars().take(SHOWN_CHARS_MAX).chain("...".chars()).collect();
                 }

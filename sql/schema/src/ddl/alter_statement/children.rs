@@ -318,7 +318,12 @@ impl<'a> Recursion<'a> {
                 &ColumnDescriptor { collation_id, ..ColumnDescriptor::of_type(0, name, new.ty) },
             )?;
             let generation = new.generated.as_ref().filter(|generation| generation.is_virtual);
-            compatible::check_virtual(edit, child, own, generation.map(|generation| generation.sql.as_str()))?;
+            compatible::check_virtual(
+                edit,
+                child,
+                own,
+                generation.map(|generation| generation.sql.as_str()),
+            )?;
         }
         for _ in usize::from(existing.is_none())..senders {
             edit.notice(format!("merging definition of column \"{name}\" for child \"{}\"", child.name));

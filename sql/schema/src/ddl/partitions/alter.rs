@@ -105,7 +105,12 @@ fn spread(edit: &Editor<'_>, ids: &[u32], name: &ObjectName, actions: &[AlterTab
         // Under ONLY, a key still takes with it those that stand for it.
         let is_passed = |action: &&AlterTable| {
             !name.only
-                || matches!(action, AlterTable::DropConstraint { .. } | AlterTable::AlterConstraint { .. } | AlterTable::ValidateConstraint { .. })
+                || matches!(
+                    action,
+                    AlterTable::DropConstraint { .. }
+                        | AlterTable::AlterConstraint { .. }
+                        | AlterTable::ValidateConstraint { .. }
+                )
         };
         for child_id in member_ids(&parent) {
             let child = table(edit, child_id)?.descriptor;

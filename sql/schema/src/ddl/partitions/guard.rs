@@ -116,7 +116,11 @@ pub fn check_dropped_index(
 }
 
 /// Checks an action on a partitioned table, be it named or a partition of the named one.
-pub fn check_on_partitioned(edit: &Editor<'_>, table: &TableDescriptor, action: &AlterTable) -> SqlResult<()> {
+pub fn check_on_partitioned(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    action: &AlterTable,
+) -> SqlResult<()> {
     Err(match action {
         AlterTable::DropColumn { name, .. } => return check_key_column(table, name, "drop"),
         AlterTable::AlterColumnType { name, .. } => return check_key_column(table, name, "alter"),

@@ -180,9 +180,7 @@ fn link(catalog: Arc<CatalogSnapshot>, details: &ValidateForeignKey) -> SqlResul
     let Some(table) = catalog.table(details.table_id) else { return Ok(None) };
     let Some(key) = table.descriptor.foreign_key(details.constraint_oid) else { return Ok(None) };
 
-    let has_key = |link: &Arc<Link>| {
-        link.parent.codec.descriptor().indexes_serving(key).next().is_some()
-    };
+    let has_key = |link: &Arc<Link>| link.parent.codec.descriptor().indexes_serving(key).next().is_some();
     let link = Links::new(catalog).get(table.id, key.oid)?.filter(has_key);
     link.map(Some).ok_or_else(|| {
         let text = format!(

@@ -55,7 +55,9 @@ impl JobKind for Validate {
                 let at = descriptor.columns.iter().position(|c| c.id == self.column_id);
                 let Some(at) = at else { return Ok(()) }; // the column is gone
                 match &descriptor.columns[at] {
-                    column if column.is_virtual => bound_check(&table, &catalog::not_null::virtual_check(column))?,
+                    column if column.is_virtual => {
+                        bound_check(&table, &catalog::not_null::virtual_check(column))?
+                    }
                     _ => Rule::NotNull(at),
                 }
             } else {

@@ -43,7 +43,9 @@ enum Numbers {
 impl Numbers {
     fn new(link: &Link, side: Side, keys: &[KeyValues]) -> Numbers {
         if !link.key.has_period || side == Side::Child {
-            return Numbers::Equal(keys.iter().enumerate().map(|(n, key)| (link.identity(side, key), n)).collect());
+            return Numbers::Equal(
+                keys.iter().enumerate().map(|(n, key)| (link.identity(side, key), n)).collect(),
+            );
         }
 
         let mut groups: HashMap<_, Vec<_>> = HashMap::new();

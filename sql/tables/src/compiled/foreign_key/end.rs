@@ -128,7 +128,8 @@ impl End {
         };
         let public = (0..codec.indexes.len()).filter(|at| codec.indexes[*at].state == ElementState::Public);
         let total = public.filter(|at| codec.indexes[*at].is_total);
-        let rank = |end: &End| (end.is_point(), end.is_by_temporal_key(), end.leading.len(), Reverse(end.index));
+        let rank =
+            |end: &End| (end.is_point(), end.is_by_temporal_key(), end.leading.len(), Reverse(end.index));
         let best = total.map(by_index).max_by_key(rank);
         best.expect("the primary index is public")
     }
@@ -392,7 +393,8 @@ impl Search<'_> {
         let rows = found.iter().map(|found| found.row.clone()).collect();
         let rows = entries::get(txn, rows, &Values::All, None).await?;
         let mut by_row: HashMap<Key, Key> = found.into_iter().map(|found| (found.row, found.entry)).collect();
-        let with_entry = |whole: Found| Found { entry: by_row.remove(&whole.row).unwrap_or(whole.entry), ..whole };
+        let with_entry =
+            |whole: Found| Found { entry: by_row.remove(&whole.row).unwrap_or(whole.entry), ..whole };
         Ok(Some(end.decode(end.codec.primary(), &rows)?.into_iter().map(with_entry).collect()))
     }
 }

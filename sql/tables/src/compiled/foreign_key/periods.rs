@@ -46,7 +46,8 @@ pub async fn gaps(
     keys: &[KeyValues],
     hold: Hold,
 ) -> SqlResult<HashMap<Vec<u8>, RangeValue>> {
-    let search = Search { scope, link, keys: keys.iter().filter_map(|key| link.as_parent(side, key)).collect() };
+    let search =
+        Search { scope, link, keys: keys.iter().filter_map(|key| link.as_parent(side, key)).collect() };
     for _ in 0..SEARCHES_MAX {
         let parents = search.overlapping_parents(hold).await?;
         if search.hold(&parents, hold).await? {
@@ -147,7 +148,10 @@ impl Search<'_> {
 }
 
 /// The union of the periods of keys in the parent's types, by the identity of their other columns.
-fn periods_by_group<'k>(link: &Link, keys: impl Iterator<Item = &'k KeyValues>) -> HashMap<Vec<u8>, RangeValue> {
+fn periods_by_group<'k>(
+    link: &Link,
+    keys: impl Iterator<Item = &'k KeyValues>,
+) -> HashMap<Vec<u8>, RangeValue> {
     let mut groups: HashMap<Vec<u8>, Vec<&RangeValue>> = HashMap::new();
     for (group, period) in keys.filter_map(|key| link.split_period(Side::Parent, key)) {
         groups.entry(group).or_default().push(period);
