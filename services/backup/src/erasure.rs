@@ -207,6 +207,13 @@ impl Search<'_> {
             all.survivors.iter().map(|row| &tables[&row.table_id].name),
         ));
 
+        // A hash cannot tell whether two periods overlap.
+        let temporal = all.table_ids.iter().flat_map(|id| child_keys(*id, &tables)).filter_map(|child| {
+            let table = tables[&child.table_id];
+            table.foreign_key(child.key_oid)?.has_period.then_some(&table.name)
+        });
+        notes.extend(listing("rows may refer to a part of an erased period, so run CHECK TABLE on", temporal));
+
         // These views are concerned only by erasures that have come since the job began.
         notes.extend(listing(
             "materialized views may hold erased rows until they are refreshed",

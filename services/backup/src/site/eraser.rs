@@ -63,7 +63,7 @@ struct DeletedParents {
 /// A foreign key that refers to a table.
 pub struct ChildKey {
     pub table_id: u32,
-    key_oid: u32,
+    pub key_oid: u32,
     /// The referenced columns.
     columns: KeyColumns,
 }
