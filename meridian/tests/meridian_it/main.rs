@@ -104,6 +104,7 @@ mod summaries;
 mod super_region_copies;
 mod super_region_leaks;
 mod table_locks;
+mod temporal_keys;
 mod tenants;
 mod text;
 mod time;

@@ -98,3 +98,7 @@ ALTER TABLE upkept ALTER b SET STATISTICS DEFAULT, ALTER b SET STORAGE DEFAULT; 
 SELECT stxname, stxstattarget, attstattarget, attstorage FROM pg_statistic_ext JOIN pg_attribute ON attrelid = stxrelid AND attname = 'b' WHERE stxrelid = 'upkept'::regclass
 ANALYZE (BUFFER_USAGE_LIMIT '256kB') ONLY upkept
 REINDEX SYSTEM
+-- A primary key needs NOT NULL constraints that are validated and inherited.
+CREATE TABLE unproven (a int, b int NOT NULL NO INHERIT); ALTER TABLE unproven ADD NOT NULL a NOT VALID
+ALTER TABLE unproven ADD PRIMARY KEY (a)
+ALTER TABLE unproven ADD PRIMARY KEY (b)

@@ -46,3 +46,11 @@ SELECT '+infinity'::date, ' +Infinity '::timestamp(0), timestamptz '+infinity' >
 SELECT v::date, v::timestamp(0), v::timestamptz = '+infinity' FROM (VALUES ('+infinity'), ('2020-01-02 03:04:05.6')) t (v)
 CREATE TABLE open_ended (id int PRIMARY KEY, until date DEFAULT '+infinity'); INSERT INTO open_ended VALUES (1)
 SELECT * FROM open_ended WHERE until = '+infinity'
+-- LIKE under a nondeterministic collation.
+CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level1', deterministic = false)
+SELECT s, p, s LIKE p COLLATE loose, s NOT LIKE p COLLATE loose FROM (VALUES ('ABC', '%b%'), ('ABC', 'a_c'), ('ABC', 'ab'), ('Straße', '%SS_'), (U&'a\0308bc', U&'\00E4_c'), ('a%C', 'A\%c'), ('abc', 'A\%c'), ('', '%'), ('', '_'), ('abab', '%AB'), ('ab', '%_%B%')) v (s, p)
+SELECT 'a' LIKE 'A\' COLLATE loose
+SELECT 'a' ILIKE 'A' COLLATE loose
+-- Arrays of copied types.
+CREATE TABLE copied (id int, tags text[]); CREATE FUNCTION copies() RETURNS text LANGUAGE plpgsql AS $$DECLARE a copied.id%type[] := '{1}'; b copied.tags%type ARRAY[2]; c copied%rowtype[][3]; d a%type[]; BEGIN c[1] := ROW(2, NULL); RETURN concat_ws(' ', a, c, pg_typeof(b), pg_typeof(c), pg_typeof(d)); END$$
+SELECT copies()

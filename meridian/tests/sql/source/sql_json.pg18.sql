@@ -75,3 +75,9 @@ ALTER TABLE orders RENAME doc TO body
 SELECT * FROM lines
 SELECT replace(pg_get_viewdef('lines'), E'\n', '|')
 DROP DOMAIN positive
+-- A behaviour that violates the returned domain.
+SELECT * FROM JSON_TABLE('{"a": 1}', '$' COLUMNS (a required))
+SELECT * FROM JSON_TABLE('{}', '$' COLUMNS (a required))
+SELECT * FROM JSON_TABLE('{"a": "x"}', '$' COLUMNS (a required))
+SELECT * FROM JSON_TABLE('{}', '$' COLUMNS (a required ERROR ON ERROR))
+SELECT JSON_VALUE('{}', '$.a' RETURNING required DEFAULT NULL ON EMPTY)
