@@ -409,6 +409,9 @@ pub struct TypeDefinition {
     /// its range type.
     #[prost(uint32, tag = "410")]
     pub distance_function: u32,
+    /// Of a domain: the name of its NOT NULL constraint. Empty: it has the default name, or none.
+    #[prost(string, tag = "1819")]
+    pub not_null_name: String,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]

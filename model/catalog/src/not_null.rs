@@ -4,7 +4,7 @@
 //! so a table from a database of 15 needs no conversion. `TableDescriptor::not_null_options` holds only what cannot be derived:
 //! a name other than `table_column_not_null`, NO INHERIT, NOT VALID and a comment.
 
-use crate::descriptor::{ColumnDescriptor, NotNullOptions, TableDescriptor};
+use crate::descriptor::{ColumnDescriptor, NotNullOptions, TableDescriptor, TypeDefinition};
 use std::collections::BTreeSet;
 
 const NAME_BYTES_MAX: usize = 63;
@@ -35,6 +35,15 @@ pub fn object_name(table: &str, columns: &str, suffix: &str) -> String {
     let table = &table[..table.floor_char_boundary(room - of_columns)];
     let columns = &columns[..columns.floor_char_boundary(of_columns)];
     if columns.is_empty() { format!("{table}_{suffix}") } else { format!("{table}_{columns}_{suffix}") }
+}
+
+impl TypeDefinition {
+    /// The name of the NOT NULL constraint of the domain `domain`, if it has one.
+    pub fn not_null_of(&self, domain: &str) -> Option<String> {
+        let is_default = self.not_null_name.is_empty();
+        let name = || if is_default { object_name(domain, "", SUFFIX) } else { self.not_null_name.clone() };
+        self.columns.first()?.not_null.then(name)
+    }
 }
 
 impl TableDescriptor {

@@ -98,13 +98,11 @@ impl Parser<'_> {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(what)));
         }
 
-        let (value, mut checks) = self.without_serial(name.name.clone(), base)?;
-        // A domain's NOT NULL is a flag of its value, and keeps no name.
-        checks.retain(|constraint| !matches!(constraint, TableConstraint::NotNull(_)));
+        let (value, checks) = self.without_serial(name.name.clone(), base)?;
         if value.identity.is_some() || value.generated.is_some() || value.hidden {
             return syntax_error("a domain takes only a default, NULL, NOT NULL and CHECK constraints");
         }
-        checks.iter().try_for_each(only_check)?;
+        checks.iter().filter(|own| !matches!(own, TableConstraint::NotNull(_))).try_for_each(only_check)?;
         Ok(Ddl::Type(TypeStatement::CreateDomain { name, value: Box::new(value), checks }))
     }
 
@@ -129,9 +127,11 @@ impl Parser<'_> {
         } else if self.eat_all(&["drop", "default"]) {
             AlterTable::DropDefault { column }
         } else if self.are(&["add", "constraint"]) && self.is_at(3, "not") {
-            return Err(PlanError::not_supported("a name for the NOT NULL constraint of a domain")
-                .with_hint("Use SET NOT NULL.")
-                .at(self.at()));
+            self.expect_all(&["add", "constraint"])?;
+            let name = Some(self.name()?);
+            self.expect_all(&["not", "null"])?;
+            let def = super::ddl::NotNullDef { name, column, not_valid: false, not_inherited: false };
+            AlterTable::AddConstraint(TableConstraint::NotNull(def))
         } else if self.eat_all(&["set", "not", "null"]) || self.eat_all(&["add", "not", "null"]) {
             AlterTable::SetNotNull { column }
         } else if self.eat_all(&["drop", "not", "null"]) {

@@ -8,7 +8,7 @@
 
 use super::definition::{Rows, attnum, int2s, row};
 use catalog::TableDescriptor;
-use catalog::not_null::{NotNull, SUFFIX, object_name};
+use catalog::not_null::NotNull;
 use datum::catalog_types::OBJECT_IDS_END;
 use datum::functions::string_any::quote_ident;
 use planner::TableRef;
@@ -36,11 +36,8 @@ pub fn of_domains(catalog: &SessionCatalog) -> Vec<(u32, u32, String)> {
     if !catalog.postgres_version().is_18() {
         return Vec::new();
     }
-    let domains = catalog.snapshot.enum_descriptors(catalog.database_id).filter(|(id, ty)| {
-        let value = ty.definition.as_ref().and_then(|definition| definition.columns.first());
-        datum::TypeId(*id).is_domain() && value.is_some_and(|value| value.not_null)
-    });
-    domains.map(|(id, ty)| (id, ty.schema_id, object_name(&ty.name, "", SUFFIX))).collect()
+    let domains = catalog.snapshot.enum_descriptors(catalog.database_id).filter(|(id, _)| datum::TypeId(*id).is_domain());
+    domains.filter_map(|(id, ty)| Some((id, ty.schema_id, ty.definition.as_ref()?.not_null_of(&ty.name)?))).collect()
 }
 
 /// The table that has the constraint with this OID. The OID lacks the upper bits of the table's id.

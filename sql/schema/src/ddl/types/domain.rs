@@ -4,7 +4,7 @@ use super::{nesting, shown, stored_rows};
 use crate::ddl::{enums, owner};
 use crate::editor::Editor;
 use catalog::descriptor::TypeDefinition;
-use catalog::{ColumnDescriptor, ConstraintDescriptor, EnumDescriptor};
+use catalog::{ColumnDescriptor, ConstraintDescriptor, EnumDescriptor, Feature};
 use datum::{TypeId, TypeKind};
 use planner::bind::domains::{VALUE, check_type};
 use planner::parse::ddl::{AlterTable, AlterType, ColumnDef, ObjectName, TableConstraint};
@@ -41,12 +41,34 @@ pub async fn create(
     let schema_id = super::schema_for(edit, name).await?;
     let mut definition = TypeDefinition { columns: vec![column], ..Default::default() };
     for check in checks {
+        if let TableConstraint::NotNull(def) = check {
+            // A database of 15 drops the name, and so does an unfinished upgrade.
+            let keeps_name = edit.catalog.postgres_version().is_18()
+                && edit.snapshot().cluster_version.allows(Feature::DomainNotNullNames);
+            if let Some(own) = def.name.as_ref().filter(|_| keeps_name) {
+                name_not_null(&name.name, &mut definition, own)?;
+            }
+            continue;
+        }
         let check = new_check(edit, schema_id, &name.name, &definition, check).await?;
         edit.rely_on_expression(schema_id, &check.check_sql);
         definition.checks.push(ConstraintDescriptor { not_valid: false, ..check });
     }
     let id = super::create(edit, name, TypeKind::Domain, definition).await?;
     Ok(check_type(&edit.catalog, TypeId(id))?)
+}
+
+fn name_taken(domain: &str, name: &str) -> SqlError {
+    let text = format!("constraint \"{name}\" for domain \"{domain}\" already exists");
+    SqlError::new(SqlState::DUPLICATE_OBJECT, text)
+}
+
+fn name_not_null(domain: &str, definition: &mut TypeDefinition, name: &str) -> SqlResult<()> {
+    if definition.checks.iter().any(|check| check.name == name) {
+        return Err(name_taken(domain, name));
+    }
+    name.clone_into(&mut definition.not_null_name);
+    Ok(())
 }
 
 pub fn is_null(sql: &str) -> bool {
@@ -65,9 +87,8 @@ async fn new_check(
     };
     let taken: Vec<String> = definition.checks.iter().map(|check| check.name.clone()).collect();
     let name = match name {
-        Some(name) if taken.contains(name) => {
-            let text = format!("constraint \"{name}\" for domain \"{domain}\" already exists");
-            return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
+        Some(name) if taken.contains(name) || *name == definition.not_null_name => {
+            return Err(name_taken(domain, name));
         }
         Some(name) => name.clone(),
         None => edit.choose_name(schema_id, domain, "", "check", &taken),
@@ -126,17 +147,24 @@ async fn change(
     let position = |name: &str| definition.checks.iter().position(|check| check.name == name);
     let missing = |name: &str| format!("constraint \"{name}\" of domain \"{}\" does not exist", ty.name);
     let undefined = |text: String| SqlError::new(SqlState::UNDEFINED_OBJECT, text);
-    let shows_not_null = definition.columns[0].not_null && edit.catalog.postgres_version().is_18();
-    let not_null_name = catalog::not_null::object_name(&ty.name, "", catalog::not_null::SUFFIX);
-    let is_not_null = |name: &str| shows_not_null && name == not_null_name && position(name).is_none();
+    let is_18 = edit.catalog.postgres_version().is_18();
+    let not_null = definition.not_null_of(&ty.name).filter(|_| is_18);
+    let is_not_null = |name: &str| not_null.as_deref() == Some(name) && position(name).is_none();
     match action {
         AlterTable::SetDefault { sql, .. } => {
             definition.columns[0].default_sql = Some(sql.clone()).filter(|sql| !is_null(sql));
             edit.rely_on_default(&definition.columns[0]);
         }
         AlterTable::DropDefault { .. } => definition.columns[0].default_sql = None,
-        AlterTable::DropNotNull { .. } => definition.columns[0].not_null = false,
+        AlterTable::DropNotNull { .. } => drop_not_null(definition),
         AlterTable::SetNotNull { .. } => {
+            definition.columns[0].not_null = true;
+            return Ok(Some(New::NotNull));
+        }
+        AlterTable::AddConstraint(TableConstraint::NotNull(def)) => {
+            if let Some(name) = def.name.as_ref().filter(|_| is_18 && not_null.is_none()) {
+                name_not_null(&ty.name, definition, name)?;
+            }
             definition.columns[0].not_null = true;
             return Ok(Some(New::NotNull));
         }
@@ -152,19 +180,18 @@ async fn change(
             definition.checks[at].not_valid = false;
             return Ok(Some(New::Check(definition.checks[at].check_sql.clone())));
         }
-        AlterTable::DropConstraint { name, .. } if is_not_null(name) => {
-            definition.columns[0].not_null = false
-        }
+        AlterTable::DropConstraint { name, .. } if is_not_null(name) => drop_not_null(definition),
         AlterTable::DropConstraint { name, if_exists, .. } => match position(name) {
             Some(at) => drop(definition.checks.remove(at)),
             None if *if_exists => edit.notice(format!("{}, skipping", missing(name))),
             None => return Err(undefined(missing(name))),
         },
+        AlterTable::RenameConstraint { from, to } if is_not_null(from) => name_not_null(&ty.name, definition, to)?,
         AlterTable::RenameConstraint { from, to } => {
             let text =
                 |name: &str, state: &str| format!("constraint \"{name}\" for domain {} {state}", ty.name);
             let at = position(from).ok_or_else(|| undefined(text(from, "does not exist")))?;
-            if position(to).is_some() {
+            if position(to).is_some() || is_not_null(to) {
                 return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text(to, "already exists")));
             }
             definition.checks[at].name.clone_from(to);
@@ -172,6 +199,11 @@ async fn change(
         _ => return Err(SqlError::internal("an action that no domain has")),
     }
     Ok(None)
+}
+
+fn drop_not_null(definition: &mut TypeDefinition) {
+    definition.columns[0].not_null = false;
+    definition.not_null_name.clear();
 }
 
 /// Whether a type is the domain, or a domain over it.
