@@ -61,7 +61,8 @@ async fn a_database_changes_its_version_only_if_its_sql_keeps_its_meaning() {
         .await;
     refused(&own, downgrade, "55000", "would break").await;
     run(&own, "drop view positions").await;
-    for columns in ["a int, b int as (a) virtual", "a int4range, b int4range, unique (a, b without overlaps)"] {
+    for columns in ["a int, b int as (a) virtual", "a int4range, b int4range, unique (a, b without overlaps)"]
+    {
         run(&own, &format!("create table of_18 ({columns})")).await;
         refused(&own, downgrade, "55000", "would break").await;
         run(&own, "drop table of_18").await;

@@ -267,7 +267,9 @@ impl Feature {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }
             Feature::VirtualColumns => (ClusterVersion::V0_11, "virtual generated columns"),
-            Feature::DomainNotNullNames => (ClusterVersion::V0_11, "a name for the NOT NULL constraint of a domain"),
+            Feature::DomainNotNullNames => {
+                (ClusterVersion::V0_11, "a name for the NOT NULL constraint of a domain")
+            }
             Feature::TemporalKeys => (ClusterVersion::V0_11, "WITHOUT OVERLAPS and PERIOD"),
             Feature::PartitionedConstraints => {
                 (ClusterVersion::V0_11, "this constraint on a partitioned table")
@@ -339,7 +341,8 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     used.extend(names_isolation.then_some(Feature::WeakIsolation));
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used.extend(rights_features(kind));
-    if matches!(kind, DescriptorKind::Enum(ty) if ty.definition.iter().any(|own| !own.not_null_name.is_empty())) {
+    if matches!(kind, DescriptorKind::Enum(ty) if ty.definition.iter().any(|own| !own.not_null_name.is_empty()))
+    {
         used.push(Feature::DomainNotNullNames);
     }
     used.extend(Feature::of_release(newest_type(kind), "this type"));

@@ -39,7 +39,9 @@ impl Binder<'_> {
         match self.relation(name)? {
             Relation::Table(t) if t.descriptor.view.is_none() => {
                 self.uses(t.id, t.version);
-                Ok(self.as_written(t, verb))
+                let mut table = self.as_written(t, verb);
+                self.share_identities(&mut table);
+                Ok(table)
             }
             Relation::Table(_) => error(
                 PlanErrorKind::WrongObjectType(format!("cannot change materialized view \"{}\"", name.name)),

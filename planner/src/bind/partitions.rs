@@ -38,6 +38,22 @@ pub(super) fn as_named(relation: Relation, name: &ObjectName) -> Relation {
     }
 }
 
+/// The identity column that a column of a partition shares in a database of 18, with the table above that declares it.
+pub fn shared_identity(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    column: &ColumnDescriptor,
+) -> Option<(TableRef, ColumnDescriptor)> {
+    let may_share = column.not_null && column.default_sql.is_none() && column.generated_sql.is_none();
+    let parent_id = table.parent_id().filter(|_| may_share && view.postgres_version().is_18())?;
+
+    let above = |below: &TableRef| view.table_by_id(below.descriptor.parent_id()?);
+    std::iter::successors(view.table_by_id(parent_id), above).find_map(|owner| {
+        let declared = owner.descriptor.shared_column(column).filter(|own| own.identity != 0)?.clone();
+        Some((owner, declared))
+    })
+}
+
 /// The columns that a new table gets from its parents and does not declare itself.
 pub(super) fn inherited_columns(view: &dyn CatalogView, create: &CreateTable) -> Vec<ColumnDescriptor> {
     let mut columns: Vec<ColumnDescriptor> = Vec::new();
@@ -118,6 +134,18 @@ impl Binder<'_> {
         let is_narrowed = spans_children(&table.descriptor) && matches!(verb, "insert into" | "copy to");
         let narrowed = is_narrowed.then(|| self.view.table_by_id(table.id)).flatten();
         narrowed.map(|own| super::xmin::stamped_like(own, &table.descriptor)).unwrap_or(table)
+    }
+
+    /// Gives a written partition the identity columns that it shares with the tables above it.
+    pub(super) fn share_identities(&mut self, table: &mut TableRef) {
+        for at in 0..table.descriptor.columns.len() {
+            let shared = shared_identity(self.view, &table.descriptor, &table.descriptor.columns[at]);
+            let Some((owner, declared)) = shared else { continue };
+            self.uses(owner.id, owner.version);
+
+            let own = &mut Arc::make_mut(&mut table.descriptor).columns[at];
+            (own.identity, own.owned_sequence) = (declared.identity, declared.owned_sequence);
+        }
     }
 
     /// A plan depends on the excluded children too, since they may lose their checks.

@@ -212,7 +212,8 @@ impl Search<'_> {
             let table = tables[&child.table_id];
             table.foreign_key(child.key_oid)?.has_period.then_some(&table.name)
         });
-        notes.extend(listing("rows may refer to a part of an erased period, so run CHECK TABLE on", temporal));
+        notes
+            .extend(listing("rows may refer to a part of an erased period, so run CHECK TABLE on", temporal));
 
         // These views are concerned only by erasures that have come since the job began.
         notes.extend(listing(

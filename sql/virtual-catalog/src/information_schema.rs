@@ -175,7 +175,7 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let ty = value.unwrap_or(c).sql_type().declared();
             let (f, (domain_schema, domain_name)) =
                 (facets(ty), value.map(|_| udt(catalog, T(c.domain_oid))).unwrap_or_default());
-            let sequence = identity(catalog, c);
+            let (sequence, kind) = (identity(catalog, c), relations::identity(catalog, t, c));
             let s = sequence.as_ref();
             let (udt_schema, udt_name) = udt(catalog, ty.id);
             let collation = catalog.collation_by_oid(
@@ -194,8 +194,8 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 collation_schema: collation.as_ref().map(|own| catalog.schema_of_collation(own)),
                 collation_name: collation.map(|own| own.name),
                 udt_schema: udt_schema, udt_name: udt_name, dtd_identifier: c.id.to_string(),
-                is_self_referencing: NO, is_identity: yes(c.identity != 0),
-                identity_generation: match c.identity { 1 => Some("ALWAYS"), 2 => Some("BY DEFAULT"), _ => None },
+                is_self_referencing: NO, is_identity: yes(kind != 0),
+                identity_generation: match kind { b'a' => Some("ALWAYS"), b'd' => Some("BY DEFAULT"), _ => None },
                 identity_start: s.map(|s| &s.0), identity_increment: s.map(|s| &s.1), identity_maximum: s.map(|s| &s.2),
                 identity_minimum: s.map(|s| &s.3), identity_cycle: yes(s.is_some_and(|s| s.4)),
                 is_generated: if c.generated_sql.is_some() { "ALWAYS" } else { "NEVER" },

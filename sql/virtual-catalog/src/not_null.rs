@@ -36,8 +36,13 @@ pub fn of_domains(catalog: &SessionCatalog) -> Vec<(u32, u32, String)> {
     if !catalog.postgres_version().is_18() {
         return Vec::new();
     }
-    let domains = catalog.snapshot.enum_descriptors(catalog.database_id).filter(|(id, _)| datum::TypeId(*id).is_domain());
-    domains.filter_map(|(id, ty)| Some((id, ty.schema_id, ty.definition.as_ref()?.not_null_of(&ty.name)?))).collect()
+    let domains = catalog
+        .snapshot
+        .enum_descriptors(catalog.database_id)
+        .filter(|(id, _)| datum::TypeId(*id).is_domain());
+    domains
+        .filter_map(|(id, ty)| Some((id, ty.schema_id, ty.definition.as_ref()?.not_null_of(&ty.name)?)))
+        .collect()
 }
 
 /// The table that has the constraint with this OID. The OID lacks the upper bits of the table's id.

@@ -140,8 +140,9 @@ pub fn dropped_attribute(rows: &mut Rows<'_>, relation: u32, number: u32) {
 }
 
 /// `pg_attribute.attidentity`.
-fn identity(column: &ColumnDescriptor) -> u8 {
-    match column.identity {
+pub fn identity(catalog: &SessionCatalog, table: &TableDescriptor, column: &ColumnDescriptor) -> u8 {
+    let shared = planner::bind::partitions::shared_identity(catalog, table, column);
+    match shared.map_or(column.identity, |(_, declared)| declared.identity) {
         1 => b'a',
         2 => b'd',
         _ => 0,
@@ -210,7 +211,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 not_null: t.refuses_null(c),
                 has_default: has_default(c) || c.generated_sql.is_some(),
                 origin: inheritance::origin(catalog, t, Part::Column(&c.name)),
-                identity: identity(c),
+                identity: identity(catalog, t, c),
                 generated: generated(c),
                 collation: c.collation_id,
                 access_list: print::column_access_list(&catalog.snapshot, t, c.id),

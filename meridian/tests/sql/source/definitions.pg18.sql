@@ -102,3 +102,16 @@ REINDEX SYSTEM
 CREATE TABLE unproven (a int, b int NOT NULL NO INHERIT); ALTER TABLE unproven ADD NOT NULL a NOT VALID
 ALTER TABLE unproven ADD PRIMARY KEY (a)
 ALTER TABLE unproven ADD PRIMARY KEY (b)
+-- The NOT NULL constraint of a domain keeps its name.
+CREATE DOMAIN titled AS int CONSTRAINT given NOT NULL; ALTER DOMAIN titled RENAME CONSTRAINT given TO present
+SELECT contypid::regtype, contype FROM pg_constraint WHERE conname = 'present'
+ALTER DOMAIN titled ADD CONSTRAINT present CHECK (VALUE > 0)
+ALTER DOMAIN titled DROP CONSTRAINT present; ALTER DOMAIN titled ADD CONSTRAINT again NOT NULL
+SELECT conname FROM pg_constraint WHERE contypid = 'titled'::regtype
+-- A partition shares the identity column of its parent.
+CREATE TABLE counted (id int GENERATED ALWAYS AS IDENTITY, k int) PARTITION BY LIST (k); CREATE TABLE counted1 PARTITION OF counted DEFAULT; INSERT INTO counted (k) VALUES (1)
+INSERT INTO counted1 (k) VALUES (2) RETURNING id
+INSERT INTO counted1 VALUES (7, 3)
+INSERT INTO counted1 OVERRIDING SYSTEM VALUE VALUES (7, 3)
+UPDATE counted1 SET id = DEFAULT WHERE k = 3 RETURNING id
+SELECT attname, attidentity FROM pg_attribute WHERE attrelid = 'counted1'::regclass AND attname = 'id'

@@ -240,7 +240,9 @@ impl Binder<'_> {
             below = next;
         }
         self.uses(below.id, below.version);
-        let mut target = WriteTarget { layers, ..WriteTarget::of_table(self.as_written(below, verb)) };
+        let mut written = self.as_written(below, verb);
+        self.share_identities(&mut written);
+        let mut target = WriteTarget { layers, ..WriteTarget::of_table(written) };
 
         // The default of an outer view goes before that of an inner one. As in PostgreSQL, UPDATE knows only those of the named view.
         let mut table = (*target.table.descriptor).clone();

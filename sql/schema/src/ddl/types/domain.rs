@@ -186,7 +186,9 @@ async fn change(
             None if *if_exists => edit.notice(format!("{}, skipping", missing(name))),
             None => return Err(undefined(missing(name))),
         },
-        AlterTable::RenameConstraint { from, to } if is_not_null(from) => name_not_null(&ty.name, definition, to)?,
+        AlterTable::RenameConstraint { from, to } if is_not_null(from) => {
+            name_not_null(&ty.name, definition, to)?
+        }
         AlterTable::RenameConstraint { from, to } => {
             let text =
                 |name: &str, state: &str| format!("constraint \"{name}\" for domain {} {state}", ty.name);
