@@ -215,7 +215,8 @@ impl Binder<'_> {
         let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
         let bound = self.by_copies(calls.map(|calls| calls.copies), |binder| {
             if let Some(calls) = calls {
-                (binder.lowering.refuses_clock, binder.lowering.follows_writer) = (true, calls.follows_writer);
+                (binder.lowering.refuses_clock, binder.lowering.follows_writer) =
+                    (true, calls.follows_writer);
             }
             binder.stored_sql(sql, PLACE)
         });

@@ -104,7 +104,13 @@ impl Layout {
     }
 
     /// The shape and the collation of a variable that is declared with this type.
-    fn shape_of(&self, ty: &Declared, variable: &str, routine: &Definition, catalog: &dyn CatalogView) -> Result<(Shape, u32)> {
+    fn shape_of(
+        &self,
+        ty: &Declared,
+        variable: &str,
+        routine: &Definition,
+        catalog: &dyn CatalogView,
+    ) -> Result<(Shape, u32)> {
         Ok(match ty {
             Declared::Known(ty) => (Shape::of(*ty, catalog)?, 0),
             Declared::Named(name) => {
