@@ -16,7 +16,7 @@ impl Parser<'_> {
         let table = self.object_name()?;
         let alias = if self.eat("as") { Some(self.name()?) } else { None };
         let mut insert = Insert { with, alias, ..Insert::new(table, at) };
-        if self.is_punct('(') && !self.is_query_ahead_in_parens() {
+        if self.is_punct('(') && !self.begins_query(self.open_parentheses()) {
             self.insert_targets(&mut insert)?;
         }
         insert.overriding = self.overriding()?;
@@ -77,14 +77,6 @@ impl Parser<'_> {
         Ok(Some(is_system))
     }
 
-    /// `INSERT INTO t (SELECT ...)` has no column list.
-    fn is_query_ahead_in_parens(&self) -> bool {
-        let mut ahead = 0;
-        while *self.peek_at(ahead) == Tok::Punct('(') {
-            ahead += 1;
-        }
-        ["select", "values", "with", "table"].iter().any(|w| self.is_at(ahead, w))
-    }
     pub(super) fn assignments(&mut self) -> Result<Vec<Assignment>> {
         self.comma_list(|p| {
             let is_list = p.is_punct('(');

@@ -348,7 +348,8 @@ impl Parser<'_> {
                 let operand = self.nested(|p| p.expr_above(OTHER_OP))?;
                 Ok(Expr::new(at, ExprKind::Unary { op: OperatorName::plain(&op), expr: Box::new(operand) }))
             }
-            Tok::Ident { name, quoted: false } if name == "not" && min < NOT => {
+            Tok::Ident { name, quoted: false } if name == "not" && min <= COMPARISON => {
+                self.has_syntax_of_0_11 |= min >= NOT;
                 self.pos += 1;
                 let operand = self.nested(|p| p.expr_above(NOT - 1))?;
                 Ok(Expr::new(at, ExprKind::Not(Box::new(operand))))
@@ -401,13 +402,21 @@ impl Parser<'_> {
     }
     pub fn is_query_ahead(&self) -> bool {
         // `((SELECT ...))` and `(SELECT ...) UNION ...` count, too
-        let mut ahead = 0;
-        while *self.peek_at(ahead) == Tok::Punct('(') {
-            ahead += 1;
-        }
-        ["select", "values", "with", "table"].iter().any(|w| self.is_at(ahead, w))
-            && (ahead == 0 || !self.closes_before_end(ahead))
+        let ahead = self.open_parentheses();
+        self.begins_query(ahead) && (ahead == 0 || !self.closes_before_end(ahead))
     }
+
+    /// The number of opening parentheses that follow.
+    pub(super) fn open_parentheses(&self) -> usize {
+        (0..).take_while(|ahead| *self.peek_at(*ahead) == Tok::Punct('(')).count()
+    }
+
+    /// Whether a query begins so many tokens ahead. `values` without a row is the name of a column.
+    pub(super) fn begins_query(&self, ahead: usize) -> bool {
+        ["select", "with", "table"].iter().any(|word| self.is_at(ahead, word))
+            || (self.is_at(ahead, "values") && *self.peek_at(ahead + 1) == Tok::Punct('('))
+    }
+
     /// Whether `((select 1) + 2` rather than `((select 1) union ...`: one of the `ahead` parentheses before the query closes,
     /// and an operator or a comma follows.
     fn closes_before_end(&self, ahead: usize) -> bool {
@@ -475,6 +484,8 @@ impl Parser<'_> {
     fn name_or_call(&mut self, at: usize) -> Result<Expr> {
         let first_word = self.word().map(str::to_string);
         let quoted_or_name = self.is_name();
+        let follows_parenthesis = self.pos > 0 && self.tokens[self.pos - 1].tok == Tok::Punct('(');
+        self.has_syntax_of_0_11 |= follows_parenthesis && self.is("values");
         let first = match &first_word {
             Some(w) if words::is_reserved(w) => return self.unexpected(),
             _ => self.label()?,

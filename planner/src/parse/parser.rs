@@ -21,6 +21,8 @@ pub struct Parser<'a> {
     pub read_times: Vec<super::as_of::ReadTime>,
     /// For `Statement::warnings` of the statement at hand.
     pub warnings: Vec<String>,
+    /// The text so far has a form that release 0.10 rejects, or gives another meaning.
+    pub has_syntax_of_0_11: bool,
 }
 
 impl<'a> Parser<'a> {
@@ -34,6 +36,7 @@ impl<'a> Parser<'a> {
             queries: 0,
             read_times: vec![],
             warnings: vec![],
+            has_syntax_of_0_11: false,
         }
     }
 }

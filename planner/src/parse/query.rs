@@ -92,7 +92,9 @@ impl Parser<'_> {
                 let lock = self.lock_clause()?;
                 q.locks.extend(lock);
             } else {
+                let clauses = q.clause_count();
                 q.move_clauses_inward();
+                self.has_syntax_of_0_11 |= q.clause_count() != clauses;
                 return Ok(q);
             }
         }
@@ -247,7 +249,9 @@ impl Parser<'_> {
             s.windows = self.comma_list(|p| {
                 let name = p.name()?;
                 p.expect("as")?;
-                Ok((name, p.window_spec()?))
+                let window = p.window_spec()?;
+                p.has_syntax_of_0_11 |= window.base.is_some();
+                Ok((name, window))
             })?;
         }
         Ok(s)
@@ -356,6 +360,7 @@ impl Parser<'_> {
             } else {
                 if !self.is_any(&["on", "using"]) {
                     right = self.nested(|p| p.joins_after(right))?;
+                    self.has_syntax_of_0_11 = true;
                 }
                 self.join_constraint()?
             };
@@ -501,6 +506,10 @@ impl Parser<'_> {
 }
 
 impl Query {
+    fn clause_count(&self) -> usize {
+        self.order_by.len() + self.limit.iter().chain(&self.offset).count() + self.locks.len()
+    }
+
     fn is_limited(&self) -> bool {
         self.limit.is_some() || self.offset.is_some()
     }

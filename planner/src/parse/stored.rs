@@ -98,6 +98,7 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
 
     let has_new_syntax =
         expressions.iter().chain(&queries).any(|sql| super::release_0_9::has_new_syntax(sql));
+    let has_newest_syntax = expressions.iter().chain(&queries).any(|sql| has_syntax_of_0_11(sql));
     let is_misparsed = expressions.iter().chain(&queries).any(|sql| has_twice_enclosed_subquery(sql));
     let expressions: Vec<_> = expressions.into_iter().filter_map(|sql| super::parse_expr(sql).ok()).collect();
     let queries: Vec<_> = queries.into_iter().filter_map(|sql| super::view::parse_query(sql).ok()).collect();
@@ -116,7 +117,17 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
         || super::release_0_9::has_unknown_call(kind)
             && !before.is_some_and(super::release_0_9::has_unknown_call);
     used.extend(is_of_0_10.then_some(Feature::Of0_10("this expression in a definition")));
+    let is_of_0_11 = has_newest_syntax || anywhere(|node| super::since::of_node(node) == Release::V0_11);
+    used.extend(is_of_0_11.then_some(Feature::BuiltInsOf0_11));
     used
+}
+
+/// Whether release 0.10 would reject or misread the form of an expression or a query.
+fn has_syntax_of_0_11(sql: &str) -> bool {
+    let Ok(tokens) = super::lexer::tokenize(sql) else { return false };
+    let mut parser = super::parser::Parser::new(sql, tokens);
+    let is_parsed = if parser.is_query_ahead() { parser.query().is_ok() } else { parser.expr().is_ok() };
+    is_parsed && parser.has_syntax_of_0_11
 }
 
 /// Before 0.6 only columns, checks and conversions had expressions. The other places wait for 0.6 as a whole.

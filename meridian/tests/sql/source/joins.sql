@@ -34,3 +34,8 @@ SELECT a.id, b.id FROM jn_a a, jn_b b RIGHT JOIN generate_series(a.id, a.id) g O
 (SELECT count(*) FROM jn_b) FOR UPDATE;
 (SELECT id FROM jn_b) ORDER BY id LIMIT 1 FOR UPDATE;
 SELECT id AS x, k AS x FROM jn_a UNION SELECT 1, 2 ORDER BY x;
+-- NOT may follow a comparison, and `values` may name a column within parentheses.
+SELECT true = NOT false AND false, true IS DISTINCT FROM NOT true, false = NOT 1 = 1;
+CREATE TABLE jn_values (values int[]);
+INSERT INTO jn_values (values) (VALUES ('{1,2}'::int[]));
+SELECT 1 = ANY (values), (values)[2] FROM jn_values;
