@@ -19,6 +19,7 @@ SELECT tableoid::regclass, name FROM split WHERE same(name, 'ann')
 -- Under "C" they know only the case of ASCII, also if the column gets that collation later.
 CREATE TABLE coded (code text CHECK (code = lower(code)), loud text COLLATE "C" DEFAULT upper('é' COLLATE "C")); ALTER TABLE coded ALTER code TYPE text COLLATE "C"; ALTER TABLE coded ADD shout text GENERATED ALWAYS AS (upper(code)) STORED; CREATE INDEX ON coded (lower(code)) WHERE code NOT ILIKE 'x%'
 INSERT INTO coded VALUES ('Éé') RETURNING loud, shout
+CREATE DOMAIN word AS text CHECK (VALUE COLLATE "C" ~ '^\w+$'); SELECT 'é'::word
 SELECT pg_get_constraintdef(oid), pg_get_constraintdef(oid, true), pg_get_expr(conbin, conrelid) FROM pg_constraint WHERE conrelid IN ('coded'::regclass, 'named'::regclass) AND contype = 'c'
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'coded'::regclass AND adnum = 3
 SELECT pg_get_indexdef('coded_lower_idx'::regclass, 1, true), pg_get_partkeydef('split'::regclass)

@@ -15,8 +15,9 @@ use datum::collation::{self, KEYS_VERSION, Order};
 use datum::operator_class::OperatorClass;
 use datum::{DatumError, Operator, TypeId};
 
-/// The functions and operators that map the case of letters.
-const CASE_WORDS: [&str; 6] = ["upper", "lower", "initcap", "casefold", "ilike", "~~*"];
+/// Parts of the names of all functions and operators that map the case of letters, or match a regular expression.
+const LETTER_WORDS: [&str; 9] =
+    ["upper", "lower", "initcap", "casefold", "ilike", "~", "regexp_", "similar", "substring"];
 
 /// What an index is for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,10 +63,10 @@ pub fn collation_of(
     }
 }
 
-/// Whether a stored text may call a routine, or map the case of letters.
+/// Whether a stored text may call a routine, or ask which characters are letters.
 pub(in crate::bind) fn takes_collation(sql: &str) -> bool {
     let text = sql.to_ascii_lowercase();
-    routine_copies::marked(sql).next().is_some() || CASE_WORDS.iter().any(|word| text.contains(word))
+    routine_copies::marked(sql).next().is_some() || LETTER_WORDS.iter().any(|word| text.contains(word))
 }
 
 /// Whether a key of an earlier release may have other values than a strict one would (`catalog::strict`).
