@@ -191,7 +191,7 @@ impl Binder<'_> {
                 }
                 let value = match datum::functions::of_operators::string_operator(function) {
                     Some(operator) => Scalar::Operator { operator, args, ty },
-                    None => Scalar::Call { function, args, spread, ty },
+                    None => Scalar::Call { function: self.form_of(function, &args), args, spread, ty },
                 };
                 let value = self.collated(value, at)?;
                 self.in_domain_of_operands(value)
@@ -236,6 +236,14 @@ impl Binder<'_> {
             }
         }
     }
+
+    /// A stored expression of an earlier release keeps the results that it had. A statement follows the older indexes of its tables.
+    fn form_of(&self, function: &'static datum::Function, args: &[Scalar]) -> &'static datum::Function {
+        let earlier =
+            datum::functions::superseded::earlier_form(function, args.last().and_then(Scalar::as_const));
+        earlier.filter(|_| !self.obeys_collations() && !self.views.is_describing()).unwrap_or(function)
+    }
+
     /// Binds a call of a set-returning function.
     pub(super) fn set_call(
         &mut self,

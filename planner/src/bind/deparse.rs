@@ -32,6 +32,8 @@ pub(super) fn deparse(expr: &Scalar, columns: &[String], style: Style) -> Option
             *part = value.clone();
         } else if let Some([pattern]) = arguments_of(&functions::ASCII_PATTERN, part) {
             *part = pattern.clone();
+        } else if let Scalar::Call { function, .. } = part {
+            *function = datum::functions::superseded::current_form(function).unwrap_or(*function);
         }
     });
     Printer { columns, style }.whole(&expr)

@@ -211,6 +211,7 @@ fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool
     let reads_parts = |bound: &Scalar| bound.any(&mut |part| part.children().into_iter().any(has_parts));
 
     super::collate::index::takes_collation(sql)
+        || datum::functions::superseded::may_be_called_by(sql)
         || matches!(Binder::keeping_calls(view).bind_at(sql, site), Ok(Some((bound, _))) if reads_parts(&bound))
 }
 

@@ -38,9 +38,16 @@ SELECT pg_get_indexdef('words_plain'::regclass, 1, true)
 CREATE VIEW plain_words AS SELECT word FROM words WHERE word ~ '^\w+$'
 SELECT * FROM plain_words
 SELECT regexp_like('a b', 'a b', 'xt'), regexp_like('abc', 'a.c', 'b')
+CREATE TABLE codes (code text COLLATE "C" CHECK (code ~ '^\w+$'))
+INSERT INTO codes VALUES ('é')
+SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'codes_code_check'
 -- Hashes
 SELECT hashint2(1::int2), hashint4(-1), hashint8(5000000000), hashint8extended(1, 7), hashfloat8(1.5), hash_numeric(12.50), hash_numeric_extended(0, 0), hashbpchar('a '::char(3))
 SELECT uuid_hash('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11'), timetz_hash('12:00+05:30'), interval_hash('1 mon') = interval_hash('30 days'), hash_array(ARRAY[1, NULL]), hash_range(int4range(1, 5)), hashtext('a')
 -- Encodings
+SELECT length(encode(repeat('x', n)::bytea, 'base64')) FROM unnest(ARRAY[0, 56, 57, 58, 114]) n ORDER BY n
+SELECT parse_ident('Été.B')
+CREATE TABLE blobs (raw bytea, coded text GENERATED ALWAYS AS (encode(raw, 'base64')) STORED)
+INSERT INTO blobs VALUES (repeat('x', 57)::bytea) RETURNING length(coded)
 SELECT convert_from('\xc6a5a145', 'BIG5'), convert_from('\xa1a4', 'EUC_CN'), convert_to('Ⅰ', 'SJIS'), convert_to('ぁ', 'BIG5'), convert_to('é丨', 'EUC_JP'), convert_to('︐', 'GB18030')
 SELECT convert_to('·', 'EUC_CN')

@@ -34,6 +34,11 @@ pub(crate) fn encode(bytes: &[u8], format: &str) -> Result<String, DatumError> {
                 }
                 out.push(c);
             }
+
+            // The last line ends with a break too, if it is full without padding.
+            if !text.is_empty() && text.len().is_multiple_of(BASE64_LINE) && !text.ends_with('=') {
+                out.push('\n');
+            }
             Ok(out)
         }
         "escape" => {

@@ -44,6 +44,7 @@ pub mod storage;
 pub mod string;
 mod string_18;
 pub mod string_any;
+pub mod superseded;
 pub mod system;
 pub mod text;
 pub mod time;
@@ -193,13 +194,16 @@ pub fn by_name(name: &str) -> &'static [&'static Function] {
     names.get(name).map_or(&[], Vec::as_slice)
 }
 
-/// A function that stands for syntax, which programs and fragments may call and SQL cannot.
+/// A function that stands for syntax or for an earlier form, which programs and fragments may call and SQL cannot.
 pub fn unlisted(name: &str) -> Option<&'static Function> {
-    array_syntax::by_name(name).or_else(|| sql_json::by_name(name)).or_else(|| {
-        [&sample::FRACTION, &sample::SEED, &sample::IS_TAKEN, &ctid::OF_KEY, &ctid::KEY_COLUMN]
-            .into_iter()
-            .find(|f| f.name == name)
-    })
+    array_syntax::by_name(name)
+        .or_else(|| sql_json::by_name(name))
+        .or_else(|| superseded::by_name(name))
+        .or_else(|| {
+            [&sample::FRACTION, &sample::SEED, &sample::IS_TAKEN, &ctid::OF_KEY, &ctid::KEY_COLUMN]
+                .into_iter()
+                .find(|f| f.name == name)
+        })
 }
 
 /// The function of a `pg_proc` OID.

@@ -33,7 +33,7 @@ fn sha<D: sha2::Digest>(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// `parse_ident`: the parts of a qualified name, folded and unquoted.
-fn parse_ident(name: &str, strict: bool) -> Result<Datum, DatumError> {
+pub(super) fn parse_ident(name: &str, strict: bool, fold: fn(&str) -> String) -> Result<Datum, DatumError> {
     let bad = || DatumError::InvalidParameterValue(format!("string is not a valid identifier: \"{name}\""));
     let mut parts = Vec::new();
     let mut rest = name.trim_start();
@@ -70,7 +70,7 @@ fn parse_ident(name: &str, strict: bool) -> Result<Datum, DatumError> {
             if end == 0 {
                 return Err(bad());
             }
-            parts.push(Datum::text(text::lower(&rest[..end])));
+            parts.push(Datum::text(fold(&rest[..end])));
             rest = &rest[end..];
         }
         let after = rest.trim_start();
@@ -253,7 +253,7 @@ pub static FUNCTIONS: &[Function] = &[
     optional(
         1,
         f(1268, "parse_ident", &[T::TEXT, T::BOOL], T::TEXT_ARRAY, |_, args| {
-            parse_ident(get(args, 0)?, if args.len() > 1 { get(args, 1)? } else { true })
+            parse_ident(get(args, 0)?, args.len() < 2 || get(args, 1)?, str::to_ascii_lowercase)
         }),
     ),
     f(2311, "md5", &[T::TEXT], T::TEXT, pure!(|s: &str| md5_hex(s.as_bytes()))),

@@ -12,6 +12,7 @@ use catalog::collation::SortKeys;
 use catalog::index::IndexExpression;
 use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor, routine_copies, strict};
 use datum::collation::{self, KEYS_VERSION, Order};
+use datum::functions::superseded;
 use datum::operator_class::OperatorClass;
 use datum::{DatumError, Operator, TypeId};
 
@@ -71,16 +72,23 @@ pub(in crate::bind) fn takes_collation(sql: &str) -> bool {
 
 /// Whether a key of an earlier release may have other values than a strict one would (`catalog::strict`).
 pub(crate) fn ignores_collations(table: &TableDescriptor, key: &IndexExpression) -> bool {
-    if strict::is_strict(&key.sql) || !takes_collation(&key.sql) {
+    if strict::is_strict(&key.sql) {
         return false;
     }
+
     let has_collation = |column: &ColumnDescriptor| {
         column.collation_oid().is_some_and(|oid| oid != collation::DEFAULT)
             || column.sql_type().id.is_composite()
     };
     let bodies = key.routines.iter().flat_map(|copies| &copies.routines).map(|copy| &copy.routine.body);
-    key.column_ids.iter().filter_map(|id| table.column(*id)).any(has_collation)
-        || bodies.chain([&key.sql]).any(|sql| sql.to_ascii_lowercase().contains("collate"))
+    let mut texts = bodies.chain([&key.sql]);
+    if texts.clone().any(|sql| superseded::may_be_called_by(sql)) {
+        return true;
+    }
+
+    takes_collation(&key.sql)
+        && (key.column_ids.iter().filter_map(|id| table.column(*id)).any(has_collation)
+            || texts.any(|sql| sql.to_ascii_lowercase().contains("collate")))
 }
 
 /// The key as the index stores it, under the types and collations that the table's columns have now.
