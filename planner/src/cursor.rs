@@ -4,7 +4,6 @@
 //! that the client sees, and the write becomes one by that key. The session also asks by these keys what its transaction has done to
 //! a row since DECLARE.
 
-use crate::partitions::{CTID_ID, TABLEOID_ID};
 use datum::Datum;
 use datum::functions::ctid::key_bytes;
 
@@ -24,22 +23,38 @@ pub struct TableKey {
     pub position: usize,
     /// Empty for a partitioned table whose partitions have primary keys of their own.
     pub column_ids: Vec<u32>,
-    /// As `bind::ctid::identity_column_ids`.
-    pub identity_ids: Vec<u32>,
+    /// The position among them of `tableoid`, if the table has partitions or children.
+    pub tableoid: Option<usize>,
+    pub identity: Identity,
+}
+
+/// The columns of a `TableKey` that identify a row within the table or partition that stores it.
+#[derive(Clone)]
+pub enum Identity {
+    /// The positions of `bind::ctid::identity_column_ids`.
+    Key(Vec<usize>),
+    /// The position of the `ctid` of these columns.
+    Carried(usize),
+    Unknown,
 }
 
 impl TableKey {
     /// The id of the table or partition that stores a row of the query, and the row's identity there. `None`: the key lacks them.
     pub fn identity(&self, row: &[Datum]) -> Option<(u32, Vec<u8>)> {
-        let value = |id: u32| Some(&row[self.position + self.column_ids.iter().position(|own| *own == id)?]);
+        let key = &row[self.position..];
         let table_id =
-            if let Some(Datum::Oid(leaf_id)) = value(TABLEOID_ID) { *leaf_id } else { self.table_id };
-        if let Some(Datum::Packed(_, carried)) = value(CTID_ID) {
-            return Some((table_id, carried.to_vec()));
-        }
-
-        let key: Option<Vec<Datum>> = self.identity_ids.iter().map(|id| value(*id).cloned()).collect();
-        Some((table_id, key_bytes(&key?)))
+            if let Some(Datum::Oid(id)) = self.tableoid.map(|at| &key[at]) { *id } else { self.table_id };
+        let identity = match &self.identity {
+            Identity::Key(positions) => {
+                key_bytes(&positions.iter().map(|at| key[*at].clone()).collect::<Vec<_>>())
+            }
+            Identity::Carried(at) => {
+                let Datum::Packed(_, ctid) = &key[*at] else { return None };
+                ctid.to_vec()
+            }
+            Identity::Unknown => return None,
+        };
+        Some((table_id, identity))
     }
 }
 

@@ -1,16 +1,18 @@
 //! Gives the query of a cursor the keys of its rows, and finds a row by them for WHERE CURRENT OF (`crate::cursor`).
 
 use super::Binder;
+use super::ctid::identity_column_ids;
 use super::query::{Target, filter};
 use super::scope::ScopeTable;
 use super::views::WriteTarget;
-use crate::cursor::TableKey;
+use crate::cursor::{Identity, TableKey};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{OperatorName, Query, Select, SetExpr, Statement, StatementKind, TableExpr};
 use crate::parse::cursor::CurrentOf;
 use crate::partitions::{CTID_ID, TABLEOID_ID, spans_children, widened};
 use crate::plan::{PlanKind, Rel};
 use crate::scalar::Scalar;
+use crate::view::TableRef;
 use catalog::TableDescriptor;
 
 /// The columns that tell the rows of a table apart.
@@ -28,6 +30,20 @@ fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
     }
     ids.extend(table.is_partitioned().then_some(TABLEOID_ID));
     ids
+}
+
+fn table_key(table: &TableRef, position: usize, column_ids: Vec<u32>) -> TableKey {
+    let place = |id: u32| column_ids.iter().position(|own| *own == id);
+    let of_key = || identity_column_ids(&table.descriptor).into_iter().map(place).collect::<Option<_>>();
+    let identity = place(CTID_ID).map(Identity::Carried).or_else(|| of_key().map(Identity::Key));
+    let tableoid = place(TABLEOID_ID);
+    TableKey {
+        table_id: table.id,
+        position,
+        column_ids,
+        tableoid,
+        identity: identity.unwrap_or(Identity::Unknown),
+    }
 }
 
 impl Binder<'_> {
@@ -75,12 +91,7 @@ impl Binder<'_> {
             };
             let Some(key) = column_ids.iter().map(value).collect::<Option<Vec<_>>>() else { continue };
 
-            self.cursor_keys.tables.push(TableKey {
-                table_id: table.oid,
-                position: targets.len(),
-                column_ids,
-                identity_ids: super::ctid::identity_column_ids(&named.descriptor),
-            });
+            self.cursor_keys.tables.push(table_key(&named, targets.len(), column_ids));
             targets.extend(key);
         }
     }

@@ -65,6 +65,7 @@ mod type_statements;
 mod types;
 pub mod variables;
 pub mod views;
+mod virtual_columns;
 mod whole_row;
 pub mod xmin;
 

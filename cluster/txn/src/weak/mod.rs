@@ -29,8 +29,8 @@ pub(crate) use reading::Reads;
 pub use rechecks::Recheck;
 pub(crate) use rechecks::Rechecks;
 pub(crate) use renewal::renew_proofs;
-pub use skew::{ClockBounds, RouterClocks};
-pub use snapshot::AsideSnapshot;
+pub use skew::RouterClocks;
+pub use snapshot::{AsideSnapshot, ClockBounds};
 pub(crate) use snapshot::{KeptSnapshot, SnapshotView};
 
 use crate::state::READ_SPANS_BYTES_MAX;

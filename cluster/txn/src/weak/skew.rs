@@ -12,23 +12,12 @@
 //! If they have, REPEATABLE READ fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree leave
 //! no room below the lower bound, so they fail nobody.
 
-use super::{Isolation, SnapshotView};
+use super::{ClockBounds, Isolation, SnapshotView};
 use crate::{Transaction, TxnError, coordinator::Coordinator};
 use futures::future::BoxFuture;
 use kv::{KvError, Timestamp};
 use std::sync::Arc;
 use tokio::time::Instant;
-
-/// Bounds of the highest timestamp up to which any router could have acknowledged commits at some moment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClockBounds {
-    pub lower: Timestamp,
-    pub upper: Timestamp,
-}
-
-impl ClockBounds {
-    pub const UNKNOWN: ClockBounds = ClockBounds { lower: Timestamp::ZERO, upper: Timestamp::MAX };
-}
 
 /// Reaches all processes that acknowledge commits to clients.
 pub trait RouterClocks: Send + Sync {

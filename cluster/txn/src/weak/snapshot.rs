@@ -7,7 +7,7 @@
 //! Routines take new snapshots even when the client's statement can no longer restart. An uncertain value moves such a snapshot if
 //! it can, and otherwise ends its uncertainty.
 
-use super::{ClockBounds, Isolation};
+use super::Isolation;
 use crate::{
     TxnError,
     coordinator::Coordinator,
@@ -34,6 +34,17 @@ pub(crate) struct SnapshotView {
     pub(super) since: Timestamp,
     /// See `Transaction::follow_rows`.
     pub(super) follows: bool,
+}
+
+/// Bounds of the highest timestamp up to which any router could have acknowledged commits at some moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockBounds {
+    pub lower: Timestamp,
+    pub upper: Timestamp,
+}
+
+impl ClockBounds {
+    pub const UNKNOWN: ClockBounds = ClockBounds { lower: Timestamp::ZERO, upper: Timestamp::MAX };
 }
 
 pub(super) struct Snapshot {
