@@ -218,7 +218,7 @@ impl Binder<'_> {
         todo: &[(usize, Finish)],
     ) -> Result<(Rel, Vec<ScopeColumn>)> {
         let (mut outputs, mut rows, mut has_changed) = (Vec::new(), Vec::new(), false);
-        for column in &rel.columns {
+        for (at, column) in rel.columns.iter().enumerate() {
             let finish = todo.iter().find(|(id, _)| *id == column.id).map(|(_, finish)| *finish);
             let mut value = Scalar::column(column.id, column.ty);
             if finish == Some(Finish::Define) {
@@ -231,7 +231,9 @@ impl Binder<'_> {
                 has_changed |= matches!(value, Scalar::Checked { .. });
             }
             if let Some(Finish::Opened(ty)) = finish {
-                rows.push((outputs.len(), self.composite(ty)?));
+                let row_type = self.composite(ty)?;
+                self.note_attributes(ty, &rel.columns[at..])?;
+                rows.push((outputs.len(), row_type));
             }
             if !column.ty.id.is_composite() || !matches!(finish, Some(Finish::Open | Finish::CheckAndOpen)) {
                 outputs.push((column.name.clone(), value));

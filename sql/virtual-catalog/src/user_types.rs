@@ -166,7 +166,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             row!(rows, {
                 oid: check.oid, conname: &check.name, connamespace: descriptor.schema_id, contype: b'c',
                 conenforced: true, convalidated: !check.not_valid, contypid: id, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ',
-                conislocal: true, conbin: &check.check_sql,
+                conislocal: true, conbin: catalog::strict::without_marks(&check.check_sql),
             });
         }
     }

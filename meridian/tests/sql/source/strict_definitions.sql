@@ -21,12 +21,18 @@ CREATE TABLE coded (code text CHECK (code = lower(code)), loud text COLLATE "C" 
 INSERT INTO coded VALUES ('Éé') RETURNING loud, shout
 CREATE DOMAIN word AS text CHECK (VALUE COLLATE "C" ~ '^\w+$'); SELECT 'é'::word
 SELECT pg_get_constraintdef(oid), pg_get_constraintdef(oid, true), pg_get_expr(conbin, conrelid) FROM pg_constraint WHERE conrelid IN ('coded'::regclass, 'named'::regclass) AND contype = 'c'
-SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'coded'::regclass AND adnum = 3
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'coded'::regclass AND adnum > 2
 SELECT pg_get_indexdef('coded_lower_idx'::regclass, 1, true), pg_get_partkeydef('split'::regclass)
+CREATE TABLE recoded (a text, b text); INSERT INTO recoded VALUES ('É', 'Ann'); CREATE UNIQUE INDEX ON recoded (lower(a)); CREATE UNIQUE INDEX ON recoded (same(b, 'ann'))
+ALTER TABLE recoded ALTER a TYPE text COLLATE "C"
+ALTER TABLE recoded ALTER b TYPE text COLLATE caseless
+INSERT INTO recoded VALUES ('é', 'Bob')
+INSERT INTO recoded VALUES ('x', 'aNN')
 -- The row type of a table has the collations of its columns.
 CREATE FUNCTION all_named() RETURNS SETOF named LANGUAGE plpgsql AS 'BEGIN RETURN QUERY SELECT * FROM named; END'
 CREATE TABLE kept (r named CHECK ((r).name <> 'BOB')); INSERT INTO kept SELECT named FROM named; CREATE UNIQUE INDEX ON kept (((r).name))
 SELECT (SELECT count(*) FROM all_named() WHERE name = 'ANN' AND de < 'B'), (SELECT count(*) FROM kept WHERE (r).name = 'ANN' AND (r).de < 'B')
+CREATE FUNCTION is_ann(r named) RETURNS bool LANGUAGE sql AS $$ SELECT r.name = 'ANN' $$; SELECT is_ann(r) FROM kept
 INSERT INTO kept (r.id, r.name) VALUES (2, 'Bob')
 INSERT INTO kept (r.id, r.name) VALUES (2, 'aNN')
 CREATE FUNCTION greet() RETURNS trigger LANGUAGE plpgsql AS $$ DECLARE own named.name%TYPE := NEW.name; whole named%ROWTYPE := NEW; found record; BEGIN SELECT name, lower(de) AS de INTO found FROM named WHERE id = 1; NEW.de := concat(NEW.name = 'CAT', own = 'CAT', whole.name = 'CAT', found.name = 'ANN', found.de < 'B'); RETURN NEW; END $$; CREATE TRIGGER greet BEFORE INSERT ON named FOR EACH ROW EXECUTE FUNCTION greet()
@@ -56,7 +62,7 @@ SET timezone = 'Asia/Tokyo'; ALTER TABLE visits ADD later date GENERATED ALWAYS 
 SELECT later FROM visits
 -- A domain goes with what its default needs.
 CREATE SEQUENCE tickets; CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN ticket AS bigint DEFAULT nextval('tickets'); CREATE DOMAIN feeling AS text DEFAULT 'ok'::mood::text; CREATE DOMAIN yes AS bool DEFAULT ('a' = 'A' COLLATE caseless); CREATE TABLE queue (id int, n ticket, f feeling, y yes)
-DROP TABLE named_copy, kept, split, coded, tagged, docs, visits, named CASCADE; DROP FUNCTION same, less, greet, day, to_day CASCADE; DROP TYPE tag; DROP DOMAIN account
+DROP TABLE named_copy, kept, split, coded, recoded, tagged, docs, visits, named CASCADE; DROP FUNCTION same, less, greet, day, to_day CASCADE; DROP TYPE tag; DROP DOMAIN account
 DROP SEQUENCE tickets CASCADE; DROP TYPE mood CASCADE; DROP COLLATION caseless CASCADE
 SELECT attname FROM pg_attribute WHERE attrelid = 'queue'::regclass AND attnum > 0 AND NOT attisdropped UNION ALL SELECT typname FROM pg_type WHERE typname IN ('ticket', 'feeling', 'yes')
 CREATE SCHEMA desk CREATE TABLE owners (id serial); CREATE DOMAIN desk.ticket AS bigint DEFAULT nextval('desk.owners_id_seq'); ALTER TABLE desk.owners ADD n desk.ticket; ALTER TABLE queue ADD n desk.ticket

@@ -497,6 +497,14 @@ impl Binder<'_> {
         Ok(false)
     }
 
+    /// Notes that the first of these columns are the fields of a composite type, and have their collations.
+    pub(super) fn note_attributes(&mut self, ty: TypeId, columns: &[Column]) -> Result<()> {
+        for (attribute, column) in self.attributes_of(ty)?.unwrap_or_default().iter().zip(columns) {
+            self.note_result(column.id, [attribute]);
+        }
+        Ok(())
+    }
+
     /// A value of each attribute of a composite type.
     fn attributes_of(&self, ty: TypeId) -> Result<Option<Vec<Scalar>>> {
         if !ty.is_composite() {

@@ -41,15 +41,14 @@ impl Query {
         let mut parameters: Vec<Scalar> = callee.input_types().enumerate().map(argument).collect();
         let label = if routine.body_names.is_some() { &routine.body_label } else { &routine.name };
         let mut variables = Variables { conflict: Conflict::UseColumn, ..Variables::default() };
-        let inputs = parameters.len();
-        let mut declare = |name: Vec<String>, index| {
-            let collation = if index < inputs { callee.collation } else { 0 };
+        let has_field_collations = routine.binds_strictly && !callee.ignores_collations;
+        let mut declare = |name: Vec<String>, index, collation| {
             variables.named.push(Variable { name, parameter: Ok(index), fields: None, collation });
         };
         for (index, input) in routine.inputs().enumerate() {
-            declare(vec![format!("${}", index + 1)], index);
+            declare(vec![format!("${}", index + 1)], index, callee.collation);
             let names = [vec![label.clone(), input.name.clone()], vec![input.name.clone()]];
-            names.iter().for_each(|name| declare(name.clone(), index));
+            names.iter().for_each(|name| declare(name.clone(), index, callee.collation));
 
             let row = parameters[index].clone();
             let Some(fields) = row.ty().id.is_composite().then(|| fields_of(row.ty(), view)) else {
@@ -57,9 +56,10 @@ impl Query {
             };
             let fields = fields.ok()?;
             for (at, (field, ty)) in fields.names.iter().zip(&fields.types).enumerate() {
-                names
-                    .iter()
-                    .for_each(|name| declare([&name[..], &[field.to_string()]].concat(), parameters.len()));
+                let collation = fields.collation(at).filter(|_| has_field_collations).unwrap_or(0);
+                for name in &names {
+                    declare([&name[..], &[field.to_string()]].concat(), parameters.len(), collation);
+                }
                 parameters.push(Scalar::Field { arg: Box::new(row.clone()), index: at, ty: *ty });
             }
         }

@@ -7,7 +7,7 @@ use super::draft;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
-use datum::collation::{Collation, DEFAULT};
+use datum::collation::{Collation, DEFAULT, predefined};
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
 use planner::bind::conversion::{assigned_value, converted_default, has_own_cast, is_plain_cast, no_cast};
@@ -53,11 +53,11 @@ impl TypeChange<'_> {
     pub fn rewrites(&self, edit: &Editor<'_>, table: &TableDescriptor) -> bool {
         let is_cast = self.is_cast(edit);
         position(table, self.column).map(|at| &table.columns[at]).is_ok_and(|old| {
-            // Indexes and checks must be made anew under other rules.
+            // Indexes and checks must be made anew under other rules. Only strict ones tell "C" from another order of bytes.
+            let has_strict = table.stored_expressions().any(|sql| catalog::strict::is_strict(sql));
             let rules = |oid| {
-                edit.catalog
-                    .collation(if oid == 0 { DEFAULT } else { oid })
-                    .map(|own| Collation { oid: 0, ..own })
+                let own = edit.catalog.collation(if oid == 0 { DEFAULT } else { oid })?;
+                Some((Collation { oid: 0, ..own }, has_strict && predefined::is_ascii(oid)))
             };
             !is_cast
                 || !keeps_rows(old.sql_type(), self.ty)

@@ -2,10 +2,15 @@
 
 use super::{gist, operator_class, vector_index};
 use crate::editor::Editor;
+use catalog::collation::Rules;
 use catalog::foreign_key::Timing;
 use catalog::index::{IndexExpression, Method};
+use catalog::routine_copies::add_once;
+use catalog::strict::is_strict;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::TypeId;
+use datum::collation::predefined;
+use planner::CatalogView;
 use planner::bind::collate::index::{Serves, collation_of, stored};
 use planner::bind::index::{Place, check, define_even_if_mutable};
 use planner::bind::system_columns;
@@ -253,6 +258,7 @@ pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult
         // An index keeps its entries unless the rows are rewritten.
         let stored_keys = index.columns.clone();
         index.columns = stored_keys.iter().map(IndexColumn::declared).collect();
+        index.expressions_mut().for_each(|expression| copy_collations(edit, table, expression));
         if let Some(predicate) = &mut index.predicate {
             check(&edit.catalog, table, predicate, Place::Predicate)?;
         }
@@ -305,6 +311,17 @@ pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult
         vector_index::check_keys(edit, table, index)?;
     }
     Ok(())
+}
+
+/// Gives the copied routines of an expression the collations that its columns pass to them.
+fn copy_collations(edit: &Editor<'_>, table: &TableDescriptor, expression: &mut IndexExpression) {
+    let Some(copies) = expression.routines.as_mut().filter(|_| is_strict(&expression.sql)) else { return };
+    let oids = expression.column_ids.iter().filter_map(|id| table.column(*id)).map(|own| own.collation_id);
+    for oid in oids.filter(|oid| *oid != 0 && predefined::by_oid(*oid).is_none()) {
+        if let Some(collation) = CatalogView::collation(&edit.catalog, oid) {
+            add_once(&mut copies.collation_rules, Rules::of(&collation));
+        }
+    }
 }
 
 /// The names of an index's columns, of which its own name is made. A repeated one gets a number, which an expression keeps.
