@@ -30,6 +30,8 @@ DROP OWNED BY virtual_reader; DROP ROLE virtual_reader
 CREATE TABLE seen (what text); CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO seen VALUES (new::text); RETURN new; END$$; CREATE TRIGGER noted AFTER INSERT ON t FOR EACH ROW WHEN (new.c = 7) EXECUTE FUNCTION note()
 INSERT INTO t VALUES (6, 7), (7, 1)
 SELECT * FROM seen
+CREATE TABLE watched (a int, b int, v int GENERATED ALWAYS AS (a * 2)); INSERT INTO watched VALUES (1, 1); DELETE FROM seen; CREATE TRIGGER noted AFTER UPDATE OF v ON watched FOR EACH ROW EXECUTE FUNCTION note()
+UPDATE watched SET b = 2; UPDATE watched SET a = 3; SELECT * FROM seen
 -- Constraints.
 CREATE TABLE n (a int, v int GENERATED ALWAYS AS (nullif(a, 0)) NOT NULL); INSERT INTO n VALUES (1), (2)
 INSERT INTO n VALUES (0)
