@@ -80,3 +80,5 @@ ALTER TABLE e VALIDATE CONSTRAINT e_k_fkey
 INSERT INTO own VALUES (2); ALTER TABLE e VALIDATE CONSTRAINT e_k_fkey
 SELECT conrelid::regclass, convalidated FROM pg_constraint WHERE conname = 'e_k_fkey'
 DELETE FROM own
+CREATE TABLE narrow (k int, r int4range, PRIMARY KEY (k, r WITHOUT OVERLAPS)); CREATE TABLE narrower (k smallint, r int4range, FOREIGN KEY (k, PERIOD r) REFERENCES narrow)
+CREATE TABLE wider (k bigint, r int4range, FOREIGN KEY (k, PERIOD r) REFERENCES narrow)

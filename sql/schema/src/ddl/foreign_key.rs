@@ -7,6 +7,8 @@ use catalog::descriptor::privilege;
 use catalog::foreign_key::Action;
 use catalog::job::{JobDetails, ValidateForeignKey};
 use catalog::{ForeignKey, TableDescriptor};
+use datum::CastContext;
+use datum::cast::find_cast;
 use datum::functions::string_any::quote_ident;
 use planner::bind::system_columns::SYSTEM_COLUMNS;
 use planner::parse::ddl::{ConstraintChange, ForeignKeyDef};
@@ -310,7 +312,10 @@ pub fn check_types(key: &ForeignKey, child: &TableDescriptor, parent: &TableDesc
     let pairs = key.column_ids.iter().zip(&key.parent_column_ids);
     for (own, other) in pairs.filter_map(|(own, other)| child.column(*own).zip(parent.column(*other))) {
         let (own_type, other_type) = (own.sql_type().id, other.sql_type().id);
-        if !are_comparable(own_type, other_type) {
+        // The operator classes of GiST, which PostgreSQL uses for a temporal key, compare one type only.
+        let is_implicit =
+            find_cast(own_type, other_type).is_some_and(|cast| cast.context == CastContext::Implicit);
+        if !are_comparable(own_type, other_type) || key.has_period && own_type != other_type && !is_implicit {
             let text = format!("foreign key constraint \"{}\" cannot be implemented", key.name);
             return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, text).with_detail(format!(
                 "Key columns \"{}\" and \"{}\" are of incompatible types: {own_type} and {other_type}.",
