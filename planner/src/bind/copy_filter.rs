@@ -33,7 +33,10 @@ impl Binder<'_> {
             return error(PlanErrorKind::InvalidColumnReference(what), filter.at);
         }
         let named = column_names(filter);
-        if columns.iter().any(|column| column.generated_sql.is_some() && named.contains(&column.name)) {
+        let own = &table.descriptor.name;
+        let reads_row = named.contains(own) && columns.iter().all(|column| column.name != *own);
+        let is_read = |column: &ColumnDescriptor| reads_row && !column.hidden || named.contains(&column.name);
+        if columns.iter().any(|column| column.generated_sql.is_some() && is_read(column)) {
             let what = "generated columns are not supported in COPY FROM WHERE conditions".to_owned();
             return error(PlanErrorKind::InvalidColumnReference(what), filter.at);
         }

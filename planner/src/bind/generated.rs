@@ -257,7 +257,11 @@ fn refusal(table: &str, columns: &[NamedColumn], e: &Expr) -> Option<PlanError> 
                     "A generated column cannot reference another generated column.",
                 ),
                 None if *name == *table => whole_row(),
-                None if name != "tableoid" && SYSTEM_COLUMNS.contains(&name.as_str()) => {
+                None if name == "tableoid" => {
+                    let what = "tableoid is not supported in a column generation expression".to_owned();
+                    Some(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(e.at))
+                }
+                None if SYSTEM_COLUMNS.contains(&name.as_str()) => {
                     let what = format!("cannot use system column \"{name}\" in column generation expression");
                     Some(PlanError::new(PlanErrorKind::InvalidColumnReference(what)).at(e.at))
                 }

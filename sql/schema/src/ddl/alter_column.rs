@@ -75,8 +75,8 @@ pub async fn drop_expression(
         return Err(of_virtual(text, &table, column));
     }
     if table.columns[at].generated_sql.take().is_none() {
-        let what =
-            format!("column \"{column}\" of relation \"{}\" is not a stored generated column", table.name);
+        let kind = if edit.catalog.postgres_version().is_18() { "generated" } else { "stored generated" };
+        let what = format!("column \"{column}\" of relation \"{}\" is not a {kind} column", table.name);
         if if_exists {
             edit.notice(format!("{what}, skipping"));
             return Ok(());

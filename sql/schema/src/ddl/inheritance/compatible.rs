@@ -168,7 +168,7 @@ pub fn check_only(parent: &TableDescriptor, action: &AlterTable) -> SqlResult<()
         }
         AlterTable::AddColumn { .. } => "column must be added to child tables too".to_owned(),
         AlterTable::SetExpression { column, .. } if is_virtual(parent, column) => {
-            "expression must be set in child tables too".to_owned()
+            return Err(SqlError::unsupported("expression must be set in child tables too"));
         }
         AlterTable::AddConstraint(TableConstraint::Check { not_inherited: false, .. }) => {
             "constraint must be added to child tables too".to_owned()

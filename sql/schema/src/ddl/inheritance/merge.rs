@@ -264,8 +264,12 @@ impl InheritedColumn {
             ))),
             // LIKE ... INCLUDING ALL repeats the parent's expression.
             (Some(a), Some(b), _) if !is_same_value(edit, table, a, b) => {
-                Err(invalid_column(format!("child column \"{name}\" specifies generation expression"))
-                    .with_hint("Omit the expression, and the column inherits that of the parent table."))
+                let error = if edit.catalog.postgres_version().is_18() {
+                    SqlError::unsupported("a new child cannot have a generation expression of its own")
+                } else {
+                    invalid_column(format!("child column \"{name}\" specifies generation expression"))
+                };
+                Err(error.with_hint("Omit the expression, and the column inherits that of the parent table."))
             }
             (Some(_), None, Some(_)) => {
                 let what = if own.identity == 0 { "default" } else { "identity" };

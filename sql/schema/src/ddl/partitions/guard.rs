@@ -125,7 +125,12 @@ pub fn check_on_partitioned(
         AlterTable::DropColumn { name, .. } => return check_key_column(table, name, "drop"),
         AlterTable::AlterColumnType { name, .. } => return check_key_column(table, name, "alter"),
         AlterTable::AddColumn { column, .. } if column.identity.is_some() && !table.members().is_empty() => {
-            invalid_table("cannot recursively add identity column to table that has child tables")
+            let text = "cannot recursively add identity column to table that has child tables";
+            if edit.catalog.postgres_version().is_18() {
+                SqlError::unsupported(text)
+            } else {
+                invalid_table(text)
+            }
         }
         AlterTable::AddConstraint(TableConstraint::UsingIndex { .. }) => SqlError::unsupported(
             "ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables",
@@ -163,7 +168,9 @@ pub fn check_only(edit: &Editor<'_>, parent: &TableDescriptor, action: &AlterTab
                 parent.name, key.parent.name
             )));
         }
-        AlterTable::SetExpression { .. } => "expression must be set in child tables too".to_owned(),
+        AlterTable::SetExpression { .. } => {
+            return Err(SqlError::unsupported("expression must be set in child tables too"));
+        }
         AlterTable::DropColumn { .. } => {
             "cannot drop column from only the partitioned table when partitions exist".to_owned()
         }
