@@ -1,45 +1,43 @@
 //! The lookup join: asks an index for the right rows of a block of left rows at once, and keeps the left order.
 //!
 //! Blocks begin small, for a LIMIT above, and grow. A large one is asked for in lots, each by a task, so that several cores and cells work.
-//! A left row gets a scan of its own if `Batched::of` rejects the join, or if its key has too many rows to hold.
+//! A left row gets a scan of its own if neither `Batched` nor `ByPartition` takes the join, or if its key has too many rows to hold.
 
+use super::batched::{Batched, LOT_ROWS_MAX, SCANS_MAX, is_decided_by_one};
+use super::by_partition::ByPartition;
+use crate::ExecError;
 use crate::meter::Meter;
 use crate::rows::{BATCH_ROWS, Node, Row, RowStream, chunks, only, rows_then};
 use crate::scope::Scope;
-use crate::source::{Lookup, LookupBounds, Matches};
-use crate::{ExecError, ScanEnv};
+use crate::source::{LookupBounds, Matches};
+use datum::Datum;
 use datum::value::row_bytes;
-use datum::{Datum, TypeId};
-use futures::{StreamExt, TryFutureExt, TryStreamExt, stream, stream::FuturesUnordered};
-use planner::plan::{Join, JoinKind, Rel, RelKind};
-use planner::rules::{locks_by_key, locks_singly, node_scalars_mut, take_conditions_on_pairs};
+use futures::{StreamExt, TryStreamExt, stream};
+use planner::plan::{Join, JoinKind, Rel};
 use planner::{Env, Scalar, eval_in};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tokio_util::task::AbortOnDropHandle;
 
 /// Left rows of the first block and of the largest, and the factor from one to the next.
 const BLOCK_ROWS_FIRST: usize = 16;
 const BLOCK_ROWS_MAX: usize = 4 * LOT_ROWS_MAX;
 const BLOCK_GROWTH: usize = 4;
-const LOT_ROWS_MAX: usize = 1_024;
 /// Bytes that the right rows of a block may take, and no more than this share of the query's memory.
 const BLOCK_BYTES_MAX: usize = 16 << 20;
 const BLOCK_SHARE: usize = 16;
 /// A key with more rows is read by a scan of its own. Where one match decides, that scan can stop early.
 const KEY_ROWS_MAX: usize = 4_096;
 const DECIDING_KEY_ROWS_MAX: usize = 128;
-/// Scans of single left rows that begin at once.
-const SCANS_MAX: usize = 16;
 
 pub(super) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecError> {
     if join.kind == JoinKind::Full {
         return Err(ExecError::Internal("a full join by look-ups".into()));
     }
 
-    let batched = Batched::of(join, scope)?;
+    let batched = Batched::of(join, &join.right, join.residual.as_ref(), scope)?;
+    let by_partition = ByPartition::of(join);
     let meter = scope.run.ctx.profile.as_ref().map(|profile| Meter::new(profile, &join.right));
-    let joiner = Arc::new(Joiner { join: join.clone(), batched, scope: scope.clone(), meter });
+    let joiner = Arc::new(Joiner { join: join.clone(), batched, by_partition, scope: scope.clone(), meter });
     let rows_wanted = scope.rows_wanted.filter(|_| join.looks_up_with_locks());
     scope.node("LookupJoin", rel, &[&join.left], move |inputs| {
         let blocks = Blocks {
@@ -56,110 +54,6 @@ pub(super) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
         });
         blocks.try_flatten().try_filter(|rows| std::future::ready(!rows.is_empty())).boxed()
     })
-}
-
-fn is_decided_by_one(kind: JoinKind) -> bool {
-    matches!(kind, JoinKind::Semi | JoinKind::Anti)
-}
-
-/// The right side as a look-up whose filter is the same for all left rows.
-struct Batched {
-    lookup: Arc<dyn Lookup>,
-    /// The left columns that its spans name.
-    columns: Vec<usize>,
-    /// The rest of the scan's filter and the join's residual, over the left row ++ the row that was found.
-    residual: Option<Scalar>,
-    /// The fewest left rows of a batch. Single locking scans take fewer round trips as long as all of them begin at once.
-    rows_min: usize,
-}
-
-impl Batched {
-    /// Returns `None` unless the right side is an unordered scan that reads all its matches, calls no routine and may lock in batches.
-    fn of(join: &Join, scope: &Scope) -> Result<Option<Batched>, ExecError> {
-        let RelKind::Scan(scan) = &join.right.kind else { return Ok(None) };
-        let (is_locking, is_by_key) = (scan.lock.is_some(), locks_by_key(scan));
-        let is_limited = scan.limit.is_some() || is_locking && is_decided_by_one(join.kind);
-        // Only a scan can wait for a routine.
-        let has_calls = scan.filter.iter().any(planner::calls::suspends);
-        if locks_singly(scan) || is_limited || has_calls || scan.ordered {
-            return Ok(None);
-        }
-
-        let mut scan = scan.clone();
-        let mut conditions = take_conditions_on_pairs(&mut scan, join.left.columns.len());
-        conditions.extend(join.residual.clone());
-        if conditions.is_empty() && is_decided_by_one(join.kind) {
-            scan.limit = Some(Scalar::constant(Datum::Int8(1), TypeId::INT8));
-        }
-
-        // Left columns become further parameters, and columns of enclosing rows become constants.
-        let ctx = &scope.run.ctx;
-        let (mut right, mut columns) = (Rel::new(RelKind::Scan(scan), Vec::new()), Vec::new());
-        for scalar in node_scalars_mut(&mut right) {
-            scalar.transform(&mut |scalar| match *scalar {
-                Scalar::Outer { level: 1, index, ty } => {
-                    *scalar = Scalar::Param { index: ctx.params.len() + columns.len(), ty };
-                    columns.push(index);
-                }
-                Scalar::Outer { level, index, ty } => {
-                    if let Some(value) = scope.outer.get(level - 2).and_then(|row| row.get(index)) {
-                        *scalar = Scalar::Const { value: value.clone(), ty };
-                    }
-                }
-                _ => {}
-            });
-        }
-
-        let RelKind::Scan(scan) = &right.kind else { return Ok(None) };
-        let env =
-            ScanEnv { params: ctx.params.clone(), slots: scope.run.slots.clone(), eval: ctx.eval.clone() };
-        let lookup = ctx.source.lookup(scan, env).map_err(|e| ExecError::Source(e.into()))?;
-        let rows_min = if is_locking && !is_by_key { SCANS_MAX + 1 } else { 1 };
-        Ok(lookup.map(|lookup| Batched {
-            lookup,
-            columns,
-            residual: Scalar::conjunction(conditions),
-            rows_min,
-        }))
-    }
-
-    /// The right rows of the first left rows: those of all lots up to the first that has not found room for all of its own.
-    async fn find(&self, left: &[Row], bounds: LookupBounds) -> Result<Vec<Matches>, ExecError> {
-        let lots = left.len().div_ceil(LOT_ROWS_MAX);
-        let bounds = LookupBounds { bytes_max: bounds.bytes_max / lots, ..bounds };
-        let ask = |lot: &[Row]| {
-            let probes = lot.iter().map(|row| self.columns.iter().map(|at| row[*at].clone()).collect());
-            self.lookup.clone().find(probes.collect(), bounds)
-        };
-        if lots == 1 {
-            return ask(left).await.map_err(|e| ExecError::Source(e.into()));
-        }
-
-        // Each lot runs to its end, since one may be flushing the transaction's writes. If that fails, the first error is the cause.
-        let lots = left.chunks(left.len().div_ceil(lots));
-        let start = |(at, lot)| {
-            AbortOnDropHandle::new(tokio::spawn(runtime::trace::carry(
-                ask(lot).map_ok(move |answer| (at, answer)),
-            )))
-        };
-        let tasks: FuturesUnordered<_> = lots.clone().enumerate().map(start).collect();
-        let mut answers = Vec::new();
-        for ended in tasks.collect::<Vec<_>>().await {
-            let answer = ended.map_err(|e| ExecError::Internal(format!("a look-up has ended: {e}")))?;
-            answers.push(answer.map_err(|e| ExecError::Source(e.into()))?);
-        }
-        answers.sort_unstable_by_key(|(at, _)| *at);
-
-        let mut found = Vec::with_capacity(left.len());
-        for (lot, (_, answer)) in lots.zip(answers) {
-            let is_whole = answer.len() == lot.len();
-            found.extend(answer);
-            if !is_whole {
-                break;
-            }
-        }
-        Ok(found)
-    }
 }
 
 /// Cuts the left rows into blocks.
@@ -220,6 +114,7 @@ impl Blocks {
 struct Joiner {
     join: Join,
     batched: Option<Batched>,
+    by_partition: Option<ByPartition>,
     scope: Scope,
     /// Of the right side, for which each answered left row counts as a run.
     meter: Option<Meter>,
@@ -234,9 +129,6 @@ struct Pending {
 impl Joiner {
     /// The right rows of the first left rows, of one at least.
     async fn find(&self, left: &[Row]) -> Result<Vec<Matches>, ExecError> {
-        let Some(batched) = self.batched.as_ref().filter(|batched| left.len() >= batched.rows_min) else {
-            return Ok(vec![None; left.len()]);
-        };
         let bounds = LookupBounds {
             key_rows_max: if is_decided_by_one(self.join.kind) {
                 DECIDING_KEY_ROWS_MAX
@@ -245,6 +137,14 @@ impl Joiner {
             },
             bytes_max: BLOCK_BYTES_MAX.min(self.scope.run.ctx.memory_limit_bytes / BLOCK_SHARE),
         };
+        // EXPLAIN ANALYZE counts the rows of each partition's scan.
+        if let Some(partitions) = self.by_partition.as_ref().filter(|_| left.len() > SCANS_MAX && self.meter.is_none()) {
+            return partitions.find(&self.join, &self.scope, left, bounds).await;
+        }
+        let Some(batched) = self.batched.as_ref().filter(|batched| left.len() >= batched.rows_min) else {
+            return Ok(vec![None; left.len()]);
+        };
+
         let started = self.meter.as_ref().and_then(Meter::start);
         let found = batched.find(left, bounds).await?;
 
@@ -281,7 +181,7 @@ impl Joiner {
 
     /// Joins rows from the front of `block` until a batch is full or a row needs a scan.
     fn join_found(&self, block: &mut VecDeque<(Row, Matches)>) -> RowStream {
-        let residual = self.batched.as_ref().and_then(|batched| batched.residual.as_ref());
+        let residual = self.batched.as_ref().map_or(&self.join.residual, |batched| &batched.residual).as_ref();
         let mut out = Vec::new();
         let joined = self.scope.with_env(|env| -> Result<(), ExecError> {
             while out.len() < BATCH_ROWS

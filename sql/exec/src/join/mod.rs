@@ -17,6 +17,8 @@ mod parts;
 mod hash;
 mod merge;
 mod interval;
+mod batched;
+mod by_partition;
 mod lookup;
 mod led;
 mod not_in;
