@@ -202,6 +202,16 @@ pub(super) fn typed_literals(
     binder.literal_notes.unwrap_or_default().types
 }
 
+/// Parts of the names of all functions and operators that map the case of letters, or match a regular expression.
+const LETTER_WORDS: [&str; 9] =
+    ["upper", "lower", "initcap", "casefold", "ilike", "~", "regexp_", "similar", "substring"];
+
+/// Whether a stored text may call a routine, or ask which characters are letters.
+pub(super) fn takes_collation(sql: &str) -> bool {
+    let text = sql.to_ascii_lowercase();
+    catalog::routine_copies::marked(sql).next().is_some() || LETTER_WORDS.iter().any(|word| text.contains(word))
+}
+
 /// Whether an expression could give other results without the mark of `catalog::strict`, also after a column or a function has changed.
 fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool {
     let has_parts = |operand: &Scalar| {
@@ -210,7 +220,7 @@ fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool
     };
     let reads_parts = |bound: &Scalar| bound.any(&mut |part| part.children().into_iter().any(has_parts));
 
-    super::collate::index::takes_collation(sql)
+    takes_collation(sql)
         || datum::functions::superseded::may_be_called_by(sql)
         || matches!(Binder::keeping_calls(view).bind_at(sql, site), Ok(Some((bound, _))) if reads_parts(&bound))
 }

@@ -3,6 +3,7 @@
 use super::{Derived, Purpose, indeterminate, keyed_value, sort_key};
 use crate::bind::Binder;
 use crate::bind::index::{Place, bind_with};
+use crate::bind::literals::takes_collation;
 use crate::bind::same::same;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::parse_expr;
@@ -10,15 +11,11 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::collation::SortKeys;
 use catalog::index::IndexExpression;
-use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor, routine_copies, strict};
+use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor, strict};
 use datum::collation::{self, KEYS_VERSION, Order};
 use datum::functions::superseded;
 use datum::operator_class::OperatorClass;
 use datum::{DatumError, Operator, TypeId};
-
-/// Parts of the names of all functions and operators that map the case of letters, or match a regular expression.
-const LETTER_WORDS: [&str; 9] =
-    ["upper", "lower", "initcap", "casefold", "ilike", "~", "regexp_", "similar", "substring"];
 
 /// What an index is for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,12 +59,6 @@ pub fn collation_of(
         }
         (_, named, _) => Ok(Some(named)),
     }
-}
-
-/// Whether a stored text may call a routine, or ask which characters are letters.
-pub(in crate::bind) fn takes_collation(sql: &str) -> bool {
-    let text = sql.to_ascii_lowercase();
-    routine_copies::marked(sql).next().is_some() || LETTER_WORDS.iter().any(|word| text.contains(word))
 }
 
 /// Whether a key of an earlier release may have other values than a strict one would (`catalog::strict`).
