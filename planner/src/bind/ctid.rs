@@ -153,7 +153,7 @@ impl Binder<'_> {
     pub(super) fn ctid(&mut self, table: &ScopeTable, at: usize) -> Result<Option<Scalar>> {
         let Some(stored) = self.keyed_table(table) else { return Ok(None) };
         let row = self.ctid_of_row(table, &stored, at)?;
-        let Some(stamp) = self.stamp(table, &stored) else { return Ok(Some(row)) };
+        let stamp = self.stamp(table, &stored).unwrap_or(Scalar::null(TypeId::INT8));
         let (args, ty) = (vec![row, stamp], TypeId::TID.plain());
         Ok(Some(Scalar::Call { function: &OF_VERSION, args, spread: false, ty }))
     }

@@ -209,7 +209,8 @@ const LETTER_WORDS: [&str; 9] =
 /// Whether a stored text may call a routine, or ask which characters are letters.
 pub(super) fn takes_collation(sql: &str) -> bool {
     let text = sql.to_ascii_lowercase();
-    catalog::routine_copies::marked(sql).next().is_some() || LETTER_WORDS.iter().any(|word| text.contains(word))
+    catalog::routine_copies::marked(sql).next().is_some()
+        || LETTER_WORDS.iter().any(|word| text.contains(word))
 }
 
 /// Whether an expression could give other results without the mark of `catalog::strict`, also after a column or a function has changed.

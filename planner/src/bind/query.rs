@@ -356,7 +356,7 @@ impl Binder<'_> {
 
     /// FOR UPDATE and its weaker forms: locks the rows of this query's tables. Returns the step that must follow the query's sort,
     /// unless the scans can do without one.
-    pub(super) fn lock(&mut self, rel: &mut Rel, q: &Query) -> Result<Option<LockStep>> {
+    pub(super) fn lock(&mut self, rel: &mut Rel, q: &Query, from: &[TableExpr]) -> Result<Option<LockStep>> {
         let is_limited = q.limit.is_some();
         let may_pass_rows = is_limited && (!q.order_by.is_empty() || q.offset.is_some());
         let has_step = may_pass_rows || !crate::rules::is_filtered_scan(rel);
@@ -379,7 +379,8 @@ impl Binder<'_> {
             let mut found = Vec::new();
             self.lock_scans(rel, lock, &names, &mut found)?;
             for n in &c.of {
-                if !found.contains(&n.name) {
+                // A subquery may have no table to lock.
+                if !found.contains(&n.name) && !from.iter().any(|item| has_subquery(item, &n.name)) {
                     let what = format!(
                         "relation \"{}\" in {} clause not found in FROM clause",
                         n.name,
@@ -444,6 +445,14 @@ impl Binder<'_> {
             }
         }
         Ok(())
+    }
+}
+
+fn has_subquery(item: &TableExpr, name: &str) -> bool {
+    match item {
+        TableExpr::Subquery { alias, .. } => alias.as_ref().is_some_and(|alias| alias.name == name),
+        TableExpr::Join { left, right, .. } => has_subquery(left, name) || has_subquery(right, name),
+        _ => false,
     }
 }
 

@@ -185,7 +185,7 @@ impl Binder<'_> {
         let mut lock_step = None;
         if let Some(first) = q.locks.first() {
             check_lockable(s, first, is_grouped)?;
-            lock_step = self.lock(&mut rel, q)?;
+            lock_step = self.lock(&mut rel, q, &s.from)?;
         }
 
         rel = self.distinct_and_sort(rel, s, &output)?;

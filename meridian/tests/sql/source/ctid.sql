@@ -80,3 +80,9 @@ INSERT INTO bills SELECT g, 0 FROM generate_series(1, 6) g; INSERT INTO split_bi
 CREATE FUNCTION pay(t text) RETURNS text LANGUAGE plpgsql AS $$ DECLARE c refcursor := 'c'; r record; seen text := ''; BEGIN OPEN c FOR EXECUTE format('SELECT * FROM %s ORDER BY id FOR UPDATE', t); LOOP FETCH c INTO r; EXIT WHEN NOT FOUND; seen := seen || r.id; IF r.id = 1 THEN EXECUTE format('DELETE FROM %1$s WHERE id = 2; UPDATE %1$s SET n = 5 WHERE id = 3', t); BEGIN EXECUTE format('DELETE FROM %s WHERE id = 4', t); RAISE 'undone'; EXCEPTION WHEN raise_exception THEN END; ELSIF r.id = 5 THEN EXECUTE format('DELETE FROM %1$s WHERE id = 5; INSERT INTO %1$s VALUES (5, 100)', t); END IF; EXECUTE format('UPDATE %1$s SET n = n + 1 WHERE CURRENT OF c; UPDATE %1$s SET n = n + 1 WHERE CURRENT OF c', t); END LOOP; CLOSE c; RETURN seen; END $$
 SELECT t, pay(t) FROM unnest('{bills,split_bills,keyed_bills,old_bills}'::text[]) t
 SELECT id, n, count(*) FROM (TABLE bills UNION ALL TABLE split_bills UNION ALL TABLE keyed_bills UNION ALL TABLE old_bills) every GROUP BY 1, 2
+CREATE VIEW old_places AS SELECT ctid AS place FROM old_bills
+SELECT pg_get_viewdef('old_places') LIKE '%old_bills.ctid AS place%'
+SELECT x, id FROM (SELECT 1 AS x) one, bills WHERE id = x FOR UPDATE OF one, bills
+-- Enough rows are locked in batches, partition by partition.
+INSERT INTO split_bills SELECT g, g FROM generate_series(10, 99) g; INSERT INTO older_bills SELECT g, g FROM generate_series(10, 99) g; INSERT INTO old_bills VALUES (10, 10), (11, 11)
+WITH s AS (UPDATE split_bills b SET n = n + g FROM generate_series(1, 80) g WHERE b.n = g RETURNING n), o AS (UPDATE old_bills b SET n = n + g FROM generate_series(1, 80) g WHERE b.n = g RETURNING n) SELECT count(*), sum(n) FROM s UNION ALL SELECT count(*), sum(n) FROM o

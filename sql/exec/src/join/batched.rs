@@ -33,7 +33,12 @@ pub(super) struct Batched {
 
 impl Batched {
     /// Returns `None` unless the right side is an unordered scan that reads all its matches, calls no routine and may lock in batches.
-    pub fn of(join: &Join, right: &Rel, residual: Option<&Scalar>, scope: &Scope) -> Result<Option<Batched>, ExecError> {
+    pub fn of(
+        join: &Join,
+        right: &Rel,
+        residual: Option<&Scalar>,
+        scope: &Scope,
+    ) -> Result<Option<Batched>, ExecError> {
         let RelKind::Scan(scan) = &right.kind else { return Ok(None) };
         let (is_locking, is_by_key) = (scan.lock.is_some(), locks_by_key(scan));
         let is_limited = scan.limit.is_some() || is_locking && is_decided_by_one(join.kind);

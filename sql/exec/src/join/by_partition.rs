@@ -29,7 +29,9 @@ fn branches(right: &Rel) -> &[Rel] {
 fn parts(branch: &Rel) -> Option<(&Rel, &[Scalar])> {
     let RelKind::Project { input, exprs } = &branch.kind else { return None };
     let is_plain = |expr: &Scalar| {
-        !is_volatile(expr) && !planner::calls::suspends(expr) && !expr.any(&mut |part| matches!(part, Scalar::Outer { .. }))
+        !is_volatile(expr)
+            && !planner::calls::suspends(expr)
+            && !expr.any(&mut |part| matches!(part, Scalar::Outer { .. }))
     };
     (matches!(input.kind, RelKind::Scan(_)) && exprs.iter().all(is_plain)).then_some((input, exprs))
 }
@@ -47,15 +49,24 @@ impl ByPartition {
     pub fn of(join: &Join) -> Option<ByPartition> {
         let is_ordered = matches!(&join.right.kind, RelKind::Append(append) if !matches!(append.order, AppendOrder::Forward));
         let all = branches(&join.right);
-        let is_fit = !is_ordered && !is_decided_by_one(join.kind) && all.iter().all(|branch| parts(branch).is_some());
+        let is_fit =
+            !is_ordered && !is_decided_by_one(join.kind) && all.iter().all(|branch| parts(branch).is_some());
         is_fit.then(|| ByPartition { lookups: all.iter().map(|_| OnceLock::new()).collect() })
     }
 
     /// The right rows of each left row, before the join's residual.
-    pub async fn find(&self, join: &Join, scope: &Scope, left: &[Row], bounds: LookupBounds) -> Result<Vec<Matches>, ExecError> {
+    pub async fn find(
+        &self,
+        join: &Join,
+        scope: &Scope,
+        left: &[Row],
+        bounds: LookupBounds,
+    ) -> Result<Vec<Matches>, ExecError> {
         let mut askers: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
         for (at, row) in left.iter().enumerate() {
-            branches_for(&join.right, scope, row).into_iter().for_each(|branch| askers.entry(branch).or_default().push(at));
+            branches_for(&join.right, scope, row)
+                .into_iter()
+                .for_each(|branch| askers.entry(branch).or_default().push(at));
         }
 
         let bounds = LookupBounds { bytes_max: bounds.bytes_max / askers.len().max(1), ..bounds };
@@ -99,11 +110,16 @@ impl ByPartition {
                     {
                         continue;
                     }
-                    rows.push(exprs.iter().map(|expr| eval_in(expr, right, env)).collect::<Result<Row, _>>()?);
+                    rows.push(
+                        exprs.iter().map(|expr| eval_in(expr, right, env)).collect::<Result<Row, _>>()?,
+                    );
                 }
                 Ok::<_, ExecError>(rows)
             };
-            left.iter().zip(answers).map(|(left, found)| found.map(|found| passing(left, &found)).transpose()).collect()
+            left.iter()
+                .zip(answers)
+                .map(|(left, found)| found.map(|found| passing(left, &found)).transpose())
+                .collect()
         })
     }
 }

@@ -138,7 +138,9 @@ impl Joiner {
             bytes_max: BLOCK_BYTES_MAX.min(self.scope.run.ctx.memory_limit_bytes / BLOCK_SHARE),
         };
         // EXPLAIN ANALYZE counts the rows of each partition's scan.
-        if let Some(partitions) = self.by_partition.as_ref().filter(|_| left.len() > SCANS_MAX && self.meter.is_none()) {
+        if let Some(partitions) =
+            self.by_partition.as_ref().filter(|_| left.len() > SCANS_MAX && self.meter.is_none())
+        {
             return partitions.find(&self.join, &self.scope, left, bounds).await;
         }
         let Some(batched) = self.batched.as_ref().filter(|batched| left.len() >= batched.rows_min) else {
@@ -181,7 +183,8 @@ impl Joiner {
 
     /// Joins rows from the front of `block` until a batch is full or a row needs a scan.
     fn join_found(&self, block: &mut VecDeque<(Row, Matches)>) -> RowStream {
-        let residual = self.batched.as_ref().map_or(&self.join.residual, |batched| &batched.residual).as_ref();
+        let residual =
+            self.batched.as_ref().map_or(&self.join.residual, |batched| &batched.residual).as_ref();
         let mut out = Vec::new();
         let joined = self.scope.with_env(|env| -> Result<(), ExecError> {
             while out.len() < BATCH_ROWS
