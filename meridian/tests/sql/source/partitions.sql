@@ -215,3 +215,15 @@ create table keyed1 partition of keyed for values in (1)
 select d.deptype, d.refclassid::regclass::text from pg_depend d join pg_constraint c on c.oid = d.objid where d.classid = 'pg_constraint'::regclass and c.conname = 'keyed1_pkey' order by 1
 grant select (tableoid) on keyed to public
 select attname, attnum, attacl::text like '{=r/%' from pg_attribute where attrelid = 'keyed'::regclass and attacl is not null
+-- An index that lacks the partitions of its table does not stand for the new parent's.
+create table halves (a int) partition by range (a)
+create unique index halves_a on halves (a)
+create table half (a int) partition by range (a)
+create table quarter partition of half for values from (0) to (10)
+create unique index half_only on only half (a)
+alter table halves attach partition half for values from (0) to (20)
+select indisvalid from pg_index where indexrelid = 'halves_a'::regclass
+insert into halves values (1), (1)
+-- The lock of a view reaches the partitions.
+create view halves_seen as select * from halves
+do $$ begin lock halves_seen; assert exists (select from pg_locks where relation = 'quarter'::regclass and mode = 'AccessExclusiveLock'); end $$

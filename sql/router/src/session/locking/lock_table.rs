@@ -6,8 +6,9 @@ use catalog::Feature;
 use catalog::locks::{LockMode, LockTag};
 use datum::functions::advisory::{Patience, Scope};
 use planner::bind::views::locked_below;
+use planner::partitions::descendants;
 use planner::parse::ddl::ObjectName;
-use planner::{CatalogView, Relation};
+use planner::{CatalogView, Relation, TableRef};
 use schema::Use;
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
@@ -18,6 +19,17 @@ use tables::snapshot::CatalogSnapshot;
 fn uses_of(table_id: u32, mode: LockMode) -> Vec<Use> {
     let write = mode.covers(LockMode::RowExclusive).then_some(Use::write(table_id));
     [Use::read(table_id)].into_iter().chain(write).collect()
+}
+
+/// The relations that a view reads, and the partitions and children of these or of a table.
+fn relations_below(named: &TableRef, catalog: &SessionCatalog) -> Vec<TableRef> {
+    let mut below = descendants(named, catalog);
+    for (_, source) in locked_below(named, catalog) {
+        let children = descendants(&source, catalog);
+        below.push(source);
+        below.extend(children);
+    }
+    below
 }
 
 impl Session {
@@ -46,18 +58,10 @@ impl Session {
                         .with_detail("This operation is not supported for materialized views."));
                 }
                 Some(Relation::Table(table)) if name.only => (table, Vec::new()),
-                Some(Relation::Table(table)) => {
-                    let below = planner::partitions::descendants(&table, catalog)
-                        .into_iter()
-                        .map(|partition| (None, partition))
-                        .collect();
+                Some(Relation::Table(table) | Relation::View(table)) => {
+                    let below = relations_below(&table, catalog);
                     catalog.snapshot.check_answered()?;
                     (table, below)
-                }
-                Some(Relation::View(view)) => {
-                    let below = locked_below(&view, catalog);
-                    catalog.snapshot.check_answered()?;
-                    (view, below)
                 }
                 Some(Relation::Virtual(_)) if mode == LockMode::AccessShare => continue,
                 _ => {
@@ -68,7 +72,7 @@ impl Session {
             };
 
             let mut wanted = vec![(named.id, name.to_string())];
-            wanted.extend(below.into_iter().map(|(_, table)| (table.id, table.descriptor.name.clone())));
+            wanted.extend(below.into_iter().map(|table| (table.id, table.descriptor.name.clone())));
             for (id, shown) in wanted {
                 if !self.lock_table(catalog, id, mode, patience).await? {
                     let text = format!("could not obtain lock on relation \"{shown}\"");

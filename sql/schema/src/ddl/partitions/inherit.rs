@@ -138,7 +138,9 @@ async fn add_index(
         let is_taken = own
             .inherited_from(index.oid)
             .is_some_and(|oid| parent.all_indexes().any(|above| above.oid == oid));
-        index.is_named() && index.is_public() && !is_taken && (index.constraint || !wanted.constraint)
+        // An index that was created ON ONLY the table would leave the rows of its partitions out.
+        let is_valid = index.is_public() && edit.snapshot().is_on_all_partitions(&own, index);
+        index.is_named() && is_valid && !is_taken && (index.constraint || !wanted.constraint)
     };
     if let Some(found) =
         own.all_indexes().filter(is_free).find(|index| is_alike(edit, (parent, wanted), (&own, index)))
