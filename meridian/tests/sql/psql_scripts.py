@@ -6,7 +6,7 @@ MARK = "@@%d@@"
 TOKEN = re.compile(
     r"--[^\n]*|/\*.*?\*/|[eE]'(?:[^'\\]|\\.|'')*'|'(?:[^']|'')*'|\"[^\"]*\"|(\$\w*\$).*?\1|\\;|\\[^\n]*|\w+|.", re.S
 )
-COPY_IN = re.compile(r"\bcopy\b[^;]*?\bfrom\s+stdin\b", re.I)
+COPY_IN = re.compile(r"\bcopy\b[^;]*?\bfrom\s+std(?:in|out)\b", re.I)
 END_OF_DATA = re.compile(r"^\\\.$", re.M)
 
 
