@@ -53,4 +53,4 @@ pub mod update_runner;
 pub mod publications;
 
 pub use error::{SqlError, SqlResult, SqlState};
-pub use session_catalog::{ALL_EXTENSIONS, SessionCatalog, SettingRow, VirtualCatalog};
+pub use session_catalog::{ALL_EXTENSIONS, SessionCatalog, SettingRow, VIRTUAL_SCHEMAS, VirtualCatalog};

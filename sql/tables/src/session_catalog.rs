@@ -27,6 +27,10 @@ use std::sync::{Arc, Weak};
 #[async_trait]
 pub trait VirtualCatalog: Send + Sync {
     fn find(&self, version: PostgresVersion, schema: &str, name: &str) -> Option<VirtualTable>;
+    /// Whether every role may read a virtual table.
+    fn is_public(&self, _: PostgresVersion, _: &VirtualTable) -> bool {
+        false
+    }
     fn row_types(&self, _: PostgresVersion) -> datum::catalog_types::SystemRows {
         |_| None
     }
@@ -123,7 +127,7 @@ pub struct SettingRow {
 pub const ALL_EXTENSIONS: &str = "$extensions";
 
 /// Schemas that every database has.
-const VIRTUAL_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", "meridian_catalog"];
+pub const VIRTUAL_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", "meridian_catalog"];
 
 impl SessionCatalog {
     /// The regions besides the gateway's that a read of all of a table asks.

@@ -184,6 +184,10 @@ impl VirtualCatalog for Virtuals {
     fn find(&self, version: PostgresVersion, schema: &str, name: &str) -> Option<VirtualTable> {
         definition::find(version, schema, name).map(|d| d.table.clone())
     }
+    fn is_public(&self, version: PostgresVersion, table: &VirtualTable) -> bool {
+        let found = definition::find(version, &table.schema, &table.name);
+        found.is_some_and(|own| matches!(own.audience, definition::Audience::All))
+    }
     fn row_types(&self, version: PostgresVersion) -> datum::catalog_types::SystemRows {
         match version {
             PostgresVersion::V15 => {

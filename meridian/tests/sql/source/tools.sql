@@ -85,3 +85,6 @@ SELECT typname, typtype, typcategory, typelem::regtype FROM pg_type WHERE typnam
 DROP EXTENSION "uuid-ossp"
 DROP SCHEMA market CASCADE
 DROP ROLE market_clerk
+-- Monitoring tools ask for privileges that every role has.
+GRANT SELECT ON pg_stat_database, pg_catalog.pg_stat_activity TO PUBLIC;
+GRANT USAGE ON SCHEMA information_schema, pg_catalog TO PUBLIC;

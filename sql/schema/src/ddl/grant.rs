@@ -6,10 +6,12 @@ use super::usage_grants;
 use crate::editor::{Editor, undefined_table};
 use catalog::rights::{self, Acl, AclError, Dependents, Held, PUBLIC};
 use catalog::{Feature, descriptor::privilege};
-use planner::parse::ddl::{GrantObject, Privilege};
+use planner::parse::ddl::{GrantObject, ObjectName, Privilege};
+use planner::{CatalogView, Relation};
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
+use tables::{SessionCatalog, VIRTUAL_SCHEMAS};
 
 /// The objects meant.
 fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<u32>> {
@@ -129,6 +131,54 @@ pub enum Change {
     RevokeOption(Dependents),
 }
 
+/// A system catalog, a system view or one of their schemas. Their privileges are fixed.
+struct SystemObject {
+    name: String,
+    /// The privileges of PUBLIC.
+    public_bits: u32,
+}
+
+impl SystemObject {
+    /// Accepts a statement after which every role may do what it could before. Monitoring tools ask for such grants.
+    fn check_unchanged(&self, privileges: &[Privilege], grantees: &[u32], change: Change) -> SqlResult<()> {
+        let is_unchanged = match change {
+            Change::Grant => privileges.iter().all(|own| own.bits & !self.public_bits == 0),
+            Change::GrantWithOption => false,
+            Change::Revoke(_) | Change::RevokeOption(_) => {
+                self.public_bits == 0 || !grantees.contains(&PUBLIC)
+            }
+        };
+        if is_unchanged {
+            return Ok(());
+        }
+        Err(SqlError::unsupported(format!("cannot change the privileges on system object \"{}\"", self.name))
+            .with_hint("Grant pg_monitor or pg_read_all_data, or privileges on a view of your own."))
+    }
+}
+
+/// Separates the system objects that a statement names from the others.
+fn split_off_system_objects(catalog: &SessionCatalog, on: &GrantObject) -> (GrantObject, Vec<SystemObject>) {
+    let mut stored = on.clone();
+    let mut system = Vec::new();
+    match &mut stored {
+        GrantObject::Tables(names) => names.retain(|name: &ObjectName| {
+            let Some(Relation::Virtual(table)) = catalog.relation(name.schema.as_deref(), &name.name) else {
+                return true;
+            };
+            let is_public = catalog.virtuals.is_public(catalog.postgres_version(), &table);
+            let public_bits = if is_public { privilege::SELECT } else { 0 };
+            system.push(SystemObject { name: name.name.clone(), public_bits });
+            false
+        }),
+        GrantObject::Schemas(names) => {
+            let found = names.extract_if(.., |name| VIRTUAL_SCHEMAS.contains(&name.as_str()));
+            system.extend(found.map(|name| SystemObject { name, public_bits: privilege::USAGE }));
+        }
+        _ => {}
+    }
+    (stored, system)
+}
+
 /// Grants or revokes as many of `privileges` as the current role has grant options for.
 pub async fn change(
     edit: &mut Editor<'_>,
@@ -139,8 +189,12 @@ pub async fn change(
 ) -> SqlResult<()> {
     let kept = existing(edit, privileges);
     let privileges = kept.as_slice();
-    let targets = targets(edit, on)?;
+    let (stored, system_objects) = split_off_system_objects(&edit.catalog, on);
+    let targets = targets(edit, &stored)?;
     let grantees = grantees(edit, roles)?;
+    for object in system_objects {
+        object.check_unchanged(privileges, &grantees, change)?;
+    }
     for id in targets {
         change_one(edit, id, privileges, &grantees, change).await?;
     }
