@@ -60,6 +60,8 @@ pub const TABLE_ROUTER_MAIL: u32 = 64;
 
 /// The first id that a user object gets, as in PostgreSQL: below it lie the OIDs of computed tables. It is the table number in keys, too.
 pub const FIRST_USER_ID: u32 = datum::types::FIRST_CATALOG_TYPE;
+/// The types and functions of extensions and of users have OIDs from here on.
+pub const USER_OID_MIN: u32 = 12_000;
 /// OID of the schemas that every database has, as PostgreSQL numbers them.
 pub const PG_CATALOG_OID: u32 = 11;
 pub const INFORMATION_SCHEMA_OID: u32 = 13_000;

@@ -42,7 +42,8 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
             .filter(|_| !is_filled(column))
             .map(|sql| catalog.qualify_functions(sql));
         let default_sql = super::defaults::shown(catalog, column).map(|sql| catalog.qualify_functions(&sql));
-        let column = ColumnDescriptor { generated_sql, default_sql, ..column.clone() };
+        let is_virtual = super::relations::shows_as_virtual(table, column);
+        let column = ColumnDescriptor { generated_sql, default_sql, is_virtual, ..column.clone() };
         elements.push(column_definition(&column, serial, sequence));
     }
     for key in relations::key_constraints(table).filter(|i| i.is_public()) {

@@ -150,12 +150,26 @@ pub fn identity(catalog: &SessionCatalog, table: &TableDescriptor, column: &Colu
 }
 
 /// `pg_attribute.attgenerated`.
-pub fn generated(column: &ColumnDescriptor) -> u8 {
+fn generated(catalog: &SessionCatalog, table: &TableDescriptor, column: &ColumnDescriptor) -> u8 {
     match column.generated_sql {
         None => 0,
-        Some(_) if column.is_virtual => b'v',
+        Some(_) if shows_as_virtual(table, column) && catalog.postgres_version().is_18() => b'v',
         Some(_) => b's',
     }
+}
+
+/// Release 0.10 put no restrictions on virtual columns. One that breaks them shows as STORED, so that its dump loads.
+pub(super) fn shows_as_virtual(table: &TableDescriptor, column: &ColumnDescriptor) -> bool {
+    let Some(sql) = column.generated_sql.as_ref().filter(|_| column.was_declared_virtual) else {
+        return column.is_virtual;
+    };
+    let is_key = table.all_indexes().any(|index| index.holds_column(column.id))
+        || table.foreign_keys.iter().any(|key| key.column_ids.contains(&column.id));
+    let uses_own_objects = column.domain_oid != 0
+        || column.type_oid >= reserved::USER_OID_MIN
+        || datum::types::marked(sql).next().is_some()
+        || catalog::routine_copies::marked(sql).next().is_some();
+    !is_key && !uses_own_objects
 }
 
 /// As in PostgreSQL, an identity column shows no default, and DEFAULT NULL is none unless the type has a modifier.
@@ -212,7 +226,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 has_default: has_default(c) || c.generated_sql.is_some(),
                 origin: inheritance::origin(catalog, t, Part::Column(&c.name)),
                 identity: identity(catalog, t, c),
-                generated: generated(c),
+                generated: generated(catalog, t, c),
                 collation: c.collation_id,
                 access_list: print::column_access_list(&catalog.snapshot, t, c.id),
                 storage: t.column_storage(c.id).cloned().unwrap_or_default(),

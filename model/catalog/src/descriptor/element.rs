@@ -66,10 +66,11 @@ pub struct ColumnDescriptor {
     #[prost(string, optional, tag = "12")]
     pub generated_sql: Option<String>,
     /// The generated column is NULL in all stored rows, and the binder puts its expression in its place.
-    ///
-    /// Release 0.10 stored the values of such columns, and marked them under tag 1818. They count as STORED.
     #[prost(bool, tag = "1819")]
     pub is_virtual: bool,
+    /// The generated column was declared VIRTUAL under release 0.10. It is stored, and only the catalog tells the difference.
+    #[prost(bool, tag = "1818")]
+    pub was_declared_virtual: bool,
     #[prost(enumeration = "Direction", tag = "150")]
     pub direction: i32,
 }

@@ -4,15 +4,13 @@
 //! NULL, so none of them may use it. Its expression runs with its reader's privileges, so it may use only built-in functions and types.
 
 use super::edit::Editor;
+use catalog::reserved::USER_OID_MIN;
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, IndexDescriptor, TableDescriptor, routine_copies};
 use datum::SqlType;
 use planner::Scalar;
 use planner::bind::conversion::assigned_value;
 use tables::error::{SqlError, SqlResult};
-
-/// The types and functions of extensions and of users have OIDs from here on.
-const USER_OID_MIN: u32 = 12_000;
 
 /// Checks a table that is about to be written.
 ///
