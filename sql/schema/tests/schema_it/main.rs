@@ -20,6 +20,7 @@ mod story;
 mod seeds;
 mod check_table;
 mod deferrable;
+mod strict_definitions;
 mod two_changes;
 mod large_values;
 mod leases;
