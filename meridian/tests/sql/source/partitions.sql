@@ -227,3 +227,5 @@ insert into halves values (1), (1)
 -- The lock of a view reaches the partitions.
 create view halves_seen as select * from halves
 do $$ begin lock halves_seen; assert exists (select from pg_locks where relation = 'quarter'::regclass and mode = 'AccessExclusiveLock'); end $$
+-- Each temporary partition has its own ON COMMIT.
+begin; create temp table brief (a int) partition by list (a) on commit delete rows; create temp table brief1 partition of brief for values in (1); create temp table brief2 partition of brief for values in (2) on commit delete rows; insert into brief values (1), (2); commit; do $$ begin assert array(select a from brief) = '{1}'; end $$; drop table brief

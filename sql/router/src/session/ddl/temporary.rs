@@ -52,8 +52,10 @@ impl Session {
 
     /// After a schema change that has had an effect: remembers a new table that a commit empties or drops.
     pub(crate) async fn note_on_commit(&mut self, ddl: &Ddl) -> SqlResult<()> {
-        if let Ddl::CreateTable(CreateTable { name, on_commit, .. }) = ddl
+        if let Ddl::CreateTable(CreateTable { name, on_commit, partitioning, .. }) = ddl
             && *on_commit != OnCommit::PreserveRows
+            // A partitioned table has no rows of its own, and each partition has its own ON COMMIT.
+            && (*on_commit == OnCommit::Drop || partitioning.by.is_none())
         {
             let made = Box::pin(self.load_catalog(None)).await?.find_relation(name)?;
             let ids = if *on_commit == OnCommit::Drop {
