@@ -23,7 +23,6 @@ import argparse, collections, os, pathlib, re, time
 import measure, psql_scripts
 
 OPTIONS = ["-v", "VERBOSITY=verbose", "-v", "SHOW_CONTEXT=never"]
-TIME_LIMIT = psql_scripts.Statement("SET statement_timeout = '30s';")
 
 
 def fresh(url, setup, statements):
@@ -31,7 +30,7 @@ def fresh(url, setup, statements):
     with psql_scripts.database(url, f"compare_{os.getpid()}") as own:
         psql_scripts.run(own, setup, OPTIONS)
         start = time.monotonic()
-        out, last = psql_scripts.run(own, [TIME_LIMIT, *statements], OPTIONS)
+        out, last = psql_scripts.run(own, [psql_scripts.TIME_LIMIT, *statements], OPTIONS)
         return out[1:], last, time.monotonic() - start
 
 

@@ -16,6 +16,7 @@ LEFT_OUT = {
     "C": rf"\blanguage (c|internal)\b|\bstype ?= ?internal\b|{DEFINES}(operator (class|family)|text search (parser|template))\b",
     "event triggers": rf"{DEFINES}event trigger\b",
     "rules": rf"{DEFINES}rule\b",
+    "writes to catalogs": r"^(update|delete from|merge into) pg_",
     "large objects": r"\blo(_\w+|read|write) ?\(|\blarge object\b|\bpg_largeobject|\blo_compat_privileges\b|^\\lo_",
     # Columns are often called `path` or `line`, so these two count only where a type stands.
     "geometry": r"\b(lseg|box|circle|polygon)\b|::(path|line)\b|^create (temp )?table .*\w (path|line) ?[,)]",
@@ -80,7 +81,7 @@ def setup_of(file, statements):
 def answers(url, setup, statements):
     with psql_scripts.database(url, DATABASE) as own:
         psql_scripts.run(own, setup, OPTIONS)
-        return psql_scripts.run(own, statements, OPTIONS)[0]
+        return psql_scripts.run(own, [psql_scripts.TIME_LIMIT, *statements], OPTIONS)[0][1:]
 
 
 def cached_answers(url, setup, statements, cache):

@@ -21,6 +21,10 @@ class Statement(typing.NamedTuple):
         return words(self.text)
 
 
+# A slow statement counts as a difference, and does not cost the script the answers after it.
+TIME_LIMIT = Statement("SET statement_timeout = '30s';")
+
+
 @functools.cache
 def words(text):
     """The text in lower case and on one line, without comments, and with nothing in its strings."""
