@@ -72,10 +72,20 @@ impl Footprint {
         at.locks.insert(span);
     }
 
-    /// As `lock`, for a statement's locks that are no intents.
-    pub fn lock_rows(&mut self, span: Span, strength: LockStrength) {
-        self.upgrades.note(&span, strength, self.layers.as_ref().map_or(0, LockLayers::newest));
+    /// As `lock`, for a statement's locks that are no intents. `layer`: as `View::lock_layer`.
+    pub fn lock_rows(&mut self, span: Span, strength: LockStrength, layer: Option<u64>) {
+        let newest = self.newest_layer();
+        let layer = layer.unwrap_or(newest);
+        self.upgrades.note(&span, strength, layer);
+        if let Some(layers) = self.layers.as_mut().filter(|_| layer < newest) {
+            layers.lock_in(layer, span.clone());
+        }
         self.lock(span, false);
+    }
+
+    /// The number of the newest savepoint so far, or 0.
+    pub fn newest_layer(&self) -> u64 {
+        self.layers.as_ref().map_or(0, LockLayers::newest)
     }
 
     /// Forgets a domicile whose first request, for `span`, has locked nothing. It stays if another request has gone there meanwhile.

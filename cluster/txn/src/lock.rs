@@ -124,7 +124,7 @@ impl Coordinator {
         strength: LockStrength,
         page_rows: u64,
     ) -> Result<(), TxnError> {
-        self.state.lock().footprint.lock_rows(span.clone(), strength);
+        self.state.lock().footprint.lock_rows(span.clone(), strength, None);
         let mut rest = Some(span);
         for _ in 0..PAGES_AHEAD_MAX {
             let Some(span) = rest else { break };

@@ -537,7 +537,7 @@ impl Coordinator {
     ) -> Result<Header, TxnError> {
         state.usable()?;
         for request in requests.iter().filter(|request| request.is_write()) {
-            state.footprint.lock_rows(request.span(), strength_of(request));
+            state.footprint.lock_rows(request.span(), strength_of(request), view.lock_layer);
         }
         self.check_start(state)?;
 

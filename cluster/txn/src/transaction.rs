@@ -48,8 +48,13 @@ impl Transaction {
     /// A handle whose reads see what was written until now, and nothing later. No restart of a statement forgets them. It must
     /// not be used after a rollback to a savepoint from before this call.
     pub fn cursor(&self) -> Transaction {
-        let sequence = self.inner.state.lock().sequences.last();
-        self.with_view(sequence, Owner::Nobody)
+        let (sequence, layer) = {
+            let state = self.inner.state.lock();
+            (state.sequences.last(), state.footprint.newest_layer())
+        };
+        let mut cursor = self.with_view(sequence, Owner::Nobody);
+        cursor.view.lock_layer = Some(layer);
+        cursor
     }
 
     /// A handle of the same statement whose reads see all that was written until now. Other handles go on seeing what they did.
@@ -61,16 +66,18 @@ impl Transaction {
     /// The handle with which the current statement begins to read a cursor: a restart of this statement forgets its reads, that
     /// of a later one does not. `declared` comes from `cursor`; a cursor that is older than this transaction sees none of its writes.
     pub fn open_cursor(&self, declared: Option<&Transaction>) -> Transaction {
-        let sequence =
-            declared.filter(|cursor| cursor.id() == self.id()).and_then(|cursor| cursor.view.sequence);
+        let declared = declared.filter(|cursor| cursor.id() == self.id()).map(|cursor| cursor.view);
+        let sequence = declared.and_then(|view| view.sequence);
         let statement = self.inner.state.lock().statement;
-        self.with_view(sequence.unwrap_or(0), Owner::Statement(statement))
+        let mut cursor = self.with_view(sequence.unwrap_or(0), Owner::Statement(statement));
+        cursor.view.lock_layer = declared.map_or(Some(0), |view| view.lock_layer);
+        cursor
     }
 
     fn with_view(&self, sequence: u32, owner: Owner) -> Transaction {
         Transaction {
             inner: self.inner.clone(),
-            view: View { sequence: Some(sequence), owner, basis: self.view.basis },
+            view: View { sequence: Some(sequence), owner, ..self.view },
             isolation: self.isolation,
             kept_snapshot: self.kept_snapshot.clone(),
             _kept: (sequence > 0).then(|| Arc::new(KeptValues::new(self.inner.clone(), sequence))),

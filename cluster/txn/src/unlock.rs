@@ -62,6 +62,13 @@ impl LockLayers {
         }
     }
 
+    /// Notes a lock as if it had been taken when `layer` was the newest.
+    pub fn lock_in(&mut self, layer: u64, span: Span) {
+        if let Some((_, held)) = self.layers.iter_mut().rev().find(|(number, _)| *number <= layer) {
+            held.insert(span);
+        }
+    }
+
     /// Hands the locks of a released savepoint to the one before it.
     pub fn release(&mut self, layer: u64) {
         if let Some(at) = self.layers.iter().rposition(|(number, _)| *number == layer) {

@@ -11,21 +11,21 @@ const REQUESTS_MAX: usize = 1_024;
 struct Requested {
     span: Span,
     strength: LockStrength,
-    /// The number of the newest savepoint at that time.
+    /// The number of the newest savepoint at that time, or at the declaration of its cursor.
     layer: u64,
 }
 
 #[derive(Default)]
 pub(crate) struct Upgrades {
     requests: Vec<Requested>,
-    /// The layer of the first request that was not remembered.
+    /// The lowest layer of a request that was not remembered.
     overflowed_in: Option<u64>,
 }
 
 impl Upgrades {
     pub fn note(&mut self, span: &Span, strength: LockStrength, layer: u64) {
         if self.requests.len() == REQUESTS_MAX {
-            self.overflowed_in.get_or_insert(layer);
+            self.overflowed_in = Some(self.overflowed_in.map_or(layer, |lowest| lowest.min(layer)));
             return;
         }
 
@@ -36,12 +36,11 @@ impl Upgrades {
 
     /// Forgets the requests from `layer` on. Returns the spans in which they have upgraded earlier locks, with the earlier strength.
     pub fn take_since(&mut self, layer: u64) -> Vec<(Span, LockStrength)> {
-        if self.overflowed_in.is_some_and(|first| first < layer) {
+        if self.overflowed_in.is_some_and(|lowest| lowest < layer) {
             return Vec::new();
         }
         self.overflowed_in = None;
-        let earlier_count = self.requests.partition_point(|request| request.layer < layer);
-        let undone = self.requests.split_off(earlier_count);
+        let undone: Vec<Requested> = self.requests.extract_if(.., |request| request.layer >= layer).collect();
 
         let mut weakened = Vec::new();
         for kept in [LockStrength::KeyShare, LockStrength::Share, LockStrength::NoKeyUpdate] {

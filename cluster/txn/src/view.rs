@@ -12,6 +12,8 @@ pub(crate) struct View {
     pub sequence: Option<u32>,
     pub owner: Owner,
     pub basis: Basis,
+    /// The lock layer (`unlock`) of a cursor's declaration. Its locks belong there, because it locks rows before it returns them.
+    pub lock_layer: Option<u64>,
 }
 
 /// The statement whose restart also restarts a read.

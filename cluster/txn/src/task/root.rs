@@ -136,7 +136,7 @@ impl State {
             let is_written =
                 key::domicile_of(&span.start).is_ok_and(|d| reply.written_domicile_ids.contains(&d.0));
             // A task does not tell the strengths of its locks.
-            self.footprint.lock_rows(span.clone(), kv::mvcc::LockStrength::Exclusive);
+            self.footprint.lock_rows(span.clone(), kv::mvcc::LockStrength::Exclusive, None);
             self.footprint.lock(span.clone(), is_written);
             if is_written {
                 self.nesting.note_task(span);
