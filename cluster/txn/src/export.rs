@@ -24,6 +24,7 @@ impl Transaction {
                 // Under READ COMMITTED the statement would go on with another snapshot if this one were fixed.
                 if self.isolation() == Isolation::RepeatableRead {
                     self.show_snapshot()?;
+                    self.end_uncertainty().await?;
                 }
                 return Ok(self.snapshot_ts().unwrap_or_else(|| self.read_ts()));
             }

@@ -12,7 +12,7 @@
 //! If they have, REPEATABLE READ fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree leave
 //! no room below the lower bound, so they fail nobody.
 
-use super::{ClockBounds, Isolation, SnapshotView};
+use super::{Basis, ClockBounds, Isolation, SnapshotView};
 use crate::{Transaction, TxnError, coordinator::Coordinator};
 use futures::future::BoxFuture;
 use kv::{KvError, Timestamp};
@@ -31,6 +31,28 @@ impl Transaction {
             let _ = self.inner.router_clocks.set(clocks.clone());
             self.inner.state.lock().weak.iter_mut().for_each(|weak| weak.snapshots.keeps_uncertainty = true);
         }
+    }
+
+    /// Moves this handle's fixed snapshot to the upper bound if it can. No uncertain value moves it afterwards.
+    pub(crate) async fn end_uncertainty(&self) -> Result<(), TxnError> {
+        let Basis::Snapshot(view) = self.view.basis else { return Ok(()) };
+        let limit_if_ahead = || {
+            let mut state = self.inner.state.lock();
+            let snapshot = state.snapshot(view);
+            (snapshot.at < snapshot.uncertainty_limit).then_some(snapshot.uncertainty_limit)
+        };
+        if limit_if_ahead().is_some()
+            && self.inner.narrow_fixed(view).await.is_some()
+            && let Some(limit) = limit_if_ahead()
+        {
+            self.inner.services.clock.reach(limit).await;
+            self.inner.try_to_move(view, limit).await?;
+        }
+
+        let mut state = self.inner.state.lock();
+        let snapshot = state.snapshot(view);
+        snapshot.uncertainty_limit = snapshot.at;
+        Ok(())
     }
 }
 

@@ -307,3 +307,19 @@ async fn a_fixed_snapshot_follows_the_commits_that_the_clocks_of_the_routers_had
         assert_eq!(read.ok().flatten(), expected.map(bytes), "{written:?} {covers:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn no_uncertain_value_moves_an_exported_snapshot() {
+    let cells = Cells::start(&[16], 250_000_000).await;
+    let db = cells.db();
+    widen_uncertainty(&db, row(16, 3)).await;
+    let txn = begin(&db).with_isolation(Isolation::RepeatableRead);
+    statement(&txn).get(row(16, 1)).await.unwrap();
+    db.put(row(16, 2), bytes(1)).await.unwrap();
+
+    // A router does not answer.
+    txn.keep_uncertainty(&Arc::new(GivenClocks(ClockBounds::UNKNOWN)));
+    let exported = statement(&txn).settle_reads().await.unwrap();
+    assert_eq!(statement(&txn).get(row(16, 2)).await.unwrap(), Some(bytes(1)));
+    assert_eq!(statement(&txn).settle_reads().await.unwrap(), exported);
+}
