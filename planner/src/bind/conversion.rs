@@ -48,6 +48,30 @@ pub fn assigned_value(
     Ok(value)
 }
 
+/// Refuses a USING that reads the whole row of `table`. A conversion gets only the columns that it names, and the session would see
+/// its temporary column.
+///
+/// # Errors
+/// `FeatureNotSupported`.
+pub(super) fn refuse_whole_row(table: &str, columns: &[NamedColumn], sql: &str) -> Result<()> {
+    let is_column = |name: &String| columns.iter().any(|column| column.name == *name);
+    let mut reads_row = false;
+    parse_expr(sql)?.walk(&mut |part| {
+        reads_row |= match &part.kind {
+            ExprKind::Star(_) => true,
+            ExprKind::Column(parts) => {
+                parts.iter().any(|name| name == table) && !parts.last().is_some_and(is_column)
+            }
+            _ => false,
+        };
+    });
+
+    if reads_row {
+        return Err(PlanError::not_supported("a whole row in USING").with_hint("Name the columns."));
+    }
+    Ok(())
+}
+
 /// Whether an expression is the column itself, bare or cast to `ty`. Many ORMs write such a USING for every change.
 pub fn is_plain_cast(view: &dyn CatalogView, sql: &str, column: &str, ty: SqlType) -> bool {
     let is_column = |e: &Expr| matches!(&e.kind, ExprKind::Column(parts) if parts[..] == [column]);

@@ -307,6 +307,9 @@ impl Binder<'_> {
                         AlterTable::SetDefault { column, sql } => {
                             self.check_new_default(&columns, column, sql)?;
                         }
+                        AlterTable::AlterColumnType { using_sql: Some(sql), .. } => {
+                            super::conversion::refuse_whole_row(&name.name, &columns, sql)?;
+                        }
                         AlterTable::SetExpression { column, generation } => {
                             // The schema change says what is wrong with any other column.
                             if let Some(own) = columns.iter().find(|own| own.name == *column && own.generated)
