@@ -219,11 +219,20 @@ fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool
         let ty = operand.ty().id;
         ty.innermost().is_row() || ty.element().is_some() && !ty.has_order()
     };
-    let reads_parts = |bound: &Scalar| bound.any(&mut |part| part.children().into_iter().any(has_parts));
+    // The text does not show a format of `encode` that is computed.
+    let has_earlier_form = |part: &Scalar| match part {
+        Scalar::Call { function, args, .. } => {
+            datum::functions::superseded::earlier_form(function, args.last().and_then(Scalar::as_const)).is_some()
+        }
+        _ => false,
+    };
+    let differs = |bound: &Scalar| {
+        bound.any(&mut |part| has_earlier_form(part) || part.children().into_iter().any(has_parts))
+    };
 
     takes_collation(sql)
         || datum::functions::superseded::may_be_called_by(sql)
-        || matches!(Binder::keeping_calls(view).bind_at(sql, site), Ok(Some((bound, _))) if reads_parts(&bound))
+        || matches!(Binder::keeping_calls(view).bind_at(sql, site), Ok(Some((bound, _))) if differs(&bound))
 }
 
 /// Whether a literal holds a date or time that is invalid under the default settings.

@@ -49,5 +49,7 @@ SELECT length(encode(repeat('x', n)::bytea, 'base64')) FROM unnest(ARRAY[0, 56, 
 SELECT parse_ident('Été.B')
 CREATE TABLE blobs (raw bytea, coded text GENERATED ALWAYS AS (encode(raw, 'base64')) STORED)
 INSERT INTO blobs VALUES (repeat('x', 57)::bytea) RETURNING length(coded)
+CREATE TABLE formatted (raw bytea, format text, coded text GENERATED ALWAYS AS (encode(raw, format)) STORED)
+INSERT INTO formatted VALUES (repeat('x', 57)::bytea, 'base64') RETURNING length(coded)
 SELECT convert_from('\xc6a5a145', 'BIG5'), convert_from('\xa1a4', 'EUC_CN'), convert_to('Ⅰ', 'SJIS'), convert_to('ぁ', 'BIG5'), convert_to('é丨', 'EUC_JP'), convert_to('︐', 'GB18030')
 SELECT convert_to('·', 'EUC_CN')
