@@ -200,7 +200,8 @@ async fn rows_stay_in_their_regions(demo: &Demo, root: &Client) {
         }
         refused(&here, "alter table t alter meridian_region type text", "0A000", "where rows").await;
         for row in ["to_jsonb(t)", "row(t.*)", "current_user || t::text"] {
-            refused(&here, &format!("alter table t alter v type text using {row}"), "0A000", "whole row").await;
+            refused(&here, &format!("alter table t alter v type text using {row}"), "0A000", "whole row")
+                .await;
         }
 
         run(&there, "update t set v = '20' where id = 2").await;

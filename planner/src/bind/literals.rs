@@ -222,7 +222,8 @@ fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool
     // The text does not show a format of `encode` that is computed.
     let has_earlier_form = |part: &Scalar| match part {
         Scalar::Call { function, args, .. } => {
-            datum::functions::superseded::earlier_form(function, args.last().and_then(Scalar::as_const)).is_some()
+            datum::functions::superseded::earlier_form(function, args.last().and_then(Scalar::as_const))
+                .is_some()
         }
         _ => false,
     };

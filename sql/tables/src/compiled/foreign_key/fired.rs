@@ -3,7 +3,7 @@
 use super::changes::Event;
 use super::link::{Link, Scope};
 use crate::compiled::table::TableCodec;
-use crate::compiled::triggers::{Firing, RowChange, Target};
+use crate::compiled::triggers::{Firing, RowChange, Target, with_generated_columns};
 use crate::error::{SqlError, SqlResult};
 use crate::host::{Host, already_modified};
 use crate::reads::SharedRowSources;
@@ -37,7 +37,11 @@ impl Fired {
             _ => key.column_ids.clone(),
         };
 
-        let assigned = [set_by(declared.descriptor.foreign_key(oid).unwrap_or(&link.key)), set_by(&link.key)];
+        let declared_key = declared.descriptor.foreign_key(oid).unwrap_or(&link.key);
+        let assigned = [
+            with_generated_columns(&declared.descriptor, set_by(declared_key)),
+            with_generated_columns(&child.descriptor, set_by(&link.key)),
+        ];
         let (operation, sets_default) = (event.operation(link), event.action(link) == Action::SetDefault);
         Fired { firing, watch, operation, declared, child, assigned, sets_default }
     }

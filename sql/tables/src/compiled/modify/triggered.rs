@@ -5,13 +5,12 @@ use super::{Kind, Progress, Write, WriteContext, give, upserted};
 use crate::compiled::eval::eval_hosted;
 use crate::compiled::generate::compute;
 use crate::compiled::rewrite::draft::is_same;
-use crate::compiled::triggers::{Firing, RowChange, Target, differ};
+use crate::compiled::triggers::{Firing, RowChange, Target, differ, with_generated_columns};
 use crate::error::{SqlError, SqlResult};
 use crate::query::RowBatch;
 use crate::reads::SharedRowSources;
 use catalog::trigger::{Moment, Operation};
 use datum::{Datum, EvalContext};
-use planner::parse::stored::names_column;
 use planner::plan::{ConflictAction, Generated};
 use std::sync::Arc;
 
@@ -105,16 +104,8 @@ impl Write {
         let may_change_all = table.has_row_trigger(Moment::Before, Operation::Update);
         let following = self.generated.iter().filter(|own| may_change_all || own.value.reads_any(&named));
         let all = named.iter().copied().chain(following.map(|own| own.column));
-        let stored: Vec<_> = all.filter_map(|at| table.columns.get(self.positions[at])).collect();
-
-        // A virtual column has no part in the plan, so its text tells what it follows.
-        let is_watched = |id: u32| table.triggers.iter().any(|trigger| trigger.column_ids.contains(&id));
-        let follows = |sql: &str| {
-            may_change_all || stored.iter().any(|column| names_column(sql, &column.name).unwrap_or(true))
-        };
-        let watched = table.columns.iter().filter(|column| column.is_virtual && is_watched(column.id));
-        let changing = watched.filter(|column| column.generated_sql.as_deref().is_some_and(follows));
-        stored.iter().copied().chain(changing).map(|column| column.id).collect()
+        let stored = all.filter_map(|at| Some(table.columns.get(self.positions[at])?.id)).collect();
+        with_generated_columns(table, stored)
     }
 
     /// Lets a row of the plan follow what triggers have done to its columns in `full`.

@@ -12,9 +12,11 @@ use crate::host::{Ask, Host, TriggerCall};
 use crate::origin::Origin;
 use crate::reads::SharedRowSources;
 use crate::session_catalog::SessionCatalog;
+use catalog::TableDescriptor;
 use catalog::trigger::{BuiltIn, Enabled, Level, Moment, Operation, Trigger};
 use datum::{Datum, EvalContext};
 use parking_lot::Mutex;
+use planner::parse::stored::names_column;
 use planner::plan::{Access, Check};
 use planner::routine::Returned;
 use planner::{CatalogView, TableRef};
@@ -55,6 +57,23 @@ impl Target<'_> {
             || trigger.column_ids.iter().any(|id| self.assigned.contains(id));
         trigger.is_on(self.operation) && is_listed
     }
+}
+
+/// Adds to the ids of assigned columns those of the generated columns that may change with them, if an UPDATE OF lists these.
+pub fn with_generated_columns(table: &TableDescriptor, mut assigned: Vec<u32>) -> Vec<u32> {
+    let is_listed = |id: u32| table.triggers.iter().any(|trigger| trigger.column_ids.contains(&id));
+    let may_change_all = table.has_row_trigger(Moment::Before, Operation::Update);
+    // A virtual column has no part in a plan, so the text tells what a column follows.
+    let may_change = |sql: &str| {
+        let mut inputs = assigned.iter().filter_map(|id| table.column(*id));
+        may_change_all || inputs.any(|input| names_column(sql, &input.name).unwrap_or(true))
+    };
+
+    let listed = table.columns.iter().filter(|column| is_listed(column.id) && !assigned.contains(&column.id));
+    let changing = listed.filter(|column| column.generated_sql.as_deref().is_some_and(may_change));
+    let ids: Vec<u32> = changing.map(|column| column.id).collect();
+    assigned.extend(ids);
+    assigned
 }
 
 /// A row that is about to be written, for its BEFORE or INSTEAD OF triggers.

@@ -23,7 +23,7 @@ mod columns;
 
 pub(crate) use columns::ColumnUses;
 pub(crate) use firing::differ;
-pub use firing::{Firing, RowChange, Target};
+pub use firing::{Firing, RowChange, Target, with_generated_columns};
 pub use prepared::Triggers;
 pub use queue::Queue;
 pub use waiting::{Waiting, WaitingMark};
