@@ -9,8 +9,8 @@
 //! -----|-- a clock was this far ahead --|-- one may have been --|-- committed after the snapshot was taken -->
 //! ```
 //! The snapshot ignores the values above the upper bound. For the others it moves up, unless rows that it has read have changed.
-//! If they have, REPEATABLE READ fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree leave
-//! no room below the lower bound, so they fail nobody.
+//! If they have, REPEATABLE READ fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree neither
+//! move nor fail a snapshot.
 
 use super::{Basis, ClockBounds, Isolation, SnapshotView};
 use crate::{Transaction, TxnError, coordinator::Coordinator};

@@ -36,15 +36,12 @@ pub(crate) struct SnapshotView {
     pub(super) follows: bool,
 }
 
-/// Bounds of the highest timestamp up to which any router could have acknowledged commits at some moment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Bounds of the highest timestamp up to which a router with a faster clock could have acknowledged commits at some moment.
+/// Both are zero if no clock is known to be faster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClockBounds {
     pub lower: Timestamp,
     pub upper: Timestamp,
-}
-
-impl ClockBounds {
-    pub const UNKNOWN: ClockBounds = ClockBounds { lower: Timestamp::ZERO, upper: Timestamp::MAX };
 }
 
 pub(super) struct Snapshot {
