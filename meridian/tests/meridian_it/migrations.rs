@@ -130,6 +130,10 @@ async fn a_restarted_sequence_repeats_no_value(scene: &Scene) {
         in_turn(scene, restart, &format!("select nextval{call}")).await;
         assert_eq!(rows(&scene.two, "select currval('numbers')").await, "3", "{call}");
     }
+
+    run(&scene.one, "begin; alter sequence numbers maxvalue 5").await;
+    let beyond = "select nextval('numbers') from generate_series(1, 5)";
+    tokio::join!(refused(&scene.two, beyond, "2200H", "maximum"), scene.commit_when_waited_for());
 }
 
 async fn a_validation_waits_for_no_writer(scene: &Scene) {

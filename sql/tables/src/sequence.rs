@@ -105,6 +105,8 @@ pub struct Sequences {
     generations: HashMap<u32, u64>,
     /// The counters that this transaction has restarted, by sequence and generation.
     restarted: HashMap<(u32, u64), alter::Restarted>,
+    /// The shared counters whose limit the running statement has narrowed.
+    narrowed: Vec<alter::Narrowed>,
     current: Arc<HashMap<u32, i64>>,
     last: Option<u32>,
     /// The values that the running statement has taken of each sequence, in order. A retry uses them again.

@@ -24,7 +24,33 @@ pub(super) struct Restarted {
     derived_from: Option<Bytes>,
 }
 
+/// A change of a sequence's limit, which other sessions could still pass by the old descriptor.
+#[derive(Debug)]
+pub struct Narrowed {
+    pub id: u32,
+    old: SequenceDescriptor,
+    new: SequenceDescriptor,
+}
+
+impl Narrowed {
+    /// Checks the limit again. Call it once no other session can allocate values.
+    ///
+    /// # Errors
+    /// As `Counter::hand_over`.
+    pub async fn check(&self, db: &Db) -> SqlResult<()> {
+        let row = db.settle_counter(key(self.id, &self.old)).await?;
+        match position(&self.old, row.as_deref()) {
+            (last, true) => check_limit(&self.new, last),
+            (_, false) => Ok(()),
+        }
+    }
+}
+
 impl Sequences {
+    pub fn take_narrowed(&mut self) -> Vec<Narrowed> {
+        std::mem::take(&mut self.narrowed)
+    }
+
     /// Drops the blocks of sequences that have another generation in this catalog.
     pub fn follow(&mut self, catalog: &CatalogSnapshot) {
         self.generations.retain(|id, held| {
@@ -193,7 +219,13 @@ impl Counter<'_> {
                 }
             }
 
-            self.sequences.lock().restarted.extend(own.map(|own| ((self.id, new.generation), own)));
+            let old = self.sequence;
+            let is_narrower = if new.increment > 0 { new.max < old.max } else { new.min > old.min };
+            let mut sequences = self.sequences.lock();
+            if is_narrower && !new.cycle && own.is_none() {
+                sequences.narrowed.push(Narrowed { id: self.id, old: old.clone(), new: new.clone() });
+            }
+            sequences.restarted.extend(own.map(|own| ((self.id, new.generation), own)));
             Ok(())
         })
     }

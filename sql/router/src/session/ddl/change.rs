@@ -97,7 +97,10 @@ impl Session {
         }
         let retyped = Retyped::of(ddl, catalog);
         let earlier_restarts = self.shared.sequences.lock().restarts();
+        // A failed statement may have left some.
+        self.shared.sequences.lock().take_narrowed();
         let tag = self.carry_out(wire, catalog, ddl, (bound, &plan.parameters)).await?;
+        Box::pin(self.lock_narrowed(&catalog.snapshot)).await?;
         if !mode.autocommit {
             Box::pin(self.lock_restarted(&earlier_restarts, &catalog.snapshot)).await?;
         }

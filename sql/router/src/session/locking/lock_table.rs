@@ -121,24 +121,43 @@ impl Session {
         earlier: &BTreeSet<(u32, u64)>,
         snapshot: &CatalogSnapshot,
     ) -> SqlResult<()> {
-        // The transaction may still be prepared, together with its locks.
-        if !snapshot.cluster_version.allows(Feature::PreparedChanges) {
-            return Ok(());
-        }
-
-        let (restarts, mode) = (self.shared.sequences.lock().restarts(), LockMode::AccessExclusive);
+        let restarts = self.shared.sequences.lock().restarts();
         for &(id, _) in restarts.difference(earlier) {
-            let lock = (LockTag::table(id), mode);
-            let loaded = snapshot.loaded(id).and_then(|_| snapshot.sequence(id));
-            let is_private = self.txn.schema.has_made(id)
-                || loaded.is_some_and(|(_, own)| snapshot.is_temporary(own.schema_id));
-            if is_private || self.shared.locks.lock().counts.is_counted(lock) {
-                continue;
-            }
-            self.own_table(id, mode, Patience::Wait).await?;
-            self.shared.locks.lock().counts.lock(lock, Scope::Transaction, Patience::Wait);
+            self.lock_sequence(id, snapshot).await?;
         }
         Ok(())
+    }
+
+    /// Locks the shared sequences whose limit the statement has narrowed. Values beyond it would come again after the limit is raised.
+    ///
+    /// # Errors
+    /// 55P03, 40P01; 22023: another session has passed the limit meanwhile.
+    pub(crate) async fn lock_narrowed(&self, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        let all = self.shared.sequences.lock().take_narrowed();
+        for narrowed in all {
+            if self.lock_sequence(narrowed.id, snapshot).await? {
+                narrowed.check(&self.services.db).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps other sessions from a sequence until the transaction ends. Says whether they could use it until now.
+    async fn lock_sequence(&self, id: u32, snapshot: &CatalogSnapshot) -> SqlResult<bool> {
+        let mode = LockMode::AccessExclusive;
+        let lock = (LockTag::table(id), mode);
+        let loaded = snapshot.loaded(id).and_then(|_| snapshot.sequence(id));
+        let is_private = self.txn.schema.has_made(id)
+            || loaded.is_some_and(|(_, own)| snapshot.is_temporary(own.schema_id));
+        // The transaction may still be prepared, together with its locks.
+        let may_lock = snapshot.cluster_version.allows(Feature::PreparedChanges);
+        if !may_lock || is_private || self.shared.locks.lock().counts.is_counted(lock) {
+            return Ok(false);
+        }
+
+        self.own_table(id, mode, Patience::Wait).await?;
+        self.shared.locks.lock().counts.lock(lock, Scope::Transaction, Patience::Wait);
+        Ok(true)
     }
 
     /// Takes the lock's turn in the queue, and then sees the conflicting statements of others out.
