@@ -23,6 +23,16 @@ async fn types_change_online_and_whole() {
     writers_keep_every_shape_of_an_open_transaction_right(&here, &there).await;
     children_keep_their_parents(&here, &there).await;
     rows_stay_in_their_regions(&demo, &here).await;
+    a_new_generated_column_is_computed_in_the_time_zone_of_the_session(&here).await;
+}
+
+async fn a_new_generated_column_is_computed_in_the_time_zone_of_the_session(client: &Client) {
+    run(client, "set timezone = 'Asia/Tokyo'").await;
+    run(client, "create table stays (arrival timestamptz, departure timestamptz)").await;
+    run(client, "insert into stays values ('2020-02-01', '2020-03-01')").await;
+    run(client, "alter table stays add span interval generated always as (age(departure, arrival)) stored")
+        .await;
+    assert_eq!(rows(client, "select span::text from stays").await, "1 mon");
 }
 
 /// Increments one counter, and adds and removes rows, until told to stop. Returns how often it has.

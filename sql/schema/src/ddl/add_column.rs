@@ -6,6 +6,7 @@ use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
+use datum::functions::datetime::reads_time_zone;
 use datum::functions::string_any::quote_literal;
 use datum::{Datum, TypeId, functions::session::NEXT_IDENTITY};
 use kv::Bytes;
@@ -46,6 +47,15 @@ impl Filling {
             Filling::Constant
         })
     }
+}
+
+/// Whether a generated column calls a built-in function that reads the session's time zone. A rewrite keeps that zone, but the job
+/// for a single column computes in UTC.
+pub fn needs_time_zone(edit: &Editor<'_>, table: &TableDescriptor, def: &ColumnDef) -> bool {
+    let sql = def.generated.as_ref().map(|generation| generation.sql.as_str());
+    bind(edit, &table.columns, def, sql).is_ok_and(|value| {
+        value.any(&mut |part| matches!(part, Scalar::Call { function, .. } if reads_time_zone(function)))
+    })
 }
 
 /// The value of a default that is the same for all rows, if it is large (`IndexCodec::check_size`). `missing_value` reports a failure.

@@ -2,7 +2,7 @@
 
 pub mod children;
 
-use super::add_column::Filling;
+use super::add_column::{Filling, needs_time_zone};
 use super::alter::{self, position};
 use super::column_type::{self, TypeChange};
 use super::{distribution, draft, in_steps, index, keys, sequence, views};
@@ -305,6 +305,7 @@ async fn needs_rewrite(
                     || !attached::is_lone(edit)
                     || table.is_in_partition_tree()
                     || table.is_in_inheritance_tree()
+                    || needs_time_zone(edit, table, column)
             }
             Filling::PerRow => true,
         },
