@@ -54,3 +54,7 @@ SELECT 'a' ILIKE 'A' COLLATE loose
 -- Arrays of copied types.
 CREATE TABLE copied (id int, tags text[]); CREATE FUNCTION copies() RETURNS text LANGUAGE plpgsql AS $$DECLARE a copied.id%type[] := '{1}'; b copied.tags%type ARRAY[2]; c copied%rowtype[][3]; d a%type[]; BEGIN c[1] := ROW(2, NULL); RETURN concat_ws(' ', a, c, pg_typeof(b), pg_typeof(c), pg_typeof(d)); END$$
 SELECT copies()
+-- Bound cursors of one name in nested functions.
+CREATE FUNCTION first_of() RETURNS int LANGUAGE plpgsql AS $$ DECLARE c CURSOR FOR SELECT 1 AS x; BEGIN FOR r IN c LOOP RETURN r.x; END LOOP; END $$
+CREATE FUNCTION sum_of() RETURNS int LANGUAGE plpgsql AS $$ DECLARE c CURSOR FOR VALUES (1), (2); n int := 0; BEGIN FOR r IN c LOOP n := n + first_of(); END LOOP; RETURN n; END $$
+SELECT sum_of()

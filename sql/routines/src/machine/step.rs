@@ -190,8 +190,10 @@ impl Runner<'_> {
             Op::Begin => self.begin(),
             Op::Evaluate(site) => self.evaluate(*site).map(|value| self.push(value)),
             Op::Push(text) => {
+                // From version 16 on, a bound cursor gets a unique name when it is opened.
+                let name = text.clone().filter(|_| !self.host.catalog.postgres_version().is_18());
                 self.push(
-                    text.clone().map_or(Value::NULL, |text| Value::new(Datum::Text(text), TypeId::REFCURSOR)),
+                    name.map_or(Value::NULL, |text| Value::new(Datum::Text(text), TypeId::REFCURSOR)),
                 );
                 Ok(())
             }

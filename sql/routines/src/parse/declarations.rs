@@ -142,7 +142,7 @@ impl Parser<'_> {
         self.tokens.expect(";")
     }
 
-    /// Its variable begins with its own name as the name of the cursor.
+    /// In a database of 15, its variable begins with its own name as the name of the cursor.
     fn cursor_declaration(&mut self, name: String) -> Result<()> {
         let scroll = self.scroll()?;
         self.tokens.expect("cursor")?;
