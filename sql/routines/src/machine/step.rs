@@ -192,9 +192,7 @@ impl Runner<'_> {
             Op::Push(text) => {
                 // From version 16 on, a bound cursor gets a unique name when it is opened.
                 let name = text.clone().filter(|_| !self.host.catalog.postgres_version().is_18());
-                self.push(
-                    name.map_or(Value::NULL, |text| Value::new(Datum::Text(text), TypeId::REFCURSOR)),
-                );
+                self.push(name.map_or(Value::NULL, |text| Value::new(Datum::Text(text), TypeId::REFCURSOR)));
                 Ok(())
             }
             Op::PushOutputs => {

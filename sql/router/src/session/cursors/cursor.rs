@@ -1,6 +1,7 @@
 //! SQL cursors: DECLARE, FETCH, MOVE, CLOSE. A cursor is a portal with a name that statements use.
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
+use super::in_use::check_views;
 use super::own_changes::OwnChanges;
 use super::position::{HELD_BYTES_MAX, Place, row_bytes};
 use crate::session::Session;
@@ -216,6 +217,7 @@ impl Session {
         present: &SessionCatalog,
         portal: &mut Portal,
     ) -> SqlResult<Box<Suspended>> {
+        check_views(portal, present, &|id| self.txn.schema.has_changed(id))?;
         portal.catch_up(present, &Choosing { eval: None, ..self.choosing(&portal.prepared) })?;
         let (catalog, compiled) = (&portal.catalog, &portal.compiled);
         let (PlanKind::Query(rel), CompiledKind::Query(reader), []) =
@@ -316,6 +318,7 @@ impl Session {
             let _recipient = self.track_cursor(&mut portal)?;
             if matches!(portal.state, PortalState::Ready) {
                 let how = Choosing { eval: None, ..self.choosing(&portal.prepared) };
+                check_views(&portal, &self.shared.catalog(), &|id| self.txn.schema.has_changed(id))?;
                 let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog, &how)).await?;
                 portal.state = PortalState::Suspended(self.open_cursor(&catalog, &mut portal).await?);
             }

@@ -1,4 +1,4 @@
-//! Keeps a session from truncating a table that one of its own cursors has yet to read.
+//! Keeps a session's schema changes from altering what one of its own cursors has yet to read.
 
 use crate::session::plans::prepared::{Portal, PortalState};
 use planner::PlanKind;
@@ -32,6 +32,28 @@ pub(crate) fn check_truncate(
         if let Some(table) = read.and_then(|(id, _)| catalog.snapshot.table(*id)) {
             return Err(in_use("TRUNCATE", &table.descriptor.name)
                 .with_hint(format!("Close cursor \"{name}\" first.")));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses to start a cursor over a view that its transaction has changed since DECLARE. It would read the new definition.
+///
+/// # Errors
+/// 0A000.
+pub(crate) fn check_views(
+    portal: &Portal,
+    present: &SessionCatalog,
+    has_changed: &dyn Fn(u32) -> bool,
+) -> SqlResult<()> {
+    for (id, version) in portal.compiled.plan.versions.iter().filter(|(id, _)| has_changed(*id)) {
+        let view = present
+            .snapshot
+            .table(*id)
+            .filter(|own| own.descriptor.is_plain_view() && own.version != *version);
+        if let Some(view) = view {
+            let text = format!("view \"{}\" has changed since the cursor was declared", view.descriptor.name);
+            return Err(SqlError::unsupported(text).with_hint("Declare the cursor again."));
         }
     }
     Ok(())
