@@ -164,7 +164,14 @@ pub(super) async fn join(edit: &mut Editor<'_>, parent_id: u32, id: u32, bound: 
         edit.lock(&[id].into_iter().chain(default_id).collect::<Vec<_>>()).await?;
     }
 
-    Box::pin(inherit::take_over(edit, &parent, &TableDescriptor::default(), id)).await?;
+    Box::pin(inherit::take_over(
+        edit,
+        &parent,
+        &TableDescriptor::default(),
+        id,
+        inherit::InvalidIndexes::Skip,
+    ))
+    .await?;
     if own.is_partitioned() {
         Box::pin(inherit::pass_down(edit, id, own)).await?;
     }

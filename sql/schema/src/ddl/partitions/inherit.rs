@@ -13,6 +13,15 @@ use planner::parse::ddl::{AlterTable, TableConstraint};
 use planner::parse::layout::KeyLayout;
 use tables::error::{SqlError, SqlResult, SqlState};
 
+/// Whether an index that was created ON ONLY a partition, and lacks its partitions, may stand for the parent's.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum InvalidIndexes {
+    /// As in CREATE INDEX, whose new index is then invalid too.
+    Adopt,
+    /// As in ATTACH PARTITION, which must leave the parent's indexes valid.
+    Skip,
+}
+
 /// Gives the partitions of a table, at all levels, what the table has got since it was `before`.
 pub async fn pass_down(edit: &mut Editor<'_>, id: u32, before: TableDescriptor) -> SqlResult<()> {
     let mut pending = vec![(id, before)];
@@ -21,7 +30,7 @@ pub async fn pass_down(edit: &mut Editor<'_>, id: u32, before: TableDescriptor) 
         guard::check_partitioned(&parent)?;
         for child_id in member_ids(&parent) {
             let child = edit.table_to_edit(child_id)?;
-            take_over(edit, &parent, &before, child_id).await?;
+            take_over(edit, &parent, &before, child_id, InvalidIndexes::Adopt).await?;
             pending.extend(child.is_partitioned().then_some((child_id, child)));
         }
     }
@@ -34,11 +43,12 @@ pub async fn take_over(
     parent: &TableDescriptor,
     before: &TableDescriptor,
     id: u32,
+    invalid: InvalidIndexes,
 ) -> SqlResult<()> {
     // The primary index comes first, since its rewrite would build the other indexes again.
     for wanted in parent.all_indexes().filter(|index| index.is_named()) {
         if before.all_indexes().all(|old| old.oid != wanted.oid) {
-            let oid = Box::pin(add_index(edit, parent, wanted, id)).await?;
+            let oid = Box::pin(add_index(edit, parent, wanted, id, invalid)).await?;
             link(edit, id, oid, wanted.oid).await?;
         }
     }
@@ -132,15 +142,16 @@ async fn add_index(
     parent: &TableDescriptor,
     wanted: &IndexDescriptor,
     id: u32,
+    invalid: InvalidIndexes,
 ) -> SqlResult<u32> {
     let mut own = edit.table_to_edit(id)?;
     let is_free = |index: &&IndexDescriptor| {
         let is_taken = own
             .inherited_from(index.oid)
             .is_some_and(|oid| parent.all_indexes().any(|above| above.oid == oid));
-        // An index that was created ON ONLY the table would leave the rows of its partitions out.
-        let is_valid = index.is_public() && edit.snapshot().is_on_all_partitions(&own, index);
-        index.is_named() && is_valid && !is_taken && (index.constraint || !wanted.constraint)
+        let is_usable = index.is_public()
+            && (invalid == InvalidIndexes::Adopt || edit.snapshot().is_on_all_partitions(&own, index));
+        index.is_named() && is_usable && !is_taken && (index.constraint || !wanted.constraint)
     };
     if let Some(found) =
         own.all_indexes().filter(is_free).find(|index| is_alike(edit, (parent, wanted), (&own, index)))
