@@ -317,8 +317,8 @@ async fn no_uncertain_value_moves_an_exported_snapshot() {
     statement(&txn).get(row(16, 1)).await.unwrap();
     db.put(row(16, 2), bytes(1)).await.unwrap();
 
-    // A router does not answer.
-    txn.keep_uncertainty(&Arc::new(GivenClocks(ClockBounds::UNKNOWN)));
+    let bounds = ClockBounds { lower: Timestamp::ZERO, upper: db.clock().now().to_timestamp() };
+    txn.keep_uncertainty(&Arc::new(GivenClocks(bounds)));
     let exported = statement(&txn).settle_reads().await.unwrap();
     assert_eq!(statement(&txn).get(row(16, 2)).await.unwrap(), Some(bytes(1)));
     assert_eq!(statement(&txn).settle_reads().await.unwrap(), exported);
