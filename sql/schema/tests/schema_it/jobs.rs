@@ -132,14 +132,12 @@ fn lock_timeout_ends_the_wait_of_a_job_only_if_that_is_longer() {
 }
 
 #[test]
-fn a_rewrite_says_that_it_cannot_use_a_sequence() {
+fn a_rewrite_draws_from_a_sequence_once_for_each_row() {
     in_peace(ONE_REGION, async |world| {
         let [changer, ..] = clients(world).await;
-        changer.lines("CREATE SEQUENCE numbers").await;
-        assert_eq!(
-            changer.refusal("ALTER TABLE t ALTER v TYPE bigint USING nextval('numbers')").await,
-            "0A000"
-        );
+        changer.lines("CREATE SEQUENCE numbers START 10").await;
+        changer.lines("ALTER TABLE t ALTER v TYPE bigint USING nextval('numbers')").await;
+        assert_eq!(changer.lines("SELECT v FROM t ORDER BY v").await, ["10", "11", "12"]);
     });
 }
 
