@@ -70,7 +70,7 @@ struct Route {
 }
 
 /// Names of a table's columns that go along with entries, as a policy is asked about them. `carried`: by position. A generated column
-/// tells of those that it is made of.
+/// tells of those that it is made of, and these together tell of a virtual one.
 pub fn named_columns(table: &TableDescriptor, carried: impl Fn(usize) -> bool) -> Vec<String> {
     let gone: Vec<&ColumnDescriptor> = table
         .columns
@@ -83,7 +83,18 @@ pub fn named_columns(table: &TableDescriptor, carried: impl Fn(usize) -> bool) -
     let is_told = |c: &ColumnDescriptor| {
         gone.iter().any(|g| g.id == c.id || g.generated_sql.as_ref().is_some_and(|sql| tells(sql, &c.name)))
     };
-    table.columns.iter().filter(|c| !c.hidden && is_told(c)).map(|c| c.name.clone()).collect()
+    let is_computable = |c: &ColumnDescriptor| {
+        let is_source = |own: &&ColumnDescriptor| {
+            !own.hidden
+                && !own.is_virtual
+                && c.generated_sql.as_ref().is_some_and(|sql| tells(sql, &own.name))
+        };
+        let mut sources = table.columns.iter().filter(is_source).peekable();
+        sources.peek().is_some() && sources.all(&is_told)
+    };
+
+    let is_named = |c: &&ColumnDescriptor| !c.hidden && (is_told(c) || c.is_virtual && is_computable(c));
+    table.columns.iter().filter(is_named).map(|c| c.name.clone()).collect()
 }
 
 fn no_answer(why: impl Display, region: &str) -> TravelRefused {
@@ -300,5 +311,25 @@ impl Guarded {
         }
         verdicts.insert(route, verdict.clone());
         verdict
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_virtual_column_travels_with_all_its_sources() {
+        let stored = |id, name: &str| ColumnDescriptor { id, name: name.to_owned(), ..Default::default() };
+        let sum = ColumnDescriptor {
+            generated_sql: Some("a + b".to_owned()),
+            is_virtual: true,
+            ..stored(3, "sum")
+        };
+        let table =
+            TableDescriptor { columns: vec![stored(1, "a"), stored(2, "b"), sum], ..Default::default() };
+
+        assert_eq!(named_columns(&table, |at| at == 0), ["a"]);
+        assert_eq!(named_columns(&table, |at| at < 2), ["a", "b", "sum"]);
     }
 }
