@@ -63,7 +63,7 @@ async fn check_all_accesses(options: &str, locality: &str) {
 
         results_are_those_of_a_hash_join(&scene.one, column).await;
         run(&scene.two, BY_LOOKUPS).await;
-        only_matching_rows_are_locked(&scene, column).await;
+        only_changed_rows_are_locked(&scene, column).await;
         a_waiting_write_sees_the_newest_rows(&scene, column).await;
         if column == "id" {
             a_newer_version_does_not_restart_the_statement(&demo, &scene).await;
@@ -101,15 +101,16 @@ async fn results_are_those_of_a_hash_join(client: &Client, column: &str) {
     }
 }
 
-async fn only_matching_rows_are_locked(scene: &Scene, column: &str) {
+async fn only_changed_rows_are_locked(scene: &Scene, column: &str) {
     let lock = |id: u32| format!("select from t where id = {id} for share nowait");
     run(
         &scene.two,
-        &format!("begin; merge into t using {SOURCE} on t.{column} = n when matched and n < 0 then delete"),
+        &format!("begin; merge into t using {SOURCE} on t.{column} = n when matched and n = 401 then delete"),
     )
     .await;
     refused(&scene.one, &lock(401), "55P03", "lock").await;
     run(&scene.one, &lock(402)).await;
+    run(&scene.one, &lock(403)).await;
     run(&scene.two, "rollback").await;
 
     // A locking clause is not batched, because its LIMIT must keep it from the later rows.
