@@ -257,7 +257,7 @@ async fn a_limited_scan_locks_the_rows_that_it_returns_and_no_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_row_that_was_deleted_after_the_snapshot_can_be_inserted_and_locked() {
+async fn a_locking_scan_refuses_a_row_that_was_deleted_after_the_snapshot_and_inserted_again() {
     let f = Fixture::start().await;
     let txn = begin(&f.db).with_isolation(Isolation::RepeatableRead);
     statement(&txn).get(row(D, 1)).await.unwrap();
@@ -265,12 +265,10 @@ async fn a_row_that_was_deleted_after_the_snapshot_can_be_inserted_and_locked() 
     statement(&txn).insert(row(D, 1), bytes(7), 0).await.unwrap();
     txn.end_statement().await.unwrap();
 
-    for value in [7, 8] {
-        let options = ScanOptions { lock: LockStrength::Exclusive, ..Default::default() };
-        assert_eq!(statement(&txn).scan(between(0, 3), options).await.unwrap().rows[1].value, bytes(value));
-        txn.put(row(D, 1), bytes(8)).await.unwrap();
-    }
-    txn.commit().await.unwrap();
+    // The new row would hide the one that the snapshot has.
+    let options = ScanOptions { lock: LockStrength::Exclusive, ..Default::default() };
+    let scanned = statement(&txn).scan(between(0, 3), options).await;
+    assert!(matches!(scanned, Err(TxnError::SnapshotTooOld { .. })), "{scanned:?}");
 }
 
 #[tokio::test(start_paused = true)]
