@@ -409,7 +409,7 @@ pub struct TypeDefinition {
     /// its range type.
     #[prost(uint32, tag = "410")]
     pub distance_function: u32,
-    /// Of a domain: the name of its NOT NULL constraint. Empty: it has the default name, or none.
+    /// The name of a domain's NOT NULL constraint. Empty: it has the default name, or none.
     #[prost(string, tag = "1819")]
     pub not_null_name: String,
 }

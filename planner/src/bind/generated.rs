@@ -176,7 +176,7 @@ impl Binder<'_> {
         self.check_calls()
     }
 
-    /// What the stored generated columns of a row laid out as `columns` hold.
+    /// Binds the stored generated columns of a row that is laid out as `columns`.
     pub(crate) fn generated(
         &mut self,
         table: &TableRef,

@@ -321,7 +321,7 @@ impl TableDescriptor {
         named.or_else(|| self.indexes_serving(key).next())
     }
 
-    /// Those of `key_indexes` to which a foreign key can belong. A key with PERIOD needs a temporal key with the same period.
+    /// The `key_indexes` to which a foreign key can belong. A key with PERIOD needs a temporal key with the same period.
     pub fn indexes_serving(&self, key: &ForeignKey) -> impl Iterator<Item = &IndexDescriptor> {
         let period_id = key.parent_column_ids.last().copied().filter(|_| key.has_period);
         self.key_indexes(&key.parent_column_ids).filter(move |index| index.period_column_id() == period_id)

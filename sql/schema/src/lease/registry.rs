@@ -190,7 +190,7 @@ impl Registry {
         self.awaited_prepared.extend(users.iter().take(USERS_MAX).map(|user| (user.number, (*user, now))));
     }
 
-    /// Those of them that a question asks for.
+    /// The prepared transactions that a question asks for.
     pub fn awaited_prepared(&self, question: &Question, now: Timestamp) -> Vec<User> {
         let counts = |(user, awaited): &&(User, Timestamp)| {
             question.only_awaited
