@@ -67,6 +67,9 @@ struct Contents {
     /// Allows a target without regions, whose rows may be stored in any region of the cluster
     #[arg(long)]
     any_region: bool,
+    /// Goes on despite the blocker of this name, or despite one of its subjects; may be repeated
+    #[arg(long, value_name = "NAME[:SUBJECT]")]
+    accept: Vec<String>,
 }
 
 #[derive(Args)]
@@ -143,6 +146,7 @@ impl Contents {
             skipped: self.skip_table,
             replica_identity_full: self.replica_identity_full,
             any_region: self.any_region,
+            accepted: self.accept.into_iter().collect(),
         };
         Ok((self.databases.resolve(output).await?, schema, tables))
     }

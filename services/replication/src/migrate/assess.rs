@@ -3,9 +3,10 @@
 //! A list of supported features would go stale, so it tries the schema and the recorded queries in a scratch database. One missing type
 //! can fail hundreds of statements. The report names that first cause, and only counts the failures whose messages name its objects.
 
-use super::checks::{self, Findings, Severity, TableOptions};
+use super::checks::{self, TableOptions};
 use super::dump::{Object, SchemaSource};
 use super::error::{Error, Result};
+use super::findings::{Findings, Severity};
 use super::roles::NewRoles;
 use super::server::{Migration, Server, Side};
 use super::state::State;
@@ -48,7 +49,7 @@ pub async fn assess(migration: &Migration, schema: &SchemaSource, tables: &Table
     .await;
     let dropped = target.run(&drop_scratch).await;
 
-    tried?.report(&*migration.output)?;
+    tried?.report(&tables.accepted.with_remembered(&mut target).await?, &*migration.output)?;
     migration.output.line(
         "Nothing blocks the move. Schema changes are not replicated, so avoid them from `start` on.\n\
          Meridian's default isolation level is SERIALIZABLE; `start` gives this database the source's.",

@@ -1,10 +1,11 @@
 //! Finds obstacles in the source's settings and catalog. It only reads.
 
-use super::error::{Error, Result, list};
+use super::error::Result;
+use super::findings::{Accepted, Findings, Severity};
 use super::inventory::{
     self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, RELATIONS, REPLICA_TRIGGERS,
 };
-use super::server::{Migration, Output, Server};
+use super::server::{Migration, Server};
 use crate::client::Connection;
 
 /// The user's decisions about tables that cannot be replicated as they are, and about where their rows may go.
@@ -15,53 +16,7 @@ pub struct TableOptions {
     pub replica_identity_full: bool,
     /// Allows a target without regions in a cluster that has several.
     pub any_region: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Severity {
-    Blocker,
-    Warning,
-}
-
-struct Finding {
-    severity: Severity,
-    problem: String,
-    subjects: Vec<String>,
-    remedy: String,
-}
-
-#[derive(Default)]
-pub(super) struct Findings(Vec<Finding>);
-
-impl Findings {
-    /// Adds subjects to the finding for this problem.
-    pub fn add(&mut self, severity: Severity, problem: &str, subjects: Vec<String>, remedy: &str) {
-        if let Some(known) =
-            self.0.iter_mut().find(|known| known.severity == severity && known.problem == problem)
-        {
-            known.subjects.extend(subjects);
-        } else if !subjects.is_empty() {
-            self.0.push(Finding {
-                severity,
-                problem: problem.to_owned(),
-                subjects,
-                remedy: remedy.to_owned(),
-            });
-        }
-    }
-
-    /// Prints the findings with the blockers last, and fails if there are any.
-    pub fn report(mut self, output: &dyn Output) -> Result<()> {
-        self.0.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-        for Finding { severity, problem, subjects, remedy } in &self.0 {
-            let severity = if *severity == Severity::Blocker { "blocker" } else { "warning" };
-            output.line(&format!("{severity}: {problem}\n  found:  {}\n  remedy: {remedy}", list(subjects)));
-        }
-        match self.0.iter().filter(|finding| finding.severity == Severity::Blocker).count() {
-            0 => Ok(()),
-            count => Err(Error::Refused(format!("the database cannot be moved yet; blockers: {count}"))),
-        }
-    }
+    pub accepted: Accepted,
 }
 
 enum Subjects {

@@ -5,6 +5,7 @@
 
 mod error;
 mod server;
+mod findings;
 mod inventory;
 mod state;
 mod fence;
@@ -24,6 +25,7 @@ pub use cleanup::cleanup;
 pub use cutover::{CutoverOptions, Direction, cutover};
 pub use dump::SchemaSource;
 pub use error::Error;
+pub use findings::Accepted;
 pub use server::{Migration, Output};
 pub use start::start;
 pub use verify::verify;

@@ -2,8 +2,8 @@
 //!
 //! Roles belong to the whole cluster. So existing ones stay as they are, and no new one gets power over the cluster's other databases.
 
-use super::checks::{Findings, Severity};
 use super::error::Result;
+use super::findings::{Findings, Severity};
 use super::server::Server;
 use crate::client::{identifier, literal};
 use planner::parse::calls::split_idents;

@@ -84,7 +84,7 @@ async fn create_target(
     let mut findings = checks::check_source(migration, source, tables).await?;
     checks::check_target(target, tables, &mut findings).await?;
     let roles = NewRoles::read(source, target, &mut findings).await?;
-    findings.report(&*migration.output)?;
+    let accepted = findings.report(&tables.accepted, &*migration.output)?;
 
     let state = State {
         id: target.text("SELECT left(md5(gen_random_uuid()::text), 16)").await?,
@@ -94,6 +94,7 @@ async fn create_target(
     target
         .run(&format!("{}; {}; {}", state.definition(), state::TARGET_TABLES, fence::function(state.role)))
         .await?;
+    accepted.remember(target).await?;
     target.say(&format!("creating {} roles", roles.names.len()));
     for sql in &roles.statements {
         target.run(sql).await?;
