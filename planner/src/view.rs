@@ -337,7 +337,7 @@ pub trait CatalogView {
     fn snapshot_region(
         &self,
         _table: &TableRef,
-    ) -> Result<Option<(Arc<str>, catalog::publication::RegionFilter)>, datum::DatumError> {
+    ) -> Result<Option<catalog::publication::RegionFilter>, datum::DatumError> {
         Ok(None)
     }
 

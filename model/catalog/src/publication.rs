@@ -37,13 +37,13 @@ pub fn lineage<'a>(
         .collect()
 }
 
-/// The rows of a table that belong to a publication's region.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The rows of a table that belong to a publication's region or super region.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RegionFilter {
     All,
     Nothing,
-    /// The rows in which the column with this id names the region.
-    Column(u32),
+    /// The rows in which the column with this id names one of the regions.
+    Column(u32, Vec<String>),
 }
 
 impl DatabaseDescriptor {
@@ -54,6 +54,12 @@ impl DatabaseDescriptor {
     /// The region whose publications take the rows of a domicile. GLOBAL tables go with the primary region.
     pub fn publishing_region(&self, domicile: DomicileId) -> &str {
         self.region_of(domicile).unwrap_or(&self.primary_region)
+    }
+
+    /// Whether the rows of a domicile go to a publication that names this region or super region, or none.
+    fn publishes_in(&self, name: &str, domicile: DomicileId) -> bool {
+        let home = self.publishing_region(domicile);
+        name.is_empty() || self.regions_named(name).iter().any(|region| region == home)
     }
 }
 
@@ -90,8 +96,8 @@ impl Publication {
         if self.region.is_empty() {
             RegionFilter::All
         } else if !rows.partitions.is_empty() {
-            RegionFilter::Column(rows.region_column_id)
-        } else if database.publishing_region(DomicileId(rows.domicile_id)) == self.region {
+            RegionFilter::Column(rows.region_column_id, database.regions_named(&self.region).to_vec())
+        } else if database.publishes_in(&self.region, DomicileId(rows.domicile_id)) {
             RegionFilter::All
         } else {
             RegionFilter::Nothing

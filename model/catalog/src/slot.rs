@@ -19,7 +19,7 @@ pub struct Slot {
     pub plugin: String,
     #[prost(uint32, tag = "3")]
     pub database_id: u32,
-    /// Only routers of this region serve the slot.
+    /// The region that has last served the slot. Only routers there, and in its super region, may serve it.
     #[prost(string, tag = "4")]
     pub region: String,
     /// Distinguishes the slot from an earlier one with the same name.
@@ -59,7 +59,7 @@ pub struct Slot {
     /// Set while that session streams.
     #[prost(message, optional, tag = "17")]
     pub stream: Option<StreamStatus>,
-    /// If not empty, the snapshot that was exported with the slot showed only the rows of this region.
+    /// If not empty, the snapshot that was exported with the slot showed only the rows of this region or super region.
     #[prost(string, tag = "18")]
     pub snapshot_region: String,
 }

@@ -22,7 +22,7 @@ pub struct Publication {
     /// The changes of a partition are published under the name of its topmost published ancestor.
     #[prost(bool, tag = "6")]
     pub is_via_root: bool,
-    /// Only the rows of this region are published. Empty: those of all regions.
+    /// Only the rows of this region or super region are published. Empty: those of all regions.
     #[prost(string, tag = "7")]
     pub region: String,
     /// Rows may be streamed to a region that may not store them.

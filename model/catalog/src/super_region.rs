@@ -135,10 +135,24 @@ impl DatabaseDescriptor {
 
     /// As a home, a super region's name means one member: the primary region if it belongs, or else the first.
     pub fn home_named<'a>(&'a self, name: &'a str) -> &'a str {
-        match self.super_region(name).filter(|_| self.region(name).is_none()) {
+        match self.super_region_named(name) {
             Some(named) if named.contains(&self.primary_region) => &self.primary_region,
             Some(named) => named.regions.first().map_or(name, String::as_str),
             None => name,
+        }
+    }
+
+    /// The super region that a name stands for where it could also be a region's. A region of that name comes first.
+    pub fn super_region_named(&self, name: &str) -> Option<&SuperRegion> {
+        self.super_region(name).filter(|_| self.region(name).is_none())
+    }
+
+    /// The region with this name, or the members of the super region. Empty if there is neither.
+    pub fn regions_named(&self, name: &str) -> &[String] {
+        match (self.region(name), self.super_region(name)) {
+            (Some(region), _) => std::slice::from_ref(&region.name),
+            (None, Some(super_region)) => &super_region.regions,
+            (None, None) => &[],
         }
     }
 

@@ -133,6 +133,8 @@ pub enum Feature {
     BuiltInsOf0_11,
     /// `PolicyModuleDescriptor::homes`. Older routers would drop them from the descriptor.
     SuperRegionHomes,
+    /// Older routers would send none of its rows.
+    SuperRegionPublications,
     /// An older router that adopts the job would delete the whole series.
     DropOlderBackups,
     /// `Partitioning::by_row`. Older routers would create partitions without it.
@@ -260,6 +262,7 @@ impl Feature {
             Feature::BackupReferences => (ClusterVersion::V0_11, "references to large values in backups"),
             Feature::DeterminingKeys => (ClusterVersion::V0_11, "keys that determine their region"),
             Feature::BuiltInsOf0_11 => (ClusterVersion::V0_11, "this built-in in a definition"),
+            Feature::SuperRegionPublications => (ClusterVersion::V0_11, "a publication of a super region"),
             Feature::SuperRegionHomes => {
                 (ClusterVersion::V0_11, "a super region's name in the settings of a policy")
             }
@@ -314,6 +317,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
         used.extend(database.connection_limit.map(|_| Feature::DatabaseConnectionLimit));
         used.extend(database.refuses_connections.then_some(Feature::AllowConnections));
+        let mut named =
+            database.publications.iter().filter_map(|own| database.super_region_named(&own.region));
+        used.extend(named.next().map(|_| Feature::SuperRegionPublications));
         if database.extensions.iter().any(|extension| !extension.function_grants.is_empty()) {
             used.push(Feature::ExtensionPrivileges);
         }

@@ -1,4 +1,4 @@
-//! Limits scans to one region, so that a consumer's initial copy agrees with the stream of a regional publication.
+//! Limits scans to one region or super region, so that a consumer's initial copy agrees with the stream of a regional publication.
 
 use super::Binder;
 use super::query::filter;
@@ -20,18 +20,18 @@ impl Binder<'_> {
         }
 
         let condition = match limit {
-            None | Some((_, RegionFilter::All)) => return Ok(scan),
-            Some((_, RegionFilter::Nothing)) => Scalar::bool(false),
-            Some((region, RegionFilter::Column(id))) => {
+            None | Some(RegionFilter::All) => return Ok(scan),
+            Some(RegionFilter::Nothing) => Scalar::bool(false),
+            Some(RegionFilter::Column(id, regions)) => {
                 let column = scan.columns.iter().find(|column| column.source == Some((table.id, id)));
                 let column = column.ok_or_else(|| PlanError::internal("a scan without its region column"))?;
-                let wanted = Scalar::constant(Datum::Text(region), TypeId::TEXT);
-                self.operator(
-                    &OperatorName::plain("="),
-                    Some(Scalar::column(column.id, column.ty)),
-                    wanted,
-                    at,
-                )?
+                let mut tests = Vec::new();
+                for region in regions {
+                    let wanted = Scalar::constant(Datum::text(region), TypeId::TEXT);
+                    let found = Some(Scalar::column(column.id, column.ty));
+                    tests.push(self.operator(&OperatorName::plain("="), found, wanted, at)?);
+                }
+                if tests.len() == 1 { tests.remove(0) } else { Scalar::Or(tests) }
             }
         };
         Ok(filter(scan, condition))

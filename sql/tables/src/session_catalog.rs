@@ -306,20 +306,17 @@ impl CatalogView for SessionCatalog {
     fn time_zone(&self) -> Option<Arc<str>> {
         self.time_zone.clone()
     }
-    fn snapshot_region(
-        &self,
-        table: &planner::TableRef,
-    ) -> Result<Option<(Arc<str>, RegionFilter)>, DatumError> {
+    fn snapshot_region(&self, table: &planner::TableRef) -> Result<Option<RegionFilter>, DatumError> {
         let region = self.snapshot_region.clone().filter(|_| !table.descriptor.is_plain_view());
         let Some(region) = region else { return Ok(None) };
         let database = self.snapshot.database_by_id(self.database_id);
-        let Some(database) = database.filter(|database| database.region(&region).is_some()) else {
+        let Some(database) = database.filter(|database| !database.regions_named(&region).is_empty()) else {
             let text = format!("region \"{region}\" of meridian.snapshot_region does not exist");
             return Err(DatumError::UndefinedObject(text));
         };
 
         let regional = Publication { region: region.to_string(), ..Default::default() };
-        Ok(Some((region, regional.region_filter(database, &table.descriptor))))
+        Ok(Some(regional.region_filter(database, &table.descriptor)))
     }
     fn row_rights(&self, table: &planner::TableRef, role: Option<u32>) -> RowRights {
         let (roles, who) = (&*self.snapshot, role.unwrap_or(self.user_id));

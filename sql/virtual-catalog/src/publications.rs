@@ -144,13 +144,16 @@ fn effective_filter(
 ) -> Option<String> {
     let declared =
         publication.restriction(id, table).and_then(|listed| declared_filter(catalog, table, listed));
-    let column = match publication.region_filter(catalog.snapshot.database_by_id(table.database_id)?, table) {
-        RegionFilter::All => return declared,
-        RegionFilter::Nothing => return Some("false".to_owned()),
-        RegionFilter::Column(id) => table.column(id)?,
-    };
+    let (column, regions) =
+        match publication.region_filter(catalog.snapshot.database_by_id(table.database_id)?, table) {
+            RegionFilter::All => return declared,
+            RegionFilter::Nothing => return Some("false".to_owned()),
+            RegionFilter::Column(id, regions) => (quote_ident(&table.column(id)?.name), regions),
+        };
 
-    let in_region = format!("({} = {})", quote_ident(&column.name), quote_literal(&publication.region));
+    let tests: Vec<String> =
+        regions.iter().map(|region| format!("{column} = {}", quote_literal(region))).collect();
+    let in_region = format!("({})", tests.join(" OR "));
     Some(match declared {
         Some(declared) => format!("({in_region} AND ({declared}))"),
         None => in_region,

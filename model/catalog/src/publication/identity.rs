@@ -1,7 +1,7 @@
 //! Decides whether consumers could find the row that a published UPDATE or DELETE changes.
 
 use super::{Lineage, Publication};
-use crate::descriptor::ColumnDescriptor;
+use crate::descriptor::{ColumnDescriptor, DatabaseDescriptor};
 use crate::storage::ReplicaIdentity;
 use crate::trigger::Operation;
 
@@ -19,14 +19,19 @@ pub enum IdentityFault {
 
 /// Checks an update or deletion in the first table of `lineage`.
 pub fn identity_fault(
-    publications: &[Publication],
+    database: &DatabaseDescriptor,
     lineage: &Lineage<'_>,
     operation: Operation,
 ) -> Option<IdentityFault> {
-    publications.iter().filter(|own| own.publishes(operation)).filter_map(|own| fault_in(own, lineage)).min()
+    let publications = database.publications.iter().filter(|own| own.publishes(operation));
+    publications.filter_map(|own| fault_in(database, own, lineage)).min()
 }
 
-fn fault_in(publication: &Publication, lineage: &Lineage<'_>) -> Option<IdentityFault> {
+fn fault_in(
+    database: &DatabaseDescriptor,
+    publication: &Publication,
+    lineage: &Lineage<'_>,
+) -> Option<IdentityFault> {
     let (root_id, root) = lineage[publication.level_in(lineage)?];
     let (_, table) = lineage[0];
     let is_full = table.replica_identity() == ReplicaIdentity::Full;
@@ -43,8 +48,8 @@ fn fault_in(publication: &Publication, lineage: &Lineage<'_>) -> Option<Identity
     }
 
     // Within one region, the rest of the key is unique without the region column.
-    let is_constant =
-        |key: &ColumnDescriptor| !publication.region.is_empty() && key.id == table.primary.region_column_id;
+    let is_one_region = database.region(&publication.region).is_some();
+    let is_constant = |key: &ColumnDescriptor| is_one_region && key.id == table.primary.region_column_id;
     if table.identity_columns().any(|key| key.hidden && !is_constant(key)) {
         return Some(IdentityFault::HiddenColumn);
     }

@@ -38,7 +38,7 @@ pub struct Rule {
     pub operations: u32,
     /// It names the root's columns, and does not apply to TRUNCATE.
     pub filter: Option<IndexExpression>,
-    /// Empty: all regions.
+    /// A region or a super region. Empty: all regions.
     pub region: String,
     pub may_export: bool,
 }
@@ -59,7 +59,7 @@ impl Rule {
     }
 
     pub fn takes_domicile(&self, database: &DatabaseDescriptor, domicile: DomicileId) -> bool {
-        self.region.is_empty() || database.publishing_region(domicile) == self.region
+        database.publishes_in(&self.region, domicile)
     }
 }
 

@@ -87,9 +87,15 @@ fn a_key_with_the_hidden_region_identifies_rows_only_within_a_region() {
 
     let fault = |region: &str| {
         let publication = Publication { region: region.to_owned(), ..listing(LEAF, ListedTable::default()) };
-        identity_fault(&[publication], &[(LEAF, &table)], Operation::Update)
+        let database = DatabaseDescriptor {
+            regions: vec![DatabaseRegion { name: "eu".to_owned(), ..Default::default() }],
+            publications: vec![publication],
+            ..Default::default()
+        };
+        identity_fault(&database, &[(LEAF, &table)], Operation::Update)
     };
-    assert_eq!((fault(""), fault("eu")), (Some(IdentityFault::HiddenColumn), None));
+    let hidden = Some(IdentityFault::HiddenColumn);
+    assert_eq!(["", "a super region", "eu"].map(fault), [hidden, hidden, None]);
 }
 
 #[test]
@@ -112,7 +118,7 @@ fn each_domicile_belongs_to_the_publication_of_exactly_one_region() {
         assert_eq!(publication.region_filter(&database, &table), expected);
     }
     (table.primary.partitions, table.primary.region_column_id) = (vec![Partition::default()], 9);
-    assert_eq!(publication.region_filter(&database, &table), RegionFilter::Column(9));
+    assert_eq!(publication.region_filter(&database, &table), RegionFilter::Column(9, vec!["eu".to_owned()]));
 }
 
 #[test]

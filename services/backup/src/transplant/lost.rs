@@ -79,7 +79,12 @@ pub fn drop_regions(objects: &mut Objects, database_id: u32, dropped: &[String],
     }
 
     notes.extend(listing("regions are dropped", dropped));
-    let regional = database.publications.extract_if(.., |own| dropped.contains(&own.region));
+    let mut lost_names = dropped.to_vec();
+    for own in database.super_regions.iter().filter(|own| database.region(&own.name).is_none()) {
+        lost_names
+            .extend(own.regions.iter().all(|member| dropped.contains(member)).then(|| own.name.clone()));
+    }
+    let regional = database.publications.extract_if(.., |own| lost_names.contains(&own.region));
     let names: Vec<String> = regional.map(|own| own.name).collect();
     notes.extend(listing("publications of dropped regions are left out", names));
     for subscription in database.subscriptions.iter_mut().filter(|own| dropped.contains(&own.region)) {

@@ -11,7 +11,6 @@ use async_trait::async_trait;
 use catalog::DatabaseDescriptor;
 use datum::context::SessionInfo;
 use datum::{Datum, EvalContext, TypeId};
-use kv::DomicileId;
 use router::session::config::parameter::SNAPSHOT_REGION;
 use router::session::shared::SessionShared;
 use router::session::{ReplicationCommands, ReplicationSession};
@@ -90,10 +89,11 @@ impl Sender {
         let shared = session.shared();
         let (database, setting) =
             (database_of(&shared)?, shared.setting(SNAPSHOT_REGION).unwrap_or_default());
-        let region = snapshot::region(&database, create, &setting, &shared.gateway_region())?;
+        let (region, limit) =
+            snapshot::region(&database, create, &setting, &shared.gateway_region())?.unzip();
 
         let lifetime = if create.is_temporary { Lifetime::Temporary } else { Lifetime::Permanent };
-        let region_name = region.map_or("", |region| region.name.as_str());
+        let region_name = region.as_deref().unwrap_or_default();
         let position = self.slots.create(caller, &create.slot, &create.plugin, lifetime, region_name).await?;
 
         let at = Tick::before(position).end();
@@ -104,9 +104,7 @@ impl Sender {
             return Err(error);
         }
         let name = match create.snapshot {
-            SnapshotAction::Export => {
-                Datum::text(session.snapshot_name(at, region.map(|own| DomicileId(own.domicile_id))))
-            }
+            SnapshotAction::Export => Datum::text(session.snapshot_name(at, limit)),
             SnapshotAction::Use | SnapshotAction::Nothing => Datum::Null,
         };
 

@@ -71,13 +71,14 @@ impl Shared {
 }
 
 impl ActiveSlot {
-    pub(super) async fn new(db: Db, claim: Claim<Slot>, pid: i32) -> SqlResult<ActiveSlot> {
+    pub(super) async fn new(db: Db, claim: Claim<Slot>, pid: i32, region: &str) -> SqlResult<ActiveSlot> {
         let progress = Mutex::new(Progress::of(&claim.seen()));
         let shared = Arc::new(Shared { db, claim, progress });
         let ((stop, stopped), (is_renewing, renewing)) = (oneshot::channel(), watch::channel(()));
         let task = tokio::spawn(shared.clone().renew(stopped, is_renewing));
 
-        let named = shared.claim.update(|slot: &mut Slot| (slot.pid, slot.stream) = (pid, None)).await?;
+        let name = |slot: &mut Slot| (slot.pid, slot.stream, slot.region) = (pid, None, region.to_owned());
+        let named = shared.claim.update(name).await?;
         named.ok_or_else(|| shared.why_ended())?;
         Ok(ActiveSlot { shared, renewing, stop, task })
     }

@@ -48,7 +48,7 @@ pub fn other_database(name: &str) -> SqlError {
 
 pub fn other_region(name: &str, region: &str) -> SqlError {
     about(name, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, &format!("belongs to region \"{region}\""))
-        .with_hint("Connect to a router of that region.")
+        .with_hint("Connect to a router of that region, or of its super region.")
 }
 
 pub fn wider_than_snapshot(name: &str, region: &str) -> SqlError {

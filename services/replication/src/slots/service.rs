@@ -133,7 +133,7 @@ impl Slots {
     /// Claims a slot for reading.
     ///
     /// # Errors
-    /// 42704, 55006. 55000: it is lost, or belongs to another database or region.
+    /// 42704, 55006. 55000: it is lost, or belongs to another database, or to a region outside this super region.
     pub async fn acquire(&self, caller: &Caller, name: &str) -> SqlResult<ActiveSlot> {
         retry_while_active(IfActive::Fail, || self.try_acquire(caller, name)).await
     }
@@ -147,14 +147,14 @@ impl Slots {
         if let Some(reason) = slot.loss(self.now()) {
             return Err(refusal::lost(name, reason));
         }
-        if slot.region != self.source.region {
+        if !may_serve(&*self.database_of(caller).await?, &self.source.region, &slot) {
             return Err(refusal::other_region(name, &slot.region));
         }
 
         let (created, pid) = (slot.created, slot.pid);
         let claim = self.claims.take(Slot::key_of(name), slot, |row: &Slot| row.created == created).await?;
         let claim = claim.ok_or_else(|| refusal::active(name, pid))?;
-        ActiveSlot::new(self.source.db.clone(), claim, caller.pid).await
+        ActiveSlot::new(self.source.db.clone(), claim, caller.pid, &self.source.region).await
     }
 
     fn check_owner(&self, caller: &Caller, slot: &Slot) -> SqlResult<()> {
@@ -220,6 +220,15 @@ impl Slots {
         }
         Ok(())
     }
+}
+
+/// A slot can move between the members of a super region, also away from one that has been lost and dropped.
+fn may_serve(database: &DatabaseDescriptor, region: &str, slot: &Slot) -> bool {
+    slot.region == region
+        || database.super_region_of(region).is_some_and(|own| {
+            own.contains(&slot.region)
+                || own.leaving.contains(&slot.region) && database.region(&slot.region).is_none()
+        })
 }
 
 async fn retry_while_active<T, F: Future<Output = SqlResult<T>>>(

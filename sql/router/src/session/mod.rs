@@ -39,6 +39,7 @@ pub mod shared;
 
 pub use admin::slots::{SlotCallContext, SlotFunctions};
 pub use protocol::replication::{ReplicationCommands, ReplicationSession};
+pub use transactions::exported_snapshot::SnapshotLimit;
 
 use crate::server::{Services, SessionHandle};
 use catalog_access::loading;

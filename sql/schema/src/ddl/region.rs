@@ -323,6 +323,7 @@ pub async fn alter(
         }
     }
 
+    super::publication::check_super_regions(&old, &database)?;
     let job = changing.map(|(region, dropping)| ChangeRegion { database_id: id, region, dropping });
     let before = edit.catalog.snapshot.clone();
     Box::pin(check_and_write(edit, domiciles, &premises, (id, &*old), database, job)).await?;

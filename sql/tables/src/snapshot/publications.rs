@@ -62,11 +62,12 @@ impl CatalogSnapshot {
     /// # Errors
     /// 55000, 42P10: the update or deletion is published, and consumers could not identify its rows.
     pub(crate) fn check_replica_identity(&self, table: &TableRef, operation: Operation) -> SqlResult<()> {
-        let publications = self.publications(table.descriptor.database_id);
-        if publications.is_empty() || table.descriptor.is_partitioned() {
+        let database_id = table.descriptor.database_id;
+        if self.publications(database_id).is_empty() || table.descriptor.is_partitioned() {
             return Ok(());
         }
-        match publication::identity_fault(publications, &self.lineage(table.id), operation) {
+        let Some(database) = self.database_by_id(database_id) else { return Ok(()) };
+        match publication::identity_fault(database, &self.lineage(table.id), operation) {
             Some(fault) if self.is_publishable(&table.descriptor) => {
                 Err(refusal(&table.descriptor, operation, fault))
             }

@@ -233,7 +233,7 @@ parameters! {
     "meridian.read_from" = "cost", Kind::Enum(&["cost", "rows", "columns"]), false, "Says whether scans read the rows of a table or its columnar replica.";
     "meridian.region_round_trip" = "0", Kind::Int { min: 0, max: 10_000, unit: Unit::Ms }, false, "Sets the planner's estimate of a round trip to another region; 0 takes the measured ones.";
     "meridian.slot_retention" = "1d", Kind::Int { min: 1, max: 30 * 86_400, unit: Unit::Seconds }, false, "Sets how far a new replication slot may fall behind before it is lost.";
-    "meridian.snapshot_region" = "", Kind::Text, false, "Limits READ ONLY transactions to the rows of one region, for the initial copy of a change stream.";
+    "meridian.snapshot_region" = "", Kind::Text, false, "Limits READ ONLY transactions to the rows of one region or super region, for the initial copy of a change stream.";
     "min_parallel_index_scan_size" = "512kB", BLOCKS, false, "Accepted; of no effect.";
     "min_parallel_table_scan_size" = "8MB", BLOCKS, false, "Accepted; of no effect.";
     "parallel_leader_participation" = "on", Kind::Bool, false, "Accepted; of no effect.";

@@ -135,7 +135,7 @@ impl CatalogView for Recorder<'_> {
         self.ask(("time_zone", None, ""), |c, _, _| c.time_zone.clone(), PartialEq::eq)
     }
 
-    fn snapshot_region(&self, table: &TableRef) -> Result<Option<(Arc<str>, RegionFilter)>, DatumError> {
+    fn snapshot_region(&self, table: &TableRef) -> Result<Option<RegionFilter>, DatumError> {
         if self.ask(("snapshot_region", None, ""), |c, _, _| c.snapshot_region.is_none(), PartialEq::eq) {
             return Ok(None);
         }

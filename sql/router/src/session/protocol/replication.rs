@@ -6,14 +6,14 @@ use crate::session::Session;
 use crate::session::config::settings::BackendType;
 use crate::session::execution::run::failed_block;
 use crate::session::shared::SessionShared;
-use crate::session::transactions::exported_snapshot::SnapshotName;
+use crate::session::transactions::exported_snapshot::{SnapshotLimit, SnapshotName};
 use crate::session::transactions::transaction::Block;
 use crate::signals::Demand;
 use crate::wire::Wire;
 use async_trait::async_trait;
 use datum::error::Raised;
 use datum::{Datum, DatumError, EvalContext};
-use kv::{DomicileId, Timestamp};
+use kv::Timestamp;
 use planner::parse::ddl::IsolationLevel;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -81,8 +81,8 @@ impl ReplicationSession<'_> {
         self.0.txn.txn.is_some() || self.0.txn.as_of.is_some()
     }
 
-    /// The name for SET TRANSACTION SNAPSHOT. With the domicile of a `region`, importers see only that region's rows.
-    pub fn snapshot_name(&self, at: Timestamp, region: Option<DomicileId>) -> String {
+    /// The name for SET TRANSACTION SNAPSHOT. With a `region`, importers see only its rows.
+    pub fn snapshot_name(&self, at: Timestamp, region: Option<SnapshotLimit>) -> String {
         SnapshotName { database_id: self.0.database_id, at, region }.to_string()
     }
 

@@ -18,14 +18,26 @@ use txn::Isolation;
 pub(crate) struct SnapshotName {
     pub database_id: u32,
     pub at: Timestamp,
-    /// The snapshot of a replication slot may be limited to the region with this domicile.
-    pub region: Option<DomicileId>,
+    pub region: Option<SnapshotLimit>,
+}
+
+/// The rows to which the snapshot of a replication slot is limited.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum SnapshotLimit {
+    /// Those of the region with this domicile.
+    Region(DomicileId),
+    /// Those of that region's super region.
+    SuperRegion(DomicileId),
 }
 
 impl fmt::Display for SnapshotName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:08X}-{:016X}-{:X}", self.database_id, self.at.wall_ns, self.at.logical)?;
-        self.region.map_or(Ok(()), |domicile| write!(f, "-{:08X}", domicile.0))
+        match self.region {
+            None => Ok(()),
+            Some(SnapshotLimit::Region(domicile)) => write!(f, "-{:08X}", domicile.0),
+            Some(SnapshotLimit::SuperRegion(domicile)) => write!(f, "-{:08X}-1", domicile.0),
+        }
     }
 }
 
@@ -37,7 +49,12 @@ fn parse(name: &str) -> Option<SnapshotName> {
     let mut groups = name.split('-').map(|group| u64::from_str_radix(group, 16).ok());
     let database_id = u32::try_from(groups.next()??).ok()?;
     let at = Timestamp::new(groups.next()??, u32::try_from(groups.next()??).ok()?);
-    let region = groups.next().and_then(|id| Some(DomicileId(id?.try_into().ok()?)));
+    let domicile = groups.next().and_then(|id| Some(DomicileId(id?.try_into().ok()?)));
+    let region = domicile.map(if groups.next().is_some() {
+        SnapshotLimit::SuperRegion
+    } else {
+        SnapshotLimit::Region
+    });
     let parsed = SnapshotName { database_id, at, region };
     (at.wall_ns > 0 && parsed.to_string() == name).then_some(parsed)
 }
@@ -108,13 +125,18 @@ impl Session {
         // The router's catalog stands for any later time, so it must not be older than the snapshot.
         clock.reach(at).await;
         let catalog = self.services.catalog.refresh().await?;
-        if let Some(domicile) = region {
+        if let Some(limit) = region {
             // Anybody can make up a name, and could hide rows from row-security policies and security-definer functions.
             if catalog.may(self.user_id, Need::Replication).is_err() {
                 let text = "must be superuser or replication role to import the snapshot of one region";
                 return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text));
             }
-            let region = catalog.database_by_id(database_id).and_then(|own| own.region_of(domicile));
+            let region = catalog.database_by_id(database_id).and_then(|own| match limit {
+                SnapshotLimit::Region(domicile) => own.region_of(domicile),
+                SnapshotLimit::SuperRegion(domicile) => {
+                    Some(own.super_region_of(own.region_of(domicile)?)?.name.as_str())
+                }
+            });
             let region = region.ok_or_else(invalid)?.to_owned();
             self.shared.settings.lock().set_checked(SNAPSHOT_REGION, Some(region), true);
         }
@@ -135,8 +157,10 @@ mod tests {
         let name = name_of(16_384, at);
         let whole = SnapshotName { database_id: 16_384, at, region: None };
         assert_eq!(parse(&name), Some(whole));
-        let regional = SnapshotName { region: Some(DomicileId(7)), ..whole };
-        assert_eq!(parse(&regional.to_string()), Some(regional));
+        for limit in [SnapshotLimit::Region(DomicileId(7)), SnapshotLimit::SuperRegion(DomicileId(7))] {
+            let regional = SnapshotName { region: Some(limit), ..whole };
+            assert_eq!(parse(&regional.to_string()), Some(regional));
+        }
 
         let others =
             [name.to_lowercase(), format!("{name}-1"), format!("+{name}"), name_of(1, Timestamp::ZERO)];

@@ -91,6 +91,38 @@ pub fn check_dropped_region(database: &DatabaseDescriptor, region: &str) -> SqlR
     Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text).with_hint("Drop the publication first."))
 }
 
+/// Checks a change of a database's regions against the publications that name a super region.
+///
+/// # Errors
+/// 2BP01: the name would lose its meaning, or a member would leave. A stream tells its consumer to delete that member's rows, and so takes
+/// their keys across the new border.
+pub fn check_super_regions(old: &DatabaseDescriptor, new: &DatabaseDescriptor) -> SqlResult<()> {
+    for publication in &old.publications {
+        let Some(before) = old.super_region_named(&publication.region) else { continue };
+        let refusal = |action: String, hint: &str| {
+            let text = format!("cannot {action} because publication \"{}\" depends on it", publication.name);
+            Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text).with_hint(hint.to_owned()))
+        };
+
+        let stays = |member: &String| new.region(member).is_some_and(|region| !region.leaving);
+        let after = new.super_region_named(&before.name).filter(|after| after.regions.iter().any(stays));
+        let Some(after) = after else {
+            let action = format!("drop or hide super region \"{}\"", before.name);
+            return refusal(action, "Drop the publication first.");
+        };
+        if !publication.may_export
+            && let Some(member) =
+                before.regions.iter().find(|member| stays(member) && !after.contains(member))
+        {
+            return refusal(
+                format!("remove region \"{member}\" from super region \"{}\"", before.name),
+                "Set may_export on the publication until its consumers have deleted that region's rows, or drop it.",
+            );
+        }
+    }
+    Ok(())
+}
+
 /// REASSIGN OWNED.
 pub async fn reassign(edit: &mut Editor<'_>, roles: &[u32], heir: u32) -> SqlResult<()> {
     for publication in all(edit).iter().filter(|own| roles.contains(&own.owner)) {

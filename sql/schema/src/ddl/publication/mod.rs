@@ -6,7 +6,8 @@ mod statement;
 mod dependents;
 
 pub use dependents::{
-    check_dropped_region, check_retyped_column, drop_owned, forget_dropped, reassign, release_column,
+    check_dropped_region, check_retyped_column, check_super_regions, drop_owned, forget_dropped, reassign,
+    release_column,
 };
 pub use statement::execute;
 

@@ -76,10 +76,11 @@ fn operations(list: &str) -> SqlResult<u32> {
 
 /// The empty name stands for all regions.
 fn region(name: &str, database: &DatabaseDescriptor) -> SqlResult<String> {
-    if name.is_empty() || database.region(name).is_some_and(|region| !region.closed) {
+    let is_open = database.region(name).is_some_and(|region| !region.closed);
+    if name.is_empty() || is_open || database.super_region_named(name).is_some() {
         return Ok(name.to_owned());
     }
     let text = format!("database \"{}\" has no open region \"{name}\"", database.name);
     Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text)
-        .with_hint("meridian_catalog.regions lists its regions."))
+        .with_hint("SHOW REGIONS and SHOW SUPER REGIONS list the names that are valid here."))
 }
