@@ -40,6 +40,10 @@ pub struct Changes {
     /// above `from`. It is ignored with `newest_only` or `with_previous`. Since release 0.11.
     #[prost(bool, tag = "6")]
     pub keeps_references: bool,
+    /// Returns change logs (`change_log`) as the values, and no version that has none. It excludes the three options above. Since
+    /// release 0.11.
+    #[prost(bool, tag = "7")]
+    pub logs_only: bool,
     /// The reader will soon go on from where this answer ends. The replica then notes for a while which keys it writes, and so spares
     /// those requests the scan.
     #[prost(bool, tag = "600")]

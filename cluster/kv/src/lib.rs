@@ -9,6 +9,7 @@
 //! Golden bytes of every encoding are in `cluster/kv/tests/kv_it`.
 
 pub mod block;
+pub mod change_log;
 pub mod changes;
 pub mod command;
 pub mod descriptor;

@@ -10,10 +10,11 @@
 use crate::{Db, TxnError, db::wrong_reply};
 use futures::future::{BoxFuture, try_join_all};
 use kv::{
-    BatchRequest, Bytes, Header, KvError, Reply, Request, Timestamp, TxnId, TxnStatus,
+    BatchRequest, Bytes, Header, Key, KvError, Reply, Request, Timestamp, TxnId, TxnStatus,
     changes::{Changes, ChangesReply, Undecided},
-    key,
-    request::{ColumnIds, PushKind},
+    key, large,
+    reply::Row,
+    request::{ColumnIds, Get, PushKind},
 };
 use kv_client::recover::{self, Pushee};
 use std::time::Duration;
@@ -87,6 +88,33 @@ impl Db {
         options: ChangesOptions,
     ) -> BoxFuture<'a, Result<ChangesReply, TxnError>> {
         self.changes_for(ask, at, options, None)
+    }
+
+    /// Replaces the references in the row of a change log by their values, and leaves it as the row codec reads it. The reply keeps
+    /// the columns of `stream`. `None`: a value is gone, because the same transaction has written and overwritten it.
+    ///
+    /// # Errors
+    /// Asking again is harmless.
+    pub async fn fill_logged_row(
+        &self,
+        key: &Key,
+        row: &Bytes,
+        stream: &StreamOptions,
+    ) -> Result<Option<Bytes>, TxnError> {
+        let header = Header {
+            columns: stream.columns.clone(),
+            row_to_fill: Some(Box::new(Row { key: key.clone(), value: row.clone() })),
+            ..self.header()
+        };
+        let get = Request::Get(Get { key: key.clone(), ..Get::default() });
+        let mut reply = match self.services.sender.send(BatchRequest::new(header, [get])).await {
+            Err(KvError::TxnRetry(_)) => return Ok(None),
+            other => other?,
+        };
+        match reply.replies.pop().and_then(|union| union.reply) {
+            Some(Reply::Get(got)) => Ok(got.value.map(|filled| large::without_prefix(key, filled))),
+            _ => Err(wrong_reply()),
+        }
     }
 
     pub(crate) fn changes_for<'a>(

@@ -98,6 +98,8 @@ pub struct ReaderOptions {
     pub newest_only: bool,
     /// See `Changes::keeps_references`.
     pub keeps_references: bool,
+    /// See `Changes::logs_only`. The spans are whole tables.
+    pub logs_only: bool,
     /// A copy also asks for the tables of a domicile in shared requests. Each gap between its spans then costs up to one page.
     pub joins_spans: bool,
     /// A `timeout_ms` of 0 stands for 20 s, and `is_background` holds for all readers but streams.
@@ -143,8 +145,10 @@ impl ChangesReader {
             options.source = ChangesSource::Leaseholders;
         }
         any.keeps_references = options.keeps_references;
-        any.with_previous = options.stream.is_some() && !any.is_copy();
-        any.is_followed = any.with_previous || options.source == ChangesSource::NearReplicas;
+        any.logs_only = options.logs_only;
+        let is_stream = options.stream.is_some() && !any.is_copy();
+        any.with_previous = is_stream && !any.logs_only;
+        any.is_followed = is_stream || options.source == ChangesSource::NearReplicas;
 
         // The tables of a domicile share requests, so a quiet database costs one for each range. A copy would pay for the gaps.
         let joins_spans = options.joins_spans || !any.is_copy();

@@ -209,6 +209,9 @@ pub struct DatabaseDescriptor {
     pub stores_advisory_locks: bool,
     #[prost(message, repeated, tag = "1100")]
     pub publications: Vec<crate::stored_publication::Publication>,
+    /// A slot needs the change logs of all tables, whether they are published or not.
+    #[prost(bool, tag = "1210")]
+    pub logs_all_changes: bool,
     #[prost(message, repeated, tag = "1781")]
     pub subscriptions: Vec<crate::subscription::Subscription>,
     /// See [`Self::postgres_version`].

@@ -65,6 +65,7 @@ pub mod version;
 pub mod super_region;
 pub mod region;
 pub mod row;
+pub mod change_log;
 pub mod statistics;
 
 pub use descriptor::{

@@ -47,6 +47,13 @@ pub enum RegionFilter {
 }
 
 impl DatabaseDescriptor {
+    /// Whether a change stream may read the rows of a table, unless it is temporary.
+    pub fn needs_log(&self, lineage: &Lineage<'_>) -> bool {
+        let has_rows = |table: &TableDescriptor| table.view.is_none() && !table.is_partitioned();
+        lineage.first().is_some_and(|(_, table)| has_rows(table) && !table.is_unlogged())
+            && (self.logs_all_changes || self.publications.iter().any(|own| own.level_in(lineage).is_some()))
+    }
+
     pub fn publication(&self, name: &str) -> Option<&Publication> {
         self.publications.iter().find(|publication| publication.name == name)
     }

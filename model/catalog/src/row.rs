@@ -705,6 +705,23 @@ pub fn keep_columns(value: &[u8], ids: &[u32]) -> Option<Bytes> {
     Some(out.into())
 }
 
+/// As `keep_columns`. The references of the kept columns can still be found.
+pub(crate) fn keep_columns_and_references(row: &RowView<'_>, ids: &[u32]) -> Option<Bytes> {
+    let kept = keep_columns(row.columns, ids)?;
+    let mut offsets = Vec::new();
+    if !row.references.is_empty() {
+        visit_columns(&kept, |id, at| {
+            if row.references.iter().any(|(_, reference)| reference.column == id) {
+                offsets.push(at.start);
+            }
+        })?;
+    }
+    if offsets.is_empty() {
+        return Some(kept);
+    }
+    Some([&kv::large::prefix(&offsets)[..], &kept[..]].concat().into())
+}
+
 /// A row's value without these columns (ids, ascending); `None`: it has none of them, or is no row.
 pub fn without_columns(value: &[u8], ids: &[u32]) -> Option<Bytes> {
     let (mut kept, mut has_any) = (Vec::new(), false);

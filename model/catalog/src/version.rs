@@ -131,6 +131,8 @@ pub enum Feature {
     DeterminingKeys,
     /// Functions, operators and types that older routers could not bind in a definition.
     BuiltInsOf0_11,
+    /// `TableDescriptor::logs_changes`. Older routers would write no log, and older cells could not read its carrier.
+    ChangeLogs,
     /// `PolicyModuleDescriptor::homes`. Older routers would drop them from the descriptor.
     SuperRegionHomes,
     /// Older routers would send none of its rows.
@@ -220,6 +222,7 @@ impl Feature {
             Feature::IndependentChanges => (ClusterVersion::V0_4, "this schema change"),
             Feature::MentionRows => (ClusterVersion::V0_8, "the rows of mentions"),
             Feature::FastWrites => (ClusterVersion::V0_5, "parallel commits and bulk writes"),
+            Feature::ChangeLogs => (ClusterVersion::V0_11, "change logs"),
             Feature::LargestRows => (ClusterVersion::V0_11, "rows of this size"),
             Feature::UncalledSequences => (ClusterVersion::V0_8, "sequences that are set but not called"),
             Feature::TablesTogether => (ClusterVersion::V0_6, "distributed, interleaved and hashed tables"),
@@ -315,6 +318,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         }
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
+        used.extend(database.logs_all_changes.then_some(Feature::ChangeLogs));
         used.extend(database.connection_limit.map(|_| Feature::DatabaseConnectionLimit));
         used.extend(database.refuses_connections.then_some(Feature::AllowConnections));
         let mut named =
@@ -445,6 +449,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.is_partitioned() && table.indexes.iter().any(|index| index.is_exclusion) {
         used.push(Feature::PartitionedConstraints);
     }
+    used.extend(table.logs_changes.then_some(Feature::ChangeLogs));
     used.extend(table.is_unlogged().then_some(Feature::UnloggedTables));
     used.extend((!table.triggers.is_empty()).then_some(Feature::Of0_9("triggers")));
     if table.checks.iter().any(|check| check.not_enforced)

@@ -50,6 +50,7 @@ mod explain;
 mod unattended;
 mod seed;
 mod abandoned;
+mod change_logs;
 mod upgrade;
 pub mod slots;
 pub mod epoch;
@@ -61,6 +62,7 @@ pub use attached::wait_for_holder;
 pub use cell_purge::{CellPurge, CellPurgeProgress, CellPurgeStep, CellPurges};
 pub use cell_tasks::CellTasks;
 pub use change::DescriptorChange;
+pub use change_logs::set_logs_all_changes;
 pub use ddl::truncate::tables_of as truncated_tables;
 pub use ddl::wishes::{checked_class, checked_copies};
 pub use ddl::{

@@ -64,6 +64,9 @@ pub struct TableDescriptor {
     /// How often TRUNCATE has replaced its indexes. Backups use it to tell a truncation from a rewrite.
     #[prost(uint32, tag = "1076")]
     pub truncations: u32,
+    /// Writers commit a change log (`change_log`), because a change stream may read the table.
+    #[prost(bool, tag = "1210")]
+    pub logs_changes: bool,
     #[prost(message, repeated, tag = "11")]
     pub grants: Vec<Grant>,
     /// REGIONAL BY TABLE: the domicile of its rows.

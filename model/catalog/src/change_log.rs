@@ -1,0 +1,239 @@
+//! The steps of a change log (`kv::change_log`): one for each row that a statement has written, with its entry in the primary index.
+//!
+//! ```text
+//! step   kind u8, number u32, length of the key u16, length of the row u32, key, row        big-endian
+//! ```
+//! A row of the length `REST` reaches to the end of the log. A cell appends the carrier's row to such a log when it returns it.
+//! A step of the kind `DESCRIPTOR` is no change: its row is the descriptor by which the following steps were written.
+
+use crate::{CatalogError, TableDescriptor, row};
+use kv::change_log::{ChangeLog, HEAD_BYTES};
+use kv::large::RowView;
+use kv::{Bytes, Key};
+use prost::Message;
+
+const REST: u32 = u32::MAX;
+const DESCRIPTOR: u8 = 0;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StepKind {
+    /// The row before an update, which has the same number. It is absent if the update keeps the key and the replica identity.
+    /// If the row moves to another domicile, each of the two logs has its own step.
+    Before,
+    Insert,
+    Update,
+    Delete,
+    /// All tables of the statement have the same number.
+    Truncate {
+        cascades: bool,
+        restarts_identity: bool,
+    },
+}
+
+impl StepKind {
+    fn tag(self) -> u8 {
+        match self {
+            StepKind::Before => 1,
+            StepKind::Insert => 2,
+            StepKind::Update => 3,
+            StepKind::Delete => 4,
+            StepKind::Truncate { cascades, restarts_identity } => {
+                8 + u8::from(cascades) + 2 * u8::from(restarts_identity)
+            }
+        }
+    }
+
+    fn of_tag(tag: u8) -> Option<StepKind> {
+        Some(match tag {
+            1 => StepKind::Before,
+            2 => StepKind::Insert,
+            3 => StepKind::Update,
+            4 => StepKind::Delete,
+            8..=11 => StepKind::Truncate { cascades: tag & 1 != 0, restarts_identity: tag & 2 != 0 },
+            _ => return None,
+        })
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    pub kind: StepKind,
+    /// Ascends with the changes of a transaction, over all tables and domiciles.
+    pub number: u32,
+    /// The key in the primary index. For a truncation, the prefix of the index that it empties.
+    pub key: Key,
+    /// The value in the primary index. An old row has only the columns of the replica identity. The row of an update may have
+    /// references (`kv::large`) in place of unchanged values.
+    pub row: Bytes,
+    /// The table as the statement saw it (`decode_descriptor`), if the transaction had changed it by then. Otherwise the statement saw
+    /// the table as it was just before the commit.
+    pub descriptor: Option<Bytes>,
+}
+
+/// Iterates over the steps of a log.
+pub struct Steps {
+    table_id: u32,
+    rest: Bytes,
+    descriptor: Option<Bytes>,
+}
+
+impl Steps {
+    pub fn of(table_id: u32, log: &ChangeLog) -> Steps {
+        Steps { table_id, rest: log.steps.clone(), descriptor: None }
+    }
+
+    fn next_step(&mut self) -> Option<Step> {
+        loop {
+            let all = std::mem::take(&mut self.rest);
+            let (raw, rest) = RawStep::split(&all)?;
+            let kind = StepKind::of_tag(raw.tag);
+            if kind.is_none() && raw.tag != DESCRIPTOR {
+                return None;
+            }
+
+            let (key, row) = (all.slice_ref(raw.key), all.slice_ref(raw.row));
+            self.rest = all.slice_ref(rest);
+            match kind {
+                Some(kind) => {
+                    return Some(Step {
+                        kind,
+                        number: raw.number,
+                        key,
+                        row,
+                        descriptor: self.descriptor.clone(),
+                    });
+                }
+                None => self.descriptor = Some(row),
+            }
+        }
+    }
+}
+
+impl Iterator for Steps {
+    type Item = Result<Step, CatalogError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let table = self.table_id;
+        let malformed = || CatalogError::MalformedRow { table, why: "its change log is torn".to_owned() };
+        (!self.rest.is_empty()).then(|| self.next_step().ok_or_else(malformed))
+    }
+}
+
+/// # Errors
+/// `MalformedDescriptor`: the log is corrupt.
+pub fn decode_descriptor(id: u32, bytes: &[u8]) -> Result<TableDescriptor, CatalogError> {
+    TableDescriptor::decode(bytes)
+        .map_err(|error| CatalogError::MalformedDescriptor { id, why: error.to_string() })
+}
+
+pub fn put_step(out: &mut Vec<u8>, kind: StepKind, number: u32, key: &[u8], row: &[u8]) {
+    RawStep { tag: kind.tag(), number, key, row }.put(out, row.len() as u32);
+}
+
+/// Another step must follow.
+pub fn put_descriptor(out: &mut Vec<u8>, table: &TableDescriptor) {
+    let row = table.encode_to_vec();
+    RawStep { tag: DESCRIPTOR, number: 0, key: &[], row: &row }.put(out, row.len() as u32);
+}
+
+/// The only step of a transaction that leaves its row to the carrier.
+pub fn lone_step(kind: StepKind, key: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    RawStep { tag: kind.tag(), number: 0, key, row: &[] }.put(&mut out, REST);
+    out
+}
+
+/// A log whose rows have no other columns than these (ids, ascending); `None`: it is no log.
+pub fn keep_columns(log: &[u8], ids: &[u32]) -> Option<Bytes> {
+    let (head, mut rest) = log.split_at_checked(HEAD_BYTES)?;
+    let mut out = head.to_vec();
+    while !rest.is_empty() {
+        let raw;
+        (raw, rest) = RawStep::split(rest)?;
+        let row = match raw.tag == DESCRIPTOR || raw.row.is_empty() {
+            true => Bytes::copy_from_slice(raw.row),
+            false => row::keep_columns_and_references(&RowView::of(raw.key, raw.row), ids)?,
+        };
+        RawStep { row: &row, ..raw }.put(&mut out, row.len() as u32);
+    }
+    Some(out.into())
+}
+
+struct RawStep<'a> {
+    tag: u8,
+    number: u32,
+    key: &'a [u8],
+    row: &'a [u8],
+}
+
+impl<'a> RawStep<'a> {
+    fn put(&self, out: &mut Vec<u8>, row_len: u32) {
+        out.push(self.tag);
+        out.extend_from_slice(&self.number.to_be_bytes());
+        out.extend_from_slice(&(self.key.len() as u16).to_be_bytes());
+        out.extend_from_slice(&row_len.to_be_bytes());
+        out.extend_from_slice(self.key);
+        out.extend_from_slice(self.row);
+    }
+
+    /// Returns the first step, and the bytes behind it.
+    fn split(bytes: &'a [u8]) -> Option<(RawStep<'a>, &'a [u8])> {
+        let (&tag, rest) = bytes.split_first()?;
+        let (number, rest) = rest.split_first_chunk::<4>()?;
+        let (key_len, rest) = rest.split_first_chunk::<2>()?;
+        let (row_len, rest) = rest.split_first_chunk::<4>()?;
+        let (key, rest) = rest.split_at_checked(usize::from(u16::from_be_bytes(*key_len)))?;
+        let row_len = u32::from_be_bytes(*row_len);
+        let (row, rest) =
+            rest.split_at_checked(if row_len == REST { rest.len() } else { row_len as usize })?;
+        Some((RawStep { tag, number: u32::from_be_bytes(*number), key, row }, rest))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kv::{Timestamp, TxnId};
+
+    /// A row whose columns 1 and 2 are both 7.
+    fn two_columns() -> Vec<u8> {
+        let mut row = vec![1];
+        for _ in 0..2 {
+            row.push(1);
+            datum::value_format::encode(&mut row, &datum::Datum::Int4(7));
+        }
+        row
+    }
+
+    fn read(log: &Bytes) -> Result<Vec<Step>, CatalogError> {
+        Steps::of(100, &ChangeLog::parse(log).unwrap()).collect()
+    }
+
+    #[test]
+    fn steps_come_back_in_order_and_without_the_columns_that_must_stay() {
+        let (row, table) = (two_columns(), TableDescriptor { name: "t".into(), ..Default::default() });
+        let truncate = StepKind::Truncate { cascades: false, restarts_identity: true };
+        let mut steps = Vec::new();
+        put_step(&mut steps, StepKind::Insert, 4, b"key", &row);
+        put_descriptor(&mut steps, &table);
+        put_step(&mut steps, truncate, 5, b"k", &[]);
+        steps.extend(lone_step(StepKind::Update, b"key"));
+        steps.extend(&row);
+        assert_eq!(steps[..8], [2, 0, 0, 0, 4, 0, 3, 0], "golden bytes");
+
+        let log = kv::change_log::encode(TxnId([1; 16]), Timestamp::ZERO, &steps);
+        let whole = read(&log).unwrap();
+        let heads: Vec<_> = whole.iter().map(|step| (step.kind, step.number, step.row.len())).collect();
+        assert_eq!(
+            heads,
+            [(StepKind::Insert, 4, row.len()), (truncate, 5, 0), (StepKind::Update, 0, row.len())]
+        );
+        assert_eq!(whole[0].descriptor, None);
+        assert_eq!(decode_descriptor(100, whole[2].descriptor.as_ref().unwrap()).unwrap(), table);
+
+        let (trimmed, kept) =
+            (read(&keep_columns(&log, &[2]).unwrap()).unwrap(), row::keep_columns(&row, &[2]));
+        assert_eq!([Some(trimmed[0].row.clone()), Some(trimmed[2].row.clone())], [kept.clone(), kept]);
+        assert!(read(&log.slice(..HEAD_BYTES + 12)).is_err());
+    }
+}
