@@ -28,6 +28,9 @@ pub struct Subscription {
     pub region: String,
     #[prost(string, optional, tag = "9")]
     pub comment: Option<String>,
+    /// Whether the source synchronizes the slot to its standbys; `None`: the slot stays as it is.
+    #[prost(bool, optional, tag = "10")]
+    pub failover: Option<bool>,
 }
 
 impl Subscription {

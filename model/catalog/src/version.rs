@@ -149,6 +149,8 @@ pub enum Feature {
     TemporalKeys,
     /// Exclusion constraints and NOT VALID foreign keys of a partitioned table. Older routers would not pass them on as they are.
     PartitionedConstraints,
+    /// `Subscription::failover`. Older routers would drop it from the descriptor.
+    FailoverSlots,
     /// `ColumnDescriptor::is_virtual`. Older routers would read NULL.
     VirtualColumns,
     /// `TypeDefinition::not_null_name`. Until then a new domain's constraint gets the default name, as in 0.10.
@@ -272,6 +274,7 @@ impl Feature {
             Feature::PartitionsByRow => {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }
+            Feature::FailoverSlots => (ClusterVersion::V0_11, "the option failover of a subscription"),
             Feature::VirtualColumns => (ClusterVersion::V0_11, "virtual generated columns"),
             Feature::DomainNotNullNames => {
                 (ClusterVersion::V0_11, "a name for the NOT NULL constraint of a domain")
@@ -331,6 +334,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend(database.purge_every_seconds.map(|_| Feature::PURGES));
         used.extend(database.postgres_version().is_18().then_some(Feature::POSTGRES_18));
         used.extend((!database.subscriptions.is_empty()).then_some(Feature::SUBSCRIPTIONS));
+        if database.subscriptions.iter().any(|own| own.failover.is_some()) {
+            used.push(Feature::FailoverSlots);
+        }
         if !database.other_language_grants.is_empty() {
             used.push(Feature::Of0_9("privileges on this language"));
         }

@@ -81,7 +81,7 @@ fn pg_subscription(rows: &mut Rows<'_>, database_id: u32, own: &Subscription, st
         subowner: own.owner, subenabled: own.is_enabled(), subtwophasestate: b'd', subdisableonerr: true,
         subconninfo: &own.connection, subslotname: own.slot_name.as_ref(), subsynccommit: "on",
         subpublications: texts(own.publications.clone()), substream: streaming, subpasswordrequired: true, subrunasowner: true,
-        suborigin: "any",
+        suborigin: "any", subfailover: own.failover == Some(true),
     });
 }
 

@@ -43,7 +43,13 @@ impl<'a> Stream<'a> {
     /// Creates a stream that copies the tables first. The subscriber reaches the publisher by `address`.
     pub async fn create(&mut self, tables: &[&Name], address: &Config) -> Result<()> {
         self.require_empty(tables).await?;
-        self.replace(tables, address, "").await
+
+        // A standby can have the slot too from PostgreSQL 17 on. Meridian accepts the option once its upgrade to 0.11 is finished.
+        let has_option = "SELECT string_to_array(version, '.')::int[] >= '{0,11}' FROM meridian_catalog.cluster";
+        let has_failover = self.subscriber.side == Side::Target
+            && self.publisher.is_true("SELECT current_setting('server_version_num')::int >= 170000").await?
+            && self.subscriber.is_true(has_option).await?;
+        self.replace(tables, address, if has_failover { ", failover = true" } else { "" }).await
     }
 
     /// Creates a stream between tables that will be equal. It begins with `create_slot` and `enable`.

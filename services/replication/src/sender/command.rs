@@ -91,10 +91,12 @@ fn snapshot_action(options: &Options) -> SqlResult<SnapshotAction> {
                     .with_hint("Turn two_phase off. A prepared transaction is sent when it commits."));
             }
             ("two_phase", _) => {}
+            // Every slot survives a failover.
+            ("failover", value) => _ = boolean(name, value)?,
             _ => {
                 let text = format!("invalid option \"{name}\" of CREATE_REPLICATION_SLOT");
                 return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
-                    .with_hint("The only option is SNAPSHOT, with 'export', 'use' or 'nothing'."));
+                    .with_hint("The options are FAILOVER, and SNAPSHOT with 'export', 'use' or 'nothing'."));
             }
         }
     }

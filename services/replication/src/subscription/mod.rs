@@ -7,6 +7,7 @@
 //! Each statement that changes how a subscription runs gives it a new job. The fence commits with the statement, so the old worker applies
 //! nothing afterwards, however late it learns of the change.
 
+mod source_log;
 mod state;
 mod records;
 mod worker;

@@ -1,5 +1,6 @@
 //! Checks the options and the lists of publications in statements on subscriptions.
 
+use super::source_log;
 use crate::pgoutput::Lsn;
 use catalog::DatabaseDescriptor;
 use catalog::subscription::Subscription;
@@ -72,6 +73,11 @@ impl<'a> Given<'a> {
         }
     }
 
+    /// The name of the log that SET accepts.
+    pub fn source_log(&mut self) -> SqlResult<Option<String>> {
+        self.0.remove("source_log").map(source_log::parse_name).transpose()
+    }
+
     /// Applies the options that both CREATE and ALTER ... SET have.
     pub fn settings(
         &mut self,
@@ -94,6 +100,9 @@ impl<'a> Given<'a> {
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
         }
 
+        if self.0.contains_key("failover") {
+            subscription.failover = Some(self.flag("failover", false)?);
+        }
         match self.0.remove("region") {
             None => {}
             Some(name) if database.region(name).is_some() => name.clone_into(&mut subscription.region),

@@ -2,13 +2,26 @@
 
 use super::records;
 use crate::client::{self, Config, Connection, identifier, literal};
+use catalog::subscription::Subscription;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use txn::Db;
 
+pub const IS_MERIDIAN: &str = "SELECT to_regnamespace('meridian_catalog') IS NOT NULL";
+
 pub struct Source(Connection);
+
+/// # Errors
+/// 0A000: this PostgreSQL cannot synchronize slots to its standbys.
+pub fn check_has_failover(postgres: &Connection) -> SqlResult<()> {
+    if postgres.major_version() >= 17 {
+        return Ok(());
+    }
+    Err(SqlError::unsupported("failover = true needs PostgreSQL 17 or later at the source")
+        .with_hint("Use failover = false."))
+}
 
 fn failed(step: &str, error: &client::Error) -> SqlError {
     let code = SqlState::from_code(error.code()).unwrap_or(SqlState::INTERNAL_ERROR);
@@ -86,7 +99,20 @@ impl Source {
         }
     }
 
-    /// Creates the slot of the subscription `oid`, which is about to be committed.
+    /// Returns the command that creates a slot. Meridian's slots survive a failover without an option.
+    async fn creation(&mut self, slot: &str, failover: Option<bool>) -> SqlResult<String> {
+        let mut options = "NOEXPORT_SNAPSHOT";
+        if failover == Some(true) {
+            let kind = self.0.simple_one(IS_MERIDIAN).await;
+            if !kind.map_err(|error| failed("identify the publisher", &error))?.is_true(0) {
+                check_has_failover(&self.0)?;
+                options = "(SNAPSHOT 'nothing', FAILOVER)";
+            }
+        }
+        Ok(format!("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput {options}", identifier(slot)))
+    }
+
+    /// Creates the slot of the subscription `new`, which is about to be committed.
     ///
     /// The source first waits for its open transactions, and would finish the slot even if we hung up. So a task keeps the connection, and
     /// drops the slot again if the statement has failed or was cancelled.
@@ -95,13 +121,12 @@ impl Source {
         db: Db,
         slot: String,
         database_id: u32,
-        oid: u32,
+        new: &Subscription,
     ) -> SqlResult<NewSlot> {
+        let (sql, oid) = (self.creation(&slot, new.failover).await?, new.oid);
         let (report, created) = oneshot::channel::<SqlResult<()>>();
         let (keep, kept) = oneshot::channel();
         let task = tokio::spawn(async move {
-            let sql =
-                format!("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput NOEXPORT_SNAPSHOT", identifier(&slot));
             let outcome = self.0.simple(&sql).await.map(drop);
             let exists = outcome.is_ok();
             report

@@ -9,6 +9,7 @@
 //! control row, so it either precedes a change of that row or sees it. Writers of the control row lock the position first, which
 //! queues them between the stream's commits.
 
+use super::source_log::{Divergence, History, SourceLog};
 use crate::pgoutput::Lsn;
 use catalog::reserved::TABLE_SUBSCRIPTIONS;
 use kv::request::WaitPolicy;
@@ -37,6 +38,9 @@ pub struct Control {
     limit: u64,
     #[prost(uint64, tag = "5")]
     limit_expires_ns: u64,
+    /// The name of a log that the worker may follow, although it does not continue the stored one.
+    #[prost(string, optional, tag = "6")]
+    accepted_log: Option<String>,
 }
 
 impl Control {
@@ -64,6 +68,9 @@ pub struct Position {
     pub stored_micros: Option<i64>,
     #[prost(int32, tag = "5")]
     pub pid: i32,
+    /// The log of this position and of the tables' copies. A worker of 0.10 drops it, and the next one learns it again.
+    #[prost(message, optional, tag = "6")]
+    pub log: Option<SourceLog>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -189,6 +196,10 @@ impl Store {
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
         }
         self.edit(txn, |control, _| control.skip = lsn.map(|lsn| lsn.0)).await.map(drop)
+    }
+
+    pub async fn accept_log(&self, txn: &Transaction, name: String) -> SqlResult<()> {
+        self.edit(txn, |control, _| control.accepted_log = Some(name)).await.map(drop)
     }
 
     /// Stops the stream at `lsn`, or at its present position, until `expires`. Returns the present position.
@@ -319,6 +330,46 @@ impl Fence {
             self.store.put_table(txn, table).await?;
         }
         Ok(())
+    }
+
+    /// Stores the source's log, whose slot is at `confirmed`. No copy and no batch may be in progress.
+    ///
+    /// # Errors
+    /// 55000: that log lacks changes which the tables have, and the option `source_log` has not accepted it.
+    pub async fn follow_log(&self, txn: &Transaction, history: &History, confirmed: Lsn) -> SqlResult<()> {
+        let mut position = self.store.lock_position(txn).await?;
+        let accepted = self.check(txn).await?.accepted_log;
+
+        // An unfinished copy starts again, so its snapshot does not count.
+        let mut tables = self.store.tables(txn).await?;
+        tables.retain(|table| table.phase() == Phase::Ready);
+        let reached = Lsn(tables.iter().map(|table| table.copied_at).fold(position.applied, u64::max));
+
+        if let Some(known) = position.log
+            && let Some(divergence) = history.divergence(&known, reached, confirmed)
+        {
+            if accepted != Some(history.log.name()) {
+                return Err(history.refusal(&known, reached, divergence));
+            }
+            // Without a common position, `follow_slot` starts at the slot's.
+            let common = match divergence {
+                Divergence::Fork(at) => at.0,
+                Divergence::OtherSystem | Divergence::OtherBranch => 0,
+            };
+            position.applied = position.applied.min(common);
+            for table in tables {
+                // The tables of another system have other OIDs.
+                let source = table.source.clone().filter(|_| divergence != Divergence::OtherSystem);
+                let copied_at = table.copied_at.min(common);
+                self.store.put_table(txn, &TableState { copied_at, source, ..table }).await?;
+            }
+            self.store.set_skip(txn, None).await?;
+        }
+
+        if accepted.is_some() {
+            self.store.edit(txn, |control, _| control.accepted_log = None).await?;
+        }
+        self.store.put_position(txn, &Position { log: Some(history.log), ..position }).await
     }
 
     /// Starts the position at the slot's, or checks that the slot still has all changes from the position on.

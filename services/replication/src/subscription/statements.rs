@@ -132,6 +132,9 @@ impl Execution<'_> {
             ..Default::default()
         };
         let steps = Given::check(options, |given| given.creation(self.database, &mut new))?;
+        if new.failover.is_some() {
+            self.catalog.snapshot.cluster_version.require(Feature::FailoverSlots)?;
+        }
         if steps.create_slot {
             self.caller.stand_alone("CREATE SUBSCRIPTION ... WITH (create_slot = true)")?;
         }
@@ -157,7 +160,7 @@ impl Execution<'_> {
                         SqlError::notice(format!("created replication slot \"{slot_name}\" on publisher"));
                     slot = Some(
                         source
-                            .create_slot(self.db.clone(), slot_name, self.catalog.database_id, new.oid)
+                            .create_slot(self.db.clone(), slot_name, self.catalog.database_id, &new)
                             .await?,
                     );
                     self.caller.notice(notice);
@@ -218,7 +221,13 @@ impl Execution<'_> {
             }
             AlterSubscription::Disable => next = NextJob::None,
             AlterSubscription::Set(options) => {
-                Given::check(options, |given| given.settings(self.database, &mut new))?;
+                let log = Given::check(options, |given| {
+                    given.settings(self.database, &mut new)?;
+                    given.source_log()
+                })?;
+                if let Some(name) = log {
+                    records.progress.accept_log(&self.caller.transaction(), name).await?;
+                }
                 if new.slot_name.is_none() && old.is_enabled() {
                     let error = not_ready("cannot set slot_name = NONE for enabled subscription");
                     return Err(error.with_hint("Run ALTER SUBSCRIPTION ... DISABLE first."));

@@ -144,6 +144,7 @@ impl<'a> Applier<'a> {
                 applied: state.position.0,
                 source_micros: state.source_micros,
                 pid: target.pid(),
+                log: cx.log.get().copied(),
                 ..Default::default()
             },
             target,

@@ -2,13 +2,14 @@
 
 use crate::client::Config;
 use crate::pgoutput::Lsn;
+use crate::subscription::source_log::{History, SourceLog};
 use crate::subscription::state::{Control, Fence, Progress, State, Store};
 use catalog::subscription::Subscription;
 use kv::DomicileId;
 use router::server::Services;
 use router::session::shared::SessionShared;
 use schema::Report;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tables::error::SqlResult;
 
 /// The subscription that a worker serves. A change of it needs a new worker.
@@ -26,6 +27,8 @@ pub struct Context {
     pub assignment: Assignment,
     pub report: Report,
     pub fence: Fence,
+    /// The log that all connections of this worker must read. Its first connection sets it.
+    pub log: OnceLock<SourceLog>,
 }
 
 impl Context {
@@ -45,6 +48,7 @@ impl Context {
             assignment: assignment.clone(),
             report: report.clone(),
             fence,
+            log: OnceLock::new(),
         })
     }
 
@@ -65,6 +69,17 @@ impl Context {
             .db
             .transact(Default::default(), |txn| async move { self.fence.record(&txn, progress).await })
             .await
+    }
+
+    pub async fn follow_log(&self, history: &History, confirmed: Lsn) -> SqlResult<()> {
+        self.services
+            .db
+            .transact(Default::default(), |txn| async move {
+                self.fence.follow_log(&txn, history, confirmed).await
+            })
+            .await?;
+        self.log.get_or_init(|| history.log);
+        Ok(())
     }
 
     pub async fn follow_slot(&self, confirmed: Lsn) -> SqlResult<()> {

@@ -3,14 +3,14 @@
 //! There is no queue: while a batch is applied, the source fills the socket's buffers and then waits.
 
 use super::context::Context;
-use super::publisher::{Publisher, SILENCE_MAX, from_source};
+use super::publisher::{Publisher, SILENCE_MAX, from_source, lost};
 use super::table::{field, mismatch};
 use crate::client::{Connection, identifier, literal};
 use crate::pgoutput::{Feedback, Frame, Lsn};
 use bytes::BytesMut;
 use std::pin::pin;
 use std::time::Duration;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlResult, SqlState};
 use tokio::time::{Instant, sleep, timeout_at};
 
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
@@ -140,8 +140,4 @@ impl<'a> Feed<'a> {
         status.encode(&mut out);
         self.connection.write_copy(&out).await.map_err(from_source)
     }
-}
-
-fn lost(text: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::from_code("08006").expect("it is a valid SQLSTATE"), text)
 }

@@ -44,6 +44,7 @@ pub fn run<'a>(
         let cx = Arc::new(Context::take_over(services, assignment, report).await?);
         let mut publisher = Publisher::connect(&cx).await?;
         publisher.check_slot(&cx).await?;
+        publisher.set_failover(&cx).await?;
         copy::pending_tables(&cx, publisher).await?;
         Box::pin(apply::run(&cx)).await
     })

@@ -2,14 +2,18 @@
 
 use super::context::Context;
 use super::table::{FIRST_LOCAL_OID, Table, field, mismatch};
-use crate::client::{self, Connection, Row, literal};
+use crate::client::{self, Connection, Row, identifier, literal};
 use crate::pgoutput::Lsn;
+use crate::subscription::source::{IS_MERIDIAN, check_has_failover};
+use crate::subscription::source_log::{History, SourceLog};
 use crate::subscription::state::{SourceColumn, SourceTable};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// A source that is silent for so long counts as lost.
 pub const SILENCE_MAX: Duration = Duration::from_secs(60);
+
+const UNDEFINED_FILE: &str = "58P01";
 
 /// These override the defaults of the source's role and database.
 const SETTINGS: [(&str, &str); 5] = [
@@ -33,6 +37,8 @@ pub struct Publisher {
 }
 
 impl Publisher {
+    /// # Errors
+    /// 55000: the source's log does not continue the subscription's. 08006: the source has changed since the worker has started.
     pub async fn connect(cx: &Context) -> SqlResult<Publisher> {
         let mut config = cx
             .assignment
@@ -51,7 +57,35 @@ impl Publisher {
         if publisher.connection.major_version() >= 17 {
             publisher.rows("SET transaction_timeout = 0").await?;
         }
+
+        let history = publisher.history().await?;
+        match cx.log.get() {
+            None => {
+                let confirmed = publisher.slot_position(cx).await?.unwrap_or_default();
+                cx.follow_log(&history, confirmed).await?;
+            }
+            // Another connection may be copying from the old log. The next worker compares the logs with nothing in progress.
+            Some(log) if *log != history.log => return Err(lost("the source has changed its log")),
+            Some(_) => {}
+        }
         Ok(publisher)
+    }
+
+    async fn history(&mut self) -> SqlResult<History> {
+        let is_standby = self.row("SELECT pg_is_in_recovery()").await?.is_true(0);
+        let system = self.row("IDENTIFY_SYSTEM").await?;
+        let log =
+            SourceLog { system_id: field(&system, 0)?, timeline: field(&system, 1)?, timeline_start: 0, is_standby };
+        if log.timeline == 1 {
+            return Ok(History::new(log, ""));
+        }
+
+        match self.connection.simple_one(&format!("TIMELINE_HISTORY {}", log.timeline)).await {
+            Ok(row) => Ok(History::new(log, row.get(1).unwrap_or_default())),
+            // A server also runs without that file. It then continues no other timeline.
+            Err(error) if error.code() == UNDEFINED_FILE => Ok(History::new(log, "")),
+            Err(error) => Err(from_source(error)),
+        }
     }
 
     pub async fn rows(&mut self, sql: &str) -> SqlResult<Vec<Row>> {
@@ -62,20 +96,41 @@ impl Publisher {
         self.connection.simple_one(sql).await.map_err(from_source)
     }
 
-    /// Checks that the slot can continue at the stored position. START_REPLICATION itself would skip a gap without a word.
-    pub async fn check_slot(&mut self, cx: &Context) -> SqlResult<()> {
-        let slot = cx.slot_name();
+    async fn slot_position(&mut self, cx: &Context) -> SqlResult<Option<Lsn>> {
         let sql = format!(
             "SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = {} AND plugin = 'pgoutput'",
-            literal(slot)
+            literal(cx.slot_name())
         );
-        let Some(row) = self.rows(&sql).await?.pop() else {
+        self.rows(&sql).await?.first().map(|row| field(row, 0)).transpose()
+    }
+
+    /// Checks that the slot can continue at the stored position. START_REPLICATION itself would skip a gap without a word.
+    pub async fn check_slot(&mut self, cx: &Context) -> SqlResult<()> {
+        let Some(confirmed) = self.slot_position(cx).await? else {
             return Err(mismatch(
-                format!("the source has no replication slot \"{slot}\" with the plug-in pgoutput"),
+                format!("the source has no replication slot \"{}\" with the plug-in pgoutput", cx.slot_name()),
                 "If the slot was dropped or lost in a failover, empty the tables and create the subscription again.",
             ));
         };
-        cx.follow_slot(field(&row, 0)?).await
+        cx.follow_slot(confirmed).await
+    }
+
+    /// Gives the slot the subscription's option `failover`, if it has one. Meridian's slots always survive a failover.
+    pub async fn set_failover(&mut self, cx: &Context) -> SqlResult<()> {
+        let Some(wanted) = cx.assignment.subscription.failover else { return Ok(()) };
+        if self.row(IS_MERIDIAN).await?.is_true(0) {
+            return Ok(());
+        }
+        if let Err(error) = check_has_failover(&self.connection) {
+            return if wanted { Err(error) } else { Ok(()) };
+        }
+
+        let slot = cx.slot_name();
+        let sql = format!("SELECT failover FROM pg_replication_slots WHERE slot_name = {}", literal(slot));
+        if self.row(&sql).await?.is_true(0) != wanted {
+            self.rows(&format!("ALTER_REPLICATION_SLOT {} (FAILOVER {wanted})", identifier(slot))).await?;
+        }
+        Ok(())
     }
 
     /// Opens a transaction that sees exactly the commits below the returned position. It waits for the source's open transactions.
@@ -94,7 +149,7 @@ impl Publisher {
     /// # Errors
     /// 40001: the copy needs a new snapshot.
     pub async fn pin_storage(&mut self, published: &Published) -> SqlResult<()> {
-        if self.row("SELECT to_regnamespace('meridian_catalog') IS NOT NULL").await?.is_true(0) {
+        if self.row(IS_MERIDIAN).await?.is_true(0) {
             return Ok(());
         }
         self.rows(&format!("SELECT {} LIMIT 0", published.selection)).await?;
@@ -183,4 +238,8 @@ pub fn from_source(error: client::Error) -> SqlError {
         own.0.hint.get_or_insert_with(|| remedy.to_owned());
     }
     own
+}
+
+pub fn lost(text: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::from_code("08006").expect("it is a valid SQLSTATE"), text)
 }
