@@ -325,6 +325,10 @@ pub trait CatalogView {
     fn restricts_views(&self) -> bool {
         false
     }
+    /// Whether UPDATE may set a column that is GENERATED ALWAYS AS IDENTITY, as the worker of a subscription must.
+    fn overrides_identities(&self) -> bool {
+        false
+    }
     /// The name of the session's time zone, if there is a session.
     fn time_zone(&self) -> Option<Arc<str>> {
         None

@@ -31,7 +31,7 @@ impl Binder<'_> {
                         out.iter().position(|(i, _)| parts.contains(i) && table_column(columns, *i, name));
                     let old = earlier.map(|e| out.remove(e).1);
                     let (i, c) = self.assigned(table, columns, &out, name, *at)?;
-                    Self::check_updatable(&c)?;
+                    self.check_updatable(&c)?;
                     let value = value.ok_or_else(|| super::parts::no_default(part, value_at))?;
                     out.push((i, self.set_part(part, (value, value_at), &c, old)?));
                     parts.push(i);
@@ -42,7 +42,7 @@ impl Binder<'_> {
                 let value = match value {
                     None => self.default_value(&c)?,
                     Some(value) => {
-                        Self::check_updatable(&c)?;
+                        self.check_updatable(&c)?;
                         self.assign(value, &c, value_at)?
                     }
                 };
@@ -181,10 +181,10 @@ impl Binder<'_> {
         Ok((i, c))
     }
 
-    fn check_updatable(c: &ColumnDescriptor) -> Result<()> {
+    fn check_updatable(&self, c: &ColumnDescriptor) -> Result<()> {
         let kind = match (&c.generated_sql, c.identity) {
             (Some(_), _) => "a generated column",
-            (None, 1) => "an identity column defined as GENERATED ALWAYS",
+            (None, 1) if !self.view.overrides_identities() => "an identity column defined as GENERATED ALWAYS",
             _ => return Ok(()),
         };
         let name = &c.name;

@@ -115,6 +115,7 @@ impl Readers {
             methods: Default::default(),
             row_security: true,
             restricts_views: false,
+            overrides_identities: false,
             time_zone: None,
             snapshot_region: None,
             gateway_region: "".into(),

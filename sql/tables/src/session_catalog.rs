@@ -84,6 +84,8 @@ pub struct SessionCatalog {
     pub row_security: bool,
     /// The setting `restrict_nonsystem_relation_kind` names views.
     pub restricts_views: bool,
+    /// The session applies the changes of a subscription.
+    pub overrides_identities: bool,
     /// The setting `TimeZone`; `None` without a client.
     pub time_zone: Option<Arc<str>>,
     /// The transaction sees only the rows of this region (`meridian.snapshot_region`).
@@ -302,6 +304,9 @@ impl CatalogView for SessionCatalog {
     }
     fn restricts_views(&self) -> bool {
         self.restricts_views
+    }
+    fn overrides_identities(&self) -> bool {
+        self.overrides_identities
     }
     fn time_zone(&self) -> Option<Arc<str>> {
         self.time_zone.clone()

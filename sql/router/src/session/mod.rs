@@ -165,6 +165,7 @@ impl Session {
             methods: Default::default(),
             row_security: true,
             restricts_views: false,
+            overrides_identities: false,
             time_zone: None,
             snapshot_region: None,
             gateway_region: services.options.region.as_str().into(),
@@ -341,6 +342,7 @@ impl Session {
         let methods = self.shared.settings.lock().methods();
         let row_security = self.shared.settings.lock().row_security();
         let restricts_views = self.shared.settings.lock().restricts_views();
+        let overrides_identities = self.shared.settings.lock().backend_type == settings::BackendType::Worker;
         let time_zone = Some(self.shared.settings.lock().derived().time_zone.clone());
         let snapshot_region = self.shared.settings.lock().snapshot_region();
         let shared = Arc::downgrade(&self.shared);
@@ -357,6 +359,7 @@ impl Session {
             methods,
             row_security,
             restricts_views,
+            overrides_identities,
             time_zone,
             snapshot_region,
             gateway_region: self.services.options.region.as_str().into(),

@@ -10,7 +10,7 @@ use super::fold::{Change, Fold, Kind, Step};
 use super::publisher::Publisher;
 use super::relations::{Relations, Route};
 use super::statement;
-use super::table::{ENABLE, Mapping, Order};
+use super::table::{ENABLE, Lookup, Mapping, Order};
 use super::target::{Joins, Target};
 use crate::pgoutput::{Frame, Lsn, Message, OldRow};
 use crate::subscription::state::{Position, Progress};
@@ -356,15 +356,19 @@ async fn write_step(target: &mut Target, step: &Step) -> SqlResult<()> {
             .await;
     }
 
-    let (sql, parameters) = statement::modify(step, joins);
-    let (found, expected) = (target.write(&sql, &parameters).await?, step.changes.len() as u64);
+    let (sql, parameters) = statement::modify(step, joins, None);
+    let (mut found, expected) = (target.write(&sql, &parameters).await?, step.changes.len() as u64);
+    for partition in table.keyless_partitions.iter().flatten() {
+        if found == 0 && table.lookup == Lookup::WholeRow {
+            let (sql, parameters) = statement::modify(step, joins, Some(partition.as_str()));
+            found = target.write(&sql, &parameters).await?;
+        }
+    }
+
     let text = match kind {
         _ if found == expected => return Ok(()),
         _ if found > expected => "several rows here have the key of one row of the source",
         Kind::Delete => "a row that the source has deleted does not exist here",
-        _ if table.columns.iter().any(|column| column.is_fixed) => {
-            "a row that the source has updated does not exist here, or needs a new value in a column that is GENERATED ALWAYS"
-        }
         _ => "a row that the source has updated does not exist here",
     };
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text))

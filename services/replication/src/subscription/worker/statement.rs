@@ -67,10 +67,11 @@ pub fn joins_for(step: &Step) -> Joins {
 }
 
 /// The statement and the parameters of a step that changes stored rows. It affects one row for each change, or there is a conflict.
-pub fn modify(step: &Step, joins: Joins) -> (String, Vec<Option<Bytes>>) {
+/// With a `partition`, it looks only there.
+pub fn modify(step: &Step, joins: Joins, partition: Option<&str>) -> (String, Vec<Option<Bytes>>) {
     let (table, first) = (&*step.table, &step.changes[0]);
     let mut parameters = Parameters { changes: &step.changes, values: Vec::new() };
-    let mut conditions = row_conditions(step, joins, &mut parameters);
+    let conditions = row_conditions(step, joins, partition, &mut parameters);
 
     let is_sent = |at: &usize| first.row[*at] != Value::Unchanged;
     let mut written: Vec<usize> = (0..first.row.len()).filter(is_sent).collect();
@@ -82,15 +83,10 @@ pub fn modify(step: &Step, joins: Joins) -> (String, Vec<Option<Bytes>>) {
     for at in written {
         let column = &table.columns[at];
         let value = parameters.add(|change| &change.row[at]);
-        let equation = format!("{} = {value}::{}", identifier(&column.name), column.base_type);
-        if column.is_fixed {
-            conditions.push(format!("t.{equation}"));
-        } else {
-            assignments.push(equation);
-        }
+        assignments.push(format!("{} = {value}::{}", identifier(&column.name), column.base_type));
     }
 
-    let name = &table.own_rows;
+    let name = partition.unwrap_or(&table.own_rows);
     let head = match first.kind {
         Kind::Delete => format!("DELETE FROM {name} t{}", parameters.source(" USING")),
         _ if assignments.is_empty() => format!("SELECT FROM {name} t{}", parameters.source(",")),
@@ -99,7 +95,7 @@ pub fn modify(step: &Step, joins: Joins) -> (String, Vec<Option<Bytes>>) {
     (format!("{head} WHERE {}", conditions.join(" AND ")), parameters.values)
 }
 
-fn row_conditions(step: &Step, joins: Joins, parameters: &mut Parameters<'_>) -> Vec<String> {
+fn row_conditions(step: &Step, joins: Joins, partition: Option<&str>, parameters: &mut Parameters<'_>) -> Vec<String> {
     let (table, mut conditions) = (&*step.table, Vec::new());
     for (in_key, at) in table.key.iter().enumerate() {
         let Column { name, base_type, declared_type, .. } = &table.columns[*at];
@@ -112,7 +108,7 @@ fn row_conditions(step: &Step, joins: Joins, parameters: &mut Parameters<'_>) ->
             // Some types have no equality, and that of others ignores differences such as between 1.0 and 1.00. The text of a row
             // shows NULL too, and the trailing spaces that a cast of `bpchar` would drop.
             Lookup::WholeRow => {
-                format!(" AND ROW(o.{name})::text COLLATE \"C\" = ROW({value}::{declared_type})::text")
+                format!("ROW(t.{name})::text COLLATE \"C\" = ROW({value}::{declared_type})::text")
             }
         });
     }
@@ -120,11 +116,17 @@ fn row_conditions(step: &Step, joins: Joins, parameters: &mut Parameters<'_>) ->
     if table.lookup != Lookup::WholeRow {
         return conditions;
     }
-    vec![format!(
-        "t.ctid = (SELECT o.ctid FROM {} o WHERE true{} LIMIT 1)",
-        table.own_rows,
-        conditions.concat()
-    )]
+
+    // The subqueries use the same alias, which hides the outer one.
+    conditions.push("true".to_owned());
+    let equal_rows = format!("FROM {} t WHERE {}", partition.unwrap_or(&table.own_rows), conditions.join(" AND "));
+    match table.keyless_partitions.as_deref().filter(|_| partition.is_none()) {
+        None => return vec![format!("t.ctid = (SELECT t.ctid {equal_rows} LIMIT 1)")],
+        Some([]) => {}
+        // Without `ctid`, one of several equal rows can only be chosen in its partition.
+        Some(_) => conditions.push(format!("(SELECT count(*) {equal_rows}) = 1")),
+    }
+    conditions
 }
 
 /// The parameters of a statement: plain values for one change, and arrays for several.

@@ -4,6 +4,7 @@ use super::target::Target;
 use crate::client::{Row, identifier};
 use crate::pgoutput::{Identity, Relation};
 use crate::subscription::state::{SourceColumn, SourceTable};
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -21,10 +22,21 @@ const TABLE: &str = "
 
 const COLUMNS: &str = "
     SELECT a.attname, a.atttypid, a.atttypmod, format_type(a.atttypid, a.atttypmod),
-        format_type(a.atttypid, -1), a.attgenerated <> '', a.attidentity = 'a',
+        format_type(a.atttypid, -1), a.attgenerated <> '', a.attnotnull,
         EXISTS (SELECT FROM pg_constraint k WHERE k.conrelid = $1::oid AND k.contype = 'p' AND NOT k.condeferrable AND a.attnum = ANY (k.conkey))
     FROM pg_attribute a WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped
     ORDER BY a.attnum";
+
+/// The partitions that store rows, with a row for each column of their primary keys.
+const PARTITION_KEYS: &str = "
+    SELECT t.relid::regclass::text, a.attname, k.condeferrable FROM pg_partition_tree($1::oid) t
+    LEFT JOIN pg_constraint k ON k.conrelid = t.relid AND k.contype = 'p'
+    LEFT JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = ANY (k.conkey) WHERE t.isleaf";
+
+/// The columns that choose a row's partition, and NULL for each expression.
+const ROUTING_COLUMNS: &str = "
+    SELECT a.attname FROM pg_partition_tree($1::oid) t JOIN pg_partitioned_table p ON p.partrelid = t.relid
+    CROSS JOIN unnest(p.partattrs::int2[]) n LEFT JOIN pg_attribute a ON a.attrelid = p.partrelid AND a.attnum = n";
 
 /// The type below a domain, or the array of the type below an array's domain. Other types give no row.
 const BASE_TYPE: &str = "
@@ -42,9 +54,8 @@ pub struct Column {
     /// The type without its length and its domains. A cast to `varchar(5)` would truncate a value, whereas the assignment rejects it.
     pub base_type: String,
     pub is_generated: bool,
-    /// GENERATED ALWAYS AS IDENTITY, which no UPDATE may set.
-    pub is_fixed: bool,
-    /// Part of a primary key that is not deferrable.
+    pub is_required: bool,
+    /// Part of a primary key that is not deferrable, or of the key that those of the partitions amount to.
     pub is_primary: bool,
 }
 
@@ -64,6 +75,8 @@ pub struct Table {
     /// The table or one of its partitions has a trigger that fires for replicated rows.
     pub has_triggers: bool,
     pub is_partitioned: bool,
+    /// Set if partitions have keys that the table lacks, so that it has no `ctid`. Names the partitions that can have equal rows.
+    pub keyless_partitions: Option<Vec<String>>,
 }
 
 impl Table {
@@ -92,18 +105,51 @@ impl Table {
                 declared_type: field(row, 3)?,
                 base_type: base.1,
                 is_generated: row.is_true(5),
-                is_fixed: row.is_true(6),
+                is_required: row.is_true(6),
                 is_primary: row.is_true(7),
             });
         }
-        Ok(Some(Table {
+        let mut table = Table {
             id,
             schema: field(&table, 0)?,
             is_partitioned: table.is_true(3),
             name: field(&table, 1)?,
             columns,
             has_triggers: table.is_true(2),
-        }))
+            keyless_partitions: None,
+        };
+        if table.is_partitioned && !table.columns.iter().any(|column| column.is_primary) {
+            table.read_partition_keys(target).await?;
+        }
+        Ok(Some(table))
+    }
+
+    /// If all partitions have the same key, it identifies a row of the table together with the columns that choose the partition.
+    async fn read_partition_keys(&mut self, target: &mut Target) -> SqlResult<()> {
+        let oid = self.id.to_string();
+        let rows = target.query(PARTITION_KEYS, &[&oid]).await?;
+        if rows.iter().all(|row| row.get(1).is_none()) {
+            return Ok(());
+        }
+        let mut keys = BTreeMap::<String, BTreeSet<&str>>::new();
+        for row in &rows {
+            keys.entry(field(row, 0)?).or_default().extend(row.get(1).filter(|_| !row.is_true(2)));
+        }
+        let keyless = keys.iter().filter(|(_, key)| key.is_empty()).map(|(name, _)| name.clone());
+        self.keyless_partitions = Some(keyless.collect());
+
+        let is_shared = |key: &&BTreeSet<&str>| !key.is_empty() && keys.values().all(|other| other == *key);
+        let Some(key) = keys.values().next().filter(is_shared) else { return Ok(()) };
+        let routing = target.query(ROUTING_COLUMNS, &[&oid]).await?;
+        let is_comparable =
+            |name: &str| key.contains(name) || self.column(name).is_some_and(|column| column.is_required);
+        if routing.iter().all(|row| row.get(0).is_some_and(is_comparable)) {
+            for column in &mut self.columns {
+                let name = column.name.as_str();
+                column.is_primary = key.contains(name) || routing.iter().any(|row| row.get(0) == Some(name));
+            }
+        }
+        Ok(())
     }
 
     /// The ids of the table, its partitions and its parents, which all share rows with it.
@@ -223,6 +269,8 @@ pub struct Mapping {
     pub order: Order,
     /// The table has columns whose values a deletion and an insertion would reset.
     pub has_own_columns: bool,
+    /// See `Table::keyless_partitions`.
+    pub keyless_partitions: Option<Vec<String>>,
 }
 
 impl Mapping {
@@ -259,6 +307,7 @@ impl Mapping {
             lookup,
             order,
             has_own_columns,
+            keyless_partitions: table.keyless_partitions.clone(),
         })
     }
 }

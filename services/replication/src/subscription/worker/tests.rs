@@ -22,6 +22,7 @@ fn mapping(table_id: u32, lookup: Lookup, order: Order) -> Arc<Mapping> {
         lookup,
         order,
         has_own_columns: false,
+        keyless_partitions: None,
     })
 }
 
@@ -158,7 +159,7 @@ fn values_are_escaped_and_unchanged_columns_are_not_set() {
         &table,
         &[(Kind::Update, "NULL \"\\ ="), (Kind::Update, "2 - ="), (Kind::Insert, "\\. \t\n\r -")],
     );
-    let (sql, parameters) = statement::modify(&steps[0], Joins::Any);
+    let (sql, parameters) = statement::modify(&steps[0], Joins::Any, None);
     assert_eq!(
         sql,
         r#"UPDATE x t SET "a" = v.c2::cstring::text FROM unnest($1::cstring::text[], $2::cstring::text[]) v (c1, c2) WHERE t."k" = v.c1::cstring::text"#

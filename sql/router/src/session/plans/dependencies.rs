@@ -127,6 +127,10 @@ impl CatalogView for Recorder<'_> {
         self.ask(("finds_all_extensions", None, ""), |c, _, _| c.finds_all_extensions(), PartialEq::eq)
     }
 
+    fn overrides_identities(&self) -> bool {
+        self.ask(("overrides_identities", None, ""), |c, _, _| c.overrides_identities, PartialEq::eq)
+    }
+
     fn restricts_views(&self) -> bool {
         self.ask(("restricts_views", None, ""), |c, _, _| c.restricts_views, PartialEq::eq)
     }
