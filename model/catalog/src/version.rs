@@ -151,6 +151,8 @@ pub enum Feature {
     PartitionedConstraints,
     /// `Subscription::failover`. Older routers would drop it from the descriptor.
     FailoverSlots,
+    /// The predefined role `pg_read_verifiers`, which older routers lack.
+    VerifierReaders,
     /// `ColumnDescriptor::is_virtual`. Older routers would read NULL.
     VirtualColumns,
     /// `TypeDefinition::not_null_name`. Until then a new domain's constraint gets the default name, as in 0.10.
@@ -274,6 +276,7 @@ impl Feature {
             Feature::PartitionsByRow => {
                 (ClusterVersion::V0_11, "REGIONAL BY ROW or RESIDENCY on a partitioned table")
             }
+            Feature::VerifierReaders => (ClusterVersion::V0_11, "pg_read_verifiers"),
             Feature::FailoverSlots => (ClusterVersion::V0_11, "the option failover of a subscription"),
             Feature::VirtualColumns => (ClusterVersion::V0_11, "virtual generated columns"),
             Feature::DomainNotNullNames => {
@@ -428,9 +431,9 @@ fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
         _ => {}
     }
     used.extend(rights::predefined::are_newer_named_in(kind).then_some(Feature::PredefinedRolesOf0_7));
-    if rights::predefined::roles_named_in(kind).contains(&rights::predefined::MAINTAIN) {
-        used.push(Feature::Of0_10("pg_maintain"));
-    }
+    let named = rights::predefined::roles_named_in(kind);
+    used.extend(named.contains(&rights::predefined::MAINTAIN).then_some(Feature::Of0_10("pg_maintain")));
+    used.extend(named.contains(&rights::predefined::READ_VERIFIERS).then_some(Feature::VerifierReaders));
     used
 }
 

@@ -184,7 +184,9 @@ impl Binder<'_> {
     fn check_updatable(&self, c: &ColumnDescriptor) -> Result<()> {
         let kind = match (&c.generated_sql, c.identity) {
             (Some(_), _) => "a generated column",
-            (None, 1) if !self.view.overrides_identities() => "an identity column defined as GENERATED ALWAYS",
+            (None, 1) if !self.view.overrides_identities() => {
+                "an identity column defined as GENERATED ALWAYS"
+            }
             _ => return Ok(()),
         };
         let name = &c.name;

@@ -5,7 +5,7 @@ use catalog::access::hba::{Attempt, Method, Mismatch, Rules};
 use catalog::access::ident::Maps;
 use catalog::access::{AccessConfig, AccessSetting};
 use catalog::reserved::ROOT_ROLE_ID;
-use catalog::rights::Need;
+use catalog::rights::{self, Need, predefined};
 use datum::{Datum, DatumError, TypeId};
 use tables::SessionCatalog;
 
@@ -88,6 +88,35 @@ fn require_superuser(catalog: &SessionCatalog, function: &str) -> Result<(), Dat
 /// Changes take effect when they commit, so there is nothing to reload.
 pub fn pg_reload_conf(catalog: &SessionCatalog) -> Result<Datum, DatumError> {
     require_superuser(catalog, "pg_reload_conf").map(|()| Datum::Bool(true))
+}
+
+/// Gives a connection pooler the SCRAM verifier of a role that can log in with its password now, and otherwise no row.
+///
+/// A pooler learns enough from each login to repeat it. So it never gets the verifier of a role that can become a superuser.
+pub fn auth_query(catalog: &SessionCatalog, name: &str) -> Result<Datum, DatumError> {
+    let snapshot = &*catalog.snapshot;
+    if catalog.may(Need::Inherit(predefined::READ_VERIFIERS)).is_err() {
+        let text = "permission denied for function meridian_auth_query: it needs the role pg_read_verifiers";
+        return Err(DatumError::InsufficientPrivilege(text.to_owned()));
+    }
+    // A catalog of the past has former passwords, and former members of that role.
+    if snapshot.history().is_some() {
+        return Err(DatumError::FeatureNotSupported("meridian_auth_query cannot read the past".into()));
+    }
+
+    let session = catalog.session.as_ref().and_then(std::sync::Weak::upgrade);
+    let (Some(session), Some((id, role))) = (session, snapshot.role(name)) else { return Ok(Datum::Null) };
+    let has_expired = role.valid_until_micros.is_some_and(|until| until < session.clock_micros());
+    let is_superuser = |group: u32| snapshot.may(group, Need::Superuser).is_ok();
+    if !role.login
+        || role.scram_verifier.is_empty()
+        || has_expired
+        || rights::memberships(snapshot, id).into_iter().any(is_superuser)
+    {
+        return Ok(Datum::Null);
+    }
+    let row = vec![Datum::text(&role.name), Datum::text(&role.scram_verifier)];
+    Ok(Datum::array(TypeId::RECORD, vec![Datum::Record(row.into())]))
 }
 
 /// Returns a record for each rule up to the first that matches.

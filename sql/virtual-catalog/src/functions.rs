@@ -108,6 +108,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     Ok(match name {
         "default_to_database_primary_region" => home_region(catalog, arg_text(args, 0))?,
         "pg_reload_conf" => super::access::pg_reload_conf(catalog)?,
+        "meridian_auth_query" => super::access::auth_query(catalog, arg_text(args, 0))?,
         "meridian_explain_login" => super::access::explain_login(catalog, args)?,
         "pg_get_keywords" => super::keywords::all(catalog.postgres_version()),
         "aclexplode" => access_lists::explode(catalog, args)?,

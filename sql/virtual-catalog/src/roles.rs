@@ -25,11 +25,17 @@ fn valid_until(role: &RoleDescriptor) -> Option<Datum> {
     role.valid_until_micros.map(Datum::Timestamptz)
 }
 
-/// The roles that catalogs list. PostgreSQL 15 has no `pg_maintain`, but `pg_auth_members` must not refer to a missing role.
+/// The roles that catalogs list. One that this version of PostgreSQL lacks appears once it has members, so that `pg_auth_members`
+/// never refers to a missing role.
 pub fn listed(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<RoleDescriptor>)> {
-    let has_maintain = catalog.postgres_version().is_18()
-        || catalog.snapshot.roles().any(|(_, role)| role.member_of.contains(&predefined::MAINTAIN));
-    catalog.snapshot.roles().filter(move |(id, _)| has_maintain || *id != predefined::MAINTAIN)
+    let has_members = |id: u32| catalog.snapshot.roles().any(|(_, role)| role.member_of.contains(&id));
+    let has_maintain = catalog.postgres_version().is_18() || has_members(predefined::MAINTAIN);
+    let has_verifiers = has_members(predefined::READ_VERIFIERS);
+    catalog.snapshot.roles().filter(move |(id, _)| match *id {
+        predefined::MAINTAIN => has_maintain,
+        predefined::READ_VERIFIERS => has_verifiers,
+        _ => true,
+    })
 }
 
 pub fn pg_authid(rows: &mut Rows<'_>, catalog: &SessionCatalog) {

@@ -151,7 +151,7 @@ fn catalog() -> Arc<SessionCatalog> {
         methods: Default::default(),
         row_security: true,
         restricts_views: false,
-            overrides_identities: false,
+        overrides_identities: false,
         time_zone: None,
         snapshot_region: None,
         gateway_region: "".into(),

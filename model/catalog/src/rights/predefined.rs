@@ -12,6 +12,8 @@ pub const READ_ALL_DATA: u32 = 6181;
 pub const WRITE_ALL_DATA: u32 = 6182;
 pub const DATABASE_OWNER: u32 = 6171;
 pub const MAINTAIN: u32 = 6337;
+/// Its members may call `meridian_auth_query`. PostgreSQL has no such role, and keeps this OID free.
+pub const READ_VERIFIERS: u32 = 9984;
 const STAT_SCAN_TABLES: u32 = 3377;
 
 /// The id and name of each, and the roles that it is a member of.
@@ -34,15 +36,16 @@ const ROLES_OF_0_7: [(u32, &str, &[u32]); 6] = [
     (DATABASE_OWNER, "pg_database_owner", &[]),
 ];
 
-/// The same of those that release 0.10 has added.
-const ROLES_OF_0_10: [(u32, &str, &[u32]); 1] = [(MAINTAIN, "pg_maintain", &[])];
+/// The same of those that later releases have added, each behind a feature of its own.
+const NEWER_ROLES: [(u32, &str, &[u32]); 2] =
+    [(MAINTAIN, "pg_maintain", &[]), (READ_VERIFIERS, "pg_read_verifiers", &[])];
 
 pub fn contains(role: u32) -> bool {
-    ROLES.iter().chain(&ROLES_OF_0_7).chain(&ROLES_OF_0_10).any(|(id, ..)| *id == role)
+    ROLES.iter().chain(&ROLES_OF_0_7).chain(&NEWER_ROLES).any(|(id, ..)| *id == role)
 }
 
 pub fn descriptors() -> impl Iterator<Item = Descriptor> {
-    ROLES.into_iter().chain(ROLES_OF_0_7).chain(ROLES_OF_0_10).map(|(id, name, member_of)| {
+    ROLES.into_iter().chain(ROLES_OF_0_7).chain(NEWER_ROLES).map(|(id, name, member_of)| {
         let (name, member_of) = (name.to_owned(), member_of.to_vec());
         let role = RoleDescriptor { name, member_of, connection_limit: -1, ..Default::default() };
         Descriptor::new(id, DescriptorKind::Role(role))

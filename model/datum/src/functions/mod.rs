@@ -259,6 +259,7 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
         "meridian_explain_login" => {
             &[("role_name", None), ("database", None), ("address", None), ("tls", Some("true"))]
         }
+        "meridian_auth_query" => &[("role_name", None)],
         "meridian_whatif" => &[("lose", None)],
         "meridian_decommission_plan" => &[("cells", None)],
         "get_rebalance_table_shards_plan" => &[

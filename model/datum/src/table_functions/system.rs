@@ -53,6 +53,7 @@ pub(super) static FUNCTIONS: &[TableFunction] = &[
         ..asked!(9976, "meridian_explain_login", &[T::TEXT, T::TEXT, T::INET, T::BOOL], line_number INT4, rule TEXT,
             matches BOOL, reason TEXT).since(crate::Release::V0_10)
     },
+    asked!(9983, "meridian_auth_query", &[T::TEXT], usename NAME, passwd TEXT).since(crate::Release::V0_11),
     asked!(1689, "aclexplode", &[T::ACLITEM_ARRAY], grantor OID, grantee OID, privilege_type TEXT, is_grantable BOOL),
     asked!(3082, "pg_available_extensions", &[], name NAME, default_version TEXT, comment TEXT),
     asked!(3083, "pg_available_extension_versions", &[], name NAME, version TEXT, superuser BOOL, trusted BOOL,

@@ -45,7 +45,8 @@ impl<'a> Stream<'a> {
         self.require_empty(tables).await?;
 
         // A standby can have the slot too from PostgreSQL 17 on. Meridian accepts the option once its upgrade to 0.11 is finished.
-        let has_option = "SELECT string_to_array(version, '.')::int[] >= '{0,11}' FROM meridian_catalog.cluster";
+        let has_option =
+            "SELECT string_to_array(version, '.')::int[] >= '{0,11}' FROM meridian_catalog.cluster";
         let has_failover = self.subscriber.side == Side::Target
             && self.publisher.is_true("SELECT current_setting('server_version_num')::int >= 170000").await?
             && self.subscriber.is_true(has_option).await?;

@@ -137,8 +137,14 @@ mod tests {
 
     #[test]
     fn a_history_includes_a_timeline_up_to_its_fork() {
-        let log = |timeline, timeline_start| SourceLog { system_id: 7, timeline, timeline_start, is_standby: false };
-        let history = History::new(log(4, 0), "1\t0/10\tno recovery target specified\n\n3\t0/30\tat a restore point\n");
+        let log = |timeline, timeline_start| SourceLog {
+            system_id: 7,
+            timeline,
+            timeline_start,
+            is_standby: false,
+        };
+        let history =
+            History::new(log(4, 0), "1\t0/10\tno recovery target specified\n\n3\t0/30\tat a restore point\n");
         assert_eq!(history.log, log(4, 0x30));
 
         let standby = SourceLog { is_standby: true, ..log(1, 0) };

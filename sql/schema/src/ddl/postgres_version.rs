@@ -81,7 +81,7 @@ fn within(catalog: &SessionCatalog, database_id: u32, name: &str) -> SessionCata
         search_path: Arc::default(),
         temporary_schema: None,
         restricts_views: false,
-            overrides_identities: false,
+        overrides_identities: false,
         time_zone: None,
         ..catalog.clone()
     }

@@ -74,8 +74,12 @@ impl Publisher {
     async fn history(&mut self) -> SqlResult<History> {
         let is_standby = self.row("SELECT pg_is_in_recovery()").await?.is_true(0);
         let system = self.row("IDENTIFY_SYSTEM").await?;
-        let log =
-            SourceLog { system_id: field(&system, 0)?, timeline: field(&system, 1)?, timeline_start: 0, is_standby };
+        let log = SourceLog {
+            system_id: field(&system, 0)?,
+            timeline: field(&system, 1)?,
+            timeline_start: 0,
+            is_standby,
+        };
         if log.timeline == 1 {
             return Ok(History::new(log, ""));
         }
@@ -108,7 +112,10 @@ impl Publisher {
     pub async fn check_slot(&mut self, cx: &Context) -> SqlResult<()> {
         let Some(confirmed) = self.slot_position(cx).await? else {
             return Err(mismatch(
-                format!("the source has no replication slot \"{}\" with the plug-in pgoutput", cx.slot_name()),
+                format!(
+                    "the source has no replication slot \"{}\" with the plug-in pgoutput",
+                    cx.slot_name()
+                ),
                 "If the slot was dropped or lost in a failover, empty the tables and create the subscription again.",
             ));
         };

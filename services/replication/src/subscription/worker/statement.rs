@@ -95,7 +95,12 @@ pub fn modify(step: &Step, joins: Joins, partition: Option<&str>) -> (String, Ve
     (format!("{head} WHERE {}", conditions.join(" AND ")), parameters.values)
 }
 
-fn row_conditions(step: &Step, joins: Joins, partition: Option<&str>, parameters: &mut Parameters<'_>) -> Vec<String> {
+fn row_conditions(
+    step: &Step,
+    joins: Joins,
+    partition: Option<&str>,
+    parameters: &mut Parameters<'_>,
+) -> Vec<String> {
     let (table, mut conditions) = (&*step.table, Vec::new());
     for (in_key, at) in table.key.iter().enumerate() {
         let Column { name, base_type, declared_type, .. } = &table.columns[*at];
@@ -119,7 +124,8 @@ fn row_conditions(step: &Step, joins: Joins, partition: Option<&str>, parameters
 
     // The subqueries use the same alias, which hides the outer one.
     conditions.push("true".to_owned());
-    let equal_rows = format!("FROM {} t WHERE {}", partition.unwrap_or(&table.own_rows), conditions.join(" AND "));
+    let equal_rows =
+        format!("FROM {} t WHERE {}", partition.unwrap_or(&table.own_rows), conditions.join(" AND "));
     match table.keyless_partitions.as_deref().filter(|_| partition.is_none()) {
         None => return vec![format!("t.ctid = (SELECT t.ctid {equal_rows} LIMIT 1)")],
         Some([]) => {}
