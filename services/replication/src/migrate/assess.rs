@@ -1,15 +1,18 @@
 //! `meridian migrate assess`: finds out what stands in the way, and changes nothing at the source.
 //!
-//! A list of supported features would go stale, so it tries the schema and the recorded queries in a scratch database. One missing type
-//! can fail hundreds of statements. The report names that first cause, and only counts the failures whose messages name its objects.
+//! A list of supported features would go stale, so it tries the schema and the recorded queries in a scratch database, which has the
+//! target's version and collation. One missing type can fail hundreds of statements. The report names that first cause, and only counts
+//! the failures whose messages name its objects.
 
 use super::checks::{self, TableOptions};
 use super::dump::{Object, SchemaSource};
 use super::error::{Error, Result};
 use super::findings::{Findings, Severity};
+use super::properties::Properties;
 use super::roles::NewRoles;
-use super::server::{Migration, Server, Side};
+use super::server::{MAINTENANCE_DATABASE, Migration, Server, Side, rejection};
 use super::state::State;
+use super::way_back;
 use crate::client::{ServerError, literal};
 
 /// The most frequent statements of `pg_stat_statements` that are tried.
@@ -24,32 +27,70 @@ const REMEDY: &str =
 pub async fn assess(migration: &Migration, schema: &SchemaSource, tables: &TableOptions) -> Result<()> {
     let mut source = migration.connect(Side::Source).await?;
     source.run("SET default_transaction_read_only = on").await?;
-    let mut target = migration.lock(Side::Target).await?;
     let mut findings = checks::check_source(migration, &mut source, tables).await?;
-    if State::read(&mut target).await?.is_none() {
-        checks::check_target(&mut target, tables, &mut findings).await?;
+    let has_way_back =
+        way_back::check(&mut source, &tables.skipped, Severity::Warning, &mut findings).await?;
+    let mut properties = Properties::read(&mut source).await?;
+    properties.check(&mut findings);
+
+    let mut cluster = match migration.lock_target_if_any().await? {
+        Some(target) => target,
+        None => migration.connect_to(Side::Target, MAINTENANCE_DATABASE).await?,
+    };
+    let (mut accepted, mut has_started) = (tables.accepted.clone(), false);
+    let exists = cluster.database == migration.target.database();
+    if exists {
+        accepted = accepted.with_remembered(&mut cluster).await?;
+        has_started = State::read(&mut cluster).await?.is_some();
+        properties = properties.compare(&mut cluster, &accepted, &mut findings).await?;
     }
-    let roles = NewRoles::read(&mut source, &mut target, &mut findings).await?;
+    if exists && !has_started {
+        checks::check_empty(&mut cluster, &mut findings).await?;
+    }
+    if !has_started {
+        checks::check_regions(migration, &mut cluster, &properties, tables, &mut findings).await?;
+    }
+    // The roles that `start` has created would count as strangers.
+    let mut ignored = Findings::default();
+    let roles =
+        NewRoles::read(&mut source, &mut cluster, if has_started { &mut ignored } else { &mut findings })
+            .await?;
     migration.output.progress("reading the schema", None);
     let objects = schema.read(&migration.source).await?;
+    checks::check_schema(&objects, &mut findings);
 
     // The name is the same each time, so a run removes the database that an interrupted one has left.
-    let name = target.text("SELECT 'meridian_assess_' || left(md5(current_database()::text), 16)").await?;
+    let name =
+        format!("SELECT 'meridian_assess_' || left(md5({}), 16)", literal(migration.target.database()));
+    let name = cluster.text(&name).await?;
     let drop_scratch = format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)");
-    target.run(&drop_scratch).await?;
-    target.run(&format!("CREATE DATABASE {name}")).await?;
-    let tried = async {
-        let config = migration.target.clone().with("dbname", &name);
-        let scratch = Server::connect(Side::Target, config, migration.output.clone()).await?;
+    cluster.run(&drop_scratch).await?;
+    if !properties.create(&mut cluster, &name, &mut findings).await? {
+        cluster.run(&properties.without_locale().statement(&name)).await?;
+    }
+    let tried = Box::pin(async {
+        let mut scratch = migration.connect_to(Side::Target, &name).await?;
+        checks::try_settings_and_jobs(migration, &mut source, &mut scratch, &roles, &mut findings).await?;
+        scratch.take_warnings();
         let mut trial = Trial { source, scratch, new_roles: roles.names, causes: Vec::new(), findings };
         trial.try_schema(&objects).await?;
         trial.try_queries().await?;
         Ok::<_, Error>(trial.findings)
-    }
+    })
     .await;
-    let dropped = target.run(&drop_scratch).await;
+    let dropped = cluster.run(&drop_scratch).await;
 
-    tried?.report(&tables.accepted.with_remembered(&mut target).await?, &*migration.output)?;
+    let verdict = tried?.report(&accepted, &*migration.output);
+    migration.output.line(match has_way_back {
+        true => "The way back will work for this schema.",
+        false => "The way back will not work until you resolve the warnings about it.",
+    });
+    verdict?;
+    if !exists {
+        migration
+            .output
+            .line(&format!("`start` will run {}.", properties.statement(migration.target.database())));
+    }
     migration.output.line(
         "Nothing blocks the move. Schema changes are not replicated, so avoid them from `start` on.\n\
          Meridian's default isolation level is SERIALIZABLE; `start` gives this database the source's.",
@@ -89,10 +130,7 @@ impl Trial {
             if let Some(error) = self.try_object(object).await? {
                 self.record(object, error).await?;
             }
-            for warning in self.scratch.take_warnings() {
-                let remedy = "Check that the application does not rely on it.";
-                self.findings.add(Severity::Warning, &warning, vec![object.label()], remedy);
-            }
+            checks::note_warnings(&mut self.scratch, object, &mut self.findings);
         }
 
         for Cause { object, error, dependents, .. } in &self.causes {
@@ -159,7 +197,7 @@ impl Trial {
             let shown = line.chars().take(QUERY_CHARS_SHOWN_MAX).collect();
             let problem = format!("a query fails: {}", error.message);
             self.findings.add(
-                Severity::Warning,
+                Severity::Acceptable("queries"),
                 &problem,
                 vec![shown],
                 "Rewrite it, if the application sends it.",
@@ -191,17 +229,6 @@ impl Trial {
             }
             result => result,
         }
-    }
-}
-
-/// Separates a server's verdict on a statement from a failure of the server.
-fn rejection<T>(result: Result<T>) -> Result<Option<ServerError>> {
-    match result {
-        Ok(_) => Ok(None),
-        Err(Error::Server { error, .. }) if !error.is_transient() && error.server().is_some() => {
-            Ok(error.server().cloned())
-        }
-        Err(error) => Err(error),
     }
 }
 

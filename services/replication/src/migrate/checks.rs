@@ -1,14 +1,17 @@
-//! Finds obstacles in the source's settings and catalog. It only reads.
+//! Finds obstacles in the settings and catalogs of both servers. It changes nothing.
 
+use super::cron;
+use super::dump::Object;
 use super::error::Result;
 use super::findings::{Accepted, Findings, Severity};
-use super::inventory::{
-    self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, RELATIONS, REPLICA_TRIGGERS,
-};
+use super::inventory::{self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, RELATIONS};
+use super::properties::Properties;
+use super::roles::NewRoles;
 use super::server::{Migration, Server};
-use crate::client::Connection;
+use super::settings::Settings;
+use crate::client::{Connection, literal};
 
-/// The user's decisions about tables that cannot be replicated as they are, and about where their rows may go.
+/// The user's decisions about tables that cannot be replicated as they are, about where their rows may go, and about blockers.
 pub struct TableOptions {
     /// Tables and sequences whose contents stay behind, as `schema.name`.
     pub skipped: Vec<String>,
@@ -71,53 +74,46 @@ const BLOCKERS: &[Check] = &[
     },
 ];
 
-const WARNINGS: &[Check] = &[
-    Check {
-        problem: "a stalled migration would fill the source's disk",
-        subjects: Subjects::Query("SELECT name || ' = -1' FROM pg_settings WHERE name = 'max_slot_wal_keep_size' AND setting = '-1'"),
-        remedy: "Set it below the free space, and above the WAL that the source writes during the copy.",
-    },
-    Check {
+/// The blockers that `--accept` accepts, with their names.
+const LOSSES: &[(&str, Check)] = &[
+    ("large-objects", Check {
         problem: "large objects are not moved",
-        subjects: Subjects::Query("SELECT count(*) FROM pg_largeobject_metadata HAVING count(*) > 0"),
+        subjects: Subjects::Query("SELECT 'pg_largeobject' FROM pg_largeobject_metadata LIMIT 1"),
         remedy: "Store their contents in bytea columns.",
-    },
-    Check {
+    }),
+    ("extension-tables", Check {
         problem: "tables that belong to an extension are not moved",
         subjects: Subjects::Query(
             "SELECT c.oid::regclass::text FROM pg_class c JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = c.oid
-            WHERE deptype = 'e' AND relkind IN ('r', 'p') ORDER BY 1",
+            JOIN pg_extension e ON e.oid = refobjid WHERE deptype = 'e' AND relkind IN ('r', 'p') AND extname <> 'pg_cron' ORDER BY 1",
         ),
         remedy: "If the application needs their rows, run ALTER EXTENSION ... DROP TABLE, which makes them ordinary tables.",
-    },
-    Check {
-        problem: "materialized views are refreshed instead of copied",
-        subjects: Subjects::Relations("c.relkind = 'm'"),
-        remedy: "Expect old contents until the cut-over has finished.",
-    },
-    Check {
-        problem: "publications and subscriptions are not moved",
+    }),
+    ("materialized-views", Check {
+        problem: "materialized views are refreshed instead of copied, so they lose their present contents",
+        subjects: Subjects::Relations("c.relkind = 'm' AND c.relispopulated"),
+        remedy: "Turn those whose old contents matter into tables.",
+    }),
+    ("publications", Check {
+        problem: "publications and logical slots are not moved, so their consumers get no more changes after the cut-over",
         subjects: Subjects::Query(
-            "SELECT pubname FROM pg_publication UNION SELECT subname FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
-            WHERE datname = current_database() EXCEPT SELECT 'meridian_migrate'",
+            "SELECT name FROM (
+                SELECT pubname FROM pg_publication UNION SELECT slot_name FROM pg_replication_slots
+                WHERE database = current_database() AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_'
+            ) p (name) WHERE name !~ '^meridian_migrate' ORDER BY 1",
         ),
         remedy: "Create them at the target. A publication FOR ALL TABLES also sends the tables of the schema meridian_migrate, which its subscribers then need.",
-    },
-    Check {
-        problem: "ALWAYS and REPLICA triggers also fire for the rows that arrive at the target",
-        subjects: Subjects::Relations(REPLICA_TRIGGERS),
-        remedy: "Remove their ENABLE statements from a dump for --schema, and run those after the cut-over. --way-back needs the source without them too.",
-    },
-    Check {
-        problem: "on the way back, PostgreSQL cannot update or delete rows without a key whose types have no equality",
-        subjects: Subjects::Relations(
-            "c.relkind = 'r' AND c.oid NOT IN (SELECT indrelid FROM pg_index WHERE indisprimary OR indisreplident)
-            AND c.oid IN (SELECT attrelid FROM pg_attribute WHERE atttypid::regtype::text ~ '^(json|jsonpath|xml|point)([[]|$)')",
+    }),
+    ("subscriptions", Check {
+        problem: "subscriptions are not moved",
+        subjects: Subjects::Query(
+            "SELECT subname FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
+            WHERE datname = current_database() AND subname <> 'meridian_migrate' ORDER BY 1",
         ),
-        remedy: "Add a primary key, unless rows are only inserted.",
-    },
-    Check {
-        problem: "text under a libc collation may sort differently",
+        remedy: "Disable them before the cut-over, and create them at the target afterwards.",
+    }),
+    ("libc-collation", Check {
+        problem: "Meridian sorts these locales by ICU's rules, which order punctuation and some letters differently than libc",
         subjects: Subjects::Query(
             "SELECT locale FROM (
                 SELECT datcollate::text FROM pg_database d
@@ -125,7 +121,15 @@ const WARNINGS: &[Check] = &[
                 UNION SELECT collcollate::text FROM pg_collation WHERE collprovider = 'c' AND oid IN (SELECT attcollation FROM pg_attribute)
             ) l (locale) WHERE locale !~ '^(C|POSIX|C[.].*)$'",
         ),
-        remedy: "Create the target database with the same LOCALE, and test the queries that depend on the order of text.",
+        remedy: "Test the queries that depend on the order of text.",
+    }),
+];
+
+const WARNINGS: &[Check] = &[
+    Check {
+        problem: "a stalled migration would fill the source's disk",
+        subjects: Subjects::Query("SELECT name || ' = -1' FROM pg_settings WHERE name = 'max_slot_wal_keep_size' AND setting = '-1'"),
+        remedy: "Set it below the free space, and above the WAL that the source writes during the copy.",
     },
     Check {
         problem: "an ascending primary key sends all inserts to one range",
@@ -145,18 +149,18 @@ pub(super) async fn check_source(
     options: &TableOptions,
 ) -> Result<Findings> {
     let mut findings = Findings::default();
-    for (severity, checks) in [(Severity::Blocker, BLOCKERS), (Severity::Warning, WARNINGS)] {
-        for check in checks {
-            let sql = match check.subjects {
-                Subjects::Query(sql) => sql.to_owned(),
-                Subjects::Relations(condition) => {
-                    format!(
-                        "SELECT n.nspname || '.' || c.relname FROM {RELATIONS} AND {condition} ORDER BY 1"
-                    )
-                }
-            };
-            findings.add(severity, check.problem, source.texts(&sql).await?, check.remedy);
-        }
+    let blockers = BLOCKERS.iter().map(|check| (Severity::Blocker, check));
+    let losses = LOSSES.iter().map(|(name, check)| (Severity::Acceptable(name), check));
+    let warnings = WARNINGS.iter().map(|check| (Severity::Warning, check));
+    let checks: Vec<(Severity, &Check)> = blockers.chain(losses).chain(warnings).collect();
+    for (severity, check) in checks {
+        let sql = match check.subjects {
+            Subjects::Query(sql) => sql.to_owned(),
+            Subjects::Relations(condition) => {
+                format!("SELECT n.nspname || '.' || c.relname FROM {RELATIONS} AND {condition} ORDER BY 1")
+            }
+        };
+        findings.add(severity, check.problem, source.texts(&sql).await?, check.remedy);
     }
 
     // Hosted services grant replication in ways of their own, so only an attempt can tell.
@@ -176,32 +180,80 @@ pub(super) async fn check_source(
     Ok(findings)
 }
 
-/// Checks the target of a migration that has not started.
-pub(super) async fn check_target(
-    target: &mut Server,
-    options: &TableOptions,
-    findings: &mut Findings,
-) -> Result<()> {
+pub(super) fn check_schema(objects: &[Object], findings: &mut Findings) {
+    findings.add(
+        Severity::Acceptable("replica-triggers"),
+        "ALWAYS and REPLICA triggers would also fire for the rows that arrive at the target",
+        objects.iter().filter(|object| object.fires_for_replicas).map(Object::label).collect(),
+        "Remove their ENABLE statements from a dump for --schema, and run those after the cut-over.",
+    );
+}
+
+/// Checks the existing target of a migration that has not started.
+pub(super) async fn check_empty(target: &mut Server, findings: &mut Findings) -> Result<()> {
     let present = inventory::names(target, "c.relkind IN ('r', 'p')").await?;
     findings.add(
         Severity::Blocker,
         "the target already has tables",
         present.iter().map(ToString::to_string).collect(),
-        "Name an empty database with --to.",
+        "Name a new or empty database with --to.",
     );
+    Ok(())
+}
 
-    let sql = "SELECT DISTINCT region FROM meridian_catalog.cells WHERE state <> 'decommissioned'
-        AND NOT EXISTS (SELECT FROM meridian_catalog.regions WHERE database = current_database()) ORDER BY region";
-    let regions = target.texts(sql).await?;
+/// Checks that the user has chosen the regions of the target, which need not exist. `cluster` is any session of Meridian.
+pub(super) async fn check_regions(
+    migration: &Migration,
+    cluster: &mut Server,
+    properties: &Properties,
+    options: &TableOptions,
+    findings: &mut Findings,
+) -> Result<()> {
+    let name = migration.target.database();
+    let sql = format!(
+        "SELECT DISTINCT region FROM meridian_catalog.cells WHERE state <> 'decommissioned'
+        AND NOT EXISTS (SELECT FROM meridian_catalog.regions WHERE database = {}) ORDER BY region",
+        literal(name)
+    );
+    let regions = cluster.texts(&sql).await?;
     if regions.len() > 1 && !options.any_region {
+        let statement = match cluster.database == name {
+            true => "ALTER DATABASE ... SET PRIMARY REGION and".to_owned(),
+            false => format!("{} PRIMARY REGION ...", properties.statement(name)),
+        };
         findings.add(
             Severity::Blocker,
             "the target has no regions, so its rows would be stored in any region of the cluster",
             regions,
-            "Run ALTER DATABASE ... SET PRIMARY REGION and PLACEMENT RESTRICTED first, or pass --any-region.",
+            &format!("Run {statement} PLACEMENT RESTRICTED first, or pass --any-region."),
         );
     }
     Ok(())
+}
+
+/// Tries the settings and cron jobs in a database of Meridian. They need the new roles, so it all happens in one aborted transaction.
+pub(super) async fn try_settings_and_jobs(
+    migration: &Migration,
+    source: &mut Server,
+    database: &mut Server,
+    roles: &NewRoles,
+    findings: &mut Findings,
+) -> Result<Settings> {
+    let settings = Settings::read(migration, source, findings).await?;
+    database.run("BEGIN").await?;
+    roles.create(database).await?;
+    settings.store(database, findings).await?;
+    Box::pin(cron::check(migration, source, database, findings)).await?;
+    database.run("ROLLBACK").await?;
+    Ok(settings)
+}
+
+/// Names the warnings that Meridian has given while it created an object, since each says that something will work differently.
+pub(super) fn note_warnings(database: &mut Server, object: &Object, findings: &mut Findings) {
+    for warning in database.take_warnings() {
+        let remedy = "Check that the application does not rely on it.";
+        findings.add(Severity::Acceptable("schema-warnings"), &warning, vec![object.label()], remedy);
+    }
 }
 
 async fn check_tables(source: &mut Server, options: &TableOptions, findings: &mut Findings) -> Result<()> {

@@ -48,6 +48,8 @@ pub(super) struct Object {
     pub name: String,
     pub statements: Vec<String>,
     pub phase: Phase,
+    /// Whether it enables a trigger for the rows that a subscription applies.
+    pub fires_for_replicas: bool,
     is_row_identity: bool,
 }
 
@@ -177,6 +179,8 @@ fn parse(text: &str) -> Result<Vec<Object>> {
         }
         current.is_row_identity |=
             words.windows(2).any(|pair| matches!(pair, ["primary", "key"] | ["replica", "identity"]));
+        current.fires_for_replicas |= words.first() == Some(&"alter")
+            && words.windows(3).any(|three| matches!(three, ["enable", "always" | "replica", "trigger"]));
         current.statements.push(text[first.start..last.end].to_owned());
     }
     objects.push(current);

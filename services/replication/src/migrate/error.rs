@@ -21,6 +21,8 @@ pub enum Error {
     ObjectFailed { object: String, cause: Box<Error> },
     #[error("cannot read the schema: {0}")]
     SchemaUnreadable(String),
+    #[error("the target has no database \"{0}\"; check --to, or run `meridian migrate start`")]
+    NoTarget(String),
     /// A precondition of the command does not hold.
     #[error("{0}")]
     Refused(String),

@@ -73,7 +73,9 @@ impl Findings {
         if let Some(known) =
             self.0.iter_mut().find(|known| known.severity == severity && known.problem == problem)
         {
-            known.subjects.extend(subjects);
+            let new: Vec<String> =
+                subjects.into_iter().filter(|subject| !known.subjects.contains(subject)).collect();
+            known.subjects.extend(new);
         } else if !subjects.is_empty() {
             self.0.push(Finding {
                 severity,

@@ -1,7 +1,7 @@
 //! A session at one of the two servers of a migration.
 
 use super::error::{Error, Result};
-use crate::client::{self, Config, Connection, Row, TEXT_FORMATS, literal};
+use crate::client::{self, Config, Connection, Row, ServerError, TEXT_FORMATS, literal};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -10,6 +10,8 @@ use tokio::time::{Instant, sleep};
 const LOCK_KEY: i64 = i64::from_be_bytes(*b"meridian");
 /// The longest wait for another session to end or to release something.
 pub(super) const RELEASE_WAIT_MAX: Duration = Duration::from_secs(30);
+/// The database of Meridian from which a missing target is created.
+pub(super) const MAINTENANCE_DATABASE: &str = "postgres";
 const CONFLICT_ATTEMPTS_MAX: usize = 10;
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(10);
 const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -67,6 +69,20 @@ impl Migration {
         Server::connect(side, self.config(side).clone(), self.output.clone()).await
     }
 
+    /// Connects to another database of that side's server.
+    pub(super) async fn connect_to(&self, side: Side, database: &str) -> Result<Server> {
+        let config = self.config(side).clone().with("dbname", database);
+        Box::pin(Server::connect(side, config, self.output.clone())).await
+    }
+
+    /// Like `lock`, but returns `None` if the target database does not exist.
+    pub(super) async fn lock_target_if_any(&self) -> Result<Option<Server>> {
+        match self.lock(Side::Target).await {
+            Err(Error::NoTarget(_)) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
     /// Connects, and waits until no other command has a session there. The last statement of a killed command has then ended.
     pub(super) async fn lock(&self, side: Side) -> Result<Server> {
         let mut server = self.connect(side).await?;
@@ -94,15 +110,11 @@ impl Server {
         output.progress(&format!("connecting to the {}", side.name()), None);
         let config = config.with("fallback_application_name", "meridian migrate");
         let connection = Connection::connect(&config).await.map_err(|error| match error.code() {
-            "3D000" if side == Side::Target => Error::Refused(format!(
-                "the target has no database \"{}\"; check --to, or run CREATE DATABASE in Meridian",
-                config.database()
-            )),
+            "3D000" if side == Side::Target => Error::NoTarget(config.database().to_owned()),
             _ => side.failed(error),
         })?;
         let mut server = Server { side, database: config.database().to_owned(), output, connection };
 
-        // As start-up parameters, these would hide the server's defaults, which `start` copies.
         let formats = TEXT_FORMATS.map(|(name, value)| format!("SET {name} = {};", literal(value))).concat();
         server.run(&format!("{formats} {SESSION_SETTINGS}")).await?;
 
@@ -143,6 +155,27 @@ impl Server {
         }
     }
 
+    /// Runs statements in the open transaction block, which survives their rejection.
+    pub async fn run_or_reject(&mut self, sql: &str) -> Result<Option<ServerError>> {
+        self.run("SAVEPOINT attempt").await?;
+        let error = rejection(self.run(sql).await)?;
+        self.run(if error.is_some() { "ROLLBACK TO attempt; RELEASE attempt" } else { "RELEASE attempt" })
+            .await?;
+        Ok(error)
+    }
+
+    /// Runs statements and undoes them, inside or outside a transaction block.
+    pub async fn rehearse(&mut self, sql: &str) -> Result<Option<ServerError>> {
+        let (begin, undo) = match self.connection.transaction() {
+            client::TransactionStatus::Idle => ("BEGIN", "ROLLBACK"),
+            _ => ("SAVEPOINT rehearsal", "ROLLBACK TO rehearsal; RELEASE rehearsal"),
+        };
+        self.run(begin).await?;
+        let error = rejection(self.run(sql).await)?;
+        self.run(undo).await?;
+        Ok(error)
+    }
+
     /// Prints a statement, and runs it.
     pub async fn change(&mut self, sql: &str) -> Result<()> {
         self.say(sql);
@@ -158,6 +191,11 @@ impl Server {
     /// Returns the values of a query's first column.
     pub async fn texts(&mut self, sql: &str) -> Result<Vec<String>> {
         Ok(self.run(sql).await?.iter().filter_map(|row| row.get(0)).map(str::to_owned).collect())
+    }
+
+    /// Returns a query's first row, or one without columns.
+    pub async fn row(&mut self, sql: &str) -> Result<Row> {
+        Ok(self.run(sql).await?.into_iter().next().unwrap_or(Row(Vec::new())))
     }
 
     /// Returns a query's first value, or an empty text.
@@ -178,6 +216,17 @@ impl Server {
     pub fn take_warnings(&mut self) -> Vec<String> {
         let notices = self.connection.take_notices().into_iter();
         notices.filter(|notice| notice.severity == "WARNING").map(|notice| notice.message).collect()
+    }
+}
+
+/// Separates a server's verdict on a statement from a failure of the server.
+pub(super) fn rejection<T>(result: Result<T>) -> Result<Option<ServerError>> {
+    match result {
+        Ok(_) => Ok(None),
+        Err(Error::Server { error, .. }) if !error.is_transient() && error.server().is_some() => {
+            Ok(error.server().cloned())
+        }
+        Err(error) => Err(error),
     }
 }
 

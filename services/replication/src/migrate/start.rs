@@ -1,12 +1,14 @@
-//! `meridian migrate start`: creates the schema, copies the rows, and leaves the target following the source.
+//! `meridian migrate start`: creates the database and its schema, copies the rows, and leaves the target following the source.
 
 use super::checks::{self, TableOptions};
 use super::dump::{Object, Phase, SchemaSource};
 use super::error::{Error, Result};
 use super::fence::{self, Blockers};
+use super::findings::Findings;
 use super::inventory::{self, Inventory};
+use super::properties::Properties;
 use super::roles::{self, NewRoles};
-use super::server::{Migration, Server, Side};
+use super::server::{MAINTENANCE_DATABASE, Migration, Server, Side};
 use super::state::{self, Role, State, States};
 use super::stream::Stream;
 use crate::client::{Config, literal};
@@ -19,7 +21,10 @@ pub async fn start(
     address: &Config,
 ) -> Result<()> {
     let mut source = migration.lock(Side::Source).await?;
-    let mut target = migration.lock(Side::Target).await?;
+    let mut target = match migration.lock_target_if_any().await? {
+        Some(target) => target,
+        None => Box::pin(create_database(migration, &mut source, tables)).await?,
+    };
     let states = States::read(&mut source, &mut target).await?;
     let is_subscribed = Stream::new(&mut source, &mut target, &states.id).exists().await?;
     let objects = match states.roles {
@@ -42,10 +47,9 @@ pub async fn start(
 
     let mut id = states.id;
     if let (None, Some(objects)) = (states.roles.1, &objects) {
-        id = create_target(migration, &mut source, &mut target, objects, tables).await?;
+        id = Box::pin(create_target(migration, &mut source, &mut target, objects, tables)).await?;
     }
     if states.roles.0.is_none() {
-        roles::copy_settings(&mut source, &mut target).await?;
         let read_only = fence::read_only_default(&target);
         target.change(&read_only).await?;
         let state = State { id: id.clone(), role: Role::Primary };
@@ -73,7 +77,35 @@ pub async fn start(
     Ok(())
 }
 
-/// Creates roles, tables and the migration's state in one transaction, and returns the migration's id.
+/// Creates the missing target with the properties of the source, and locks it.
+async fn create_database(
+    migration: &Migration,
+    source: &mut Server,
+    tables: &TableOptions,
+) -> Result<Server> {
+    let name = migration.target.database();
+    if State::read(source).await?.is_some() {
+        return Err(Error::Refused(format!(
+            "the source is in a migration, but the target has no database \"{name}\"\n\
+             Check --to. If the target was dropped, create an empty database of its name, and run `meridian migrate cleanup`"
+        )));
+    }
+    let mut cluster = migration.connect_to(Side::Target, MAINTENANCE_DATABASE).await?;
+    let properties = Properties::read(source).await?;
+    let mut findings = Findings::default();
+    checks::check_regions(migration, &mut cluster, &properties, tables, &mut findings).await?;
+    findings.report(&tables.accepted, &*migration.output)?;
+
+    cluster.say(&properties.statement(name));
+    let mut findings = Findings::default();
+    if !properties.create(&mut cluster, name, &mut findings).await? {
+        findings.report(&tables.accepted, &*migration.output)?;
+        cluster.change(&properties.without_locale().statement(name)).await?;
+    }
+    migration.lock(Side::Target).await
+}
+
+/// Creates roles, settings, tables and the migration's state in one transaction, and returns the migration's id.
 async fn create_target(
     migration: &Migration,
     source: &mut Server,
@@ -82,8 +114,14 @@ async fn create_target(
     tables: &TableOptions,
 ) -> Result<String> {
     let mut findings = checks::check_source(migration, source, tables).await?;
-    checks::check_target(target, tables, &mut findings).await?;
+    checks::check_schema(objects, &mut findings);
+    let properties = Properties::read(source).await?;
+    properties.check(&mut findings);
+    properties.compare(target, &tables.accepted, &mut findings).await?;
+    checks::check_empty(target, &mut findings).await?;
+    checks::check_regions(migration, target, &properties, tables, &mut findings).await?;
     let roles = NewRoles::read(source, target, &mut findings).await?;
+    let settings = checks::try_settings_and_jobs(migration, source, target, &roles, &mut findings).await?;
     let accepted = findings.report(&tables.accepted, &*migration.output)?;
 
     let state = State {
@@ -96,18 +134,21 @@ async fn create_target(
         .await?;
     accepted.remember(target).await?;
     target.say(&format!("creating {} roles", roles.names.len()));
-    for sql in &roles.statements {
-        target.run(sql).await?;
-    }
+    roles.create(target).await?;
     roles::copy_privileges(source, target).await?;
 
     let early: Vec<&Object> = objects.iter().filter(|object| object.phase == Phase::BeforeCopy).collect();
     target.say(&format!("creating {} objects of the schema", early.len()));
+    let mut findings = Findings::default();
     for (done, object) in early.iter().enumerate() {
         target.output.progress("creating the schema", Some((done as u64, early.len() as u64)));
         create(target, object, &object.statements.join(";\n")).await?;
+        checks::note_warnings(target, object, &mut findings);
     }
     target.run("SET search_path = ''").await?;
+    findings.report(&tables.accepted, &*migration.output)?.remember(target).await?;
+    target.say("storing the source's settings");
+    settings.store(target, &mut Findings::default()).await?;
     fence::install(target).await?;
     target.run("COMMIT").await?;
     Ok(state.id)
@@ -119,9 +160,6 @@ async fn create(target: &mut Server, object: &Object, sql: &str) -> Result<()> {
         Error::Server { error, .. } if error.is_transient() => cause,
         _ => Error::ObjectFailed { object: object.label(), cause: Box::new(cause) },
     })?;
-    for warning in target.take_warnings() {
-        target.output.line(&format!("warning: {}: {warning}", object.label()));
-    }
     Ok(())
 }
 
@@ -171,6 +209,9 @@ async fn finish_target(stream: &mut Stream<'_>, objects: &[Object]) -> Result<()
                 .progress(&format!("building {}", object.label()), Some((done as u64, late.len() as u64)));
             create(target, object, &format!("{sql}; INSERT INTO meridian_migrate.steps VALUES ({digest})"))
                 .await?;
+            for warning in target.take_warnings() {
+                target.output.line(&format!("warning: {}: {warning}", object.label()));
+            }
         }
     }
 
