@@ -23,6 +23,18 @@ pub struct MigrationSource {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100), inner(length(min = 1, max = 200)))]
     pub skip_tables: Vec<String>,
+    /// The source's LC_COLLATE, such as en_US.UTF-8, with which the database is created. Without it, text sorts by bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 100))]
+    pub locale: Option<String>,
+    /// The source's ICU_LOCALE, such as en-US, if its locale provider is ICU. It takes precedence over `locale`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 100))]
+    pub icu_locale: Option<String>,
+    /// Blockers despite which the migration goes on, each as NAME or NAME:SUBJECT.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 100), inner(length(min = 1, max = 200)))]
+    pub accept: Vec<String>,
 }
 
 /// How the connections to the source are protected.

@@ -31,7 +31,7 @@ shop() {
   database shop "${small%\}}, routers: {replicas: 1, requireSuperuserCertificate: true}, schema: [{configMapName: later}],
     databases: [{name: app, owner: app, $1}]}"
 }
-from="secretName: old, pgDumpImage: $client_image, sslMode: VerifyFull"
+from="secretName: old, pgDumpImage: $client_image, sslMode: VerifyFull, accept: [case-mapping]"
 migration() { status shop ".migrations[0].$1"; }
 told() { status shop '.conditions[?(@.type=="Degraded")].message' | grep -qF -- "$1"; }
 gives() { [ "$("${@:2}")" = "$1" ]; }

@@ -244,7 +244,7 @@ fn quotable(log: &str) -> Option<String> {
     let log = log.split_once("DETAIL: ").map_or(log, |(before, _)| before).trim();
     let has_error =
         log.lines().any(|line| ["meridian: ", "pg_dump: "].iter().any(|start| line.starts_with(start)));
-    has_error.then(|| last_lines(log.find("\nblocker: ").map_or(log, |at| &log[at + 1..])))
+    has_error.then(|| last_lines(log.find("\nblocker").map_or(log, |at| &log[at + 1..])))
 }
 
 /// Returns the end of a log, in whole lines unless the last one is too long.
@@ -338,6 +338,12 @@ mod tests {
 
         let source = MigrationSource { skip_tables: vec!["$(PGPASSWORD)".to_owned()], ..source() };
         assert!(job(&database(), "app", &source, "m:1").to_string().contains("=$$(PGPASSWORD)"));
+    }
+
+    #[test]
+    fn the_job_accepts_the_listed_blockers() {
+        let source = MigrationSource { accept: vec!["settings:a$b".to_owned()], ..source() };
+        assert!(job(&database(), "app", &source, "m:1").to_string().contains("\"--accept=settings:a$$b\""));
     }
 
     #[test]

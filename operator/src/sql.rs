@@ -4,7 +4,7 @@ use crate::error::{OperatorError, Problem};
 use crate::names::Names;
 use crate::script::transaction_statement;
 use crate::secrets::{Login, ROLE};
-use crds::{DatabaseSpec, Script};
+use crds::{DatabaseSpec, LogicalDatabase, Script};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
 use sha2::{Digest, Sha256};
@@ -324,10 +324,7 @@ pub async fn make_databases(
         let sql = match found.map(|row| row.get::<_, &str>(1) == database.owner) {
             Some(true) => continue,
             Some(false) => format!("alter database {name} owner to {owner}"),
-            None => {
-                let version = database.postgres_version.map(|version| format!(" postgres_version {version}"));
-                format!("create database {name} owner {owner}{}", version.unwrap_or_default())
-            }
+            None => format!("create database {name} owner {owner}{}", creation_options(database)),
         };
         admin.batch_execute(&sql).await.map_err(refused(format!("database {}", database.name)))?;
         tracing::info!(sql, "database");
@@ -340,6 +337,17 @@ pub async fn make_databases(
         admin.batch_execute(&sql).await.map_err(refused(format!("database {}", database.name)))?;
     }
     Ok(())
+}
+
+/// The version and the collation of a new database. A migration needs those of its source.
+fn creation_options(database: &LogicalDatabase) -> String {
+    let mut options = String::new();
+    options.extend(database.postgres_version.map(|version| format!(" postgres_version {version}")));
+    if let Some(source) = &database.migrate_from {
+        options.extend(source.locale.as_ref().map(|name| format!(" locale {}", literal(name))));
+        options.extend(source.icu_locale.as_ref().map(|name| format!(" locale_provider icu icu_locale {}", literal(name))));
+    }
+    options
 }
 
 /// Runs each text that has not run yet, as the owner, in one transaction with the record that it did. They build on one another: the

@@ -58,12 +58,13 @@ fn pod(database: &Database, target: &str, source: &MigrationSource, image: &str)
     variables.push(from_secret("MERIDIAN_TO_PASSWORD", &names.operator_secret(), "password"));
 
     // Kubernetes would replace `$(NAME)` in an argument by that variable.
-    let skipped: Vec<String> =
-        source.skip_tables.iter().map(|table| format!("--skip-table={}", table.replace('$', "$$"))).collect();
+    let argument = |flag: &str, value: &str| format!("--{flag}={}", value.replace('$', "$$"));
+    let skipped = source.skip_tables.iter().map(|table| argument("skip-table", table));
+    let choices: Vec<String> = skipped.chain(source.accept.iter().map(|name| argument("accept", name))).collect();
     // The variables fill in the empty URL.
     let mut args = vec!["migrate", "start", "--from=postgresql://", to.as_str(), "--schema", SCHEMA_FILE];
     args.extend(source.replica_identity_full.then_some("--replica-identity-full"));
-    args.extend(skipped.iter().map(String::as_str));
+    args.extend(choices.iter().map(String::as_str));
     let mut migrate = container(database, "migrate", image, &variables, &volumes);
     migrate["args"] = json!(args);
 
