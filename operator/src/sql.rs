@@ -345,7 +345,12 @@ fn creation_options(database: &LogicalDatabase) -> String {
     options.extend(database.postgres_version.map(|version| format!(" postgres_version {version}")));
     if let Some(source) = &database.migrate_from {
         options.extend(source.locale.as_ref().map(|name| format!(" locale {}", literal(name))));
-        options.extend(source.icu_locale.as_ref().map(|name| format!(" locale_provider icu icu_locale {}", literal(name))));
+        options.extend(
+            source
+                .icu_locale
+                .as_ref()
+                .map(|name| format!(" locale_provider icu icu_locale {}", literal(name))),
+        );
     }
     options
 }

@@ -57,6 +57,7 @@ SHOP = """
 
 def move_of(scene: Scene, schema: str, *settings: str) -> Move:
     move = Move(scene, scene.postgres(*settings), scene.meridian())
+    replace(move.target, name="postgres").run(f"alter database {move.target.name} postgres_version {scene.version}")
     move.source.run(schema)
     return move
 
@@ -165,14 +166,15 @@ def assess_names_first_causes(scene: Scene) -> None:
     """
     move = move_of(scene, schema, "shared_preload_libraries=pg_stat_statements")
     original = dump(scene, move.source)
-    report = move.fails("assess", says="blockers: 4")
+    report = move.fails("assess", says="blockers: 7")
     causes = ("extension seg (dependent objects: 3)", "rule public.fine quiet", "public.keyless", "public.cache")
     for text in (*causes, "MD5", "large objects", "max_slot_wal_keep_size", "USING HASH", "select lo_create($1)"):
         equal(f"{report}\nnames {text}", text in report, True)
     equal(f"{report}\nnames later causes", re.findall("tagged|all_tags|interval|xmin", report), [])
 
-    move.fails("start", says="blockers: 2")
-    flags = ("--replica-identity-full", "--skip-table", "public.cache")
+    move.fails("start", says="blockers: 4")
+    accepted = (f"--accept={name}" for name in ("large-objects", "role-passwords:legacy", "queries"))
+    flags = ("--replica-identity-full", "--skip-table", "public.cache", *accepted)
     move.fails("start", *flags, says="cannot create extension seg")
     equal("roles at the target", move.target.run("select 1 from pg_roles where rolname = 'legacy'"), [])
     check_nothing_is_left(move, original)
@@ -180,7 +182,7 @@ def assess_names_first_causes(scene: Scene) -> None:
     move.source.run("drop extension seg cascade; drop rule quiet on fine")
     move.run("assess", *flags, says="Nothing blocks")
     Move(scene, move.target, move.source).fails("assess", says="--from must name PostgreSQL")
-    Move(scene, move.source, replace(move.target, name="absent")).fails("assess", says="run CREATE DATABASE")
+    Move(scene, move.source, replace(move.target, name="absent")).fails("verify", says="has no database")
     move.target.run("create table earlier ()")
     for command in ("assess", "start"):
         move.fails(command, *flags, says="the target already has tables.*public.earlier")
@@ -208,8 +210,9 @@ def a_whole_schema_moves(scene: Scene) -> None:
         alter role current_user in database {source.name} set bytea_output = 'escape'""")
     file = scene.work / "schema.sql"
     file.write_text(scene.run("pg_dump", "--schema-only", source.url).replace("PRIMARY KEY (id)", "PRIMARY KEY (id) USING HASH"))
+    flags = ("--replica-identity-full", "--skip-table", "public.cache", "--accept", "materialized-views")
     for command in ("assess", "start", "start"):
-        move.run(command, "--schema", str(file), "--replica-identity-full", "--skip-table", "public.cache")
+        move.run(command, "--schema", str(file), *flags)
 
     order = "insert into orders (day, customer) values ('2024-01-01', 1) returning id"
     source.run(order)

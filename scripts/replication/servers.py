@@ -52,7 +52,8 @@ class Postgres:
         run_script("postgres.sh", task, self.home, *options, BASE_PORT=base_port, POSTGRES_BIN=str(programs(self.version)))
 
     def start(self) -> None:
-        self.control(self.kind, *LOGICAL_REPLICATION, *self.settings)
+        # Meridian knows the case of all letters, whatever the locale is.
+        self.control(self.kind, "--lc-ctype=C.UTF-8", *LOGICAL_REPLICATION, *self.settings)
 
     def process_ids(self) -> list[int]:
         """Returns the postmaster and its children."""

@@ -60,7 +60,8 @@ fn pod(database: &Database, target: &str, source: &MigrationSource, image: &str)
     // Kubernetes would replace `$(NAME)` in an argument by that variable.
     let argument = |flag: &str, value: &str| format!("--{flag}={}", value.replace('$', "$$"));
     let skipped = source.skip_tables.iter().map(|table| argument("skip-table", table));
-    let choices: Vec<String> = skipped.chain(source.accept.iter().map(|name| argument("accept", name))).collect();
+    let choices: Vec<String> =
+        skipped.chain(source.accept.iter().map(|name| argument("accept", name))).collect();
     // The variables fill in the empty URL.
     let mut args = vec!["migrate", "start", "--from=postgresql://", to.as_str(), "--schema", SCHEMA_FILE];
     args.extend(source.replica_identity_full.then_some("--replica-identity-full"));
