@@ -668,7 +668,9 @@ impl Binder<'_> {
         let mut generated = self.generated(&table, &columns)?;
         let assigned: Vec<usize> = assignments.iter().map(|(i, _)| *i).collect();
         retain_changed(&mut generated, (&table, &columns), &assigned);
-        let checks = self.checks(&table, &columns)?;
+        let fills_column = self.altered_table_id == Some(table.id);
+        let mut checks = self.checks(&table, &columns)?;
+        checks.retain(|check| !fills_column || check.is_of_residency());
         let returning =
             self.returning_over((&s.returning, &s.row_names), Operation::Update, scope, &mut rel)?;
         self.cte_names.truncate(named);
@@ -684,6 +686,7 @@ impl Binder<'_> {
             assignments,
             generated,
             checks,
+            fills_column,
             view_checks,
             row_checks,
             returning,

@@ -392,6 +392,7 @@ impl Binder<'_> {
             assignments,
             generated,
             checks: self.checks(table, columns)?,
+            fills_column: false,
             view_checks: self.view_checks(into, columns)?,
             row_checks: self.row_checks(table, into.role(), Writing::MergedUpdate, columns)?,
             returning,

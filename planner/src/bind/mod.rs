@@ -95,6 +95,8 @@ pub struct Binder<'a> {
     pub(crate) parameters: Vec<Option<SqlType>>,
     /// Of a statement in the body of a routine.
     pub(crate) variables: Option<Arc<crate::variables::Variables>>,
+    /// As `Statement::altered_table_id`.
+    pub(crate) altered_table_id: Option<u32>,
     next_id: usize,
     /// Innermost last.
     scopes: Vec<Scope>,
@@ -166,6 +168,7 @@ impl<'a> Binder<'a> {
             view,
             parameters,
             variables: None,
+            altered_table_id: None,
             next_id: 1,
             scopes: vec![],
             ctes: vec![],

@@ -52,6 +52,7 @@ pub(crate) fn unfinished<'a>(
     let binder = || Binder {
         strings: is_template.then(Default::default),
         variables: statement.variables.clone(),
+        altered_table_id: statement.altered_table_id,
         views: super::views::Views::of_statement(statement),
         ..Binder::new(view, parameters.clone())
     };

@@ -14,7 +14,7 @@ use crate::pure::fails_in_jobs;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
 use datum::functions::advisory::{AdvisoryLock, Patience, scope_of};
-use datum::{Datum, DatumError, Function};
+use datum::{Datum, DatumError, Function, TypeId};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 type Result<T> = std::result::Result<T, DatumError>;
@@ -111,11 +111,20 @@ pub fn suspends(scalar: &Scalar) -> bool {
 /// Whether an expression calls something that only a session can answer, so that no job can compute it.
 pub fn needs_session(scalar: &Scalar) -> bool {
     suspends(scalar)
+        || scalar.any(&mut prints_name)
         || scalar.any(&mut |part| match part {
             Scalar::Call { function, .. } => fails_in_jobs(function),
             Scalar::Pure { routine, .. } => routine.fails_in_jobs,
             _ => false,
         })
+}
+
+/// Whether a node may print a `reg*` value, whose name only a session's catalog knows.
+fn prints_name(node: &Scalar) -> bool {
+    let is_reg = |ty: &TypeId| ty.innermost().is_reg();
+    let takes_object = matches!(node, Scalar::Call { function, .. } if function.args.iter().any(is_reg));
+    let holds_no_text = matches!(node.ty().id.innermost().category(), 'B' | 'N');
+    !takes_object && !holds_no_text && node.children().into_iter().any(|child| is_reg(&child.ty().id))
 }
 
 /// Whether the text of a stored expression may name a built-in function that waits. False positives are possible.

@@ -27,6 +27,9 @@ pub struct Statement {
     pub warnings: Vec<String>,
     /// Of a statement in the body of a routine. They also say what its `$n` mean.
     pub variables: Option<Arc<crate::variables::Variables>>,
+    /// Set if ALTER TABLE runs the statement to fill or check the rows of this table. The table's policies and checks do not apply
+    /// then. No text sets it.
+    pub altered_table_id: Option<u32>,
 }
 
 #[derive(Clone, Debug)]

@@ -356,6 +356,7 @@ impl Parser<'_> {
             as_of: None,
             warnings: Vec::new(),
             variables: None,
+            altered_table_id: None,
         }
     }
 

@@ -121,6 +121,7 @@ fn parse_statements(text: &str) -> Result<Vec<Statement>> {
             as_of,
             warnings: std::mem::take(&mut p.warnings),
             variables: None,
+            altered_table_id: None,
         });
     }
 }
@@ -199,6 +200,7 @@ impl Parser<'_> {
                 as_of: None,
                 warnings: Vec::new(),
                 variables: None,
+                altered_table_id: None,
             });
             let (if_not_exists, column_names, with_data) = (false, vec![], true);
             let storage_parameters = Vec::new();

@@ -430,6 +430,7 @@ impl Parser<'_> {
             as_of,
             warnings: Vec::new(),
             variables: None,
+            altered_table_id: None,
         })
     }
 }

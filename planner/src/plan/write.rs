@@ -14,6 +14,13 @@ pub struct Check {
     pub condition: Scalar,
 }
 
+impl Check {
+    /// Whether it stands for a residency policy that is about to be in force, instead of a constraint.
+    pub fn is_of_residency(&self) -> bool {
+        self.name.is_empty()
+    }
+}
+
 /// A column whose value the executor computes from the rest of a written row.
 #[derive(Clone)]
 pub struct Generated {
@@ -89,6 +96,8 @@ pub struct Update {
     pub generated: Vec<Generated>,
     /// Over the new row.
     pub checks: Vec<Check>,
+    /// It fills a new column for ALTER TABLE, so a row may go on violating a constraint that is NOT VALID.
+    pub fills_column: bool,
     /// As `Insert::view_checks`.
     pub view_checks: Option<Vec<ViewCheck>>,
     pub row_checks: Vec<RowCheck>,

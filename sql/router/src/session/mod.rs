@@ -118,8 +118,8 @@ pub struct Session {
     loading: loading::Loading,
     /// Alive while EXPLAIN ANALYZE runs its statement, or `auto_explain` analyses one.
     profile: std::sync::Weak<planner::explain::Profile>,
-    /// Alive while a statement fills a new column, which fires no triggers. It holds the depth of that statement.
-    filling: std::sync::Weak<usize>,
+    /// Alive while a statement fills a new column, which fires no triggers.
+    filling: std::sync::Weak<ddl::alter_rows::Filling>,
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
     temporary_schema: Option<Arc<str>>,

@@ -39,9 +39,7 @@ impl Filling {
 
         let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
         let is_volatile = planner::rules::is_volatile(&default);
-        // Only a session's catalog can print a reg* value.
-        let names_object = default.any(&mut |part| part.ty().id.innermost().is_reg());
-        Ok(if is_volatile && (needs_session(&default) || names_object) {
+        Ok(if is_volatile && needs_session(&default) {
             Filling::Numbered
         } else if is_volatile || large_constant(edit, def, &default).is_some() {
             Filling::PerRow

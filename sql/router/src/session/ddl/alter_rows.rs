@@ -3,13 +3,12 @@
 //! No job can compute such an expression. So the session changes the descriptor, and then fills or checks the rows by a statement of its
 //! own. As for any statement on a table that its transaction has altered, other writers wait until that ends (`held`).
 //!
-//! The values of a USING first go into a temporary column, from which an ordinary rewrite takes them.
+//! The values of a USING first go into a temporary column, from which an ordinary rewrite takes them. The routines that compute
+//! them cannot use the table meanwhile. In PostgreSQL they would read its old rows by the new definition.
 
 use crate::session::Session;
-use crate::session::config::settings::Saved;
 use crate::session::execution::run::{Bound, Mode};
 use crate::session::plans::prepared::Prepared;
-use crate::session::shared::SessionShared;
 use crate::wire::Wire;
 use catalog::ColumnDescriptor;
 use catalog::rewrite::Assignment;
@@ -19,32 +18,21 @@ use planner::bind::conversion::assigned_value;
 use planner::calls::{Calls, needs_session};
 use planner::parse::Statement;
 use planner::parse::ddl::{AlterTable, ColumnDef, Ddl, ObjectName, TableConstraint};
-use planner::{CatalogView, Relation, TableRef};
+use planner::partitions::{TABLEOID_ID, holders};
+use planner::{CatalogView, Plan, Relation, TableRef};
 use schema::{CheckedBy, precedes_new_columns};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::stored::violated_by_some_row;
 use tables::error::{SqlError, SqlResult};
+use tables::snapshot::CatalogSnapshot;
 
-/// While it lives, a policy that would hide rows is an error.
-struct AllRows {
-    shared: Arc<SessionShared>,
-    before: Saved,
-}
-
-impl AllRows {
-    fn begin(shared: &Arc<SessionShared>) -> AllRows {
-        let mut settings = shared.settings.lock();
-        let before = settings.save();
-        settings.set_checked("row_security", Some("off".into()), true);
-        AllRows { shared: shared.clone(), before }
-    }
-}
-
-impl Drop for AllRows {
-    fn drop(&mut self) {
-        self.shared.settings.lock().restore(&self.before);
-    }
+/// The statement that fills a column.
+pub(crate) struct Filling {
+    /// The depth of the routines around it.
+    pub depth: usize,
+    /// The tables that have a temporary column meanwhile.
+    half_altered_ids: Vec<u32>,
 }
 
 /// The expression that an action computes for the stored rows, and its type.
@@ -71,21 +59,26 @@ fn is_hosted(catalog: &SessionCatalog, table: &TableRef, action: &AlterTable) ->
     let Some((sql, ty)) = computed_by(action, table) else { return false };
     let assignment = Assignment { column: ColumnDescriptor::of_type(0, "value", ty), sql: sql.to_owned() };
     let own = &table.descriptor;
-    let columns: Vec<ColumnDescriptor> =
+    let mut columns: Vec<ColumnDescriptor> =
         own.columns.iter().filter(|column| !column.is_leaving()).cloned().collect();
+    let tableoid = columns.len();
+    if own.column_by_name("tableoid").is_none() {
+        columns.push(ColumnDescriptor::of_type(TABLEOID_ID, "tableoid", TypeId::OID.plain()));
+    }
 
     assigned_value(catalog, &own.name, &columns, &assignment).is_ok_and(|value| match action {
         // The editor numbers the rows of a new column by itself.
         AlterTable::AddColumn { .. } => Calls::of(&value) > Calls::Sequence,
         // A subscriber would stop at the temporary column.
-        AlterTable::AlterColumnType { .. } => needs_session(&value) && !has_published_rows(catalog, table),
+        AlterTable::AlterColumnType { .. } => {
+            (needs_session(&value) || value.reads_any(&[tableoid])) && !has_published_rows(catalog, table)
+        }
         _ => needs_session(&value),
     })
 }
 
 fn has_published_rows(catalog: &SessionCatalog, table: &TableRef) -> bool {
-    let below = planner::partitions::descendants(table, catalog);
-    below.iter().chain([table]).any(|own| catalog.snapshot.is_published(own))
+    holders(table, catalog).iter().any(|own| catalog.snapshot.is_published(own))
 }
 
 fn find_table(catalog: &SessionCatalog, name: &ObjectName) -> Option<TableRef> {
@@ -93,6 +86,17 @@ fn find_table(catalog: &SessionCatalog, name: &ObjectName) -> Option<TableRef> {
         Some(Relation::Table(table)) => Some(table),
         _ => None,
     }
+}
+
+/// Names for temporary columns, which none of these tables has.
+fn free_names(tables: &[TableRef]) -> impl Iterator<Item = String> {
+    let has = |table: &TableRef, name: &String| table.descriptor.columns.iter().any(|column| column.name == *name);
+    let names = (1..=u32::MAX).map(|number| format!("meridian_using_{number}"));
+    names.filter(move |name| !tables.iter().any(|table| has(table, name)))
+}
+
+fn gone() -> SqlError {
+    SqlError::internal("a table is gone during its change")
 }
 
 fn plain_column(name: String, ty: SqlType) -> ColumnDef {
@@ -183,13 +187,17 @@ impl Session {
         mut actions: Vec<AlterTable>,
         text: &Arc<str>,
     ) -> SqlResult<()> {
+        let look = |catalog: &Arc<SessionCatalog>| Some(holders(&find_table(catalog, table)?, &**catalog));
+        let tables = self.look_up(None, look).await?.1.ok_or_else(gone)?;
+        let mut names: Vec<String> = free_names(&tables).take(actions.len()).collect();
+
         let (mut added, mut assignments, mut emptied, mut dropped) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for action in &mut actions {
             if self.needs_routines(table, std::slice::from_ref(&*action)).await?
                 && let AlterTable::AlterColumnType { ty, using_sql: Some(sql), .. } = action
+                && let Some(name) = names.pop()
             {
-                let name = format!("meridian_using_{}", added.len() + 1);
                 let value = std::mem::replace(sql, name.clone());
                 assignments.push(format!("{name} = ({value}\n)"));
 
@@ -211,19 +219,45 @@ impl Session {
         }
 
         self.alter_once(table, added, CheckedBy::Editor, text).await?;
-        self.fill(wire, table, &assignments.join(", ")).await?;
+        self.fill(wire, table, &assignments.join(", "), tables.iter().map(|own| own.id).collect()).await?;
         actions.append(&mut emptied);
         self.alter_once(table, actions, CheckedBy::Editor, text).await?;
         self.alter_once(table, dropped, CheckedBy::Editor, text).await.map(drop)
     }
 
     /// Updates all rows, and fires no trigger.
-    async fn fill(&mut self, wire: &mut Wire, table: &ObjectName, assignments: &str) -> SqlResult<()> {
-        let depth = Arc::new(self.frames.depth());
-        self.filling = Arc::downgrade(&depth);
-        self.on_all_rows(wire, &format!("UPDATE {} SET {assignments}", in_from(table))).await?;
-        drop(depth);
-        Ok(())
+    async fn fill(
+        &mut self,
+        wire: &mut Wire,
+        table: &ObjectName,
+        assignments: &str,
+        half_altered_ids: Vec<u32>,
+    ) -> SqlResult<()> {
+        let filling = Arc::new(Filling { depth: self.frames.depth(), half_altered_ids });
+        let enclosing = std::mem::replace(&mut self.filling, Arc::downgrade(&filling));
+        let filled = self.on_all_rows(wire, table, &format!("UPDATE {} SET {assignments}", in_from(table))).await;
+        self.filling = enclosing;
+        drop(filling);
+        filled.map(drop)
+    }
+
+    /// Call it before a plan runs in a transaction that has changed the schema.
+    ///
+    /// # Errors
+    /// 0A000: the plan belongs to a routine of a USING, and uses the table that is being altered.
+    pub(crate) fn refuse_half_altered(&self, plan: &Plan, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        let Some(filling) = self.filling.upgrade().filter(|own| own.depth < self.frames.depth()) else {
+            return Ok(());
+        };
+        let used = plan.versions.iter().find(|(id, _)| filling.half_altered_ids.contains(id));
+        let Some(table) = used.and_then(|(id, _)| snapshot.table(*id)) else { return Ok(()) };
+
+        let text = format!("a function in USING cannot use table \"{}\", which is being altered", table.descriptor.name);
+        Err(SqlError::unsupported(text).with_hint("Add a new column, and fill it by UPDATE."))
+    }
+
+    async fn altered_table(&mut self, table: &ObjectName) -> SqlResult<TableRef> {
+        self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)
     }
 
     /// Says whether the column is new.
@@ -245,7 +279,7 @@ impl Session {
         let default = AlterTable::SetDefault { column: name.clone(), sql: sql.unwrap_or_default() };
         self.alter_once(table, vec![default], CheckedBy::Editor, text).await?;
 
-        self.fill(wire, table, &format!("{} = DEFAULT", quote_ident(&name))).await?;
+        self.fill(wire, table, &format!("{} = DEFAULT", quote_ident(&name)), Vec::new()).await?;
 
         if not_null {
             self.alter_once(table, vec![AlterTable::SetNotNull { column: name }], CheckedBy::Editor, text)
@@ -281,8 +315,7 @@ impl Session {
         action: AlterTable,
         text: &Arc<str>,
     ) -> SqlResult<()> {
-        let gone = || SqlError::internal("a table is gone during its change");
-        let before = self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)?;
+        let before = self.altered_table(table).await?;
         let (name, is_own) = match &action {
             AlterTable::ValidateConstraint { name } => {
                 let is_own =
@@ -302,12 +335,11 @@ impl Session {
         let (sql, _) = computed_by(&action, &before).ok_or_else(gone)?;
         let violators = format!("SELECT FROM {} WHERE NOT ({sql}\n) LIMIT 1", in_from(&checked));
         self.alter_once(table, vec![action], CheckedBy::Session, text).await?;
-        if self.on_all_rows(wire, &violators).await? == 0 {
+        if self.on_all_rows(wire, table, &violators).await? == 0 {
             return Ok(());
         }
 
-        let altered =
-            self.look_up(None, |catalog| find_table(catalog, table)).await?.1.ok_or_else(gone)?.descriptor;
+        let altered = self.altered_table(table).await?.descriptor;
         let newest = || altered.checks.iter().max_by_key(|check| check.oid).map(|check| check.name.clone());
         Err(violated_by_some_row(&altered, &name.or_else(newest).unwrap_or_default()))
     }
@@ -325,10 +357,10 @@ impl Session {
         Ok(Box::pin(self.ddl_checked_by(&catalog, text, &ddl, checked_by)).await?.1)
     }
 
-    /// Runs a statement, and gives the number in its tag.
-    async fn on_all_rows(&mut self, wire: &mut Wire, sql: &str) -> SqlResult<u64> {
-        let _all_rows = AllRows::begin(&self.shared);
-        let prepared = Prepared::new(Arc::new(parsed(sql)?), Vec::new());
+    /// Runs a statement without the table's policies and checks, and gives the number in its tag.
+    async fn on_all_rows(&mut self, wire: &mut Wire, table: &ObjectName, sql: &str) -> SqlResult<u64> {
+        let altered_table_id = Some(self.altered_table(table).await?.id);
+        let prepared = Prepared::new(Arc::new(Statement { altered_table_id, ..parsed(sql)? }), Vec::new());
         let bound = Bound { prepared, params: Arc::default(), formats: Vec::new() };
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: true };
         let mut stale_plans = 0;

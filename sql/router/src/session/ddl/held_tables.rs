@@ -12,8 +12,10 @@ impl Session {
     /// Holds the altered tables whose rows a plan reads.
     ///
     /// # Errors
-    /// 55P03, 40P01, 40001.
+    /// 55P03, 40P01, 40001; as `refuse_half_altered`.
     pub(crate) async fn hold_altered(&mut self, plan: &Plan, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        self.refuse_half_altered(plan, snapshot)?;
+
         let only_extended = match &plan.kind {
             PlanKind::Insert(insert) if insert.on_conflict.is_none() && plan.steps.is_empty() => {
                 Some(insert.table.id)

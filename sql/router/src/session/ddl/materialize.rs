@@ -39,6 +39,7 @@ fn inner(outer: &Bound, kind: StatementKind) -> Statement {
         as_of: None,
         warnings: Vec::new(),
         variables: None,
+        altered_table_id: None,
     }
 }
 

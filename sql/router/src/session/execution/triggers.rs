@@ -60,7 +60,7 @@ impl Session {
 
     /// What one attempt at a statement needs if it has triggers of its own.
     pub(crate) fn firing_of(&mut self, plan: &Plan) -> Option<Arc<Firing>> {
-        let fills_column = self.filling.upgrade().is_some_and(|depth| *depth == self.frames.depth());
+        let fills_column = self.filling.upgrade().is_some_and(|own| own.depth == self.frames.depth());
         (plan.fires_triggers && !fills_column).then(|| self.new_firing())
     }
 

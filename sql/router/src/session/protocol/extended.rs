@@ -59,6 +59,7 @@ impl Session {
                     as_of: None,
                     warnings: Vec::new(),
                     variables: None,
+                    altered_table_id: None,
                 });
                 let declared =
                     type_oids.iter().map(|oid| declared_type(*oid)).collect::<SqlResult<Vec<_>>>()?;

@@ -216,8 +216,9 @@ impl Leaf {
                         || changed.contains(&generated.column)
                         || generated.value.reads_any(&changed)
                 };
-                let (generated, checks) =
-                    (generated.iter().filter(is_due).cloned().collect(), checks.clone());
+                let generated = generated.iter().filter(is_due).cloned().collect();
+                let applies = |check: &&Check| !update.fills_column || check.is_of_residency();
+                let checks = checks.iter().filter(applies).cloned().collect();
                 Write::update(
                     &Update { table, columns: Vec::new(), generated, checks, ..(**update).clone() },
                     tables,
