@@ -67,15 +67,18 @@ pub struct BoundIndex {
 }
 
 impl BoundIndex {
+    /// Whether its entries hold results for UTC, where PostgreSQL's would hold those for the time zone of each writer.
+    pub fn is_in_utc(&self) -> bool {
+        self.keys.iter().chain(&self.predicate).any(crate::calls::follows_time_zone)
+    }
+
     /// Whether its entries hold what its functions give in the session's time zone. Routines are computed in the zone of their
     /// copies, and built-in functions in UTC.
     pub fn suits_time_zone(&self, view: &dyn CatalogView, index: &IndexDescriptor) -> bool {
         let has = |test: fn(&Scalar) -> bool| {
             self.keys.iter().chain(&self.predicate).any(|own| own.any(&mut |part| test(part)))
         };
-        if has(
-            |part| matches!(part, Scalar::Call { function, .. } if datum::functions::datetime::reads_time_zone(function)),
-        ) {
+        if self.is_in_utc() {
             return false;
         }
         if !has(|part| matches!(part, Scalar::Pure { routine, .. } if routine.reads_time_zone)) {

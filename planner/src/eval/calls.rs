@@ -14,6 +14,7 @@ use crate::pure::fails_in_jobs;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
 use datum::functions::advisory::{AdvisoryLock, Patience, scope_of};
+use datum::functions::datetime::reads_time_zone;
 use datum::{Datum, DatumError, Function, TypeId};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -117,6 +118,11 @@ pub fn needs_session(scalar: &Scalar) -> bool {
             Scalar::Pure { routine, .. } => routine.fails_in_jobs,
             _ => false,
         })
+}
+
+/// Whether an expression calls a built-in function that counts as immutable, but reads the session's time zone.
+pub fn follows_time_zone(scalar: &Scalar) -> bool {
+    scalar.any(&mut |part| matches!(part, Scalar::Call { function, .. } if reads_time_zone(function)))
 }
 
 /// Whether a node may print a `reg*` value, whose name only a session's catalog knows.

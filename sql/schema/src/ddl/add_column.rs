@@ -6,13 +6,12 @@ use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
-use datum::functions::datetime::reads_time_zone;
 use datum::functions::string_any::quote_literal;
 use datum::{Datum, TypeId, functions::session::NEXT_IDENTITY};
 use kv::Bytes;
 use planner::Scalar;
 use planner::bind::conversion::assigned_value;
-use planner::calls::needs_session;
+use planner::calls::{follows_time_zone, needs_session};
 use planner::parse::ddl::ColumnDef;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -37,7 +36,7 @@ impl Filling {
             return Ok(if generation.is_virtual { Filling::Constant } else { Filling::Generated });
         }
 
-        let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
+        let default = bind(edit, None, def, default_of(edit, def)?.as_deref())?;
         let is_volatile = planner::rules::is_volatile(&default);
         Ok(if is_volatile && needs_session(&default) {
             Filling::Numbered
@@ -53,9 +52,7 @@ impl Filling {
 /// for a single column computes in UTC.
 pub fn needs_time_zone(edit: &Editor<'_>, table: &TableDescriptor, def: &ColumnDef) -> bool {
     let sql = def.generated.as_ref().map(|generation| generation.sql.as_str());
-    bind(edit, &table.columns, def, sql).is_ok_and(|value| {
-        value.any(&mut |part| matches!(part, Scalar::Call { function, .. } if reads_time_zone(function)))
-    })
+    bind(edit, Some(table), def, sql).is_ok_and(|value| follows_time_zone(&value))
 }
 
 /// The value of a default that is the same for all rows, if it is large (`IndexCodec::check_size`). `missing_value` reports a failure.
@@ -70,7 +67,7 @@ fn large_constant(edit: &Editor<'_>, def: &ColumnDef, default: &Scalar) -> Optio
 /// Lets the rewrite of a draft fill its last column. A large constant is computed here, because the rewrite has no session.
 fn fill_draft(edit: &Editor<'_>, table: &mut TableDescriptor, def: &ColumnDef) -> SqlResult<()> {
     let column = table.columns.last().expect("the column was just added").clone();
-    let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
+    let default = bind(edit, None, def, default_of(edit, def)?.as_deref())?;
     let Some(value) = large_constant(edit, def, &default) else {
         return draft::fill_column(edit, table, column.id);
     };
@@ -89,10 +86,10 @@ fn default_of(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<String>> {
     Ok(planner::bind::domains::default_sql(&edit.catalog, def.ty, def.default_sql.as_ref())?)
 }
 
-/// Binds an expression over `inputs` as the value of the new column.
+/// Binds an expression over a row of `table` as the value of the new column.
 fn bind(
     edit: &Editor<'_>,
-    inputs: &[ColumnDescriptor],
+    table: Option<&TableDescriptor>,
     def: &ColumnDef,
     sql: Option<&str>,
 ) -> SqlResult<Scalar> {
@@ -104,7 +101,8 @@ fn bind(
         domain_oid: def.ty.domain.0,
         ..Default::default()
     };
-    assigned_value(&edit.catalog, "", inputs, &Assignment { column, sql: sql.to_owned() })
+    let (name, inputs) = table.map_or(("", &[][..]), |own| (own.name.as_str(), own.columns.as_slice()));
+    assigned_value(&edit.catalog, name, inputs, &Assignment { column, sql: sql.to_owned() })
         .map_err(draft::without_position)
 }
 
@@ -179,7 +177,7 @@ pub async fn add(
 
 /// What rows from before the column hold: the default, evaluated once.
 async fn missing_value(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<Bytes>> {
-    let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
+    let default = bind(edit, None, def, default_of(edit, def)?.as_deref())?;
     let value = edit.evaluate(&default, &[]).await?;
     Ok((!value.is_null()).then(|| encode(&value)))
 }
@@ -190,7 +188,7 @@ async fn compute(edit: &mut Editor<'_>, id: u32, table: TableDescriptor, def: &C
     let value = match column.owned_sequence {
         0 => {
             let sql = column.generated_sql.clone().or(default_of(edit, def)?);
-            let mut value = bind(edit, &table.columns, def, sql.as_deref())?;
+            let mut value = bind(edit, Some(&table), def, sql.as_deref())?;
             resolve_new_sequence(edit, column, &mut value);
             value
         }
@@ -227,7 +225,8 @@ fn next_value(edit: &Editor<'_>, def: &ColumnDef, sequence: u32) -> SqlResult<Sc
         typmod: -1,
         ..Default::default()
     };
-    let mut value = bind(edit, &[next], def, Some("drawn"))?;
+    let row = TableDescriptor { columns: vec![next], ..Default::default() };
+    let mut value = bind(edit, Some(&row), def, Some("drawn"))?;
     value.transform(&mut |s| {
         if matches!(s, Scalar::Column { .. }) {
             *s = next_of(sequence);

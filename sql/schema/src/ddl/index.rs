@@ -375,6 +375,7 @@ pub async fn exclusion(
         parameters: checked(Holder::Index(written.method), &written.layout.parameters)?,
         ..new_index(edit, table, name, unique, key, stored).await?
     };
+    index_keys::check_time_zone(edit, table, &index)?;
     set_timing(edit, &mut index, timing);
     index_keys::collate(edit, table, &mut index)?;
     Ok(index)
@@ -414,6 +415,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         method: create.method as i32,
         ..new_index(edit, &mut table, name, create.unique, key, stored).await?
     };
+    index_keys::check_time_zone(edit, &table, &index)?;
     let serves = if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
     index_keys::collate_for(edit, &table, &mut index, serves)?;
     key_layout::apply(&mut index, &create.layout)?;

@@ -12,7 +12,7 @@ use datum::TypeId;
 use datum::collation::predefined;
 use planner::CatalogView;
 use planner::bind::collate::index::{Serves, collation_of, stored};
-use planner::bind::index::{Place, check, define_even_if_mutable};
+use planner::bind::index::{BoundIndex, Place, check, define_even_if_mutable};
 use planner::bind::system_columns;
 use planner::parse::ddl::{CreateIndex, IndexKey};
 use planner::parse::stored::column_names;
@@ -194,6 +194,19 @@ fn check_method(create: &CreateIndex) -> SqlResult<()> {
         "access method \"{}\" does not support {lacking}",
         create.method.name()
     )))
+}
+
+/// Refuses a new index that would enforce a constraint by results for UTC. No query uses such an index, so others do no harm.
+///
+/// # Errors
+/// 0A000.
+pub fn check_time_zone(edit: &Editor<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()> {
+    let is_in_utc = || BoundIndex::new(&edit.catalog, table, index).is_ok_and(|bound| bound.is_in_utc());
+    if (index.unique || index.is_exclusion()) && is_in_utc() {
+        return Err(SqlError::unsupported("an index that enforces a constraint cannot use the age of timestamptz values")
+            .with_hint("Convert both arguments by AT TIME ZONE."));
+    }
+    Ok(())
 }
 
 /// # Errors

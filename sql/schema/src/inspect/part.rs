@@ -118,6 +118,10 @@ impl Rule {
                 finding.violating += rows.iter().filter(|row| row[*at].is_null()).count() as u64
             }
             Rule::ForeignKey(link) => finding.violating += count_orphans(scope, link, rows).await? as u64,
+            Rule::Check(condition, _) if planner::calls::follows_time_zone(condition) => {
+                finding.checked = 0;
+                finding.gap = Some("the condition depends on the time zone of each row's writer".to_owned());
+            }
             Rule::Check(condition, positions) => {
                 for row in rows {
                     let seen: Vec<Datum> = positions.iter().map(|at| row[*at].clone()).collect();
