@@ -339,6 +339,7 @@ impl Changes {
             if keys.end() - *sifted < bytes_min {
                 continue;
             }
+            link.check_time_zone(&scope.eval)?;
             let unsifted = keys.since(*sifted);
             keys.truncate(*sifted);
 

@@ -28,9 +28,12 @@ pub fn are_comparable(child: T, parent: T) -> bool {
 pub fn is_shifted(child: T, parent: T, ctx: &EvalContext) -> bool {
     const HALF_YEAR_MICROS: i64 = 182 * 86_400_000_000;
 
+    if (child == T::TIMESTAMPTZ) == (parent == T::TIMESTAMPTZ) {
+        return false;
+    }
     let Some(cast) = find_cast(T::TIMESTAMP, T::TIMESTAMPTZ) else { return false };
     let is_utc_at = |micros: i64| matches!((cast.eval)(ctx, &[Datum::Timestamp(micros)]), Ok(Datum::Timestamptz(own)) if own == micros);
-    (child == T::TIMESTAMPTZ) != (parent == T::TIMESTAMPTZ) && !(is_utc_at(0) && is_utc_at(HALF_YEAR_MICROS))
+    !(is_utc_at(0) && is_utc_at(HALF_YEAR_MICROS))
 }
 
 /// Whether a parent's value tells the one value that its children hold, so that an index of the child can find them. Many

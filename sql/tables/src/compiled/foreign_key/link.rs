@@ -232,6 +232,19 @@ impl Link {
         self.key.column_ids.len()
     }
 
+    /// Keys are compared in UTC, and PostgreSQL compares them in the writer's time zone.
+    ///
+    /// # Errors
+    /// 0A000: the two would differ.
+    pub(super) fn check_time_zone(&self, ctx: &EvalContext) -> SqlResult<()> {
+        let mut types = self.child.types.iter().zip(&self.parent.types);
+        if !types.any(|(child, parent)| compare::is_shifted(child.id, parent.id, ctx)) {
+            return Ok(());
+        }
+        let text = format!("foreign key \"{}\" can compare its columns only in UTC", self.key.name);
+        Err(SqlError::unsupported(text).with_hint("Give both columns the same type, or write under SET TIME ZONE 'UTC'."))
+    }
+
     /// Whether the index of the parent's key is built.
     pub fn has_parent_index(&self) -> bool {
         if self.key.has_period { self.parent.is_by_temporal_key() } else { self.parent.is_point() }

@@ -164,6 +164,7 @@ pub async fn run_actions(scope: &Scope, mut changes: Changes, commit: Commit) ->
 
     while let Some(pass) = queue.pop_front() {
         for removals in &pass {
+            removals.link.check_time_zone(&scope.eval)?;
             if commit == Commit::Later && scope.txn.is_weak() {
                 recheck::prepare(scope, removals).await?;
             }
@@ -191,6 +192,8 @@ pub async fn run_actions(scope: &Scope, mut changes: Changes, commit: Commit) ->
         more_suspects.into_iter().try_for_each(|more| gather(&mut suspects, more))?;
         queue.extend(passes(scope, more_removals));
     }
+
+    suspects.iter().try_for_each(|list| list.link.check_time_zone(&scope.eval))?;
 
     // Without a recheck, any other writer of the same parents would fail the commit.
     let has_new_periods = suspects.iter().any(|list| list.link.key.has_period && list.side == Side::Child);
