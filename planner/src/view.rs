@@ -276,8 +276,8 @@ pub trait CatalogView {
         let first = schema.map(str::to_owned).or_else(|| self.search_path().into_iter().find(has_type))?;
         (first == home).then_some(id)
     }
-    /// Whether the database's own collation is another than the order of bytes.
-    fn sorts_by_locale(&self) -> bool {
+    /// Whether the database's default collation sorts by a locale, or knows only ASCII.
+    fn has_own_collation(&self) -> bool {
         false
     }
     fn collation(&self, oid: u32) -> Option<Collation> {

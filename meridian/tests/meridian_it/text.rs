@@ -23,7 +23,13 @@ async fn text_follows_its_collation_and_its_client() {
     refused(&client, "create database d lc_collate 'English_United States.1252'", "42809", "invalid locale")
         .await;
     run(&client, "create database dumped lc_collate 'C' lc_ctype 'UTF-8'").await;
-    assert_eq!(rows(&client, "select datctype from pg_database where datname = 'dumped'").await, "C");
+    assert_eq!(rows(&client, "select datctype from pg_database where datname = 'dumped'").await, "C.UTF-8");
+    run(&client, "create database plain locale 'C' template template0").await;
+    let plain = session(&demo, 0, "plain").await.0;
+    run(&plain, "create table words (word text); create unique index on words (lower(word))").await;
+    run(&plain, "insert into words values ('É'), ('é')").await;
+    let mapped = "select upper(word) from words where word ilike 'é' and word !~ '[[:alpha:]]'";
+    assert_eq!(rows(&plain, mapped).await, "é");
     run(&client, "create database swedish encoding 'UTF8' locale 'sv_SE.UTF-8' template template0").await;
     run(&client, "create database turkish locale_provider icu icu_locale 'tr' template template0").await;
     let listed = "select datlocprovider, datcollate, daticulocale is null from pg_database where datname like '%ish' order by datname";

@@ -47,7 +47,16 @@ pub struct SortKeys {
     pub is_of_column: bool,
 }
 
+/// The LC_CTYPE of a database that names none.
+pub const DEFAULT_CTYPE: &str = "C.UTF-8";
+
 impl CollationDescriptor {
+    /// The LC_CTYPE by which it behaves. Releases before 0.11 recorded C and ignored it.
+    pub fn ctype(&self) -> Option<&str> {
+        let is_ignored = |name: &str| predefined::is_ascii(name) && !self.rules.is_ascii && !self.rules.is_icu;
+        self.lc_ctype.as_deref().map(|name| if is_ignored(name) { DEFAULT_CTYPE } else { name })
+    }
+
     /// What `pg_collation` shows of a predefined collation.
     pub fn of_predefined(own: &predefined::Predefined) -> CollationDescriptor {
         let rules = Rules::of(&own.collation);
@@ -82,9 +91,9 @@ impl DatabaseDescriptor {
         find(self.locale.as_deref().into_iter().chain(&self.collations).map(|own| &own.rules), oid)
     }
 
-    /// Whether its text sorts by a locale where nothing names a collation.
-    pub fn sorts_by_locale(&self) -> bool {
-        self.locale.as_ref().is_some_and(|own| !own.rules.locale.is_empty())
+    /// Whether its default collation sorts by a locale, or knows only ASCII.
+    pub fn has_own_collation(&self) -> bool {
+        self.locale.as_ref().is_some_and(|own| !own.rules.locale.is_empty() || own.rules.is_ascii)
     }
 }
 
@@ -102,8 +111,8 @@ impl TableDescriptor {
         find(self.collations.iter(), oid)
     }
 
-    /// As `DatabaseDescriptor::sorts_by_locale`.
-    pub fn sorts_by_locale(&self) -> bool {
+    /// As `DatabaseDescriptor::has_own_collation`.
+    pub fn has_own_collation(&self) -> bool {
         self.collations.iter().any(|rules| rules.oid == DEFAULT)
     }
 

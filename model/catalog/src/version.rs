@@ -145,6 +145,10 @@ pub enum Feature {
     StrictExpressions,
     /// `TableStorage::is_unlogged`. Older routers would drop it, and publish the table.
     UnloggedTables,
+    /// `Rules::is_ascii`. Older routers would drop it, and fill indexes by the case of all of Unicode.
+    AsciiCollations,
+    /// `xmin` and `ctid` rest on the stamps of rows. Until then they must be the same as through an older router.
+    VersionIdentity,
     /// `IndexDescriptor::without_overlaps` and `ForeignKey::has_period`. Older routers would compare periods for equality.
     TemporalKeys,
     /// Exclusion constraints and NOT VALID foreign keys of a partitioned table. Older routers would not pass them on as they are.
@@ -286,6 +290,8 @@ impl Feature {
             Feature::PartitionedConstraints => {
                 (ClusterVersion::V0_11, "this constraint on a partitioned table")
             }
+            Feature::AsciiCollations => (ClusterVersion::V0_11, "LC_CTYPE C"),
+            Feature::VersionIdentity => (ClusterVersion::V0_11, "the version identity of rows"),
             Feature::UnloggedTables => (ClusterVersion::V0_11, "unlogged tables"),
             Feature::StrictExpressions => (ClusterVersion::V0_11, "stored expressions that obey collations"),
             Feature::DropOlderBackups => (ClusterVersion::V0_11, "DROP BACKUP SERIES ... BEFORE"),
@@ -315,6 +321,8 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend(
             (!database.collations.is_empty() || database.locale.is_some()).then_some(Feature::Collations),
         );
+        let mut collations = database.locale.as_deref().into_iter().chain(&database.collations);
+        used.extend(collations.any(|own| own.rules.is_ascii).then_some(Feature::AsciiCollations));
         used.extend((!database.search_objects.is_empty()).then_some(Feature::Of0_9("text search")));
         let extensions = database.extensions.iter().filter_map(|own| datum::extensions::by_name(&own.name));
         used.extend(extensions.filter_map(|own| Feature::of_release(own.since, "this extension")));

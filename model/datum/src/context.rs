@@ -38,6 +38,10 @@ pub trait SessionInfo: Send + Sync {
     /// The value of a run-time parameter; `None`: unknown.
     fn setting(&self, name: &str) -> Option<String>;
     fn current_user(&self) -> String;
+    /// Whether `xmin` and `ctid` may rest on the stamps of rows.
+    fn has_version_identity(&self) -> bool {
+        true
+    }
     /// The same session with another role as `current_user`. `None`: it knows no roles.
     fn as_role(&self, _role_id: u32) -> Option<Arc<dyn SessionInfo>> {
         None

@@ -149,7 +149,7 @@ fn check_text_options(statement: &CloneDatabase, source: &DatabaseDescriptor) ->
     let locale = source.locale.as_deref().cloned().unwrap_or_default();
     for (option, asked, own) in [
         ("collation", &statement.lc_collate, locale.lc_collate.as_deref().unwrap_or("C")),
-        ("LC_CTYPE", &statement.lc_ctype, locale.lc_ctype.as_deref().unwrap_or("C")),
+        ("LC_CTYPE", &statement.lc_ctype, locale.ctype().unwrap_or(catalog::collation::DEFAULT_CTYPE)),
         ("ICU locale", &statement.icu_locale, locale.icu_locale.as_deref().unwrap_or("none")),
     ] {
         if let Some(asked) = asked.as_deref().filter(|asked| *asked != own) {

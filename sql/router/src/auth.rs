@@ -204,7 +204,7 @@ async fn log_in(
     settings.backend_type = backend_type;
     if let Some(locale) = &descriptor.locale {
         settings.set_initial("lc_collate", locale.lc_collate.clone().unwrap_or_default());
-        settings.set_initial("lc_ctype", locale.lc_ctype.clone().unwrap_or_default());
+        settings.set_initial("lc_ctype", locale.ctype().unwrap_or_default().to_owned());
     }
     settings.set_initial("max_connections", options.connections_max.to_string());
     let stored = StoredSettings::new(&within, &role, database_id, descriptor);

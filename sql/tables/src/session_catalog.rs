@@ -441,8 +441,8 @@ impl CatalogView for SessionCatalog {
     fn extension_schema(&self, extension: &str) -> Option<String> {
         self.schema_of_extension(self.extension(extension)?)
     }
-    fn sorts_by_locale(&self) -> bool {
-        self.snapshot.database_by_id(self.database_id).is_some_and(|database| database.sorts_by_locale())
+    fn has_own_collation(&self) -> bool {
+        self.snapshot.database_by_id(self.database_id).is_some_and(|database| database.has_own_collation())
     }
     fn collation(&self, oid: u32) -> Option<datum::collation::Collation> {
         self.snapshot.database_by_id(self.database_id)?.collation(oid)

@@ -137,7 +137,7 @@ pub fn pg_database(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             oid: id, datname: &d.name, datdba: d.owner, encoding: ENCODING_UTF8, datlocprovider: if locale.rules.is_icu { b'i' } else { b'c' },
             datistemplate: d.is_template,
             datallowconn: d.restoring_job_id == 0 && !d.refuses_connections, datconnlimit: d.connection_limit.unwrap_or(-1), dattablespace: TABLESPACE_DEFAULT,
-            datcollate: locale.lc_collate.as_deref().unwrap_or("C"), datctype: locale.lc_ctype.as_deref().unwrap_or("C"),
+            datcollate: locale.lc_collate.as_deref().unwrap_or("C"), datctype: locale.ctype().unwrap_or(catalog::collation::DEFAULT_CTYPE),
             daticulocale: locale.icu_locale.as_ref(), datlocale: locale.icu_locale.as_ref(), datcollversion: locale.version.as_ref(),
             datacl: print::access_list(&catalog.snapshot, rights::Object::database(d)),
         });

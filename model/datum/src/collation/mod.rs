@@ -37,11 +37,13 @@ pub struct Collation {
     pub is_icu: bool,
     /// Only texts with the same bytes are equal.
     pub is_deterministic: bool,
+    /// Its LC_CTYPE is C, so only the letters of ASCII have a case.
+    pub is_ascii: bool,
 }
 
 impl Collation {
     pub fn by_bytes(oid: u32) -> Collation {
-        Collation { oid, locale: "".into(), is_icu: false, is_deterministic: true }
+        Collation { oid, locale: "".into(), is_icu: false, is_deterministic: true, is_ascii: false }
     }
 }
 

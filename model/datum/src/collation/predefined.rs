@@ -37,7 +37,7 @@ pub fn all() -> &'static [Predefined] {
         let new = |oid, name: &str, shown: &str, locale: &str, is_icu| Predefined {
             name: name.to_owned(),
             shown_locale: shown.to_owned(),
-            collation: Collation { oid, locale: locale.into(), is_icu, is_deterministic: true },
+            collation: Collation { oid, locale: locale.into(), is_icu, is_deterministic: true, is_ascii: is_ascii(shown) },
         };
         let mut all = vec![
             new(DEFAULT, "default", "", "", false),
@@ -69,9 +69,9 @@ pub fn by_oid(oid: u32) -> Option<&'static Predefined> {
     all().binary_search_by_key(&oid, |own| own.collation.oid).ok().map(|at| &all()[at])
 }
 
-/// Whether only the letters of ASCII have a case under a collation.
-pub fn is_ascii(oid: u32) -> bool {
-    by_oid(oid).is_some_and(|own| matches!(own.shown_locale.as_str(), "C" | "POSIX"))
+/// Whether only the letters of ASCII have a case under an LC_CTYPE.
+pub fn is_ascii(ctype: &str) -> bool {
+    matches!(ctype, "C" | "POSIX")
 }
 
 /// `en_US.UTF-8` is another name of `en_US.utf8`.

@@ -26,7 +26,7 @@ pub fn stamp_of_statement(txn_number: u32, earlier_writes: u32) -> i64 {
 
 /// Whether the upgrade from 0.10 is finished. Until then, `xmin` and `ctid` must be the same as through a router of that release.
 pub(super) fn has_version_identity(ctx: &EvalContext) -> bool {
-    ctx.session.as_ref().and_then(|session| session.cluster_version()).is_none_or(|own| own >= (0, 11))
+    ctx.session.as_ref().is_none_or(|session| session.has_version_identity())
 }
 
 fn of_row(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {

@@ -65,7 +65,7 @@ pub(super) struct Collations {
 
 impl Collations {
     pub fn new(view: &dyn crate::view::CatalogView) -> Collations {
-        Collations { is_used: view.sorts_by_locale(), ..Collations::default() }
+        Collations { is_used: view.has_own_collation(), ..Collations::default() }
     }
 
     /// Notes the collation that a table's column declares; 0: none.

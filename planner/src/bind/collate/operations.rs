@@ -9,7 +9,7 @@ use datum::collation::functions::{
     ARRAY_REMOVE, ARRAY_REPLACE, ASCII_ILIKE, ASCII_INITCAP, ASCII_LOWER, ASCII_PATTERN, ASCII_UPPER,
     CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LIKE, LOWER, NULLIF, UPPER,
 };
-use datum::collation::{Collation, Order, predefined};
+use datum::collation::{Collation, Order};
 use datum::extensions::citext_support;
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::pattern::ascii;
@@ -174,7 +174,7 @@ impl Binder<'_> {
 
     /// Whether only the letters of ASCII have a case under a collation.
     fn is_ascii(&self, collation: &Collation) -> bool {
-        predefined::is_ascii(collation.oid) && self.obeys_collations()
+        collation.is_ascii && self.obeys_collations()
     }
 
     /// Makes a pattern know only ASCII, if its collation does. Cells of 0.10 would take the mark for a part of the pattern.

@@ -201,12 +201,12 @@ impl CatalogView for Copying<'_> {
         Some(schema)
     }
 
-    fn sorts_by_locale(&self) -> bool {
-        let sorts_by_locale = self.inner.sorts_by_locale();
-        if sorts_by_locale {
+    fn has_own_collation(&self) -> bool {
+        let has_own_collation = self.inner.has_own_collation();
+        if has_own_collation {
             self.copy_collation(collation::DEFAULT);
         }
-        sorts_by_locale
+        has_own_collation
     }
     fn collation(&self, oid: u32) -> Option<Collation> {
         if predefined::by_oid(oid).is_none() {
@@ -314,7 +314,7 @@ impl CatalogView for Copied {
         self.copies.extensions.iter().find(|own| own.name == extension).map(|own| own.qualifier.clone())
     }
 
-    fn sorts_by_locale(&self) -> bool {
+    fn has_own_collation(&self) -> bool {
         self.copies.collation_rules.iter().any(|rules| rules.oid == collation::DEFAULT)
     }
     fn collation(&self, oid: u32) -> Option<Collation> {

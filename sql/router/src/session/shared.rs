@@ -433,6 +433,9 @@ impl SessionInfo for SessionShared {
             notices.push(text);
         }
     }
+    fn has_version_identity(&self) -> bool {
+        self.catalog().snapshot.cluster_version.allows(catalog::Feature::VersionIdentity)
+    }
     fn cluster_version(&self) -> Option<(u32, u32)> {
         let version = self.catalog().snapshot.cluster_version;
         Some((version.major, version.minor))

@@ -3,9 +3,10 @@
 use super::extension::{cascade_from_schema, edit_database, is_needed};
 use super::views::{self, Going};
 use crate::editor::Editor;
-use catalog::collation::{CollationDescriptor, Rules, actual_version};
+use catalog::collation::{DEFAULT_CTYPE, CollationDescriptor, Rules, actual_version};
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, Feature, TableDescriptor};
+use datum::collation::predefined::is_ascii;
 use datum::collation::{self, DEFAULT, locale, predefined};
 use planner::CatalogView;
 use planner::bind::collate::find_collation;
@@ -128,7 +129,7 @@ fn of_options(options: &LocaleOptions) -> SqlResult<CollationDescriptor> {
     let mut made = CollationDescriptor::default();
     if is_icu(options, "collation")? {
         let name = required(&None, "locale")?;
-        made.rules = Rules { oid: 0, locale: locale::of_icu(&name)?, is_icu: true, is_nondeterministic };
+        made.rules = Rules { oid: 0, locale: locale::of_icu(&name)?, is_icu: true, is_nondeterministic, is_ascii: false };
         made.icu_locale = Some(name);
     } else {
         let (collate, ctype) =
@@ -143,13 +144,14 @@ fn of_options(options: &LocaleOptions) -> SqlResult<CollationDescriptor> {
             locale::of_libc(name).ok_or_else(|| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text))
         };
         made.rules.locale = read(&ctype).and(read(&collate))?;
+        made.rules.is_ascii = is_ascii(&ctype);
         (made.lc_collate, made.lc_ctype) = (Some(collate), Some(ctype));
     }
     made.version = options.version.clone().or_else(|| actual_version(&made.rules.locale));
     Ok(made)
 }
 
-/// The collation of a new database; `None`: the statement leaves it at C.
+/// The collation of a new database; `None`: it sorts by bytes, and has the default LC_CTYPE.
 ///
 /// # Errors
 /// For the client.
@@ -157,11 +159,11 @@ pub fn of_database(
     edit: &mut Editor<'_>,
     options: &LocaleOptions,
 ) -> SqlResult<Option<Box<CollationDescriptor>>> {
-    let name = |own: &Option<String>| {
-        own.as_ref().or(options.locale.as_ref()).map_or("C", String::as_str).to_owned()
+    let name = |own: &Option<String>, default: &str| {
+        own.as_ref().or(options.locale.as_ref()).map_or(default, String::as_str).to_owned()
     };
     let (collate, ctype, is_icu) =
-        (name(&options.lc_collate), name(&options.lc_ctype), is_icu(options, "locale")?);
+        (name(&options.lc_collate, "C"), name(&options.lc_ctype, DEFAULT_CTYPE), is_icu(options, "locale")?);
     let ctype = character_locale(edit, ctype)?;
     let collate = if collate.is_empty() { "C".to_owned() } else { collate };
     let of_system = locale::of_libc(&collate).ok_or_else(|| unknown_locale(&collate))?;
@@ -173,13 +175,13 @@ pub fn of_database(
         None if is_icu => {
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "ICU locale must be specified"));
         }
-        None if collate == "C" && ctype == "C" => return Ok(None),
+        None if collate == "C" && ctype == DEFAULT_CTYPE => return Ok(None),
         None => of_system,
     };
     edit.snapshot().cluster_version.require(Feature::Collations)?;
     Ok(Some(Box::new(CollationDescriptor {
         version: actual_version(&locale),
-        rules: Rules { oid: DEFAULT, locale, is_icu, is_nondeterministic: false },
+        rules: Rules { oid: DEFAULT, locale, is_icu, is_nondeterministic: false, is_ascii: !is_icu && is_ascii(&ctype) },
         lc_collate: Some(collate),
         lc_ctype: Some(ctype),
         icu_locale: icu_locale.cloned(),
@@ -192,7 +194,7 @@ fn unknown_locale(name: &str) -> SqlError {
         .with_hint("Name one such as en_US.UTF-8.")
 }
 
-/// The name of a database's LC_CTYPE. It has no effect, so the names that dumps bring from other systems, such as `UTF-8`, count as C.
+/// The name of a database's LC_CTYPE. Names that dumps bring from other systems, such as `UTF-8`, count as the default.
 fn character_locale(edit: &mut Editor<'_>, name: String) -> SqlResult<String> {
     if locale::of_libc(&name).is_some() {
         return Ok(name);
@@ -201,8 +203,8 @@ fn character_locale(edit: &mut Editor<'_>, name: String) -> SqlResult<String> {
         return Err(unknown_locale(&name));
     }
 
-    edit.warn(format!("locale \"{name}\" is unknown and counts as \"C\""), "Name one such as en_US.UTF-8.");
-    Ok("C".to_owned())
+    edit.warn(format!("locale \"{name}\" is unknown and counts as \"{DEFAULT_CTYPE}\""), "Name one such as en_US.UTF-8.");
+    Ok(DEFAULT_CTYPE.to_owned())
 }
 
 fn must_be_free(edit: &Editor<'_>, new: &CollationDescriptor) -> SqlResult<()> {

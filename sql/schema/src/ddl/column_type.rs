@@ -7,7 +7,7 @@ use super::draft;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
-use datum::collation::{Collation, DEFAULT, predefined};
+use datum::collation::{Collation, DEFAULT};
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
 use planner::bind::conversion::{assigned_value, converted_default, has_own_cast, is_plain_cast, no_cast};
@@ -57,7 +57,7 @@ impl TypeChange<'_> {
             let has_strict = table.stored_expressions().any(|sql| catalog::strict::is_strict(sql));
             let rules = |oid| {
                 let own = edit.catalog.collation(if oid == 0 { DEFAULT } else { oid })?;
-                Some((Collation { oid: 0, ..own }, has_strict && predefined::is_ascii(oid)))
+                Some(Collation { oid: 0, is_ascii: has_strict && own.is_ascii, ..own })
             };
             !is_cast
                 || !keeps_rows(old.sql_type(), self.ty)

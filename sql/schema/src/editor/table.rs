@@ -155,7 +155,7 @@ impl Editor<'_> {
         // The other shape of a rewrite may still name one.
         oids.extend(table.collations.iter().filter(|_| table.rewrite.is_some()).map(|rules| rules.oid));
         oids.retain(|oid| predefined::by_oid(*oid).is_none());
-        oids.extend(database.sorts_by_locale().then_some(collation::DEFAULT));
+        oids.extend(database.has_own_collation().then_some(collation::DEFAULT));
 
         // A column that is on its way out outlives its collation.
         let used = |oid: u32| {

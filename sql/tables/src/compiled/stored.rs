@@ -44,8 +44,8 @@ impl CatalogView for OneTable<'_> {
     fn role(&self, _: &str) -> Option<Arc<catalog::RoleDescriptor>> {
         None
     }
-    fn sorts_by_locale(&self) -> bool {
-        self.0.descriptor.sorts_by_locale()
+    fn has_own_collation(&self) -> bool {
+        self.0.descriptor.has_own_collation()
     }
     fn collation(&self, oid: u32) -> Option<datum::collation::Collation> {
         self.0.descriptor.collation(oid)

@@ -282,8 +282,8 @@ impl CatalogView for Recorder<'_> {
     }
 
     /// It never changes.
-    fn sorts_by_locale(&self) -> bool {
-        self.catalog.sorts_by_locale()
+    fn has_own_collation(&self) -> bool {
+        self.catalog.has_own_collation()
     }
 
     fn collation(&self, oid: u32) -> Option<datum::collation::Collation> {
