@@ -48,6 +48,11 @@ impl Order {
         Some(Order(format!("{flags}:{}", collation.locale).into()))
     }
 
+    /// The order of `tsquery` values, under which weights and prefixes do not count. No index has it.
+    pub fn of_queries() -> Order {
+        Order(format!("{NONDETERMINISTIC}:").into())
+    }
+
     /// Whether values are equal under it just if they are equal without it.
     pub fn is_exact(&self) -> bool {
         !split(&self.0).0.contains([FOLDS, NONDETERMINISTIC])
@@ -99,6 +104,7 @@ fn split(order: &str) -> (&str, &str) {
 pub(super) fn key(order: &str, value: &Datum) -> Result<Datum, DatumError> {
     match value {
         Datum::Text(text) => key_of_text(order, text).map(Datum::bytea),
+        Datum::Packed(TypeId::TSQUERY, bytes) => Ok(Datum::bytea(text_search::Query::unpack(bytes)?.sort_key())),
         Datum::Array(array) => {
             let mut keys = (**array).clone();
             keys.element = TypeId::BYTEA;

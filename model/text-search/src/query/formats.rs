@@ -86,6 +86,13 @@ impl Query {
         out
     }
 
+    /// Bytes that compare as PostgreSQL compares queries, which ignores weights and prefixes.
+    pub fn sort_key(&self) -> Vec<u8> {
+        let mut key = self.pack();
+        key.truncate(key.len() - self.operands().len());
+        key
+    }
+
     /// # Errors
     /// The bytes are not those of `pack`.
     pub fn unpack(bytes: &[u8]) -> Result<Query> {

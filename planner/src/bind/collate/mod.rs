@@ -369,7 +369,14 @@ impl Binder<'_> {
 
     /// Whether values of a type may have to be compared by their sort keys.
     fn may_have_keys(&self, ty: TypeId) -> bool {
-        ty.is_of_citext() || self.collations.is_used && collation::of_type(ty).is_some()
+        ty.is_of_citext() || self.collations.is_used && collation::of_type(ty).is_some() || self.ignores_weights(ty)
+    }
+
+    /// Whether the values are of `tsquery`, and compare without their weights and prefixes. Release 0.10 compared those too.
+    fn ignores_weights(&self, ty: TypeId) -> bool {
+        matches!(ty, TypeId::TSQUERY | TypeId::TSQUERY_ARRAY)
+            && !self.binds_leniently()
+            && (self.is_stored || self.view.cluster_version().allows(catalog::Feature::StrictExpressions))
     }
 
     /// The order under which values meet, the first of which gives the type; `None`: their own will do.
@@ -385,6 +392,9 @@ impl Binder<'_> {
         let Some(ty) = values.first().filter(|first| has_keys(first)).map(|first| first.ty().id) else {
             return Ok(None);
         };
+        if self.ignores_weights(ty) {
+            return Ok(Some(Order::of_queries()));
+        }
         if matches!(purpose, Purpose::Sort | Purpose::Group)
             && let Derived::Conflict(a, b) = self.derive_common(values.iter().copied(), at)?
         {
@@ -440,13 +450,15 @@ impl Binder<'_> {
     /// What to sort or group by in the place of a value; `None`: the value itself.
     fn key_of(&self, value: &Scalar, purpose: Purpose, at: usize) -> Result<Option<Scalar>> {
         let ty = value.ty().id;
-        if matches!(purpose, Purpose::Sort | Purpose::Group)
-            && !self.binds_leniently()
-            && self.has_incomparable_field(ty)
-        {
-            let kind = if purpose == Purpose::Sort { "ordering" } else { "equality" };
-            let text = format!("could not identify an {kind} operator for type {ty}");
-            return super::error(PlanErrorKind::UndefinedFunction(text), at);
+        if matches!(purpose, Purpose::Sort | Purpose::Group) && !self.binds_leniently() {
+            // PostgreSQL sorts anonymous records for as long as the fields before one without an order decide.
+            let first = self.row_type(value).and_then(|row| row.types.first().map(|field| field.id));
+            let unordered = first.filter(|first| *first != TypeId::UNKNOWN && !first.has_order());
+            if let Some(ty) = self.has_incomparable_field(ty).then_some(ty).or(unordered) {
+                let kind = if purpose == Purpose::Sort { "ordering" } else { "equality" };
+                let text = format!("could not identify an {kind} operator for type {ty}");
+                return super::error(PlanErrorKind::UndefinedFunction(text), at);
+            }
         }
         self.key_like(value, value, purpose, at)
     }

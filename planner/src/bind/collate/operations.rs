@@ -17,6 +17,7 @@ use datum::{Datum, Operator, TypeId};
 
 fn purpose_of(operator: &Operator) -> Option<Purpose> {
     match operator.name {
+        "@>" | "<@" | "&&" if operator.right == TypeId::TSQUERY => None,
         "=" | "<>" | "@>" | "<@" | "&&" => Some(Purpose::Equate),
         "<" | "<=" | ">" | ">=" => Some(Purpose::Compare),
         _ => None,
