@@ -206,6 +206,7 @@ impl Session {
             shown_prepared: Default::default(),
             read_only: Default::default(),
             asks_read_only: Default::default(),
+            has_computed_role: Default::default(),
             last_commit: Default::default(),
             knows_of_assumed_error: Default::default(),
             settings: parking_lot::Mutex::new(settings),

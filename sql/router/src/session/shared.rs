@@ -46,6 +46,8 @@ pub struct SessionShared {
 /// A statement may compute while a routine runs under another identity. It must go on seeing its own.
 struct Pinned {
     catalog: Arc<SessionCatalog>,
+    /// The role is not the session's, so `set_config` does not change it.
+    is_lent: bool,
     settings_depth: usize,
     within: Within,
 }
@@ -109,6 +111,8 @@ pub struct SessionData {
     pub read_only: AtomicBool,
     /// The statement has made its transaction read-only by `set_config`.
     pub asks_read_only: AtomicBool,
+    /// `set_config` has changed the role at some time, so a statement's catalog may name another one than the settings.
+    pub(crate) has_computed_role: AtomicBool,
     /// Of the last transaction that has written.
     pub(crate) last_commit: Mutex<Option<kv::Timestamp>>,
     /// The client has been told that the clock has no measured error.
@@ -126,8 +130,22 @@ impl SessionShared {
 
     /// A handle that keeps this catalog, and does not see the SET clauses of routines that are called later.
     pub fn pinned(&self, catalog: Arc<SessionCatalog>) -> Arc<SessionShared> {
-        let pinned = Pinned { catalog, settings_depth: self.settings.lock().depth(), within: self.within() };
-        Arc::new(SessionShared { data: self.data.clone(), pinned: Some(pinned) })
+        Arc::new(SessionShared { data: self.data.clone(), pinned: Some(self.pin(catalog)) })
+    }
+
+    fn pin(&self, catalog: Arc<SessionCatalog>) -> Pinned {
+        let settings_depth = self.settings.lock().depth();
+        Pinned { catalog, is_lent: false, settings_depth, within: self.within() }
+    }
+
+    /// The catalog with the roles that the statement has now: `set_config` changes them in its middle.
+    fn acting_catalog(&self) -> Arc<SessionCatalog> {
+        let (catalog, pinned) = (self.catalog(), self.pinned.as_ref());
+        if !self.has_computed_role.load(Ordering::Relaxed) || pinned.is_some_and(|own| own.is_lent) {
+            return catalog;
+        }
+        let depth = pinned.map_or(usize::MAX, |own| own.settings_depth);
+        identity::applied_to(catalog, &self.settings.lock(), depth)
     }
 
     pub(crate) fn within(&self) -> Within {
@@ -196,7 +214,7 @@ impl SessionShared {
         id: u32,
         privileges: u32,
     ) -> Result<Allowed<SequenceId>, DatumError> {
-        let catalog = self.catalog();
+        let catalog = self.acting_catalog();
         let sequence = catalog.allow_sequence(id, privileges)?;
 
         let snapshot = &catalog.snapshot;
@@ -256,7 +274,7 @@ impl SessionShared {
             self.check_initial_copy(args)?;
         }
 
-        let catalog = self.catalog();
+        let catalog = self.acting_catalog();
         catalog.may_call(name, args)?;
         catalog.virtuals.function(&catalog, name, args)
     }
@@ -268,15 +286,16 @@ impl SessionInfo for SessionShared {
         self.database_setting(name).or_else(|| self.settings.lock().get_at(depth, name))
     }
     fn current_user(&self) -> String {
-        self.catalog().user.to_string()
+        self.acting_catalog().user.to_string()
     }
     fn as_role(&self, role_id: u32) -> Option<Arc<dyn SessionInfo>> {
         let catalog = self.catalog();
         let user = catalog.snapshot.role_by_id(role_id)?.name.as_str().into();
-        Some(self.pinned(Arc::new(SessionCatalog { user_id: role_id, user, ..(*catalog).clone() })))
+        let pinned = self.pin(Arc::new(SessionCatalog { user_id: role_id, user, ..(*catalog).clone() }));
+        Some(Arc::new(SessionShared { data: self.data.clone(), pinned: Some(Pinned { is_lent: true, ..pinned }) }))
     }
     fn session_user(&self) -> String {
-        self.catalog().session_user.to_string()
+        self.acting_catalog().session_user.to_string()
     }
     fn current_database(&self) -> String {
         self.catalog().database.to_string()
@@ -292,7 +311,7 @@ impl SessionInfo for SessionShared {
         self.sequences.lock().nextval(sequence)
     }
     fn currval(&self, sequence: u32) -> Result<i64, DatumError> {
-        let catalog = self.catalog();
+        let catalog = self.acting_catalog();
         let sequence = catalog.allow_sequence(sequence, USAGE | SELECT)?;
         let name = catalog.snapshot.sequence(sequence.id).map_or("", |(_, s)| s.name.as_str());
         self.sequences.lock().currval(sequence, name)
@@ -402,8 +421,9 @@ impl SessionInfo for SessionShared {
         }
     }
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError> {
-        let catalog = self.catalog();
+        let catalog = self.acting_catalog();
         catalog.snapshot.may_set(catalog.user_id, name)?;
+        self.has_computed_role.fetch_or(identity::is_parameter(name), Ordering::Relaxed);
 
         // The text is a list already, and keeps its spelling.
         if let Some(path) = value.filter(|_| name.eq_ignore_ascii_case("search_path")) {
