@@ -5,7 +5,7 @@ use crate::TypeId;
 use crate::functions::advisory::{AdvisoryLock, Patience};
 
 /// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted`, `SnapshotWanted`,
-/// `ReportWanted`, `SlotCallWanted`, `IndexCheckWanted`, `Call` and `UnknownEnumPlace`.
+/// `ReportWanted`, `SlotCallWanted`, `IndexCheckWanted`, `EndWanted`, `Call` and `UnknownEnumPlace`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatumError {
     /// 22P02
@@ -234,6 +234,9 @@ pub enum DatumError {
     /// Suspends the expression until the session has checked the index with this OID.
     #[error("an index cannot be checked here")]
     IndexCheckWanted(u32),
+    /// Suspends the expression until the session with this process id has ended, or the timeout of that wait has passed.
+    #[error("the end of a session cannot be awaited here")]
+    EndWanted(i32),
     /// Not the client's where a session serves the expression: run this routine and evaluate again.
     #[error("function {0} needs a session, and cannot be called here")]
     Call(std::sync::Arc<str>),

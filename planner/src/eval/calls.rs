@@ -61,6 +61,7 @@ impl Calls {
             Scalar::Routine { .. } => Calls::Stable,
             Scalar::Call { function, .. } if function.name == "nextval" => Calls::Sequence,
             Scalar::Call { function, .. } if may_wait(function) => Calls::Waiting,
+            Scalar::Call { function, args, .. } if awaits_end(function, args) => Calls::Waiting,
             Scalar::Checked { rules, .. } => Calls::of_rules(rules),
             _ => Calls::None,
         };
@@ -92,6 +93,12 @@ impl Calls {
 fn may_wait(function: &'static Function) -> bool {
     function.volatility == Volatility::Volatile
         && (WAITING.contains(&function.name) || scope_of(function).is_some())
+}
+
+/// Whether it is a call of `pg_terminate_backend` that may have a timeout.
+fn awaits_end(function: &Function, args: &[Scalar]) -> bool {
+    let may_be_positive = |timeout: &Scalar| timeout.as_const().and_then(Datum::as_i64) != Some(0);
+    function.name == "pg_terminate_backend" && args.get(1).is_some_and(may_be_positive)
 }
 
 /// Whether an expression calls a routine in the session.
@@ -160,6 +167,8 @@ pub enum Wait {
     SlotCall,
     /// Checks the index with this OID, and fails if it is damaged.
     IndexCheck(u32),
+    /// Waits for the end of the terminated session with this process id.
+    End(i32),
 }
 
 impl Wait {
@@ -172,6 +181,7 @@ impl Wait {
             DatumError::ReportWanted(database_id) => Wait::Report(database_id),
             DatumError::SlotCallWanted => Wait::SlotCall,
             DatumError::IndexCheckWanted(oid) => Wait::IndexCheck(oid),
+            DatumError::EndWanted(pid) => Wait::End(pid),
             _ => return None,
         })
     }

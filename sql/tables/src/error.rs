@@ -577,6 +577,7 @@ impl From<DatumError> for SqlError {
             | DatumError::SnapshotWanted
             | DatumError::SlotCallWanted
             | DatumError::IndexCheckWanted(_)
+            | DatumError::EndWanted(_)
             | DatumError::ReportWanted(_) => {
                 return SqlError::unsupported(e.to_string())
                     .with_hint("Call the function in a separate statement.");

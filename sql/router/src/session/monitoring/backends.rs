@@ -20,12 +20,19 @@ use std::time::Duration;
 use tables::activity::past::StatementKey;
 use tables::error::{SqlError, SqlState};
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
 
 /// Cells and routers that the warning of a survey names.
 const SILENT_NAMED_MAX: usize = 12;
 /// Between two searches for a terminated session.
 const ENDING_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A call of `pg_terminate_backend` with a timeout.
+#[derive(Clone, Copy)]
+enum Ending {
+    Awaited { router_id: u64, timeout: Duration },
+    Ended,
+    TimedOut,
+}
 
 /// A session's dealings with the others.
 #[derive(Default)]
@@ -38,8 +45,8 @@ pub struct Others {
     pub(crate) sequence_data: Option<BTreeMap<u32, [datum::Datum; 2]>>,
     /// Signals on their way to other routers, by process id and signal: a statement sends each once.
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
-    /// The sessions whose end the statement waits for, by router and process id, each with the timeout of its `pg_terminate_backend`.
-    ending: BTreeMap<(u64, i32), Duration>,
+    /// By process id, until the suspended call has got its result.
+    ending: BTreeMap<i32, Ending>,
     /// The calls of `pg_stat_statements_reset` that other routers have not heard of.
     pub(crate) resets: Vec<StatementKey>,
     /// What the statement's calls of `meridian_inject_fault` have ordered: the last for each cell and kind.
@@ -55,6 +62,7 @@ impl Others {
     /// The session has no transaction left whose cursors could read the survey.
     pub fn forget(&mut self) {
         self.survey = None;
+        self.ending.clear();
         self.reports.clear();
         self.layouts.clear();
         self.sequence_data = None;
@@ -107,18 +115,15 @@ impl Session {
 
     /// Waits for the signals and resets that a statement has sent, so that they arrive before anything that its client does next.
     pub(crate) async fn await_signals(&mut self, wire: &mut Wire) {
-        let (signals, resets, faults, ending) = {
+        let (signals, resets, faults) = {
             let mut others = self.shared.others.lock();
             others.reports.clear();
-            if others.signals.is_empty()
-                && others.resets.is_empty()
-                && others.faults.is_empty()
-                && others.ending.is_empty()
-            {
+            others.ending.clear();
+            if others.signals.is_empty() && others.resets.is_empty() && others.faults.is_empty() {
                 return;
             }
-            let (faults, ending) = (std::mem::take(&mut others.faults), std::mem::take(&mut others.ending));
-            (std::mem::take(&mut others.signals), std::mem::take(&mut others.resets), faults, ending)
+            let faults = std::mem::take(&mut others.faults);
+            (std::mem::take(&mut others.signals), std::mem::take(&mut others.resets), faults)
         };
         if !faults.is_empty() {
             Box::pin(self.inject_faults(wire, faults.into_values().collect())).await;
@@ -135,34 +140,30 @@ impl Session {
                 self.take_notices(wire);
             }
         }
-        if !ending.is_empty() {
-            Box::pin(self.await_ends(wire, ending)).await;
-        }
     }
 
-    /// Waits until each terminated session has ended, or its timeout has passed.
-    async fn await_ends(&mut self, wire: &mut Wire, mut ending: BTreeMap<(u64, i32), Duration>) {
-        let started = Instant::now();
-        loop {
-            let survey = ask::survey(&self.services).await;
-            ending.retain(|(router_id, pid), _| {
-                survey.with_pid(*pid).iter().any(|own| own.router_id == *router_id)
-            });
+    /// Waits until a terminated session has ended, or its timeout has passed, and keeps the outcome for the suspended call.
+    pub(crate) async fn await_end(&mut self, pid: i32) {
+        let ending = self.shared.others.lock().ending.get(&pid).copied();
+        let Some(Ending::Awaited { router_id, timeout }) = ending else { return };
 
-            let waited = started.elapsed();
-            for ((_, pid), timeout) in ending.iter().filter(|(_, timeout)| **timeout <= waited) {
-                let text = format!(
-                    "backend with PID {pid} did not terminate within {} milliseconds",
-                    timeout.as_millis()
-                );
-                self.notice(SqlError::warning(SqlState::WARNING, text));
+        let services = self.services.clone();
+        let ended = async {
+            loop {
+                let survey = ask::survey(&services).await;
+                if survey.with_pid(pid).iter().all(|own| own.router_id != router_id) {
+                    return;
+                }
+                tokio::time::sleep(ENDING_POLL_INTERVAL).await;
             }
-            ending.retain(|_, timeout| *timeout > waited);
-            if ending.is_empty() {
-                return self.take_notices(wire);
-            }
-            tokio::time::sleep(ENDING_POLL_INTERVAL).await;
+        };
+        let has_ended = tokio::time::timeout(timeout, ended).await.is_ok();
+
+        if !has_ended {
+            let text = format!("backend with PID {pid} did not terminate within {} milliseconds", timeout.as_millis());
+            self.notice(SqlError::warning(SqlState::WARNING, text));
         }
+        self.shared.others.lock().ending.insert(pid, if has_ended { Ending::Ended } else { Ending::TimedOut });
     }
 }
 
@@ -215,6 +216,13 @@ impl SessionShared {
     /// pg_cancel_backend and pg_terminate_backend.
     pub(crate) fn signal(&self, args: &[Datum], signal: Signal) -> Result<Datum, DatumError> {
         let pid = args.first().and_then(Datum::as_i64).and_then(|v| i32::try_from(v).ok()).unwrap_or(0);
+        let awaited = self.others.lock().ending.remove(&pid);
+        match awaited {
+            Some(Ending::Ended) => return Ok(Datum::Bool(true)),
+            Some(Ending::TimedOut) => return Ok(Datum::Bool(false)),
+            Some(Ending::Awaited { .. }) | None => {}
+        }
+
         let Some(services) = self.services.upgrade() else { return Ok(Datum::Bool(false)) };
         let (router_id, user_id) = match self.survey().with_pid(pid) {
             [] => return Ok(Datum::Bool(false)),
@@ -232,9 +240,6 @@ impl SessionShared {
         let Ok(timeout_ms) = u64::try_from(args.get(1).and_then(Datum::as_i64).unwrap_or(0)) else {
             return Err(DatumError::NumericValueOutOfRange("\"timeout\" must not be negative".to_owned()));
         };
-        if timeout_ms > 0 && (router_id, pid) != (services.options.router_id, self.pid) {
-            self.others.lock().ending.insert((router_id, pid), Duration::from_millis(timeout_ms));
-        }
 
         if router_id == services.options.router_id {
             let is_delivered = services.signal(pid, signal);
@@ -242,11 +247,20 @@ impl SessionShared {
                 // The statement must not get as far as its commit. The connection reports the termination in place of this error.
                 return Err(DatumError::ObjectNotInPrerequisiteState("the session is terminated".to_owned()));
             }
-            return Ok(Datum::Bool(is_delivered));
+            if !is_delivered {
+                return Ok(Datum::Bool(false));
+            }
+        } else {
+            let send = || tokio::spawn(async move { ask::signal(&services, router_id, pid, signal).await });
+            self.others.lock().signals.entry((pid, signal.into())).or_insert_with(send);
         }
-        let send = || tokio::spawn(async move { ask::signal(&services, router_id, pid, signal).await });
-        self.others.lock().signals.entry((pid, signal.into())).or_insert_with(send);
-        Ok(Datum::Bool(true))
+
+        if timeout_ms == 0 {
+            return Ok(Datum::Bool(true));
+        }
+        let timeout = Duration::from_millis(timeout_ms);
+        self.others.lock().ending.insert(pid, Ending::Awaited { router_id, timeout });
+        Err(DatumError::EndWanted(pid))
     }
 
     /// meridian_inject_fault. Evaluation cannot wait, so the orders leave when the statement ends.

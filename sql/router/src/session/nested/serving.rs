@@ -214,6 +214,10 @@ impl Session {
                 self.loading.wanted.lacks.check()?;
                 checked
             }
+            Wait::End(pid) => {
+                Box::pin(self.await_end(pid)).await;
+                Ok(())
+            }
             Wait::Demand => Ok(()),
             Wait::SlotCall => Box::pin(slots::run_wanted_call(self)).await,
         }
