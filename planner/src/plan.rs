@@ -628,6 +628,8 @@ pub struct Lookups {
     pub sizes: bool,
     /// Not all of these are relations of `names`.
     pub sizes_by_rows: bool,
+    /// It may ask for the size of another database than its own.
+    pub sizes_of_databases: bool,
 }
 
 /// A statement, ready to run.

@@ -137,6 +137,10 @@ fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
             lookups.sizes = true;
             lookups.sizes_by_rows |= args.first().and_then(constant_relation).is_none();
         }
+        if function.name == "pg_database_size" {
+            let is_own = |arg: &Scalar| matches!(arg, Scalar::Call { function, .. } if function.name == "current_database");
+            lookups.sizes_of_databases |= !args.iter().all(is_own);
+        }
         lookups.by_rows |= lookups.sizes || FUNCTIONS.contains(&function.name);
         lookups.by_rows |= OF_PARTITIONS.contains(&function.name);
     }

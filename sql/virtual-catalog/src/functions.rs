@@ -219,7 +219,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_relation_size" | "pg_table_size" | "pg_indexes_size" | "pg_total_relation_size" => {
             sizes::of_relation(catalog, name, args)?
         }
-        "pg_database_size" => sizes::of_database(catalog, args),
+        "pg_database_size" => sizes::of_database(catalog, args)?,
         "pg_stat_get_live_tuples" => sizes::live_rows(catalog, first),
         "pg_tablespace_size"
         | "pg_stat_get_dead_tuples"

@@ -12,6 +12,10 @@ use tables::SessionCatalog;
 
 /// The tables whose sizes a statement may ask for. Functions cannot wait, so the session reads their statistics before.
 pub fn measured_tables(lookups: &Lookups, catalog: &SessionCatalog) -> Vec<u32> {
+    if lookups.sizes_of_databases {
+        let tables = catalog.snapshot.databases().flat_map(|(id, _)| catalog.snapshot.tables(id));
+        return tables.map(|(id, _)| id).collect();
+    }
     if lookups.sizes_by_rows {
         return catalog.snapshot.tables(catalog.database_id).map(|(id, _)| id).collect();
     }
@@ -38,9 +42,12 @@ fn relation_bytes(catalog: &SessionCatalog, shown: &Shown, id: u32) -> (u64, u64
         let counts = shown.counts(table.id, &table.descriptor);
         return (counts.map_or(0, |counts| index_bytes(&table.descriptor, index, counts)), 0);
     }
-    let Some(table) = catalog.snapshot.table(id).map(|table| table.descriptor) else { return (0, 0) };
-    let Some(counts) = shown.counts(id, &table) else { return (0, 0) };
-    (counts.bytes, table.indexes.iter().map(|index| index_bytes(&table, index, counts)).sum())
+    catalog.snapshot.table(id).map_or((0, 0), |table| table_bytes(shown, id, &table.descriptor))
+}
+
+fn table_bytes(shown: &Shown, id: u32, table: &TableDescriptor) -> (u64, u64) {
+    let Some(counts) = shown.counts(id, table) else { return (0, 0) };
+    (counts.bytes, table.indexes.iter().map(|index| index_bytes(table, index, counts)).sum())
 }
 
 fn size(bytes: u64) -> Datum {
@@ -61,18 +68,24 @@ pub fn of_relation(catalog: &SessionCatalog, function: &str, args: &[Datum]) -> 
     }))
 }
 
-/// A session knows only the tables of its own database, so the size of another is 0.
-pub fn of_database(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
-    let is_own = |database: &Datum| {
-        oid(database) == catalog.database_id || database.as_str() == Some(&*catalog.database)
+/// `pg_database_size`. As in PostgreSQL, an unknown OID gives NULL.
+///
+/// # Errors
+/// No database has the name.
+pub fn of_database(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let snapshot = &catalog.snapshot;
+    let database_id = match args.first().and_then(Datum::as_str) {
+        Some(name) => {
+            let missing = || DatumError::UndefinedDatabase(format!("database \"{name}\" does not exist"));
+            Some(snapshot.database(name).ok_or_else(missing)?.0)
+        }
+        None => args.first().map(oid).filter(|id| snapshot.database_by_id(*id).is_some()),
     };
-    if !args.first().is_some_and(is_own) {
-        return size(0);
-    }
+    let Some(database_id) = database_id else { return Ok(Datum::Null) };
+
     let shown = Shown::of(catalog);
-    let each =
-        catalog.snapshot.tables(catalog.database_id).map(|(id, _)| relation_bytes(catalog, &shown, id));
-    size(each.map(|(own, indexes)| own + indexes).sum())
+    let each = snapshot.tables(database_id).map(|(id, table)| table_bytes(&shown, id, table));
+    Ok(size(each.map(|(own, indexes)| own + indexes).sum()))
 }
 
 /// `pg_stat_get_live_tuples`.

@@ -201,7 +201,7 @@ pub(crate) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
     for id in plan.lookups.names.iter().filter_map(|name| relation_named(catalog, name)) {
         snapshot.entry(id);
     }
-    match source(plan) {
+    match if plan.lookups.sizes_of_databases { Source::AllDatabases } else { source(plan) } {
         Source::AllDatabases => snapshot.databases().for_each(|(id, _)| snapshot.need(Lack::Database(id))),
         Source::Database => snapshot.need(database.clone()),
         Source::Outline | Source::Nothing => {}
