@@ -36,10 +36,11 @@ pub fn pg_collation(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         };
         let is_for_all = provider != b'c'
             || matches!(c.lc_collate.as_deref(), Some("C" | "POSIX")) && c.name != "ucs_basic";
+        let ctype = c.ctype().map(str::to_owned);
         row!(rows, {
             oid: c.rules.oid, collname: c.name, collnamespace: c.schema_id, collowner: c.owner, collprovider: provider,
             collisdeterministic: !c.rules.is_nondeterministic, collencoding: if is_for_all { -1 } else { ENCODING_UTF8 },
-            collcollate: c.lc_collate.as_deref(), collctype: c.ctype(), colliculocale: c.icu_locale.as_ref(), colllocale: c.icu_locale.as_ref(),
+            collcollate: c.lc_collate, collctype: ctype, colliculocale: c.icu_locale.as_ref(), colllocale: c.icu_locale.as_ref(),
             collversion: c.version,
         });
     }

@@ -76,7 +76,7 @@ pub fn of_database(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, Da
     let snapshot = &catalog.snapshot;
     let database_id = match args.first().and_then(Datum::as_str) {
         Some(name) => {
-            let missing = || DatumError::UndefinedDatabase(format!("database \"{name}\" does not exist"));
+            let missing = || DatumError::UndefinedDatabase(name.to_owned());
             Some(snapshot.database(name).ok_or_else(missing)?.0)
         }
         None => args.first().map(oid).filter(|id| snapshot.database_by_id(*id).is_some()),
