@@ -33,6 +33,13 @@ async fn a_new_generated_column_is_computed_in_the_time_zone_of_the_session(clie
     run(client, "alter table stays add span interval generated always as (age(departure, arrival)) stored")
         .await;
     assert_eq!(rows(client, "select span::text from stays").await, "1 mon");
+    run(client, "alter table stays add same interval generated always as (age(stays.departure, stays.arrival)) stored").await;
+    assert_eq!(rows(client, "select same::text from stays").await, "1 mon");
+
+    // The row would violate the check in UTC.
+    run(client, "alter table stays add constraint monthly check (age(departure, arrival) = '1 mon')").await;
+    let findings = rows(client, "check table stays").await;
+    assert!(findings.contains("time zone") && !findings.contains("violating"), "{findings}");
 }
 
 /// Increments one counter, and adds and removes rows, until told to stop. Returns how often it has.

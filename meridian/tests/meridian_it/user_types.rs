@@ -52,9 +52,13 @@ async fn types_hold_beside_other_sessions() {
 
 async fn a_rewrite_stores_no_oid_for_a_name(client: &Client) {
     run(client, "create table audited (source regclass); insert into audited values ('audited')").await;
-    for change in ["text", "varchar(63) using source::text", "text[] using array[source]"] {
-        refused(client, &format!("alter table audited alter source type {change}"), "0A000", "regclass")
-            .await;
+    refused(client, "alter table audited alter source type text", "0A000", "regclass").await;
+    for (change, name) in
+        [("varchar(63) using source::text", "audited"), ("text[] using array[source]", "{audited}")]
+    {
+        run(client, &format!("begin; alter table audited alter source type {change}")).await;
+        assert_eq!(rows(client, "select source::text from audited").await, name);
+        run(client, "rollback").await;
     }
     run(client, "alter table audited alter source type oid").await;
 }

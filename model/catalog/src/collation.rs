@@ -53,7 +53,8 @@ pub const DEFAULT_CTYPE: &str = "C.UTF-8";
 impl CollationDescriptor {
     /// The LC_CTYPE by which it behaves. Releases before 0.11 recorded C and ignored it.
     pub fn ctype(&self) -> Option<&str> {
-        let is_ignored = |name: &str| predefined::is_ascii(name) && !self.rules.is_ascii && !self.rules.is_icu;
+        let is_ignored =
+            |name: &str| predefined::is_ascii(name) && !self.rules.is_ascii && !self.rules.is_icu;
         self.lc_ctype.as_deref().map(|name| if is_ignored(name) { DEFAULT_CTYPE } else { name })
     }
 

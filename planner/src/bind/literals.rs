@@ -232,7 +232,9 @@ fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool
         part.children().into_iter().filter(is_query).count() > 1
     };
     let differs = |bound: &Scalar| {
-        bound.any(&mut |part| has_earlier_form(part) || may_compare_queries(part) || part.children().into_iter().any(has_parts))
+        bound.any(&mut |part| {
+            has_earlier_form(part) || may_compare_queries(part) || part.children().into_iter().any(has_parts)
+        })
     };
 
     takes_collation(sql)

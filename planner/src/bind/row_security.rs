@@ -148,7 +148,10 @@ impl Binder<'_> {
         table: &'t TableRef,
         role: Option<u32>,
     ) -> Result<Option<Policies<'t>>> {
-        if !table.descriptor.secures_rows() || self.views.is_describing() || self.altered_table_id == Some(table.id) {
+        if !table.descriptor.secures_rows()
+            || self.views.is_describing()
+            || self.altered_table_id == Some(table.id)
+        {
             return Ok(None);
         }
         match self.view.row_rights(table, role) {

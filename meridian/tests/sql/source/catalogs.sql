@@ -60,6 +60,7 @@ CREATE INDEX listed_label ON listed (label)
 ANALYZE listed
 SELECT pg_relation_size('listed') > 2000, pg_relation_size('listed_label') > 1000, pg_total_relation_size('listed') = pg_table_size('listed') + pg_indexes_size('listed'), pg_relation_size('listed', 'init'), pg_relation_size('changed'), pg_relation_size(1)
 SELECT pg_database_size(current_database()) > 3000
+SELECT pg_database_size('no such database')
 SELECT pg_relation_size('listed', 'other')
 SELECT txid_current() = txid_current(), txid_current() > 0
 SELECT txid_current_if_assigned()

@@ -191,3 +191,5 @@ DROP COLLATION copied, shifted
 DROP COLLATION copied
 DROP COLLATION IF EXISTS copied
 DROP COLLATION "C"
+CREATE COLLATION plain_letters (locale = 'C'); CREATE COLLATION like_c FROM "C"
+SELECT upper('é' COLLATE plain_letters), 'É' ILIKE 'é' COLLATE like_c

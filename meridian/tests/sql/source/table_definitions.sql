@@ -49,3 +49,10 @@ ALTER TABLE callers DROP CONSTRAINT known, ALTER land TYPE int USING land_id(lan
 ALTER TABLE callers ALTER land TYPE int USING land_id(land), DROP CONSTRAINT known, ALTER land DROP DEFAULT, ALTER land SET DEFAULT 49, ALTER turn TYPE text USING land || nextval('turns')
 ALTER TABLE callers ALTER who TYPE boolean USING current_user IS NOT NULL
 SELECT * FROM callers WHERE land > 0
+CREATE TABLE visits (land text, n int, source regclass); CREATE TABLE old_visits (meridian_using_1 text) INHERITS (visits); INSERT INTO visits VALUES ('de', 0, 'lands'); INSERT INTO old_visits VALUES ('fr', 0, 'callers', 'kept')
+ALTER TABLE visits ADD CHECK (n > 0) NOT VALID; ALTER TABLE visits ALTER land TYPE int USING land_id(land), ADD home int DEFAULT land_id('de')
+ALTER TABLE visits ALTER source TYPE text USING tableoid::regclass || ' ' || source
+SELECT land, home, source, meridian_using_1 FROM ONLY visits, (SELECT meridian_using_1 FROM old_visits) old UNION ALL SELECT land, home, source, NULL FROM old_visits ORDER BY 1
+CREATE FUNCTION is_named(oid, name) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RETURN EXISTS (SELECT FROM pg_class WHERE oid = $1 AND relname = $2); END $$
+ALTER TABLE old_visits ADD CHECK (is_named(tableoid, 'old_visits'))
+ALTER TABLE old_visits ADD CHECK (is_named(tableoid, 'visits'))

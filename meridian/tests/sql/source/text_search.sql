@@ -7,6 +7,9 @@ SELECT repeat('x', 2047)::tsvector
 SELECT tsvectorsend('b a:1A,2'), tsquerysend('a:*B <-> !b')
 SELECT v FROM (VALUES ('b'::tsvector), ('a:1'), ('a'), ('a:2'), ('a b'), (''), (NULL), ('a')) t (v) GROUP BY v ORDER BY v
 SELECT q FROM (VALUES ('b'::tsquery), ('a & b'), ('a | b'), ('!a'), ('a'), ('abc')) t (q) ORDER BY q
+SELECT 'a:A'::tsquery = 'a', 'a:*'::tsquery < 'a:A', 'a:* & b'::tsquery IN ('a & b:C', 'c'), ARRAY['a:B'::tsquery] = '{a}', 'a:A & b'::tsquery @> 'a'
+SELECT count(DISTINCT q) FROM (VALUES ('a'::tsquery), ('a:*'), ('a:AB'), ('b')) t (q)
+CREATE TABLE searches (q tsquery CHECK (q <> 'spam')); INSERT INTO searches VALUES ('spam:*')
 SELECT '{"a:1 b",c}'::tsvector[], ARRAY['a & b'::tsquery], ROW('a:1'::tsvector), to_json('a:1'::tsvector), 'b a'::text::tsvector::varchar
 SELECT 'english'::regconfig, 'pg_catalog.simple'::regconfig::oid, 3765::regdictionary, '{german,simple}'::regconfig[], 'english'::text::regconfig
 SELECT 'klingon'::regconfig

@@ -60,6 +60,11 @@ SET LOCAL ROLE ur_ann; SELECT tableoid::regclass, k FROM ur.parts
 SET LOCAL ROLE ur_own; GRANT SELECT (tableoid) ON ur.parts TO ur_ann
 SET LOCAL ROLE ur_ann; SELECT tableoid::regclass, k FROM ur.parts
 SET LOCAL ROLE ur_ann; SELECT secret FROM ur.parts
+SET LOCAL ROLE ur_own; CREATE TABLE ur.forced (n int); INSERT INTO ur.forced VALUES (1); ALTER TABLE ur.forced ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE FUNCTION ur.plus(int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN $1 + (SELECT count(*) FROM pg_roles WHERE rolname = 'ur_own'); END $$
+SET LOCAL ROLE ur_own; ALTER TABLE ur.forced ALTER n TYPE bigint USING ur.plus(n)
+SET LOCAL ROLE ur_own; ALTER TABLE ur.forced ADD CHECK (ur.plus(n::int) = 0)
+SELECT n FROM ur.forced
+SELECT set_config('role', 'ur_ann', true), current_user, has_table_privilege('ur.forced', 'SELECT')
 DROP OWNED BY ur_ann, ur_bob, ur_own CASCADE
 SELECT has_language_privilege('ur_ann', 'sql', 'USAGE')
 DROP ROLE ur_own, ur_ann, ur_bob

@@ -104,7 +104,9 @@ fn split(order: &str) -> (&str, &str) {
 pub(super) fn key(order: &str, value: &Datum) -> Result<Datum, DatumError> {
     match value {
         Datum::Text(text) => key_of_text(order, text).map(Datum::bytea),
-        Datum::Packed(TypeId::TSQUERY, bytes) => Ok(Datum::bytea(text_search::Query::unpack(bytes)?.sort_key())),
+        Datum::Packed(TypeId::TSQUERY, bytes) => {
+            Ok(Datum::bytea(text_search::Query::unpack(bytes)?.sort_key()))
+        }
         Datum::Array(array) => {
             let mut keys = (**array).clone();
             keys.element = TypeId::BYTEA;

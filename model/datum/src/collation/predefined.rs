@@ -37,7 +37,13 @@ pub fn all() -> &'static [Predefined] {
         let new = |oid, name: &str, shown: &str, locale: &str, is_icu| Predefined {
             name: name.to_owned(),
             shown_locale: shown.to_owned(),
-            collation: Collation { oid, locale: locale.into(), is_icu, is_deterministic: true, is_ascii: is_ascii(shown) },
+            collation: Collation {
+                oid,
+                locale: locale.into(),
+                is_icu,
+                is_deterministic: true,
+                is_ascii: is_ascii(shown),
+            },
         };
         let mut all = vec![
             new(DEFAULT, "default", "", "", false),

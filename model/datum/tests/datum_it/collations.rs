@@ -12,7 +12,8 @@ fn key(order: &Order, text: &str) -> Vec<u8> {
 }
 
 fn order(locale: &str, ty: TypeId) -> Order {
-    let collation = Collation { oid: 0, locale: locale.into(), is_icu: true, is_deterministic: true, is_ascii: false };
+    let collation =
+        Collation { oid: 0, locale: locale.into(), is_icu: true, is_deterministic: true, is_ascii: false };
     Order::new(&collation, ty).unwrap()
 }
 

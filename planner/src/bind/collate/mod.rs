@@ -369,7 +369,9 @@ impl Binder<'_> {
 
     /// Whether values of a type may have to be compared by their sort keys.
     fn may_have_keys(&self, ty: TypeId) -> bool {
-        ty.is_of_citext() || self.collations.is_used && collation::of_type(ty).is_some() || self.ignores_weights(ty)
+        ty.is_of_citext()
+            || self.collations.is_used && collation::of_type(ty).is_some()
+            || self.ignores_weights(ty)
     }
 
     /// Whether the values are of `tsquery`, and compare without their weights and prefixes. Release 0.10 compared those too.

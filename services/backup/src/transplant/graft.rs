@@ -188,7 +188,9 @@ impl Grafting<'_> {
         let database = &self.database;
         let has_rules =
             |rules: &Rules| database.collation(rules.oid).is_some_and(|own| Rules::of(&own) == *rules);
-        if table.has_own_collation() != database.has_own_collation() || !table.collations.iter().all(has_rules) {
+        if table.has_own_collation() != database.has_own_collation()
+            || !table.collations.iter().all(has_rules)
+        {
             return Err(self.mismatch(&format!("a collation of table \"{}\"", table.name)));
         }
         if !table

@@ -292,7 +292,10 @@ impl SessionInfo for SessionShared {
         let catalog = self.catalog();
         let user = catalog.snapshot.role_by_id(role_id)?.name.as_str().into();
         let pinned = self.pin(Arc::new(SessionCatalog { user_id: role_id, user, ..(*catalog).clone() }));
-        Some(Arc::new(SessionShared { data: self.data.clone(), pinned: Some(Pinned { is_lent: true, ..pinned }) }))
+        Some(Arc::new(SessionShared {
+            data: self.data.clone(),
+            pinned: Some(Pinned { is_lent: true, ..pinned }),
+        }))
     }
     fn session_user(&self) -> String {
         self.acting_catalog().session_user.to_string()

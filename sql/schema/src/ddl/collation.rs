@@ -3,7 +3,7 @@
 use super::extension::{cascade_from_schema, edit_database, is_needed};
 use super::views::{self, Going};
 use crate::editor::Editor;
-use catalog::collation::{DEFAULT_CTYPE, CollationDescriptor, Rules, actual_version};
+use catalog::collation::{CollationDescriptor, DEFAULT_CTYPE, Rules, actual_version};
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, Feature, TableDescriptor};
 use datum::collation::predefined::is_ascii;
@@ -129,7 +129,13 @@ fn of_options(options: &LocaleOptions) -> SqlResult<CollationDescriptor> {
     let mut made = CollationDescriptor::default();
     if is_icu(options, "collation")? {
         let name = required(&None, "locale")?;
-        made.rules = Rules { oid: 0, locale: locale::of_icu(&name)?, is_icu: true, is_nondeterministic, is_ascii: false };
+        made.rules = Rules {
+            oid: 0,
+            locale: locale::of_icu(&name)?,
+            is_icu: true,
+            is_nondeterministic,
+            is_ascii: false,
+        };
         made.icu_locale = Some(name);
     } else {
         let (collate, ctype) =
@@ -181,7 +187,13 @@ pub fn of_database(
     edit.snapshot().cluster_version.require(Feature::Collations)?;
     Ok(Some(Box::new(CollationDescriptor {
         version: actual_version(&locale),
-        rules: Rules { oid: DEFAULT, locale, is_icu, is_nondeterministic: false, is_ascii: !is_icu && is_ascii(&ctype) },
+        rules: Rules {
+            oid: DEFAULT,
+            locale,
+            is_icu,
+            is_nondeterministic: false,
+            is_ascii: !is_icu && is_ascii(&ctype),
+        },
         lc_collate: Some(collate),
         lc_ctype: Some(ctype),
         icu_locale: icu_locale.cloned(),
@@ -203,7 +215,10 @@ fn character_locale(edit: &mut Editor<'_>, name: String) -> SqlResult<String> {
         return Err(unknown_locale(&name));
     }
 
-    edit.warn(format!("locale \"{name}\" is unknown and counts as \"{DEFAULT_CTYPE}\""), "Name one such as en_US.UTF-8.");
+    edit.warn(
+        format!("locale \"{name}\" is unknown and counts as \"{DEFAULT_CTYPE}\""),
+        "Name one such as en_US.UTF-8.",
+    );
     Ok(DEFAULT_CTYPE.to_owned())
 }
 

@@ -203,8 +203,10 @@ fn check_method(create: &CreateIndex) -> SqlResult<()> {
 pub fn check_time_zone(edit: &Editor<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()> {
     let is_in_utc = || BoundIndex::new(&edit.catalog, table, index).is_ok_and(|bound| bound.is_in_utc());
     if index.keeps_rows_apart() && is_in_utc() {
-        return Err(SqlError::unsupported("an index that enforces a constraint cannot use the age of timestamptz values")
-            .with_hint("Convert both arguments by AT TIME ZONE."));
+        return Err(SqlError::unsupported(
+            "an index that enforces a constraint cannot use the age of timestamptz values",
+        )
+        .with_hint("Convert both arguments by AT TIME ZONE."));
     }
     Ok(())
 }

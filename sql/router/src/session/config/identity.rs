@@ -220,10 +220,16 @@ pub fn current_user(settings: &Settings, snapshot: &CatalogSnapshot) -> (u32, Ar
 }
 
 /// The catalog with the roles of the settings, apart from those of the routines beyond `depth`.
-pub(crate) fn applied_to(catalog: Arc<SessionCatalog>, settings: &Settings, depth: usize) -> Arc<SessionCatalog> {
+pub(crate) fn applied_to(
+    catalog: Arc<SessionCatalog>,
+    settings: &Settings,
+    depth: usize,
+) -> Arc<SessionCatalog> {
     let role = |key: &str| Some(named(&catalog.snapshot, settings.get_at(depth, key)?.parse().ok()?));
     match role(CURRENT_USER_ID).zip(role(SESSION_USER_ID)) {
-        Some(((user_id, user), (_, session_user))) if user_id != catalog.user_id || session_user != catalog.session_user => {
+        Some(((user_id, user), (_, session_user)))
+            if user_id != catalog.user_id || session_user != catalog.session_user =>
+        {
             Arc::new(SessionCatalog { user_id, user, session_user, ..(*catalog).clone() })
         }
         _ => catalog,

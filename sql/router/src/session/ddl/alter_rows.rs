@@ -90,7 +90,8 @@ fn find_table(catalog: &SessionCatalog, name: &ObjectName) -> Option<TableRef> {
 
 /// Names for temporary columns, which none of these tables has.
 fn free_names(tables: &[TableRef]) -> impl Iterator<Item = String> {
-    let has = |table: &TableRef, name: &String| table.descriptor.columns.iter().any(|column| column.name == *name);
+    let has =
+        |table: &TableRef, name: &String| table.descriptor.columns.iter().any(|column| column.name == *name);
     let names = (1..=u32::MAX).map(|number| format!("meridian_using_{number}"));
     names.filter(move |name| !tables.iter().any(|table| has(table, name)))
 }
@@ -235,7 +236,8 @@ impl Session {
     ) -> SqlResult<()> {
         let filling = Arc::new(Filling { depth: self.frames.depth(), half_altered_ids });
         let enclosing = std::mem::replace(&mut self.filling, Arc::downgrade(&filling));
-        let filled = self.on_all_rows(wire, table, &format!("UPDATE {} SET {assignments}", in_from(table))).await;
+        let filled =
+            self.on_all_rows(wire, table, &format!("UPDATE {} SET {assignments}", in_from(table))).await;
         self.filling = enclosing;
         drop(filling);
         filled.map(drop)
@@ -252,7 +254,10 @@ impl Session {
         let used = plan.versions.iter().find(|(id, _)| filling.half_altered_ids.contains(id));
         let Some(table) = used.and_then(|(id, _)| snapshot.table(*id)) else { return Ok(()) };
 
-        let text = format!("a function in USING cannot use table \"{}\", which is being altered", table.descriptor.name);
+        let text = format!(
+            "a function in USING cannot use table \"{}\", which is being altered",
+            table.descriptor.name
+        );
         Err(SqlError::unsupported(text).with_hint("Add a new column, and fill it by UPDATE."))
     }
 

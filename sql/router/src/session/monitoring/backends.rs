@@ -160,10 +160,17 @@ impl Session {
         let has_ended = tokio::time::timeout(timeout, ended).await.is_ok();
 
         if !has_ended {
-            let text = format!("backend with PID {pid} did not terminate within {} milliseconds", timeout.as_millis());
+            let text = format!(
+                "backend with PID {pid} did not terminate within {} milliseconds",
+                timeout.as_millis()
+            );
             self.notice(SqlError::warning(SqlState::WARNING, text));
         }
-        self.shared.others.lock().ending.insert(pid, if has_ended { Ending::Ended } else { Ending::TimedOut });
+        self.shared
+            .others
+            .lock()
+            .ending
+            .insert(pid, if has_ended { Ending::Ended } else { Ending::TimedOut });
     }
 }
 

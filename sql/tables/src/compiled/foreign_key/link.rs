@@ -242,7 +242,8 @@ impl Link {
             return Ok(());
         }
         let text = format!("foreign key \"{}\" can compare its columns only in UTC", self.key.name);
-        Err(SqlError::unsupported(text).with_hint("Give both columns the same type, or write under SET TIME ZONE 'UTC'."))
+        Err(SqlError::unsupported(text)
+            .with_hint("Give both columns the same type, or write under SET TIME ZONE 'UTC'."))
     }
 
     /// Whether the index of the parent's key is built.
