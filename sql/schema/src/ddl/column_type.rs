@@ -139,9 +139,7 @@ pub async fn change(
         table.columns[at] = new;
     }
 
-    for assignment in &assignments {
-        super::types::literals::settle_readers(edit, &mut table, &assignment.column.name)?;
-    }
+    super::types::literals::settle_readers(edit, &mut table, before, &assignments)?;
     super::index_keys::follow_types(edit, &mut table)?;
     if !assignments.is_empty() {
         draft::add_step(edit, &mut table, before, assignments)?;

@@ -21,7 +21,7 @@ mod routine;
 mod stored;
 
 pub use routine::{print_body, print_default, spelled_out_body};
-pub use stored::{StoredIn, print_stored};
+pub use stored::{StoredIn, print_stored, with_old_casts};
 pub use text::Parentheses;
 
 use super::{definition, row_policy, trigger};

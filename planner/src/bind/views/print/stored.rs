@@ -7,8 +7,10 @@ use super::{Label, Parentheses, Printer};
 use crate::bind::Binder;
 use crate::bind::deparse::Style;
 use crate::bind::literals::Site;
+use crate::bind::same::same;
 use crate::parse::ast::ExprKind;
 use crate::parse::parse_expr;
+use crate::rules::is_immutable;
 use crate::view::CatalogView;
 use catalog::ColumnDescriptor;
 
@@ -61,4 +63,25 @@ pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, styl
 
     is_needed |= printer.uses_extension;
     (is_needed && Binder::keeping_calls(view).bind_at(&text, site).is_ok()).then_some(text)
+}
+
+/// An expression over the columns of `old` with its implicit casts written out, if it would otherwise mean something else at `site`,
+/// where columns have other types. The check `a > 10.2` of a former `float8` thus goes on comparing floats, as in PostgreSQL.
+///
+/// `None`: the text stays. That includes the cases in which PostgreSQL refuses the new type: the old casts do not bind, or the key of an
+/// index would no longer be immutable.
+pub fn with_old_casts(view: &dyn CatalogView, sql: &str, old: StoredIn<'_>, site: Site<'_>) -> Option<String> {
+    let (StoredIn::Table(table) | StoredIn::Check(table)) = old else { return None };
+    let printed = print_stored(view, sql, StoredIn::Check(table), Style::Plain)?;
+    let printed = if catalog::strict::is_strict(sql) { catalog::strict::with_mark(&printed) } else { printed };
+
+    let bound = |sql: &str, site: Site<'_>| Some(Binder::keeping_calls(view).bind_at(sql, site).ok()??.0);
+    let kept = bound(&printed, site)?;
+    if bound(sql, site).is_some_and(|written| same(&written, &kept)) {
+        return None;
+    }
+
+    let old_site = Site::Row { table: &table.name, columns: &table.columns, ty: None };
+    let must_be_immutable = matches!(old, StoredIn::Table(_)) && is_immutable(&bound(&printed, old_site)?);
+    (!must_be_immutable || is_immutable(&kept)).then_some(printed)
 }

@@ -1,10 +1,12 @@
 //! Settles literals in descriptors (`planner::bind::literals`), where a statement could not before it ran.
 
-use super::texts::{self, Part, Place};
+use super::texts::{self, Part};
 use crate::editor::Editor;
-use catalog::{EnumDescriptor, TableDescriptor};
+use catalog::rewrite::Assignment;
+use catalog::{ColumnDescriptor, EnumDescriptor, TableDescriptor};
 use datum::{EvalContext, TypeId};
 use planner::bind::literals::{Origin, Settler, require_objects};
+use planner::bind::views::{StoredIn, with_old_casts};
 use planner::parse::stored::names_column;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
@@ -22,9 +24,7 @@ pub async fn settle_names(edit: &mut Editor<'_>, missing: &[(TypeId, String)]) -
     for id in edit.touched.clone() {
         let Some(old) = edit.snapshot().table(id).map(|table| table.descriptor) else { continue };
         let mut table = (*old).clone();
-        settle_where(edit, &mut table, Origin::StatementEnd, &|_, place| {
-            matches!(place.part, Part::Default(_) | Part::Column(_) | Part::Check(_))
-        })?;
+        settle_stored_names(edit, &mut table)?;
         if table != *old {
             edit.put_table(id, table).await?;
         }
@@ -32,26 +32,42 @@ pub async fn settle_names(edit: &mut Editor<'_>, missing: &[(TypeId, String)]) -
     Ok(())
 }
 
-/// Settles the checks and indexes that read a column which has got another type: `'2025-01-01'` is open beside a `timestamptz`.
-///
-/// # Errors
-/// A literal is no value of the new type.
-pub fn settle_readers(edit: &Editor<'_>, table: &mut TableDescriptor, column: &str) -> SqlResult<()> {
-    settle_where(edit, table, Origin::Statement, &|sql, place| {
-        matches!(place.part, Part::Check(_) | Part::Index(_)) && names_column(sql, column).unwrap_or(false)
+fn settle_stored_names(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult<()> {
+    let mut settler = Settler::new(&edit.catalog, &edit.session.eval, Origin::StatementEnd);
+    texts::expressions_of(edit.snapshot(), table, &mut |sql, place| match place.part {
+        Part::Default(_) | Part::Column(_) | Part::Check(_) => Ok(settler.settle(sql, place.site)?),
+        _ => Ok(()),
     })
 }
 
-fn settle_where(
+/// Adapts the checks and indexes that read columns which have got other types. They keep the casts that they had over the columns
+/// `before`. A literal that takes the new type is settled: `'2025-01-01'` is open beside a `timestamptz`.
+///
+/// # Errors
+/// A literal is no value of the new type.
+pub fn settle_readers(
     edit: &Editor<'_>,
     table: &mut TableDescriptor,
-    origin: Origin,
-    is_wanted: &dyn Fn(&str, &Place<'_>) -> bool,
+    before: &[ColumnDescriptor],
+    retyped: &[Assignment],
 ) -> SqlResult<()> {
-    let mut settler = Settler::new(&edit.catalog, &edit.session.eval, origin);
-    texts::expressions_of(edit.snapshot(), table, &mut |sql, place| match is_wanted(sql, &place) {
-        true => Ok(settler.settle(sql, place.site)?),
-        false => Ok(()),
+    let old = TableDescriptor { columns: before.to_vec(), ..table.clone() };
+    let mut settler = Settler::new(&edit.catalog, &edit.session.eval, Origin::Statement);
+
+    texts::expressions_of(edit.snapshot(), table, &mut |sql, place| {
+        let stored_in = match place.part {
+            Part::Check(_) => StoredIn::Check(&old),
+            Part::Index(_) => StoredIn::Table(&old),
+            _ => return Ok(()),
+        };
+        if !retyped.iter().any(|own| names_column(sql, &own.column.name).unwrap_or(false)) {
+            return Ok(());
+        }
+
+        if let Some(kept) = with_old_casts(&edit.catalog, sql, stored_in, place.site) {
+            *sql = kept;
+        }
+        Ok(settler.settle(sql, place.site)?)
     })
 }
 
