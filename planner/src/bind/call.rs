@@ -365,7 +365,16 @@ pub(super) fn in_position(name: &str, call: &Call, at: usize) -> Result<Call> {
     Ok(Call { args, ..call.clone() })
 }
 
+/// These need a record of all running and ended transactions by their numbers. A number is known only to its own session.
+const OF_OTHER_TRANSACTIONS: [&str; 4] =
+    ["pg_current_snapshot", "txid_current_snapshot", "pg_xact_status", "txid_status"];
+
 pub(super) fn no_function(name: &str, actual: &[TypeId], ambiguous: bool, at: usize) -> PlanError {
+    if OF_OTHER_TRANSACTIONS.contains(&name) {
+        let hint = "To read changes in commit order, use a change stream. To learn whether a transaction has committed, look for a row that it wrote.";
+        return PlanError::not_supported(format!("function {name}")).with_hint(hint).at(at);
+    }
+
     let types: Vec<String> = actual.iter().map(TypeId::to_string).collect();
     let spelled = format!("function {name}({})", types.join(", "));
     if ambiguous {

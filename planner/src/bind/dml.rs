@@ -337,7 +337,7 @@ impl Binder<'_> {
         Ok(())
     }
     /// Whether a statement may give the column a value.
-    fn check_insertable(c: &ColumnDescriptor, s: &ast::Insert) -> Result<()> {
+    pub(super) fn check_insertable(c: &ColumnDescriptor, s: &ast::Insert) -> Result<()> {
         if c.generated_sql.is_some() {
             let what = format!("cannot insert a non-DEFAULT value into column \"{}\"", c.name);
             return Err(PlanError::new(PlanErrorKind::GeneratedAlways(what))

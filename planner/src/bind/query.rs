@@ -160,6 +160,11 @@ impl Binder<'_> {
             let what = "WITH TIES cannot be specified without ORDER BY clause".to_string();
             return error(PlanErrorKind::SyntaxError(what), q.at);
         }
+        let is_null = q.limit.as_ref().is_some_and(|count| matches!(count.kind, ExprKind::Null));
+        if q.with_ties && is_null && !self.views.is_inside() {
+            let what = "row count cannot be null in FETCH FIRST ... WITH TIES clause";
+            return Err(datum::DatumError::raised(*b"2201W", what).into());
+        }
         let ties = if q.with_ties { keys } else { vec![] };
         let columns = rel.columns.clone();
         Ok(Rel::new(RelKind::Limit { input: Box::new(rel), limit, offset, ties }, columns))

@@ -534,8 +534,10 @@ impl Query {
         let is_repeated = (!self.order_by.is_empty() && !inner.order_by.is_empty())
             || (self.limit.is_some() && inner.limit.is_some())
             || (self.offset.is_some() && inner.offset.is_some());
-        let depends_on_level =
-            inner.is_limited() || (is_limited && !inner.locks.is_empty()) || self.with_ties;
+        let depends_on_level = inner.is_limited()
+            || (is_limited && !inner.locks.is_empty())
+            || self.with_ties
+            || matches!(&inner.body, SetExpr::Select(select) if select.needs_keys(&self.order_by));
         if depends_on_level && !is_repeated {
             inner.order_by.append(&mut self.order_by);
             inner.limit = inner.limit.take().or(self.limit.take());
@@ -546,6 +548,40 @@ impl Query {
 }
 
 impl Select {
+    /// Whether these sort keys mean something else over its result than as its own ORDER BY.
+    ///
+    /// Stored views may compute a key from an alias, or from the result of DISTINCT. PostgreSQL refuses both, and they stay outside.
+    fn needs_keys(&self, keys: &[OrderItem]) -> bool {
+        let is_alias = |name: &String| self.items.iter().any(|item| item.alias.as_ref() == Some(name));
+        let is_listed = |name: &String| {
+            self.items.iter().any(|item| match (&item.alias, &item.expr.kind) {
+                (Some(alias), _) => alias == name,
+                (None, ExprKind::Column(parts)) => parts.last() == Some(name),
+                (None, kind) => matches!(kind, ExprKind::Star(parts) if parts.is_empty()),
+            })
+        };
+
+        let mut is_needed = !keys.is_empty() && matches!(self.distinct, Some(Distinct::On(_)));
+        for key in keys {
+            match &key.expr.kind {
+                ExprKind::Number(_) => {}
+                ExprKind::Column(parts) => is_needed |= !matches!(&parts[..], [name] if is_listed(name)),
+                _ => {
+                    let mut reads_result = matches!(self.distinct, Some(Distinct::All));
+                    key.expr.walk(&mut |part| {
+                        reads_result |=
+                            matches!(&part.kind, ExprKind::Column(parts) if matches!(&parts[..], [name] if is_alias(name)));
+                    });
+                    if reads_result {
+                        return false;
+                    }
+                    is_needed = true;
+                }
+            }
+        }
+        is_needed
+    }
+
     pub fn empty(at: usize) -> Select {
         Select {
             distinct: None,

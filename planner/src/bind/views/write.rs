@@ -401,6 +401,12 @@ impl Binder<'_> {
             }
         }
 
+        for (seen, own) in target.with_defaults.descriptor.columns.iter().zip(&target.table.descriptor.columns) {
+            if seen.default_sql != own.default_sql {
+                Self::check_insertable(own, s)?;
+            }
+        }
+
         let mut insert = s.clone();
         insert.alias.get_or_insert_with(|| view.name.clone());
         if let Some(source) = s.source.as_ref().filter(|_| s.columns.is_empty()) {
