@@ -3,7 +3,7 @@
 
 use super::effects::tree_has_effect;
 use super::hoist_subqueries::{Hoisting, row_test};
-use super::{Rules, free_columns, ids, node_scalars_mut, used_by};
+use super::{Rules, free_columns, ids, node_scalars_mut, tree_calls_volatile, used_by};
 use crate::bind::resolve::can_coerce;
 use crate::error::{PlanError, Result};
 use crate::plan::*;
@@ -98,6 +98,29 @@ pub(super) fn strip_for_exists(rel: Rel) -> Rel {
     }
 }
 
+/// Turns `a, b JOIN LATERAL (f(a)) l ON c` into `(a, LATERAL (f(a)) l) JOIN b ON c`, which reads `b` once and not for each row of `a`.
+fn lateral_part_first(outer: &Join) -> Option<Rel> {
+    let RelKind::Join(inner) = &outer.right.kind else { return None };
+    if outer.kind != JoinKind::Inner || inner.kind != JoinKind::Inner {
+        return None;
+    }
+
+    let left_ids = ids(&outer.left);
+    let is_lateral = |side: &Rel| !free_columns(side).is_disjoint(&left_ids);
+    let (lateral, mut other) = match (is_lateral(&inner.left), is_lateral(&inner.right)) {
+        (true, false) => (inner.left.clone(), inner.right.clone()),
+        (false, true) => (inner.right.clone(), inner.left.clone()),
+        _ => return None,
+    };
+    if tree_calls_volatile(&mut other) {
+        return None;
+    }
+
+    let conditions = inner.residual.iter().chain(&outer.residual).cloned().flat_map(Scalar::conjuncts).collect();
+    let first = join(outer.left.clone(), lateral, JoinKind::Inner, Vec::new(), false);
+    Some(join(first, other, JoinKind::Inner, conditions, false))
+}
+
 /// The subquery of a conjunct that is EXISTS or IN, or the negation.
 fn tested_rows(conjunct: &mut Scalar) -> Option<&mut Rel> {
     match conjunct {
@@ -124,6 +147,9 @@ impl Rules<'_, '_> {
             && !free_columns(&j.right).is_disjoint(&ids(&j.left))
         {
             let columns = rel.columns.clone();
+            if let Some(regrouped) = lateral_part_first(j) {
+                return Ok(self.unnest(regrouped)?.project(columns, Vec::new()));
+            }
             if let RelKind::Join(j) = rel.kind {
                 let left = j.kind == JoinKind::Left;
                 let (subplan, on) = match j.residual {
