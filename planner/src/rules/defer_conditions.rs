@@ -4,16 +4,19 @@
 //!
 //! ```text
 //! WHERE (SELECT f()) > 0              a gate: it names no column, and decides for all rows
-//! WHERE id = (SELECT f())             a search key: an index needs the value
+//! WHERE id = (SELECT f())             a search key: the chosen index needs the value
 //! WHERE id = 7 AND n = (SELECT f())   waits until a row has passed the other conditions
 //! ```
 //! Gates are tested first and in order, so a false one keeps all later subqueries from running.
 
 use super::effects::tree_acts;
-use super::{Rules, calls_volatile, for_each_rel_mut, is_correlated, used_by, wrap};
+use super::goal::Wanted;
+use super::hoist_subqueries::row_test;
+use super::push_down_filter::push_down;
+use super::{Rules, barriers, calls_volatile, for_each_rel_mut, is_correlated, node_scalars_mut, used_by, wrap};
+use crate::error::Result;
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
-use catalog::IndexDescriptor;
 use std::collections::HashSet;
 
 impl Rules<'_, '_> {
@@ -33,21 +36,21 @@ impl Rules<'_, '_> {
     }
 
     /// Takes out the conditions over `input` that must wait for a row which has passed the remaining ones.
-    pub(super) fn take_waiting(&mut self, input: &Rel, conditions: &mut Vec<Scalar>) -> Vec<Scalar> {
+    pub(super) fn take_waiting(&mut self, input: &Rel, conditions: &mut Vec<Scalar>) -> Result<Vec<Scalar>> {
         if !conditions.iter_mut().any(|condition| self.has_acting_subquery(condition)) {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         conditions.sort_by_cached_key(|condition| !used_by(condition).is_empty());
-        let fixed: HashSet<usize> = conditions.iter().filter_map(fixed_column).collect();
+        let keys = self.search_keys(input, conditions)?;
 
         // A gate with effects cannot be copied into later subqueries, so these wait.
         let (mut gates, mut has_acting_gate, mut waiting) = (Vec::new(), false, Vec::new());
-        for mut condition in std::mem::take(conditions) {
+        for (at, mut condition) in std::mem::take(conditions).into_iter().enumerate() {
             let is_gate = used_by(&condition).is_empty();
             if !self.has_acting_subquery(&mut condition) {
                 gates.extend((is_gate && !calls_volatile(&condition)).then(|| condition.clone()));
                 conditions.push(condition);
-            } else if !has_acting_gate && (is_gate || may_be_search_key(&condition, input, &fixed)) {
+            } else if !has_acting_gate && (is_gate || keys.contains(&at)) {
                 has_acting_gate = is_gate;
                 self.put_behind(&mut condition, &gates);
                 conditions.push(condition);
@@ -55,7 +58,54 @@ impl Rules<'_, '_> {
                 waiting.push(condition);
             }
         }
-        waiting
+        Ok(waiting)
+    }
+
+    /// The positions of the conditions by whose subqueries a plan finds its rows. A trial plan with stand-ins for their values tells.
+    fn search_keys(&mut self, input: &Rel, conditions: &[Scalar]) -> Result<HashSet<usize>> {
+        let stand_in = |at: usize| usize::MAX - at;
+        let asked = conditions.iter().enumerate().filter_map(|(at, own)| with_stand_ins(own, stand_in(at)));
+        let mut plan = self.trial_plan(wrap(input.clone(), asked.collect()))?;
+
+        let mut slots = HashSet::new();
+        for_each_rel_mut(&mut plan, &mut |rel| {
+            match &mut rel.kind {
+                RelKind::Scan(scan) => scan.filter = None,
+                RelKind::Append(_) | RelKind::VirtualScan(_) => {}
+                _ => return,
+            }
+            for key in node_scalars_mut(rel) {
+                key.transform(&mut |part| {
+                    if let Scalar::Slot { index, .. } = part {
+                        slots.insert(*index);
+                    }
+                });
+            }
+        });
+        Ok((0..conditions.len()).filter(|at| is_search(&conditions[*at]) && slots.contains(&stand_in(*at))).collect())
+    }
+
+    /// Chooses the indexes and joins of a tree without subqueries, and leaves the state of the rules as it was.
+    fn trial_plan(&mut self, mut rel: Rel) -> Result<Rel> {
+        let (slots, needed, probes) = (self.slots.len(), self.needed.clone(), self.probes.take());
+        let attempts = (std::mem::take(&mut self.reductions_left), self.reorderings_left, self.subplans_left);
+
+        self.settle_calls(&mut rel);
+        if self.binder.has_policies {
+            self.settle_operands(&mut rel);
+        }
+        rel = push_down(rel, Vec::new());
+        self.free_joins_of_calls(&mut rel)?;
+        self.look_up_ctids(&mut rel);
+        if self.binder.has_policies {
+            barriers::lift(&mut rel);
+        }
+        let plan = self.choose(rel, Wanted::All)?.plan;
+
+        self.slots.truncate(slots);
+        (self.needed, self.probes) = (needed, probes);
+        (self.reductions_left, self.reorderings_left, self.subplans_left) = attempts;
+        Ok(plan)
     }
 
     fn has_acting_subquery(&mut self, condition: &mut Scalar) -> bool {
@@ -96,71 +146,31 @@ fn ctes_read_by(rel: &mut Rel) -> Vec<usize> {
     read
 }
 
-/// The column that a condition without subqueries equates with one value.
-fn fixed_column(condition: &Scalar) -> Option<usize> {
-    let Scalar::Operator { operator, args, .. } = condition else { return None };
-    let ("=", [left, right]) = (operator.name, &args[..]) else { return None };
-    let (_, column) =
-        [(left, right), (right, left)].into_iter().find(|(value, _)| used_by(value).is_empty())?;
-    super::goal::ordered_column(column).filter(|_| !condition.has_subquery())
+/// A condition over columns with this slot for the value of each subquery, and for one row of an IN. `None`: a subquery is correlated.
+fn with_stand_ins(condition: &Scalar, index: usize) -> Option<Scalar> {
+    let mut condition = Some(condition).filter(|own| !used_by(own).is_empty())?.clone();
+    condition.transform(&mut |part| {
+        let Scalar::Subquery(sub) = part else { return };
+        if is_correlated(&mut sub.rel) {
+            return;
+        }
+        *part = match &sub.kind {
+            SubqueryKind::Quantified { all: false, negated: false, tests, left, right } => {
+                let row = right.iter().map(|field| Scalar::Slot { index, ty: field.ty() }).collect();
+                row_test(tests, left.clone(), row)
+            }
+            _ => Scalar::Slot { index, ty: sub.ty },
+        };
+    });
+    Some(condition).filter(|own| !own.has_subquery())
 }
 
-/// Whether an index might answer a condition. Other conditions equate the columns in `fixed` with values.
-fn may_be_search_key(condition: &Scalar, input: &Rel, fixed: &HashSet<usize>) -> bool {
-    let is_search = match condition {
+/// Whether PostgreSQL could give a condition of this form to an index.
+fn is_search(condition: &Scalar) -> bool {
+    match condition {
         Scalar::Operator { operator, .. }
         | Scalar::InList { operator, .. }
         | Scalar::Quantified { operator, .. } => operator.name != "<>",
-        Scalar::RowCompare { .. } => true,
-        Scalar::Subquery(sub) => {
-            matches!(sub.kind, SubqueryKind::Quantified { all: false, negated: false, .. })
-        }
-        _ => false,
-    };
-    is_search && names_indexed(condition, input, fixed)
-}
-
-fn names_indexed(expr: &Scalar, input: &Rel, fixed: &HashSet<usize>) -> bool {
-    let named = used_by(expr);
-    (0..input.columns.len()).any(|at| named.contains(&input.columns[at].id) && is_indexed(input, at, fixed))
-}
-
-/// Whether the column at this position comes from one by which rows can be found.
-fn is_indexed(rel: &Rel, at: usize, fixed: &HashSet<usize>) -> bool {
-    match &rel.kind {
-        RelKind::Scan(scan) => {
-            !is_one_row(scan, &rel.columns, fixed) && scan.fetch.get(at).is_some_and(|id| is_key(scan, *id))
-        }
-        RelKind::VirtualScan(_) => true,
-        RelKind::Project { input, exprs } => names_indexed(&exprs[at], input, fixed),
-        RelKind::SetOp { left, right, .. } => is_indexed(left, at, fixed) || is_indexed(right, at, fixed),
-        RelKind::Aggregate(aggregate) => {
-            aggregate.groups.get(at).is_some_and(|group| names_indexed(group, &aggregate.input, fixed))
-        }
-        _ => {
-            let column = Scalar::column(rel.columns[at].id, rel.columns[at].ty);
-            rel.inputs().into_iter().any(|input| names_indexed(&column, input, fixed))
-        }
+        other => matches!(other, Scalar::RowCompare { .. } | Scalar::Subquery(_)),
     }
-}
-
-fn is_key(scan: &Scan, column_id: u32) -> bool {
-    let table = &scan.table.descriptor;
-    let has_it = |index: &IndexDescriptor| {
-        index.key_columns().any(|key| {
-            key.column_id == column_id || key.expression.iter().any(|own| own.column_ids.contains(&column_id))
-        })
-    };
-    table.all_indexes().any(has_it)
-        || table.is_partitioned_by(column_id)
-        || table.primary.region_column_id == column_id
-}
-
-/// Whether the columns in `fixed` include the whole primary key, so that no other index is of use.
-fn is_one_row(scan: &Scan, columns: &[Column], fixed: &HashSet<usize>) -> bool {
-    let is_fixed = |id: u32| {
-        scan.fetch.iter().zip(columns).any(|(own, column)| *own == id && fixed.contains(&column.id))
-    };
-    let key = &scan.table.descriptor.primary.columns;
-    !key.is_empty() && key.iter().all(|own| is_fixed(own.column_id))
 }

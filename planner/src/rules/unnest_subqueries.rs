@@ -190,7 +190,7 @@ impl Rules<'_, '_> {
     /// The rows of `input` that pass conditions with subqueries.
     fn filter_over_subqueries(&mut self, mut input: Rel, mut conditions: Vec<Scalar>) -> Result<Rel> {
         let columns = input.columns.clone();
-        let waiting = self.take_waiting(&input, &mut conditions);
+        let waiting = self.take_waiting(&input, &mut conditions)?;
         let plain: Vec<Scalar> = conditions.iter().filter(|p| !p.has_subquery()).cloned().collect();
 
         let mut rest = Vec::new();
