@@ -56,7 +56,7 @@ pub(super) fn misplaced_write<T>(at: usize) -> Result<T> {
     error(PlanErrorKind::FeatureNotSupported(what.into()), at)
 }
 
-fn returning(write: &PlanKind) -> Option<&Returning> {
+pub(crate) fn returning(write: &PlanKind) -> Option<&Returning> {
     match write {
         PlanKind::Insert(insert) => insert.returning.as_ref(),
         PlanKind::Update(update) => update.returning.as_ref(),

@@ -422,9 +422,6 @@ impl Rules<'_, '_> {
 
     fn run_for(&mut self, mut rel: Rel, wanted: Wanted) -> Result<Rel> {
         self.inline_ctes(&mut rel);
-        if self.binder.names_xmin {
-            xmin_uses::check(&mut rel)?;
-        }
         for_each_rel_mut(&mut rel, &mut |rel| self.derive_recheck(rel));
         skip_unread::skip_unread(&mut rel);
         for_each_scalar_mut(&mut rel, &mut effects::limit_exists);
@@ -595,6 +592,9 @@ pub(crate) fn finish(
 ) -> Result<Plan> {
     if let PlanKind::Query(rel) = &mut kind {
         b.inline_queries(rel);
+    }
+    if b.names_xmin {
+        xmin_uses::check(&b, &kind)?;
     }
     let result_sources = trace_sources::trace_statement(&mut b, &mut kind).into();
     let methods = b.view.methods();
