@@ -113,7 +113,7 @@ async fn only_what_is_immutable_is_stored(client: &Client) {
          create aggregate noisily(int) (sfunc = noisy, stype = int)",
     )
     .await;
-    refused(client, "select noisily(n) from days", "0A000", "aggregate noisily").await;
+    refused(client, "select noisily(n) over () from days", "0A000", "aggregate noisily").await;
 }
 
 async fn refusals_name_the_function_at_fault(here: &Client, there: &Client) {

@@ -1,5 +1,6 @@
-//! Calls of the aggregates of CREATE AGGREGATE. Their functions must be pure, since they run within the aggregation.
+//! Calls of the aggregates of CREATE AGGREGATE. Pure functions run within the aggregation, and others after it (`folds`).
 
+use super::folds::Fold;
 use super::polymorphism::Implied;
 use super::support::{listed_type, parameters};
 use crate::bind::direct_arguments::placeholders;
@@ -35,7 +36,14 @@ impl Binder<'_> {
         }
         self.check_aggregated(call, &args, at)?;
 
-        let own = Arc::new(self.bound_aggregate(callee).map_err(|error| error.without_position().at(at))?);
+        let (steps, state) = self.steps_and_state(callee)?;
+        let own = match self.bound_aggregate(callee, steps, state) {
+            Ok(own) => Arc::new(own),
+            Err(refusal) if call.over.is_none() && matches!(refusal.kind(), PlanErrorKind::FeatureNotSupported(_)) => {
+                return self.folded_aggregate(call, callee, args, at);
+            }
+            Err(error) => return Err(error.without_position().at(at)),
+        };
         if call.over.is_some() {
             return self.window_call_of(
                 name,
@@ -72,7 +80,19 @@ impl Binder<'_> {
         error(refusal, at)
     }
 
-    fn bound_aggregate(&mut self, callee: &Callee) -> Result<OwnAggregate> {
+    fn folded_aggregate(&mut self, call: &Call, callee: &Callee, args: Vec<Scalar>, at: usize) -> Result<Scalar> {
+        let (steps, state) = self.steps_and_state(callee)?;
+        let rows = self.collected_rows(call, args, at)?;
+        let fold = Fold::new(self, rows, state, at)?;
+
+        let values = std::iter::once(fold.state_before_row()).chain(fold.arguments(callee)).collect();
+        let bound = self.steps_of(steps, callee, values, fold.last_state())?;
+        let is_strict = self.is_strict(&steps.transition);
+        fold.into_subquery(self, callee, bound, is_strict)
+    }
+
+    /// The functions of an aggregate, and the type of its state in this call.
+    fn steps_and_state<'c>(&self, callee: &'c Callee) -> Result<(&'c AggregateSteps, SqlType)> {
         let routine = callee.descriptor();
         let steps = &routine
             .aggregate
@@ -84,19 +104,26 @@ impl Binder<'_> {
         let implied =
             Implied::of(&types).ok_or_else(|| PlanError::internal("the types of an aggregate disagree"))?;
         let state = implied.concrete(listed_type(self.view, TypeId(steps.state_type))?)?;
+        Ok((steps, state))
+    }
+
+    fn bound_aggregate(&mut self, callee: &Callee, steps: &AggregateSteps, state: SqlType) -> Result<OwnAggregate> {
+        let routine = callee.descriptor();
+        let values = parameters(std::iter::once(state).chain(callee.input_types()));
 
         // As in PostgreSQL, it is the aggregate's owner who executes its functions.
         let ([initial, transition, finish], reads) =
             self.pure_bodies(&format!("aggregate {}", routine.name), Some(routine.owner), |binder| {
-                binder.steps_of(steps, state, callee)
+                binder.steps_of(steps, callee, values, Scalar::Param { index: 0, ty: state })
             })?;
         let (id, name, is_strict) =
             (callee.routine.id, routine.name.clone(), self.is_strict(&steps.transition));
         Ok(OwnAggregate { id, name, reads, initial, transition, is_strict, finish })
     }
 
-    /// The first state; the next one, over a state and the arguments; and the result, over a state.
-    fn steps_of(&mut self, steps: &AggregateSteps, state: SqlType, callee: &Callee) -> Result<[Scalar; 3]> {
+    /// The first state; the next one, over `values`, which are a state and the arguments; and the result, over the `last` state.
+    fn steps_of(&mut self, steps: &AggregateSteps, callee: &Callee, values: Vec<Scalar>, last: Scalar) -> Result<[Scalar; 3]> {
+        let state = last.ty();
         let initial = match &steps.initial {
             Some(text) => self.coerce(
                 Scalar::constant(Datum::text(text.as_str()), TypeId::UNKNOWN),
@@ -106,14 +133,10 @@ impl Binder<'_> {
             )?,
             None => Scalar::null(state),
         };
-        let next = self.support_call(
-            &steps.transition,
-            parameters(std::iter::once(state).chain(callee.input_types())),
-            0,
-        )?;
+        let next = self.support_call(&steps.transition, values, 0)?;
         let next = self.coerce(next, state.base(), CastContext::Implicit, 0)?;
 
-        let mut result = Scalar::Param { index: 0, ty: state };
+        let mut result = last;
         if let Some(finish) = &steps.finish {
             let nulls = callee.input_types().filter(|_| steps.finish_takes_arguments).map(Scalar::null);
             result = self.support_call(finish, std::iter::once(result).chain(nulls).collect(), 0)?;

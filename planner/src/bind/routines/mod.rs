@@ -5,7 +5,8 @@
 //! candidates    the overloads that a call may mean, built-in ones among them, and the choice of one
 //! resolution    from a written call to a routine with all its arguments
 //! calls         what such a call becomes in an expression, in FROM and in CALL
-//! support       the functions from which the next three are built
+//! support       the functions from which aggregates, operators and casts are built
+//! folds         an aggregate whose functions need the session, as a recursive subquery
 //! aggregates    CREATE AGGREGATE
 //! operators     CREATE OPERATOR
 //! casts         CREATE CAST
@@ -18,6 +19,7 @@ mod candidates;
 mod resolution;
 mod calls;
 mod support;
+mod folds;
 mod aggregates;
 mod operators;
 mod casts;
