@@ -86,6 +86,18 @@ pub(crate) fn proven_checks(view: &dyn CatalogView, table: &TableDescriptor) -> 
     bound.flat_map(Scalar::conjuncts).filter(crate::rules::is_immutable).collect()
 }
 
+/// Whether a table's checks and NOT NULL constraints prove that no row violates this check.
+pub fn is_implied_check(view: &dyn CatalogView, table: &TableDescriptor, sql: &str) -> bool {
+    let bound = with_aliases(table, sql).and_then(|sql| bind_stored(view, table, &sql, Place::Predicate));
+    let Ok(mut check) = bound else { return false };
+    crate::rules::fold(&mut check);
+
+    let required = table.columns.iter().enumerate().filter(|(_, column)| column.not_null);
+    let mut known = proven_checks(view, table);
+    known.extend(required.map(|(at, column)| Scalar::is_absent(Scalar::column(at, column.sql_type()), true)));
+    crate::rules::implies(&[Scalar::Not(Box::new(check))], &Scalar::Not(Box::new(Scalar::And(known))))
+}
+
 impl Binder<'_> {
     /// Only the stored check of a partition may ask for a hash without naming the table.
     pub(super) fn check_hashed_table(&self, function: &str, args: &[Scalar]) -> Result<()> {

@@ -211,12 +211,13 @@ async fn detach(edit: &mut Editor<'_>, parent_id: u32, id: u32, action: &Partiti
 
     lock_subtree(edit, id).await?;
     let (before, catalog_before) = (own.clone(), edit.catalog.snapshot.clone());
-    // As in PostgreSQL, the bound then stays as a check.
+    // As in PostgreSQL, the bound then stays as a check, unless the constraints imply it.
     let bound = own
         .checks
         .iter()
         .find(|check| is_bound_check(&check.name))
-        .filter(|_| *action == PartitionAction::DetachConcurrently);
+        .filter(|_| *action == PartitionAction::DetachConcurrently)
+        .filter(|bound| !planner::bind::partitions::is_implied_check(&edit.catalog, &own, &bound.check_sql));
     if let Some(bound) = bound.cloned() {
         let columns = planner::parse::stored::column_names(&planner::parse::parse_expr(&bound.check_sql)?);
         let taken: Vec<String> = own.constraints().map(|(name, _)| name.clone()).collect();
