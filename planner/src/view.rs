@@ -218,6 +218,10 @@ pub trait CatalogView {
             .or_else(|| of_rows(name))
             .or_else(|| of_rows(name.strip_prefix('_')?)?.array())
     }
+    /// Whether `pg_temp` precedes all other schemas of the search path that exist. New objects are then temporary.
+    fn creates_temporary_objects(&self) -> bool {
+        false
+    }
     /// The routines of that name. Without a schema they come in the order of the search path, which never finds a temporary one.
     fn routines(&self, _schema: Option<&str>, _name: &str) -> Vec<RoutineRef> {
         Vec::new()

@@ -197,6 +197,9 @@ impl Binder<'_> {
             }
             StatementKind::Ddl(d) => {
                 let mut d = d.clone();
+                if let Some(name) = d.created_name().filter(|_| self.view.creates_temporary_objects()) {
+                    name.schema.get_or_insert_with(|| crate::parse::ddl::TEMPORARY_SCHEMA.to_owned());
+                }
                 self.resolve_ddl(&mut d)?;
                 self.check_ddl(&d)?;
                 PlanKind::Ddl(d)

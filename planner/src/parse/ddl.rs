@@ -604,3 +604,30 @@ pub enum CopySource {
     Table { name: ObjectName, columns: Vec<(String, usize)> },
     Query(Box<super::ast::Query>),
 }
+
+impl Ddl {
+    /// The name of the object that the statement creates, if objects of its kind can be temporary.
+    pub fn created_name(&mut self) -> Option<&mut ObjectName> {
+        use super::type_statements::TypeStatement;
+        use routine::RoutineStatement;
+
+        Some(match self {
+            Ddl::View(super::view::ViewStatement::Create(view)) => &mut view.name,
+            Ddl::Type(TypeStatement::CreateRange(create)) => &mut create.name,
+            Ddl::Routine(statement) => match &mut **statement {
+                RoutineStatement::Create(create) => &mut create.name,
+                RoutineStatement::CreateAggregate(create) => &mut create.name,
+                RoutineStatement::CreateOperator(create) => &mut create.name,
+                _ => return None,
+            },
+            Ddl::CreateTable(CreateTable { name, .. })
+            | Ddl::CreateTableAs(CreateTableAs { name, .. })
+            | Ddl::CreateEnum { name, .. }
+            | Ddl::CreateSequence { name, .. }
+            | Ddl::Type(
+                TypeStatement::CreateDomain { name, .. } | TypeStatement::CreateComposite { name, .. },
+            ) => name,
+            _ => return None,
+        })
+    }
+}

@@ -290,6 +290,10 @@ impl CatalogView for SessionCatalog {
     fn current_user(&self) -> &str {
         &self.user
     }
+    fn creates_temporary_objects(&self) -> bool {
+        let is_usable = |name: &str| self.schema_exists(name) && self.use_schema(name).is_ok();
+        self.named_schemas().find(|name| *name == TEMPORARY_SCHEMA || is_usable(name)) == Some(TEMPORARY_SCHEMA)
+    }
     fn search_path(&self) -> Vec<String> {
         self.schemas(true)
     }

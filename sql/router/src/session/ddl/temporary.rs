@@ -4,9 +4,6 @@
 use crate::session::Session;
 use crate::session::transactions::transaction::Block;
 use planner::parse::ddl::{CreateTable, Ddl, ObjectName, OnCommit, TEMPORARY_SCHEMA};
-use planner::parse::routine::RoutineStatement;
-use planner::parse::type_statements::TypeStatement;
-use planner::parse::view::ViewStatement;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
@@ -22,24 +19,8 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         ddl: &Ddl,
     ) -> SqlResult<Arc<SessionCatalog>> {
-        let name = match ddl {
-            Ddl::View(ViewStatement::Create(view)) => &view.name,
-            Ddl::Type(TypeStatement::CreateRange(create)) => &create.name,
-            Ddl::Routine(statement) => match &**statement {
-                RoutineStatement::Create(create) => &create.name,
-                RoutineStatement::CreateAggregate(create) => &create.name,
-                RoutineStatement::CreateOperator(create) => &create.name,
-                _ => return Ok(catalog.clone()),
-            },
-            Ddl::CreateTable(CreateTable { name, .. })
-            | Ddl::CreateEnum { name, .. }
-            | Ddl::CreateSequence { name, .. }
-            | Ddl::Type(
-                TypeStatement::CreateDomain { name, .. } | TypeStatement::CreateComposite { name, .. },
-            ) => name,
-            _ => return Ok(catalog.clone()),
-        };
-        if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) || self.temporary_schema.is_some() {
+        let is_temporary = |name: &mut ObjectName| name.schema.as_deref() == Some(TEMPORARY_SCHEMA);
+        if self.temporary_schema.is_some() || !ddl.clone().created_name().is_some_and(is_temporary) {
             return Ok(catalog.clone());
         }
 
