@@ -41,6 +41,7 @@ fn values(parameter: &Parameter) -> String {
         Kind::Int { min, max, unit } => format!("{} to {}", show_int(min, unit), show_int(max, unit)),
         Kind::Real { min, max } if max <= 1.0 => format!("{min} to {max}"),
         Kind::Real { min, .. } => format!("a number from {min}"),
+        Kind::Delay => "milliseconds, or a time with its unit".to_owned(),
         Kind::Enum(names) => codes(names),
         Kind::Database { choices, .. } => format!("{}; only by `ALTER DATABASE`", codes(choices)),
         Kind::Several(names) => format!("any of {}", codes(names)),

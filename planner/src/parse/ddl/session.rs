@@ -120,6 +120,8 @@ pub enum Session {
         /// As written: the binder puts them into `types`.
         type_names: Vec<Option<TypeName>>,
         statement: Box<Statement>,
+        /// `pg_prepared_statements` shows it.
+        has_semicolon: bool,
     },
     /// Arguments as constant expressions; the router coerces them to the statement's parameter types (assignment casts)
     /// with `bind::execute_arguments`.

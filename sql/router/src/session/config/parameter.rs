@@ -22,6 +22,8 @@ pub enum Kind {
         min: f64,
         max: f64,
     },
+    /// Milliseconds, down to microseconds.
+    Delay,
     /// Lower-case names; several may mean the same, the first of a pair is kept.
     Enum(&'static [&'static str]),
     /// Any of these lower-case names, with commas between them.
@@ -294,7 +296,7 @@ parameters! {
     "transaction_read_only" = "off", Kind::Bool, false, "Sets the current transaction's read-only status.";
     "transaction_timeout" = "0", MS, false, "Sets the maximum allowed duration of any transaction; then the session ends.";
     "transform_null_equals" = "off", Kind::Only, false, "Treats \"expr=NULL\" as \"expr IS NULL\".";
-    "vacuum_cost_delay" = "0", MS, false, "Accepted; of no effect.";
+    "vacuum_cost_delay" = "0", Kind::Delay, false, "Accepted; of no effect.";
     "wal_level" = "logical", Kind::Fixed, false, "Sets the level of information written to the WAL.";
     "wal_sender_timeout" = "1min", MS, false, "Ends a change stream whose consumer has been silent for this long; 0 never does.";
     "work_mem" = "4MB", KIB, false, "Accepted; of no effect.";
@@ -354,6 +356,16 @@ pub fn parse_bool(text: &str) -> Option<bool> {
 
 /// A number with an optional unit, in the parameter's unit.
 fn parse_int(text: &str, unit: Unit) -> Option<i64> {
+    let value = parse_number(text, unit)?.round();
+    (value.abs() < 9e15).then_some(value as i64)
+}
+
+/// The milliseconds of a `Kind::Delay`.
+pub fn delay_ms(text: &str) -> Option<f64> {
+    Some((parse_number(text, Unit::Ms)? * 1e3).round() / 1e3)
+}
+
+fn parse_number(text: &str, unit: Unit) -> Option<f64> {
     let t = text.trim();
     let split = t.find(|c: char| c.is_ascii_alphabetic()).unwrap_or(t.len());
     let number: f64 = t[..split].trim().parse().ok()?;
@@ -382,8 +394,7 @@ fn parse_int(text: &str, unit: Unit) -> Option<i64> {
         (Unit::Blocks, "TB") => 128.0 * 1024.0 * 1024.0,
         _ => return None,
     };
-    let value = (number * factor).round();
-    (value.abs() < 9e15).then_some(value as i64)
+    Some(number * factor)
 }
 
 /// As SHOW prints it: in the greatest unit that divides it.
@@ -449,6 +460,11 @@ impl Parameter {
                 let text = one()?;
                 let number: f64 = text.trim().parse().map_err(|_| invalid(self, text))?;
                 Ok(self.within(number, min, max)?.to_string())
+            }
+            Kind::Delay => {
+                let text = one()?;
+                let ms = self.within(delay_ms(text).ok_or_else(|| invalid(self, text))?, 0.0, i32::MAX.into())?;
+                Ok(if ms.fract() == 0.0 { show_int(ms as i64, Unit::Ms) } else { format!("{:.0}us", ms * 1e3) })
             }
 
             Kind::Enum(names) => {

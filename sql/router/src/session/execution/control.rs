@@ -253,7 +253,7 @@ impl Session {
                 let tag = format!("SELECT {}", rows.len());
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)?))
             }
-            Command::Prepare { name, types, statement, .. } => {
+            Command::Prepare { name, types, statement, has_semicolon, .. } => {
                 if self.prepared.contains_key(name) {
                     return Err(SqlError::new(
                         SqlState::DUPLICATE_PREPARED_STATEMENT,
@@ -262,9 +262,10 @@ impl Session {
                 }
                 let prepared = Prepared::new(Arc::new((**statement).clone()), types.clone());
                 let planned = Box::pin(self.planned(&prepared, None, None)).await?.1.planned.compiled.clone();
+                let end = if *has_semicolon { ";" } else { "" };
                 let row = StatementRow {
                     name: name.clone(),
-                    statement: bound.prepared.statement.text.clone(),
+                    statement: format!("{}{end}", bound.prepared.statement.text).into(),
                     parameters: planned.plan.parameters.clone(),
                     results: planned.plan.columns.iter().map(|column| column.ty).collect(),
                     from_sql: true,
