@@ -214,9 +214,12 @@ pub trait CatalogView {
             Relation::Virtual(table) => Some(table.row_type_id()),
             Relation::Sequence { .. } => None,
         };
+        let is_taken = |name: &str| {
+            of_rows(name).is_some() || self.enum_named(schema, name).is_some_and(|ty| ty.element().is_none())
+        };
         self.enum_named(schema, name)
             .or_else(|| of_rows(name))
-            .or_else(|| of_rows(name.strip_prefix('_')?)?.array())
+            .or_else(|| datum::array_names::array_named(name, of_rows, is_taken))
     }
     /// Whether `pg_temp` precedes all other schemas of the search path that exist. New objects are then temporary.
     fn creates_temporary_objects(&self) -> bool {

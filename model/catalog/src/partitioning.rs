@@ -95,6 +95,9 @@ pub struct PartitionOf {
     /// The tables above it whose `referenced_by` lists a table, the topmost first.
     #[prost(uint32, repeated, tag = "120")]
     pub referenced_above: Vec<u32>,
+    /// The indexes in `inherited` that it had before they came to stand for the parent's. Only `connoinherit` depends on that.
+    #[prost(uint32, repeated, tag = "121")]
+    pub adopted: Vec<u32>,
 }
 
 /// One column of an end of a range.

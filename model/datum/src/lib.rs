@@ -8,6 +8,7 @@ mod release;
 mod built_ins;
 pub mod aggregates;
 pub mod array;
+pub mod array_names;
 pub mod binary_format;
 pub mod bits;
 pub mod cast;

@@ -90,7 +90,13 @@ impl Parser<'_> {
                 };
                 self.expect("as")?;
                 let statement = Box::new(self.inner_statement()?);
-                Session::Prepare { name, types: vec![], type_names, statement, has_semicolon: self.is_punct(';') }
+                Session::Prepare {
+                    name,
+                    types: vec![],
+                    type_names,
+                    statement,
+                    has_semicolon: self.is_punct(';'),
+                }
             }
             "execute" => {
                 let name = self.name()?;

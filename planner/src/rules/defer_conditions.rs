@@ -13,7 +13,9 @@ use super::effects::tree_acts;
 use super::goal::Wanted;
 use super::hoist_subqueries::row_test;
 use super::push_down_filter::push_down;
-use super::{Rules, barriers, calls_volatile, for_each_rel_mut, is_correlated, node_scalars_mut, used_by, wrap};
+use super::{
+    Rules, barriers, calls_volatile, for_each_rel_mut, is_correlated, node_scalars_mut, used_by, wrap,
+};
 use crate::error::Result;
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
@@ -82,7 +84,9 @@ impl Rules<'_, '_> {
                 });
             }
         });
-        Ok((0..conditions.len()).filter(|at| is_search(&conditions[*at]) && slots.contains(&stand_in(*at))).collect())
+        Ok((0..conditions.len())
+            .filter(|at| is_search(&conditions[*at]) && slots.contains(&stand_in(*at)))
+            .collect())
     }
 
     /// Chooses the indexes and joins of a tree without subqueries, and leaves the state of the rules as it was.

@@ -116,7 +116,8 @@ fn lateral_part_first(outer: &Join) -> Option<Rel> {
         return None;
     }
 
-    let conditions = inner.residual.iter().chain(&outer.residual).cloned().flat_map(Scalar::conjuncts).collect();
+    let conditions =
+        inner.residual.iter().chain(&outer.residual).cloned().flat_map(Scalar::conjuncts).collect();
     let first = join(outer.left.clone(), lateral, JoinKind::Inner, Vec::new(), false);
     Some(join(first, other, JoinKind::Inner, conditions, false))
 }

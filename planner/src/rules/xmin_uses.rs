@@ -101,7 +101,9 @@ impl Xmins {
 
             RelKind::Aggregate(own) => match at.checked_sub(own.groups.len()) {
                 None => self.includes(&own.groups[at]),
-                Some(at) => own.calls.get(at).is_some_and(|call| is_result(call.function.registered(), &call.args)),
+                Some(at) => {
+                    own.calls.get(at).is_some_and(|call| is_result(call.function.registered(), &call.args))
+                }
             },
             RelKind::Window(own) => at
                 .checked_sub(own.input.columns.len())
@@ -112,7 +114,9 @@ impl Xmins {
                 rel.inputs().into_iter().any(|input| self.is_column_of(input, at))
             }
             RelKind::WorkingTable { number } => self.shared.contains(&(*number, at)),
-            RelKind::CteScan { cte, fetch } => fetch.get(at).is_some_and(|at| self.shared.contains(&(*cte, *at))),
+            RelKind::CteScan { cte, fetch } => {
+                fetch.get(at).is_some_and(|at| self.shared.contains(&(*cte, *at)))
+            }
             _ => false,
         }
     }
@@ -173,7 +177,8 @@ impl Xmins {
             RelKind::Sort { keys, .. } => has_key(keys),
             RelKind::Aggregate(own) => own.calls.iter().any(sorts),
             RelKind::Window(own) => {
-                has_key(&own.order) || own.calls.iter().any(|call| is_extreme(aggregate_of(&call.function), &call.args))
+                has_key(&own.order)
+                    || own.calls.iter().any(|call| is_extreme(aggregate_of(&call.function), &call.args))
             }
             _ => false,
         }
@@ -206,7 +211,11 @@ fn trees(binder: &Binder<'_>, statement: &PlanKind) -> Vec<(Rel, Option<usize>)>
     for (kind, cte) in writes.chain([(statement, None)]) {
         trees.extend(kind.source().map(|source| (source.clone(), None)));
         trees.push((as_tree(kind.own_scalars(), Vec::new()), None));
-        trees.extend(returning(kind).filter(|_| cte.is_some()).map(|own| (as_tree(&own.exprs, own.columns.clone()), cte)));
+        trees.extend(
+            returning(kind)
+                .filter(|_| cte.is_some())
+                .map(|own| (as_tree(&own.exprs, own.columns.clone()), cte)),
+        );
     }
     trees
 }

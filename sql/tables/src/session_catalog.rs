@@ -251,7 +251,7 @@ impl SessionCatalog {
     fn enum_in(&self, schema: &str, name: &str) -> Option<TypeId> {
         let (schema_id, _) = self.snapshot.schema(self.database_id, self.real_schema(schema))?;
         let id = |name: &str| self.snapshot.enum_named(schema_id, name).map(TypeId);
-        id(name).or_else(|| id(name.strip_prefix('_')?)?.array())
+        id(name).or_else(|| datum::array_names::array_named(name, id, |own| id(own).is_some()))
     }
     fn relation_in(&self, schema: &str, name: &str) -> Option<planner::Relation> {
         let schema = self.real_schema(schema);
@@ -292,7 +292,8 @@ impl CatalogView for SessionCatalog {
     }
     fn creates_temporary_objects(&self) -> bool {
         let is_usable = |name: &str| self.schema_exists(name) && self.use_schema(name).is_ok();
-        self.named_schemas().find(|name| *name == TEMPORARY_SCHEMA || is_usable(name)) == Some(TEMPORARY_SCHEMA)
+        self.named_schemas().find(|name| *name == TEMPORARY_SCHEMA || is_usable(name))
+            == Some(TEMPORARY_SCHEMA)
     }
     fn search_path(&self) -> Vec<String> {
         self.schemas(true)

@@ -151,7 +151,11 @@ pub fn udt(catalog: &SessionCatalog, ty: T) -> (Option<String>, Option<String>) 
     };
     (
         catalog.snapshot.schema_name(schema_id),
-        Some(if ty.element().is_none() { name } else { format!("_{name}") }),
+        Some(
+            ty.element()
+                .map(|element| super::types::array_name(catalog, element, &name, schema_id))
+                .unwrap_or(name),
+        ),
     )
 }
 

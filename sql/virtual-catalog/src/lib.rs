@@ -519,9 +519,8 @@ fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "element_types" => usage::element_types(rows, catalog),
         "usage_privileges" | "role_usage_grants" => usage::usage_privileges(rows, catalog),
         "enabled_roles" => information_schema::enabled_roles(rows, catalog),
-        "applicable_roles" | "administrable_role_authorizations" => {
-            roles::applicable_roles(rows, catalog);
-        }
+        "applicable_roles" => roles::applicable_roles(rows, catalog),
+        "administrable_role_authorizations" => roles::administrable_roles(rows, catalog),
         "character_sets" => information_schema::character_sets(rows, catalog),
         _ => {}
     }

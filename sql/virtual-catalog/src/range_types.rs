@@ -44,6 +44,6 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, _, EnumDescriptor { name, schema_id, owner, .. }) in of_users(catalog) {
         let kind = if id.is_range() { b'r' } else { b'm' };
         types::type_row(rows, id, &types::Named { name, schema: *schema_id, owner: *owner, kind });
-        types::array_row(rows, id, name, *schema_id, *owner);
+        types::array_row(rows, catalog, id, name, *schema_id, *owner);
     }
 }

@@ -258,7 +258,10 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                     storage: ColumnStorage { statistics_target, ..Default::default() },
                     ..Attribute::default()
                 };
-                // A GIN index holds the elements of an array.
+                // A GIN index holds the elements of an array, and a B-tree a name without its padding.
+                let is_name =
+                    ty.id == T::NAME && key.is_some() && index.method() == catalog::index::Method::Btree;
+                let ty = if is_name { T::CSTRING.plain() } else { ty };
                 attribute(rows, &a, ty.element().filter(|_| index.is_inverted()).unwrap_or(ty));
             }
         }
@@ -405,7 +408,8 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: parent.is_none(),
                 conparentid: parent.map_or(0, key_oids::of_index), coninhcount: i32::from(parent.is_some()),
-                connoinherit: parent.is_none(), conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
+                connoinherit: parent.is_none() || t.partition_of.iter().any(|of| of.adopted.contains(&index.oid)),
+                conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
                 conexclop: super::gist::exclusion_operators(t, index), conperiod: index.without_overlaps,
             });
         }

@@ -90,9 +90,24 @@ pub fn pg_auth_members(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// information_schema.applicable_roles
 pub fn applicable_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    list_memberships(rows, catalog, |_, _| true);
+}
+
+/// information_schema.administrable_role_authorizations
+pub fn administrable_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    list_memberships(rows, catalog, |member, role| member.admin_of.contains(&role));
+}
+
+fn list_memberships(
+    rows: &mut Rows<'_>,
+    catalog: &SessionCatalog,
+    is_listed: fn(&RoleDescriptor, u32) -> bool,
+) {
     for id in rights::inherited(&*catalog.snapshot, catalog.user_id) {
         let Some(r) = catalog.snapshot.role_by_id(id) else { continue };
-        for parent in &r.member_of {
+        let implied = (rights::Roles::database_owner(&*catalog.snapshot) == Some(id))
+            .then_some(predefined::DATABASE_OWNER);
+        for parent in r.member_of.iter().chain(&implied).filter(|parent| is_listed(r, **parent)) {
             row!(rows, {
                 grantee: &r.name, role_name: names::role_name(&catalog.snapshot, *parent),
                 is_grantable: if r.admin_of.contains(parent) { "YES" } else { "NO" },

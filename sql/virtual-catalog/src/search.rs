@@ -9,6 +9,7 @@ use super::keys::{self, Lead};
 use super::selection::Selection;
 use super::{key_oids, names};
 use datum::TypeId;
+use datum::array_names::stems;
 use planner::plan::{Pin, Sought};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -182,21 +183,18 @@ impl Search<'_> {
         computed.chain(self.catalog.snapshot.relations_called(self.catalog.database_id, name)).collect()
     }
 
-    /// The array type of a table has its name behind an underscore.
+    /// The array type of a table has its name behind underscores.
     fn of_type_name(&self, name: Name<'_>) -> Option<Vec<u32>> {
         let (snapshot, database) = (&self.catalog.snapshot, self.catalog.database_id);
         match name {
-            Name::Prefix("_") => None,
-            Name::Prefix(own) => {
-                Some(with_element(own).flat_map(|own| self.called(Name::Prefix(own))).collect())
-            }
+            Name::Prefix(own) if own.bytes().all(|byte| byte == b'_') => None,
+            Name::Prefix(own) => Some(stems(own).flat_map(|own| self.called(Name::Prefix(own))).collect()),
             Name::Whole(own) if self.is_loaded => {
-                Some(with_element(own).flat_map(|own| self.called(Name::Whole(own))).collect())
+                Some(stems(own).flat_map(|own| self.called(Name::Whole(own))).collect())
             }
             Name::Whole(own) => {
                 let in_schema = |schema| {
-                    with_element(own)
-                        .filter_map(move |own| Some(snapshot.relation(database, schema, own)?.id))
+                    stems(own).filter_map(move |own| Some(snapshot.relation(database, schema, own)?.id))
                 };
                 Some(snapshot.schemas(database).map(|(id, _)| id).flat_map(in_schema).collect())
             }
@@ -240,10 +238,6 @@ impl Search<'_> {
             None => self.catalog.snapshot.entry(id)?.schema_id(),
         }
     }
-}
-
-fn with_element(name: &str) -> impl Iterator<Item = &str> {
-    name.strip_prefix('_').into_iter().chain([name])
 }
 
 /// The table whose row type, or its array type, has this OID.

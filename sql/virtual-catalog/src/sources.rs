@@ -1,8 +1,8 @@
 //! Which descriptors each computed table is made from. A session loads them before its statement sends the first row.
 
-use super::{definition, search};
-use datum::Datum;
+use super::{definition, search, types};
 use datum::table_functions::layout;
+use datum::{Datum, TypeKind};
 use planner::VirtualTable;
 use planner::plan::Search;
 use planner::rules::catalog_keys::early_pins;
@@ -51,7 +51,13 @@ pub fn need_searched(catalog: &SessionCatalog, name: &str, searches: &[Search], 
     if let Some(definition) =
         definition::find(catalog.postgres_version(), "pg_catalog", name).filter(|_| name == "pg_type")
     {
-        search::select(catalog, definition, &early_pins(searches, parameters)).need(catalog);
+        let selected = search::select(catalog, definition, &early_pins(searches, parameters));
+        selected.need(catalog);
+
+        // The name of an array type depends on which other names are taken.
+        for (id, table) in selected.holders.iter().flat_map(|_| selected.tables_and_views(catalog)) {
+            types::array_name(catalog, TypeKind::TableRow.type_id(id), &table.name, table.schema_id);
+        }
     }
 }
 

@@ -195,7 +195,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             selected.has_row(ty.0, &d.name) || selected.has_row(ty.0 + 1, &format!("_{}", d.name));
         let schema = if is_wanted && is_internal(catalog, ty) { PG_CATALOG_OID } else { d.schema_id };
         type_row(rows, ty, &Named { name: &d.name, schema, owner: d.owner, kind: b'e' });
-        array_row(rows, ty, &d.name, schema, d.owner);
+        array_row(rows, catalog, ty, &d.name, schema, d.owner);
     }
     super::user_types::pg_type(rows, catalog);
 
@@ -203,21 +203,43 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let (ty, name, schema, owner) =
             (TypeKind::TableRow.type_id(id), &table.name, table.schema_id, table.owner);
         type_row(rows, ty, &Named { name, schema, owner, kind: b'c' });
-        array_row(rows, ty, name, schema, owner);
+        array_row(rows, catalog, ty, name, schema, owner);
     }
     for system in rows.computed() {
         let (ty, name) = (system.table.row_type_id(), &*system.table.name);
         let schema = super::names::virtual_schema_oid(&system.table.schema);
         type_row(rows, ty, &Named { name, schema, owner: ROOT_ROLE_ID, kind: b'c' });
-        array_row(rows, ty, name, schema, ROOT_ROLE_ID);
+        array_row(rows, catalog, ty, name, schema, ROOT_ROLE_ID);
     }
     super::range_types::pg_type(rows, catalog);
     super::usage_grants::fill_pg_type(rows, catalog);
 }
 /// The type of the arrays of a type of the catalog.
-pub fn array_row(rows: &mut Rows<'_>, element: T, name: &str, schema: u32, owner: u32) {
-    type_row(rows, T(element.0 + 1), &Named { name: &format!("_{name}"), schema, owner, kind: b'b' });
+pub fn array_row(
+    rows: &mut Rows<'_>,
+    catalog: &SessionCatalog,
+    element: T,
+    name: &str,
+    schema: u32,
+    owner: u32,
+) {
+    let name = &array_name(catalog, element, name, schema);
+    type_row(rows, T(element.0 + 1), &Named { name, schema, owner, kind: b'b' });
 }
+
+/// Only the array types of tables avoid the names of tables, so that a query about other types need not load any.
+pub fn array_name(catalog: &SessionCatalog, element: T, name: &str, schema: u32) -> String {
+    let snapshot = &catalog.snapshot;
+    let is_of_table = element.table_id().is_some() && snapshot.schema_by_id(schema).is_some();
+    let is_table = |name: &str| {
+        let found = snapshot.relation(catalog.database_id, schema, name);
+        found.is_some_and(|entry| matches!(entry.object, tables::snapshot::Object::Table(_)))
+    };
+    datum::array_names::array_name(name, |own| {
+        snapshot.enum_named(schema, own).is_some() || is_of_table && is_table(own)
+    })
+}
+
 pub fn pg_enum(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (ty, d) in enums(catalog) {
         for (i, member) in d.members.iter().enumerate() {

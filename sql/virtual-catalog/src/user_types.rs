@@ -105,7 +105,7 @@ pub fn constraint_definition(catalog: &SessionCatalog, oid: u32, style: Style) -
 pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (Defined { id, descriptor, .. }, value) in domains(catalog) {
         if !rows.selected.has_row(id.0, &descriptor.name) {
-            types::array_row(rows, id, &descriptor.name, descriptor.schema_id, descriptor.owner);
+            types::array_row(rows, catalog, id, &descriptor.name, descriptor.schema_id, descriptor.owner);
             continue;
         }
 
@@ -121,13 +121,13 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             typndims: i32::from(ty.declared().id.element().is_some()), typcollation: value.collation_oid().unwrap_or(0),
             typdefaultbin: default.clone(), typdefault: default,
         });
-        types::array_row(rows, id, &descriptor.name, descriptor.schema_id, descriptor.owner);
+        types::array_row(rows, catalog, id, &descriptor.name, descriptor.schema_id, descriptor.owner);
     }
 
     for Defined { id, descriptor, .. } in of_kind(catalog, TypeKind::Composite) {
         let (name, schema, owner) = (&descriptor.name, descriptor.schema_id, descriptor.owner);
         types::type_row(rows, id, &types::Named { name, schema, owner, kind: b'c' });
-        types::array_row(rows, id, name, schema, owner);
+        types::array_row(rows, catalog, id, name, schema, owner);
     }
 }
 

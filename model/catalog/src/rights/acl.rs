@@ -14,6 +14,9 @@ pub struct Acl {
     owner: u32,
     withheld: u32,
     grants: Vec<Grant>,
+    /// It may equal the list of a new object, but has been changed. The catalog then shows it, and not NULL. An empty entry of the
+    /// owner stores this, which earlier releases skip.
+    is_explicit: bool,
 }
 
 /// What DROP or REVOKE does about that which depends on what it takes away.
@@ -49,7 +52,9 @@ impl Acl {
         let by_true_grantor = with_backing(owner, object.grants).flat_map(|(grant, backed)| {
             [only(grant, backed), Grant { grantor: owner, ..only(grant, !backed) }]
         });
-        Acl::merged(owner, object.withheld(), by_true_grantor)
+        let is_explicit =
+            object.grants.contains(&Grant { grantee: owner, grantor: owner, ..Grant::default() });
+        Acl { is_explicit, ..Acl::merged(owner, object.withheld(), by_true_grantor) }
     }
 
     /// The list of a new object; for a database it includes what PUBLIC may do.
@@ -83,13 +88,13 @@ impl Acl {
                 grants[at].grant_options |= entry.grant_options;
             }
         }
-        Acl { owner, withheld, grants }
+        Acl { owner, withheld, grants, is_explicit: false }
     }
 
     /// The owner and the entries, as a descriptor stores them.
     pub fn into_parts(self) -> (u32, Vec<Grant>) {
-        let Acl { owner, withheld, mut grants } = self;
-        if withheld != 0 {
+        let Acl { owner, withheld, mut grants, is_explicit } = self;
+        if withheld != 0 || is_explicit {
             grants.push(Grant { grantee: owner, grantor: owner, withheld, ..Grant::default() });
         }
         (owner, grants)
@@ -97,7 +102,7 @@ impl Acl {
 
     /// The entries on the whole object as PostgreSQL lists them, the owner's first. `all`: the privileges that exist for the kind of object.
     pub fn into_listed(self, all: u32) -> Vec<Grant> {
-        let Acl { owner, withheld, mut grants } = self;
+        let Acl { owner, withheld, mut grants, .. } = self;
         grants.retain(|grant| grant.column_id == 0);
         let privileges = all & !withheld;
         if privileges != 0 {
@@ -216,7 +221,15 @@ impl Acl {
             grantor: replace(g.grantor),
             ..*g
         });
-        Acl::merged(owner, self.withheld, entries)
+        Acl { is_explicit: self.is_explicit, ..Acl::merged(owner, self.withheld, entries) }
+    }
+
+    /// The list as GRANT or REVOKE stores it in the place of `old`.
+    pub fn replacing(self, old: &Acl) -> Acl {
+        let on_whole = |acl: &Acl| Acl { is_explicit: false, ..acl.clone().without_columns(|_| true) };
+        let own = on_whole(&self);
+        let may_look_new = own.withheld == 0 && own.grants.iter().all(|grant| grant.grantee == PUBLIC);
+        Acl { is_explicit: may_look_new && (old.is_explicit || own != on_whole(old)), ..self }
     }
 }
 

@@ -39,7 +39,9 @@ impl Binder<'_> {
         let (steps, state) = self.steps_and_state(callee)?;
         let own = match self.bound_aggregate(callee, steps, state) {
             Ok(own) => Arc::new(own),
-            Err(refusal) if call.over.is_none() && matches!(refusal.kind(), PlanErrorKind::FeatureNotSupported(_)) => {
+            Err(refusal)
+                if call.over.is_none() && matches!(refusal.kind(), PlanErrorKind::FeatureNotSupported(_)) =>
+            {
                 return self.folded_aggregate(call, callee, args, at);
             }
             Err(error) => return Err(error.without_position().at(at)),
@@ -80,7 +82,13 @@ impl Binder<'_> {
         error(refusal, at)
     }
 
-    fn folded_aggregate(&mut self, call: &Call, callee: &Callee, args: Vec<Scalar>, at: usize) -> Result<Scalar> {
+    fn folded_aggregate(
+        &mut self,
+        call: &Call,
+        callee: &Callee,
+        args: Vec<Scalar>,
+        at: usize,
+    ) -> Result<Scalar> {
         let (steps, state) = self.steps_and_state(callee)?;
         let rows = self.collected_rows(call, args, at)?;
         let fold = Fold::new(self, rows, state, at)?;
@@ -107,7 +115,12 @@ impl Binder<'_> {
         Ok((steps, state))
     }
 
-    fn bound_aggregate(&mut self, callee: &Callee, steps: &AggregateSteps, state: SqlType) -> Result<OwnAggregate> {
+    fn bound_aggregate(
+        &mut self,
+        callee: &Callee,
+        steps: &AggregateSteps,
+        state: SqlType,
+    ) -> Result<OwnAggregate> {
         let routine = callee.descriptor();
         let values = parameters(std::iter::once(state).chain(callee.input_types()));
 
@@ -122,7 +135,13 @@ impl Binder<'_> {
     }
 
     /// The first state; the next one, over `values`, which are a state and the arguments; and the result, over the `last` state.
-    fn steps_of(&mut self, steps: &AggregateSteps, callee: &Callee, values: Vec<Scalar>, last: Scalar) -> Result<[Scalar; 3]> {
+    fn steps_of(
+        &mut self,
+        steps: &AggregateSteps,
+        callee: &Callee,
+        values: Vec<Scalar>,
+        last: Scalar,
+    ) -> Result<[Scalar; 3]> {
         let state = last.ty();
         let initial = match &steps.initial {
             Some(text) => self.coerce(

@@ -45,8 +45,10 @@ impl Binder<'_> {
     /// `array_agg(ROW(args))` with the clauses of the call.
     pub(super) fn collected_rows(&mut self, call: &Call, args: Vec<Scalar>, at: usize) -> Result<Scalar> {
         let name = call.name.last().map_or("", String::as_str);
-        let found = self.aggregates_called("array_agg").into_iter().find(|own| own.args == [TypeId::ANYNONARRAY]);
-        let function = AggregateFunction::Registered(found.ok_or_else(|| PlanError::internal("array_agg is missing"))?);
+        let found =
+            self.aggregates_called("array_agg").into_iter().find(|own| own.args == [TypeId::ANYNONARRAY]);
+        let function =
+            AggregateFunction::Registered(found.ok_or_else(|| PlanError::internal("array_agg is missing"))?);
 
         let inside = std::mem::replace(&mut self.state().in_aggregate, true);
         let bound = self.complete_aggregate(name, (function, args, TypeId::RECORD_ARRAY.plain()), call, at);

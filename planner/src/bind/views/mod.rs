@@ -28,8 +28,8 @@ pub use lock::locked_below;
 pub use names::{Described, check_query, column_origins, describe_policy, describe_view, view_holds};
 pub(super) use opened_rows::forget_dropped;
 pub use print::{
-    Parentheses, StoredIn, print_body, print_condition, print_default, print_policy, print_stored, with_old_casts,
-    print_view, spelled_out_body,
+    Parentheses, StoredIn, print_body, print_condition, print_default, print_policy, print_stored,
+    print_view, spelled_out_body, with_old_casts,
 };
 pub use routine::{check_body, check_definitions, describe_body};
 pub use row_policy::policy_query;

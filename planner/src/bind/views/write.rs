@@ -401,7 +401,9 @@ impl Binder<'_> {
             }
         }
 
-        for (seen, own) in target.with_defaults.descriptor.columns.iter().zip(&target.table.descriptor.columns) {
+        for (seen, own) in
+            target.with_defaults.descriptor.columns.iter().zip(&target.table.descriptor.columns)
+        {
             if seen.default_sql != own.default_sql {
                 Self::check_insertable(own, s)?;
             }

@@ -175,6 +175,7 @@ impl Walk<'_> {
             self.keys_of(&mut of.inherited);
             self.objects(of.inherited.values_mut());
             self.objects(&mut of.referenced_above);
+            self.objects(&mut of.adopted);
         }
     }
 

@@ -308,7 +308,8 @@ impl SessionInfo for SessionShared {
         let mut schemas = catalog.schemas(implicit);
 
         // The temporary schema is stored only with its first object.
-        let services = self.services.upgrade().filter(|_| planner::CatalogView::creates_temporary_objects(&*catalog));
+        let services =
+            self.services.upgrade().filter(|_| planner::CatalogView::creates_temporary_objects(&*catalog));
         let own = services.map(|services| services.temporary_session(self.pid).schema_name());
         if let Some(own) = own.filter(|own| !schemas.contains(own)) {
             schemas.insert(schemas.len() - catalog.schemas(false).len(), own);

@@ -284,7 +284,9 @@ pub async fn change_one(
 ) -> SqlResult<()> {
     let Some(object) = edit.catalog.snapshot.guarded(id) else { return Ok(()) };
     let (new, warnings) = changed(edit, (id, object), privileges, grantees, change)?;
-    let is_same = new == Acl::of(object);
+    let old = Acl::of(object);
+    let new = new.replacing(&old);
+    let is_same = new == old;
     edit.outcome.notices.extend(warnings);
     if is_same { Ok(()) } else { put_acl(edit, id, new).await }
 }

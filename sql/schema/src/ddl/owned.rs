@@ -134,7 +134,8 @@ async fn revoke_all(edit: &mut Editor<'_>, role: u32) -> SqlResult<()> {
 
     for (id, object) in granted {
         if before.may(Need::Own(object)).is_ok() {
-            grant::put_acl(edit, id, Acl::of(object).without(role)).await?;
+            let old = Acl::of(object);
+            grant::put_acl(edit, id, old.clone().without(role).replacing(&old)).await?;
         } else {
             let all = [Privilege { bits: u32::MAX, columns: Vec::new() }];
             grant::change_one(edit, id, &all, &[role], grant::Change::Revoke(Dependents::Cascade)).await?;

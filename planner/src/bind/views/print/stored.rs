@@ -70,10 +70,16 @@ pub fn print_stored(view: &dyn CatalogView, sql: &str, place: StoredIn<'_>, styl
 ///
 /// `None`: the text stays. That includes the cases in which PostgreSQL refuses the new type: the old casts do not bind, or the key of an
 /// index would no longer be immutable.
-pub fn with_old_casts(view: &dyn CatalogView, sql: &str, old: StoredIn<'_>, site: Site<'_>) -> Option<String> {
+pub fn with_old_casts(
+    view: &dyn CatalogView,
+    sql: &str,
+    old: StoredIn<'_>,
+    site: Site<'_>,
+) -> Option<String> {
     let (StoredIn::Table(table) | StoredIn::Check(table)) = old else { return None };
     let printed = print_stored(view, sql, StoredIn::Check(table), Style::Plain)?;
-    let printed = if catalog::strict::is_strict(sql) { catalog::strict::with_mark(&printed) } else { printed };
+    let printed =
+        if catalog::strict::is_strict(sql) { catalog::strict::with_mark(&printed) } else { printed };
 
     let bound = |sql: &str, site: Site<'_>| Some(Binder::keeping_calls(view).bind_at(sql, site).ok()??.0);
     let kept = bound(&printed, site)?;

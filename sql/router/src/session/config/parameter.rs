@@ -463,8 +463,13 @@ impl Parameter {
             }
             Kind::Delay => {
                 let text = one()?;
-                let ms = self.within(delay_ms(text).ok_or_else(|| invalid(self, text))?, 0.0, i32::MAX.into())?;
-                Ok(if ms.fract() == 0.0 { show_int(ms as i64, Unit::Ms) } else { format!("{:.0}us", ms * 1e3) })
+                let ms =
+                    self.within(delay_ms(text).ok_or_else(|| invalid(self, text))?, 0.0, i32::MAX.into())?;
+                Ok(if ms.fract() == 0.0 {
+                    show_int(ms as i64, Unit::Ms)
+                } else {
+                    format!("{:.0}us", ms * 1e3)
+                })
             }
 
             Kind::Enum(names) => {

@@ -339,6 +339,7 @@ async fn attach_index(edit: &mut Editor<'_>, parent_name: &ObjectName, name: &Ob
         index::must_rest(&own)?;
         // A change of the parent's index must not miss this one.
         edit.put_table(parent_id, (*parent).clone()).await?;
+        inherit::note_adopted(edit, id, index.oid).await?;
         return inherit::link(edit, id, index.oid, wanted.oid).await;
     };
     Err(error)

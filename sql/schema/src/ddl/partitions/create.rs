@@ -86,7 +86,13 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
     edit.put_table(id, table).await?;
 
     let Some((parent_id, bound)) = joins else { return Ok(()) };
-    Box::pin(attach::join(edit, parent_id, id, &bound)).await
+    Box::pin(attach::join(edit, parent_id, id, &bound)).await?;
+
+    // Its key was made for the parent's.
+    let mut own = edit.table_to_edit(id)?;
+    let Some(of) = own.partition_of.as_mut().filter(|of| !of.adopted.is_empty()) else { return Ok(()) };
+    of.adopted.clear();
+    edit.put_table(id, own).await
 }
 
 fn set_options(table: &mut TableDescriptor, options: &[ColumnDef]) -> SqlResult<()> {

@@ -90,8 +90,16 @@ pub async fn link(edit: &mut Editor<'_>, id: u32, oid: u32, parent_oid: u32) -> 
         own.all_indexes().map(|index| index.oid).chain(own.foreign_keys.iter().map(|key| key.oid)).collect();
     if let Some(of) = &mut own.partition_of {
         of.inherited.retain(|oid, _| present.contains(oid));
+        of.adopted.retain(|oid| present.contains(oid));
         of.inherited.insert(oid, parent_oid);
     }
+    edit.put_table(id, own).await
+}
+
+/// Notes that a partition had an index before that came to stand for its parent's.
+pub async fn note_adopted(edit: &mut Editor<'_>, id: u32, oid: u32) -> SqlResult<()> {
+    let mut own = edit.table_to_edit(id)?;
+    own.partition_of.iter_mut().for_each(|of| of.adopted.push(oid));
     edit.put_table(id, own).await
 }
 
@@ -156,7 +164,8 @@ async fn add_index(
     if let Some(found) =
         own.all_indexes().filter(is_free).find(|index| is_alike(edit, (parent, wanted), (&own, index)))
     {
-        return Ok(found.oid);
+        let oid = found.oid;
+        return note_adopted(edit, id, oid).await.map(|()| oid);
     }
 
     if let Some(key) = primary_key(parent).filter(|_| parent.is_primary_key(wanted)) {
