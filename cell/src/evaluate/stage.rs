@@ -18,15 +18,22 @@ struct Write<'b> {
     value: Option<&'b Bytes>,
     expected: Option<&'b Option<Bytes>>,
     read_at: Timestamp,
+    log: &'b Bytes,
 }
 
 fn writes_of<'b>(batch: &'b BatchRequest, stage: &Stage) -> Option<Vec<Write<'b>>> {
     let write = |(request, &read_at): (&'b Request, &Timestamp)| match request {
-        Request::Put(r) => Some(Write { key: &r.key, value: Some(&r.value), expected: None, read_at }),
-        Request::Delete(r) => Some(Write { key: &r.key, value: None, expected: None, read_at }),
-        Request::ConditionalPut(r) => {
-            Some(Write { key: &r.key, value: Some(&r.value), expected: Some(&r.expected), read_at })
+        Request::Put(r) => {
+            Some(Write { key: &r.key, value: Some(&r.value), expected: None, read_at, log: &r.log })
         }
+        Request::Delete(r) => Some(Write { key: &r.key, value: None, expected: None, read_at, log: &r.log }),
+        Request::ConditionalPut(r) => Some(Write {
+            key: &r.key,
+            value: Some(&r.value),
+            expected: Some(&r.expected),
+            read_at,
+            log: &r.log,
+        }),
         _ => None,
     };
     let writes: Vec<_> = batch.iter().zip(&stage.read_at).map(write).collect::<Option<_>>()?;
@@ -116,12 +123,13 @@ impl Evaluator<'_> {
         }
 
         let separated = self.separate(key, value.map(|row| &row[..]))?;
+        let log = writes[writes.len() - 1].log.clone();
         let lock = LockRecord {
             txn_id: Bytes::copy_from_slice(&txn.id.twin().0),
             epoch: 0,
             timestamp: self.write_ts,
             strength: LockStrength::Intent as i32,
-            history: vec![IntentValue { sequence: 1, value: separated.or_else(|| value.cloned()) }],
+            history: vec![IntentValue { sequence: 1, value: separated.or_else(|| value.cloned()), log }],
             txn_start: stage.sent_at,
             vote_key: Some(stage.key.clone()),
         };

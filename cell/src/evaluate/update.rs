@@ -50,7 +50,8 @@ pub fn evaluate(
     };
 
     // The read needs no entry in the timestamp cache, because the new version keeps later writes above it.
-    let put = Put { key: update.key.clone(), value: value.clone(), sequence: txn.sequence };
+    let log = if found.value.is_some() { &update.log } else { &update.log_if_absent };
+    let put = Put { key: update.key.clone(), value: value.clone(), sequence: txn.sequence, log: log.clone() };
     let commit = BatchRequest::new(Header::default(), [Request::Put(put), Request::EndTxn(end.clone())]);
     let mut written = super::evaluate(input, &commit)?;
     if let Some(Reply::Txn(record)) = &mut written.replies[1].reply {

@@ -108,14 +108,15 @@ impl Evaluator<'_> {
         key: &Key,
         value: Option<Bytes>,
         sequence: u32,
+        log: &Bytes,
     ) -> Result<Reply, Stop> {
-        let state = self.load(index, key, LockStrength::of_write(value.as_ref()))?;
+        let state = self.load(index, key, LockStrength::of_write(value.as_ref()))?.carrying(log);
         self.store(key, state, value, sequence)?;
         Ok(Reply::Done(DoneReply::default()))
     }
 
     pub(super) fn conditional_put(&mut self, index: usize, r: &ConditionalPut) -> Result<Reply, Stop> {
-        let state = self.load(index, &r.key, NoKeyUpdate)?;
+        let state = self.load(index, &r.key, NoKeyUpdate)?.carrying(&r.log);
         self.store_if(index, r, state)?;
         Ok(Reply::Done(DoneReply::default()))
     }

@@ -147,6 +147,7 @@ impl Executor {
                 Some(version) => {
                     let key = mvcc::version_key(&update.key, version.at);
                     let value = mvcc::encode_one_phase_version(Some(&version.row[..]), id);
+                    let value = mvcc::with_log(value, &waiting.update.log);
                     evaluation.writes.put(Keyspace::Versions, &key, &value);
                     evaluation.bytes_delta += (key.len() + value.len()) as i64;
                     newest = Version { at: version.at, row: version.row.clone() };

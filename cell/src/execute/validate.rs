@@ -169,8 +169,9 @@ fn validate_write_blocks(batch: &BatchRequest) -> Result<(), KvError> {
 
 fn validate_request(request: &Request) -> Result<(), KvError> {
     let value_bytes = match request {
-        Request::Put(r) => r.value.len(),
-        Request::ConditionalPut(r) => r.value.len(),
+        Request::Put(r) => r.value.len().max(r.log.len()),
+        Request::ConditionalPut(r) => r.value.len().max(r.log.len()),
+        Request::Delete(r) => r.log.len(),
         Request::Update(r) => r.if_absent.as_ref().map_or(0, |value| value.len()),
         _ => 0,
     };

@@ -12,7 +12,7 @@ use crate::{
     trail::Trail,
 };
 use kv::{
-    Bytes, Key, Span, Timestamp, TxnStatus,
+    Bytes, Key, Span, Timestamp, TxnStatus, change_log,
     changes::{Changes, ChangesReply, Undecided, Version},
     command::Keyspace,
     key,
@@ -158,6 +158,28 @@ fn page_below(
     })
 }
 
+/// What a reply shows of a write that carries `log`, which may be empty. `None`: the request does not ask for it.
+fn shown(ask: &Changes, key: Key, at: Timestamp, value: Option<Bytes>, log: Bytes) -> Option<Version> {
+    let value = match (ask.logs_only, change_log::is_log_key(&key)) {
+        (false, false) => value,
+        (false, true) => return None,
+        (true, true) => Some(value?),
+        (true, false) if log.is_empty() => return None,
+        (true, false) => Some(change_log::complete(log, value.as_deref())),
+    };
+    Some(Version { key, at, value, previous: None })
+}
+
+fn shown_of_stored(
+    ask: &Changes,
+    key: Key,
+    at: Timestamp,
+    stored: Bytes,
+) -> Result<Option<Version>, MvccError> {
+    let log = mvcc::log_position(&stored).map(|log| stored.slice(log)).unwrap_or_default();
+    Ok(shown(ask, key, at, mvcc::into_value(stored)?, log))
+}
+
 fn size(version: &Version) -> usize {
     version.key.len() + version.value.as_ref().map_or(0, |row| RowView::of(&version.key, row).whole_len())
 }
@@ -221,7 +243,8 @@ impl Intents {
 
             let written = lock.value_at(u32::MAX, &record.ignored).filter(|_| lock.epoch == record.epoch);
             let Some(written) = written.filter(|_| record.write_ts > ask.from) else { continue };
-            let version = Version { key, at: record.write_ts, value: written.value.clone(), previous: None };
+            let version = shown(ask, key, record.write_ts, written.value.clone(), written.log.clone());
+            let Some(version) = version else { continue };
             if !limits.admit(size(&version)) {
                 intents.end = version.key;
                 break;
@@ -365,7 +388,7 @@ impl<'a> Page<'a> {
             }
 
             current.is_done = self.ask.newest_only;
-            let version = Version { key, at, value: mvcc::into_value(stored)?, previous: None };
+            let Some(version) = shown_of_stored(self.ask, key, at, stored)? else { continue };
             if left.admit(size(&version)) {
                 self.versions.push(version);
             } else if current.key == start || current.is_first && self.unique_key_of(&current.key)?.is_none()
@@ -414,7 +437,7 @@ impl<'a> Page<'a> {
             if found != key {
                 continue;
             }
-            let version = Version { key: key.clone(), at, value: mvcc::into_value(stored)?, previous: None };
+            let Some(version) = shown_of_stored(self.ask, key.clone(), at, stored)? else { continue };
             if !left.admit(size(&version)) {
                 self.resolved = at.prev();
                 break;

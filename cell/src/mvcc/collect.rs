@@ -5,20 +5,26 @@
 //! read at or above it                 v5  v4   v3                 v3 stays, v2 and v1 go
 //! v3 is a deletion                    v5  v4                      it goes too: without it the key is as absent
 //! ```
+//! Change logs (`kv::change_log`) go at the threshold too, because they hold overwritten rows. A carrier that stays is written again.
 //! Pure over a reader; intents are not looked at: they lie elsewhere, and resolve to versions above what is collected.
 
 use super::{MvccError, read};
-use crate::seam::StateReader;
+use crate::{cleared, seam::StateReader};
 use kv::{
-    Bytes, Key, Span, Timestamp,
+    Bytes, Key, Span, Timestamp, change_log,
     command::{Keyspace, WriteBatch},
     mvcc,
 };
 
+/// A search ends when the carriers that it writes again have so many bytes.
+const REWRITTEN_BYTES_MAX: usize = 2 << 20;
+
 /// What was found in a span.
 #[derive(Debug, Default)]
 pub struct Garbage {
+    /// Also the carriers that lose their logs.
     pub deletes: WriteBatch,
+    rewritten_bytes: usize,
     /// Of the keys and values that go.
     pub bytes: u64,
     /// From the first key with something to delete to behind the last.
@@ -43,6 +49,15 @@ struct Current {
 impl Garbage {
     fn remove(&mut self, version: &Bytes, bytes: u64) -> Result<(), MvccError> {
         self.deletes.delete(Keyspace::Versions, version);
+        self.count(version, bytes)
+    }
+    fn remove_log(&mut self, version: &Bytes, value: &[u8]) -> Result<(), MvccError> {
+        let Some(bare) = mvcc::without_log(value) else { return Ok(()) };
+        self.deletes.put(Keyspace::Versions, version, &bare);
+        self.rewritten_bytes += bare.len();
+        self.count(version, (value.len() - bare.len()) as u64)
+    }
+    fn count(&mut self, version: &Bytes, bytes: u64) -> Result<(), MvccError> {
         self.bytes += bytes;
         let key = version.slice(..mvcc::split_version_key(version)?.0.len());
         let start = self.span.take().map_or_else(|| key.clone(), |s| s.start);
@@ -67,6 +82,7 @@ pub fn garbage(
 ) -> Result<Garbage, MvccError> {
     let mut out = Garbage::default();
     let mut current = Current::default();
+    let cleared = cleared::list(reader)?;
     let end = read::versions_end(&span.end_key());
     for (rows, row) in reader.range(Keyspace::Versions, &span.start, &end, false).enumerate() {
         let (version, value) = row?;
@@ -77,7 +93,10 @@ pub fn garbage(
         if current.key != key {
             let key = version.slice(..key.len());
             out.leave(std::mem::replace(&mut current, Current { key, ..Default::default() }))?;
-            if out.deletes.len() >= deletes_max || rows >= rows_max {
+            if out.deletes.len() >= deletes_max
+                || rows >= rows_max
+                || out.rewritten_bytes >= REWRITTEN_BYTES_MAX
+            {
                 out.resume = Some(current.key);
                 return Ok(out);
             }
@@ -86,17 +105,22 @@ pub fn garbage(
             out.resume = Some(current.key);
             return Ok(out);
         }
-        let (bytes, is_deletion) = ((version.len() + value.len()) as u64, mvcc::is_tombstone(&value)?);
+        let bytes = (version.len() + value.len()) as u64;
+        let is_deletion = mvcc::is_tombstone(&value)? || change_log::is_log_key(&current.key);
         match (at <= below, current.is_covered) {
             (true, true) => out.remove(&version, bytes)?,
             (true, false) => {
                 current.is_covered = true;
+                if !is_deletion && !cleared.iter().any(|span| span.contains(&current.key)) {
+                    out.remove_log(&version, &value)?;
+                }
                 current.deletion = is_deletion.then_some((version, bytes));
                 // Something newer will cover it one day.
                 out.has_more_later |= current.has_newer;
             }
             (false, _) => {
-                out.has_more_later |= current.has_newer || is_deletion;
+                out.has_more_later |=
+                    current.has_newer || is_deletion || mvcc::log_position(&value).is_some();
                 current.has_newer = true;
             }
         }
@@ -116,6 +140,26 @@ mod tests {
     }
     fn all() -> Span {
         Span::new(&b"a"[..], &b"z"[..])
+    }
+
+    #[test]
+    fn change_logs_go_at_the_threshold_and_their_carriers_stay() {
+        let (store, mut rows) = (MemoryStore::default(), WriteBatch::default());
+        let (domicile, row) = (kv::DomicileId(16), Some(&b"row"[..]));
+        let carrier = kv::key::index_prefix(domicile, 100, 1);
+        let part = change_log::log_key(domicile, 100, kv::TxnId([1; 16]), 1);
+        let carried = mvcc::with_log(encode_version(row), b"overwritten");
+        rows.put(Keyspace::Versions, &version_key(&carrier, t(20)), &carried);
+        rows.put(Keyspace::Versions, &version_key(&part, t(20)), &encode_version(Some(b"overwritten")));
+        store.write(&[&rows]).unwrap();
+
+        let table = kv::key::table_span(domicile, 100);
+        let early = garbage(&store, &table, t(19), 100, 100).unwrap();
+        assert!(early.deletes.is_empty() && early.has_more_later);
+
+        store.write(&[&garbage(&store, &table, t(20), 100, 100).unwrap().deletes]).unwrap();
+        let left = store.range(Keyspace::Versions, &table.start, &table.end, false);
+        assert_eq!(left.map(|pair| pair.unwrap().1.to_vec()).collect::<Vec<_>>(), [encode_version(row)]);
     }
 
     /// Reads at or above the threshold see what they saw before, whatever the versions are.

@@ -184,11 +184,7 @@ fn resolve_lock(
                 && !late
                 && let Some(value) = lock.value_at(u32::MAX, &outcome.ignored)
             {
-                workspace.put(
-                    Keyspace::Versions,
-                    &version_key,
-                    &mvcc::encode_version(value.value.as_deref()),
-                );
+                workspace.put(Keyspace::Versions, &version_key, &value.to_version());
             }
             Ok(true)
         }

@@ -16,6 +16,8 @@ pub struct KeyState {
     /// Length of the lock as it is stored.
     lock_len: usize,
     newest: Option<read::Version>,
+    /// The change log that the write brings along.
+    log: Bytes,
 }
 
 impl KeyState {
@@ -27,7 +29,7 @@ impl KeyState {
         let lock_len = bytes.as_ref().map_or(0, Bytes::len);
         let lock = bytes.map(|b| LockRecord::decode_from(&b)).transpose()?;
         let newest = read::version_at(workspace, key, Timestamp::MAX)?;
-        Ok(KeyState { key: key.clone(), lock, lock_len, newest })
+        Ok(KeyState { key: key.clone(), lock, lock_len, newest, log: Bytes::new() })
     }
 
     /// # Errors
@@ -35,7 +37,7 @@ impl KeyState {
     pub fn of(key: &Key, found: super::walk::Found) -> Result<KeyState, MvccError> {
         let lock_len = found.lock.as_ref().map_or(0, Bytes::len);
         let lock = found.lock.map(LockRecord::decode_shared).transpose()?;
-        Ok(KeyState { key: key.clone(), lock, lock_len, newest: found.newest })
+        Ok(KeyState { key: key.clone(), lock, lock_len, newest: found.newest, log: Bytes::new() })
     }
 
     /// The states of ascending `keys` by one pass over the store, each at its place among `places`.
@@ -56,6 +58,12 @@ impl KeyState {
         }
         Ok(out)
     }
+
+    /// Makes the write that follows the carrier of a change log, unless that is empty.
+    pub fn carrying(self, log: &Bytes) -> KeyState {
+        KeyState { log: log.clone(), ..self }
+    }
+
     fn own_lock(&self, txn: Option<&TxnView>) -> Result<Option<&LockRecord>, MvccError> {
         match (&self.lock, txn) {
             (None, _) => Ok(None),
@@ -98,13 +106,10 @@ impl KeyState {
         let Some(lock) = self.lock.as_ref().filter(|lock| lock.vote_key.is_some()) else { return Ok(()) };
         let Some(record) = ended(lock.txn_id()?) else { return Ok(()) };
 
-        if let Some((at, value)) = read::concluded_version(lock, &record) {
+        if let Some(((at, value), written)) = read::concluded_version(lock, &record).zip(lock.history.last())
+        {
             workspace.note_move(lock.timestamp, at);
-            workspace.put(
-                Keyspace::Versions,
-                &mvcc::version_key(&self.key, at),
-                &mvcc::encode_version(value.as_deref()),
-            );
+            workspace.put(Keyspace::Versions, &mvcc::version_key(&self.key, at), &written.to_version());
             self.newest = self.newest.take().filter(|(newest, _)| *newest > at).or(Some((at, value)));
         }
         self.lock = None;
@@ -201,7 +206,7 @@ impl KeyState {
                     .cloned(),
             );
         }
-        history.push(IntentValue { sequence, value });
+        history.push(IntentValue { sequence, value, log: self.log.clone() });
         let lock = LockRecord {
             txn_id: Bytes::copy_from_slice(&txn.id.0),
             epoch: txn.epoch,
@@ -250,7 +255,11 @@ impl KeyState {
             Some(txn) => mvcc::encode_one_phase_version(value.as_deref(), txn.id),
             None => mvcc::encode_version(value.as_deref()),
         };
-        workspace.put(Keyspace::Versions, &mvcc::version_key(&self.key, at), &version);
+        workspace.put(
+            Keyspace::Versions,
+            &mvcc::version_key(&self.key, at),
+            &mvcc::with_log(version, &self.log),
+        );
         Ok(())
     }
 }

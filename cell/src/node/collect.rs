@@ -154,6 +154,7 @@ impl Inner {
                     header,
                     [Request::Collect(Collect { span, below, ..Collect::default() })],
                 );
+                let _removing = slot.replica.removing.lock().await;
                 slot.evaluate(batch).await?;
                 removed += found.deletes.len();
             }

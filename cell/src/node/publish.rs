@@ -108,9 +108,17 @@ impl Inner {
                 continue;
             }
             // A new split may have the same border by now. The first request keeps the second from deleting its row.
-            let is_same =
-                ConditionalPut { key: key.clone(), value: value.clone(), expected: Some(value), sequence: 0 };
-            let requests = [Request::ConditionalPut(is_same), Request::Delete(Delete { key, sequence: 0 })];
+            let is_same = ConditionalPut {
+                key: key.clone(),
+                value: value.clone(),
+                expected: Some(value),
+                sequence: 0,
+                ..Default::default()
+            };
+            let requests = [
+                Request::ConditionalPut(is_same),
+                Request::Delete(Delete { key, sequence: 0, ..Default::default() }),
+            ];
             match sender.send(BatchRequest::new(header(), requests)).await {
                 Ok(_) | Err(KvError::ConditionFailed(_)) => {}
                 Err(error) => return Err(error),
@@ -143,6 +151,7 @@ impl Inner {
                 value: new.encode_to_vec().into(),
                 expected: there,
                 sequence: 0,
+                ..Default::default()
             };
             match sender.send(BatchRequest::new(header(), [Request::ConditionalPut(put)])).await {
                 Err(KvError::ConditionFailed(_)) => {}

@@ -443,7 +443,9 @@ impl Inner {
 
         for row in found.rows {
             if RangeDescriptor::decode(row.value).is_ok_and(|other| other.generation < range.generation) {
-                sender.send(batch(Request::Delete(Delete { key: row.key, sequence: 0 }))).await?;
+                sender
+                    .send(batch(Request::Delete(Delete { key: row.key, sequence: 0, ..Default::default() })))
+                    .await?;
             }
         }
         Ok(())

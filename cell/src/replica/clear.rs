@@ -30,6 +30,7 @@ impl Replica {
             return Ok(());
         };
 
+        let _removing = self.removing.lock().await;
         // The lock keeps splits and merges out until the command is applied.
         let _one = self.describing.lock().await;
         if self.descriptor().span != range.span {

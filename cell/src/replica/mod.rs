@@ -368,6 +368,9 @@ pub struct Replica {
     acquiring: tokio::sync::Mutex<()>,
     /// Held while a new descriptor is proposed, so that it is made from the newest.
     describing: tokio::sync::Mutex<()>,
+    /// Held while a span is cleared or old versions are collected. A collection may write a version again, and in a span that has
+    /// just been cleared only some replicas would keep it.
+    pub(crate) removing: tokio::sync::Mutex<()>,
     /// Held while the group is brought to what the descriptor says, with when absent replicas were last looked for.
     settling: tokio::sync::Mutex<Option<tokio::time::Instant>>,
     /// The next lease index; held while a proposal is handed to the group, so that indexes and log order agree.
@@ -486,6 +489,7 @@ impl Replica {
             asked: Mutex::default(),
             acquiring: tokio::sync::Mutex::default(),
             describing: tokio::sync::Mutex::default(),
+            removing: tokio::sync::Mutex::default(),
             settling: tokio::sync::Mutex::default(),
             proposals: Proposals::default(),
             overtaking: Arc::default(),

@@ -38,7 +38,7 @@ async fn all_run_again(c: &Cluster) {
 
 #[tokio::test(start_paused = true)]
 async fn a_bad_command_stops_its_proposer_and_never_reaches_the_log() {
-    let history = [2, 1].map(|sequence| IntentValue { sequence, value: None }).into();
+    let history = [2, 1].map(|sequence| IntentValue { sequence, value: None, ..Default::default() }).into();
     let disordered = LockRecord { txn_id: vec![1; 16].into(), history, ..Default::default() };
     let (mut outside, mut intent) = (WriteBatch::default(), WriteBatch::default());
     outside.put(Keyspace::Versions, &mvcc::version_key(b"\xff\xff", Timestamp::MAX), b"\0");
@@ -94,7 +94,10 @@ async fn a_request_that_panics_on_every_leaseholder_does_not_end_the_range() {
 
     for _ in 0..5 {
         // The plain evaluator panics at a deletion.
-        let error = c.send(Request::Delete(Delete { key: key(1), sequence: 0 })).await.unwrap_err();
+        let error = c
+            .send(Request::Delete(Delete { key: key(1), sequence: 0, ..Default::default() }))
+            .await
+            .unwrap_err();
         assert!(matches!(&error, KvError::Bug(m) if m.text.contains("range r1 on s")), "{error}");
         assert!(c.statuses(FIRST).values().any(|s| s.fault.is_some()));
     }

@@ -250,7 +250,7 @@ async fn a_write_that_another_leader_has_truncated_frees_its_key_while_the_lease
             }
         };
         tokio::select! {
-            _ = at_holder(Request::Put(Put { key: key(1), value: "cut off".into(), sequence: 0 })) => {}
+            _ = at_holder(Request::Put(Put { key: key(1), value: "cut off".into(), sequence: 0, ..Default::default() })) => {}
             () = reads => panic!("the write has no fate after a cut of {cut_ms} ms"),
         }
 

@@ -54,7 +54,12 @@ impl World {
         let client = Client(cluster.distributor(77));
         for key in (1..=3).flat_map(|id| (0..ROWS).map(move |n| row(id, n))) {
             client
-                .send(Request::Put(Put { key, value: vec![7; VALUE_BYTES].into(), sequence: 0 }))
+                .send(Request::Put(Put {
+                    key,
+                    value: vec![7; VALUE_BYTES].into(),
+                    sequence: 0,
+                    ..Default::default()
+                }))
                 .await
                 .unwrap();
         }
@@ -116,7 +121,10 @@ async fn a_span_outlasts_retention_and_protection_and_then_its_past_is_refused()
     assert_eq!(w.clear().await, 0);
 
     let (key, value) = (holds::key_of(w.before_drop), holds::encode(w.before_drop, Timestamp::MAX).into());
-    w.client.send(Request::Put(Put { key: key.clone(), value, sequence: 0 })).await.unwrap();
+    w.client
+        .send(Request::Put(Put { key: key.clone(), value, sequence: 0, ..Default::default() }))
+        .await
+        .unwrap();
     sleep(RETENTION).await;
     assert_eq!(w.clear().await, 0);
     assert_eq!(w.count(DROPPED, past(false)).await.unwrap(), ROWS);

@@ -14,7 +14,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::RwLock;
 
 fn put(n: u64) -> Request {
-    Request::Put(Put { key: key(n), value: "x".into(), sequence: 0 })
+    Request::Put(Put { key: key(n), value: "x".into(), sequence: 0, ..Default::default() })
 }
 
 /// By the real clock, a busy machine may lose a lease at any time.

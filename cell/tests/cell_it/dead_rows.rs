@@ -31,10 +31,12 @@ fn header() -> Header {
 /// Ten jobs behind those that are done, and a timestamp at which none was.
 async fn queue() -> (Arc<Cluster>, Client, Timestamp) {
     let (c, client) = cluster().await;
-    let puts = (0..DONE + 10).map(|n| Request::Put(Put { key: key(n), value: "job".into(), sequence: 0 }));
+    let puts = (0..DONE + 10)
+        .map(|n| Request::Put(Put { key: key(n), value: "job".into(), sequence: 0, ..Default::default() }));
     let filled = client.0.send(BatchRequest::new(header(), puts)).await.unwrap().timestamp;
 
-    let deletes = (0..DONE).map(|n| Request::Delete(Delete { key: key(n), sequence: 0 }));
+    let deletes =
+        (0..DONE).map(|n| Request::Delete(Delete { key: key(n), sequence: 0, ..Default::default() }));
     client.0.send(BatchRequest::new(header(), deletes)).await.unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
     (c, client, filled)

@@ -64,7 +64,7 @@ fn document(byte: u8) -> Bytes {
 }
 
 fn put(n: u64, value: Bytes) -> Request {
-    Request::Put(Put { key: row_key(n), value, sequence: 0 })
+    Request::Put(Put { key: row_key(n), value, sequence: 0, ..Default::default() })
 }
 
 async fn send(client: &Client, header: Header, requests: Vec<Request>) -> Reply {
@@ -111,7 +111,9 @@ async fn values_stay_in_their_rows_until_the_upgrade_and_conditions_see_no_diffe
         ..Txn::default()
     };
     let header = Header { txn: Some(txn), ..Header::default() };
-    let intents = [1, 2].map(|sequence| Request::Put(Put { key: row_key(2), value: document(9), sequence }));
+    let intents = [1, 2].map(|sequence| {
+        Request::Put(Put { key: row_key(2), value: document(9), sequence, ..Default::default() })
+    });
     send(&client, header.clone(), intents.to_vec()).await;
 
     c.cells().iter().for_each(Cell::allow_large_values);
@@ -124,6 +126,7 @@ async fn values_stay_in_their_rows_until_the_upgrade_and_conditions_see_no_diffe
             value: document(new),
             expected: Some(document(old)),
             sequence: 0,
+            ..Default::default()
         };
         assert_eq!(client.send(Request::ConditionalPut(put)).await.is_ok(), holds);
     }

@@ -184,8 +184,11 @@ async fn nothing_is_written_below_what_the_right_range_has_read() {
     let read_at = send(Timestamp::ZERO, Request::Get(Get { key: key(30), lock: 0 })).await;
 
     pair.merge().await.unwrap();
-    let written_at =
-        send(read_at.prev(), Request::Put(Put { key: key(30), value: "late".into(), sequence: 0 })).await;
+    let written_at = send(
+        read_at.prev(),
+        Request::Put(Put { key: key(30), value: "late".into(), sequence: 0, ..Default::default() }),
+    )
+    .await;
     assert!(written_at > read_at, "written at {written_at}, read at {read_at}");
 }
 

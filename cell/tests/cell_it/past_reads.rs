@@ -108,7 +108,7 @@ async fn nothing_is_written_below_what_was_closed_when_a_range_was_cut() {
     let right = c.cell(holder).ranges().into_iter().find(|r| r.descriptor.contains(&key(30))).unwrap();
     assert!(!right.closed.is_zero());
     let header = Header { principal: "test".to_owned(), timestamp: right.closed, ..Default::default() };
-    let put = Request::Put(Put { key: key(30), value: "late".into(), sequence: 0 });
+    let put = Request::Put(Put { key: key(30), value: "late".into(), sequence: 0, ..Default::default() });
     let reply: BatchReply = client.0.send(BatchRequest::new(header, [put])).await.unwrap();
     assert!(reply.timestamp > right.closed, "written at {}, closed up to {}", reply.timestamp, right.closed);
 }
@@ -148,7 +148,7 @@ async fn a_forged_future_timestamp_is_refused_and_leaves_no_trace() {
         principal: "test".to_owned(),
         ..Default::default()
     };
-    let put = Request::Put(Put { key: key(1), value: "b".into(), sequence: 0 });
+    let put = Request::Put(Put { key: key(1), value: "b".into(), sequence: 0, ..Default::default() });
 
     let forged_clock = kv::ClockTimestamp { wall_ns: future.wall_ns, logical: 0 };
     for (header, reason) in [

@@ -94,7 +94,7 @@ async fn erase(client: &Client) {
     client.put(1, ERASED).await.unwrap();
     client.put(9, ERASED).await.unwrap();
     client.send(Request::AdminSplit(AdminSplit { key: key(5) })).await.unwrap();
-    client.send(Request::Delete(Delete { key: key(1), sequence: 0 })).await.unwrap();
+    client.send(Request::Delete(Delete { key: key(1), sequence: 0, ..Default::default() })).await.unwrap();
     client.put(9, "corrected").await.unwrap();
     sleep(Duration::from_secs(1)).await;
 }
@@ -135,7 +135,10 @@ async fn a_protected_timestamp_is_named_and_kept() {
     let hold =
         Hold { owner: "job 17".to_owned(), domicile_ids: Vec::new(), at: c.now(), age_max_ns: 1 << 50 };
     let (hold_key, value) = (Hold::key_of(&hold.owner), Bytes::from(hold.encode_to_vec()));
-    client.send(Request::Put(Put { key: hold_key.clone(), value, sequence: 0 })).await.unwrap();
+    client
+        .send(Request::Put(Put { key: hold_key.clone(), value, sequence: 0, ..Default::default() }))
+        .await
+        .unwrap();
     erase(&client).await;
 
     let mut driver = Driver::start(&c);
@@ -143,7 +146,7 @@ async fn a_protected_timestamp_is_named_and_kept() {
     driver.until("the hold is named", |all| all.values().any(is_named)).await;
     assert!(traces(&c, 1).0 && driver.replies.values().all(|reply| !reply.is_collected));
 
-    client.send(Request::Delete(Delete { key: hold_key, sequence: 0 })).await.unwrap();
+    client.send(Request::Delete(Delete { key: hold_key, sequence: 0, ..Default::default() })).await.unwrap();
     driver.finish().await;
     assert_eq!(traces(&c, 1), (false, false));
 }

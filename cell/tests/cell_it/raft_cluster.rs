@@ -172,7 +172,12 @@ impl Cluster {
         self.statuses(range).into_iter().find(|(_, r)| r.leaseholder).map(|(s, _)| s)
     }
     pub async fn put(self: &Arc<Self>, n: u64, value: &str) -> Result<(), KvError> {
-        let put = Put { key: key(n), value: Bytes::copy_from_slice(value.as_bytes()), sequence: 0 };
+        let put = Put {
+            key: key(n),
+            value: Bytes::copy_from_slice(value.as_bytes()),
+            sequence: 0,
+            ..Default::default()
+        };
         self.send(Request::Put(put)).await.map(drop)
     }
     pub async fn get(self: &Arc<Self>, n: u64) -> Option<String> {

@@ -19,7 +19,7 @@ impl Client {
     }
     pub async fn put(&self, n: u64, value: &str) -> Result<(), KvError> {
         let value = Bytes::copy_from_slice(value.as_bytes());
-        self.send(Request::Put(Put { key: key(n), value, sequence: 0 })).await.map(drop)
+        self.send(Request::Put(Put { key: key(n), value, sequence: 0, ..Default::default() })).await.map(drop)
     }
     pub async fn get(&self, n: u64) -> Option<String> {
         match self.send(Request::Get(Get { key: key(n), lock: 0 })).await.unwrap() {

@@ -74,7 +74,8 @@ async fn put_row(c: &Cluster, store: u64) -> Result<(), KvError> {
     let mut key = keys::index_prefix(ROWS, 100, 1);
     key.push(1);
     let header = kv::Header { range_id: 2, version: kv::WIRE_VERSION, ..Default::default() };
-    let put = Put { key: key.clone().into(), value: Bytes::from_static(b"row"), sequence: 0 };
+    let put =
+        Put { key: key.clone().into(), value: Bytes::from_static(b"row"), sequence: 0, ..Default::default() };
     c.cell(store).handle_batch(kv::BatchRequest::new(header.clone(), [Request::Put(put)])).await?;
     let get = Get { key: key.into(), lock: 0 };
     c.cell(store).handle_batch(kv::BatchRequest::new(header, [Request::Get(get)])).await.map(drop)

@@ -33,7 +33,7 @@ async fn insist(c: &Arc<Cluster>, request: Request) {
 }
 
 fn put(n: u64) -> Request {
-    Request::Put(Put { key: key(n), value: "x".into(), sequence: 0 })
+    Request::Put(Put { key: key(n), value: "x".into(), sequence: 0, ..Default::default() })
 }
 
 fn split(n: u64) -> Request {

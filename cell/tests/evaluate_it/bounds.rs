@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 fn put(name: &str, value: &Bytes, sequence: u32) -> Request {
-    Request::Put(Put { key: row(name), value: value.clone(), sequence })
+    Request::Put(Put { key: row(name), value: value.clone(), sequence, ..Default::default() })
 }
 
 #[tokio::test(start_paused = true)]

@@ -148,11 +148,11 @@ impl Script {
         let requests = match w[0] {
             "put" => {
                 let sequence = self.sequence(name, w[2]);
-                vec![Request::Put(Put { key: row(w[2]), value: bytes(w[3]), sequence })]
+                vec![Request::Put(Put { key: row(w[2]), value: bytes(w[3]), sequence, ..Default::default() })]
             }
             "del" => {
                 let sequence = self.sequence(name, w[2]);
-                vec![Request::Delete(Delete { key: row(w[2]), sequence })]
+                vec![Request::Delete(Delete { key: row(w[2]), sequence, ..Default::default() })]
             }
             "cput" => {
                 let sequence = self.sequence(name, w[2]);
@@ -162,6 +162,7 @@ impl Script {
                     value: bytes(w[3]),
                     expected,
                     sequence,
+                    ..Default::default()
                 })]
             }
             "inc" => {
@@ -189,13 +190,21 @@ impl Script {
                     let sequence = n as u32 + 1;
                     // `k=+v`: if nothing is there yet.
                     if let Some(v) = v.strip_prefix('+') {
-                        let put = ConditionalPut { key: row(k), value: bytes(v), expected: None, sequence };
+                        let put = ConditionalPut {
+                            key: row(k),
+                            value: bytes(v),
+                            expected: None,
+                            sequence,
+                            ..Default::default()
+                        };
                         requests.push(Request::ConditionalPut(put));
                         continue;
                     }
                     requests.push(match v.parse() {
                         Ok(by) => Request::Increment(Increment { key: row(k), by, sequence }),
-                        Err(_) => Request::Put(Put { key: row(k), value: bytes(v), sequence }),
+                        Err(_) => {
+                            Request::Put(Put { key: row(k), value: bytes(v), sequence, ..Default::default() })
+                        }
                     });
                 }
                 let first = requests[0].span().start;

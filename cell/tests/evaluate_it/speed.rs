@@ -16,7 +16,7 @@ async fn cost_of_a_point_read_and_a_write() {
     let range = Range::new();
     let put = |n: u32| {
         let value = kv::Bytes::from_static(b"value");
-        Request::Put(Put { key: row(&format!("{n:06}")), value, sequence: 0 })
+        Request::Put(Put { key: row(&format!("{n:06}")), value, sequence: 0, ..Default::default() })
     };
     for n in 0..1_000 {
         range.one(header(), put(n)).await.unwrap();

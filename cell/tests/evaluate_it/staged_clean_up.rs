@@ -15,7 +15,7 @@ use std::{
 };
 
 pub fn put(name: &str, value: u8) -> Request {
-    Request::Put(Put { key: row(name), value: vec![value].into(), sequence: 1 })
+    Request::Put(Put { key: row(name), value: vec![value].into(), sequence: 1, ..Default::default() })
 }
 
 /// Transaction `n` begins at `n` seconds, and stages its number at these rows.

@@ -14,7 +14,12 @@ use std::{
 use tokio::{task::JoinHandle, time::Instant};
 
 fn put(k: &str, v: &str, sequence: u32) -> Request {
-    Request::Put(Put { key: row(k), value: Bytes::copy_from_slice(v.as_bytes()), sequence })
+    Request::Put(Put {
+        key: row(k),
+        value: Bytes::copy_from_slice(v.as_bytes()),
+        sequence,
+        ..Default::default()
+    })
 }
 fn get(k: &str) -> Request {
     Request::Get(Get { key: row(k), lock: 0 })
@@ -453,7 +458,13 @@ async fn a_condition_that_fails_while_the_lease_ends_is_not_told() {
     let range = Range::new();
     range.one(header(), put("k", "old", 0)).await.unwrap();
     range.replica.loses_lease.store(true, Ordering::Relaxed);
-    let new = ConditionalPut { key: row("k"), value: "new".into(), expected: None, sequence: 0 };
+    let new = ConditionalPut {
+        key: row("k"),
+        value: "new".into(),
+        expected: None,
+        sequence: 0,
+        ..Default::default()
+    };
     let answer = range.one(header(), Request::ConditionalPut(new)).await;
     assert!(matches!(answer, Err(KvError::NotLeaseholder(_))), "{answer:?}");
 }

@@ -122,7 +122,7 @@ pub fn key_of(at: Timestamp) -> Key {
 /// # Errors
 /// The system domicile cannot be written.
 pub async fn remove(sender: &dyn Sender, key: Key) -> Result<(), KvError> {
-    let delete = Request::Delete(Delete { key, sequence: 0 });
+    let delete = Request::Delete(Delete { key, sequence: 0, ..Default::default() });
     sender.send(BatchRequest::new(system_header(READ_TIMEOUT_MS), [delete])).await.map(drop)
 }
 

@@ -1,7 +1,7 @@
 //! How versions and locks lie in the store.
 //!
 //! ```text
-//! keyspace versions   key ++ !timestamp (12 bytes, complemented)  ->  tag u8, [txn id (16 bytes)], value
+//! keyspace versions   key ++ !timestamp (12 bytes, complemented)  ->  tag u8, [txn id (16 bytes)], [length u32, change log], value
 //! keyspace locks      key                                        ->  LockRecord
 //! keyspace markers    key ++ txn id (16 bytes)                   ->  Timestamp at which one phase was forbidden, or a vote (`staged`)
 //! ```
@@ -11,11 +11,14 @@
 
 use crate::{Bytes, DecodeError, Timestamp, TxnId, transaction::SequenceRange};
 use prost::Message;
+use std::ops::Range;
 
 pub(crate) const TAG_TOMBSTONE: u8 = 0;
 pub(crate) const TAG_VALUE: u8 = 1;
 const TAG_ONE_PHASE_TOMBSTONE: u8 = 2;
 const TAG_ONE_PHASE_VALUE: u8 = 3;
+/// Added to one of the tags above in the carrier of a change log (`change_log`).
+const HAS_LOG: u8 = 4;
 const TXN_ID_LEN: usize = 16;
 
 /// `key ++ !timestamp`.
@@ -35,9 +38,9 @@ pub fn after_versions(key: &[u8]) -> Vec<u8> {
 /// `DecodeError`: the store is corrupt.
 #[inline]
 pub fn is_tombstone(version: &[u8]) -> Result<bool, DecodeError> {
-    match version.first() {
-        Some(&(TAG_TOMBSTONE | TAG_ONE_PHASE_TOMBSTONE)) => Ok(true),
-        Some(&(TAG_VALUE | TAG_ONE_PHASE_VALUE)) => Ok(false),
+    match version.first().map(|tag| tag & !HAS_LOG) {
+        Some(TAG_TOMBSTONE | TAG_ONE_PHASE_TOMBSTONE) => Ok(true),
+        Some(TAG_VALUE | TAG_ONE_PHASE_VALUE) => Ok(false),
         _ => Err(DecodeError::Form { what: "version" }),
     }
 }
@@ -77,6 +80,32 @@ pub fn encode_one_phase_version(value: Option<&[u8]>, id: TxnId) -> Vec<u8> {
     out.extend_from_slice(value.unwrap_or_default());
     out
 }
+/// Makes an encoded version the carrier of `log`, unless that is empty.
+pub fn with_log(mut version: Vec<u8>, log: &[u8]) -> Vec<u8> {
+    if log.is_empty() {
+        return version;
+    }
+    let value = version.split_off(head_len(version[0]));
+    version[0] |= HAS_LOG;
+    [&version[..], &(log.len() as u32).to_be_bytes()[..], log, &value[..]].concat()
+}
+/// The position of the change log that a version carries.
+pub fn log_position(version: &[u8]) -> Option<Range<usize>> {
+    let head = head_len(*version.first().filter(|tag| **tag & !TAG_ONE_PHASE_VALUE == HAS_LOG)?);
+    let len = u32::from_be_bytes(*version.get(head..)?.first_chunk::<4>()?) as usize;
+    Some(head + 4..head + 4 + len).filter(|log| log.end <= version.len())
+}
+/// A carrier without its change log; `None`: the version has none.
+pub fn without_log(version: &[u8]) -> Option<Vec<u8>> {
+    let log = log_position(version)?;
+    let mut out = [&version[..head_len(version[0])], &version[log.end..]].concat();
+    out[0] &= !HAS_LOG;
+    Some(out)
+}
+/// The bytes of a tag and of the transaction id that it announces.
+fn head_len(tag: u8) -> usize {
+    if tag & TAG_ONE_PHASE_TOMBSTONE == 0 { 1 } else { 1 + TXN_ID_LEN }
+}
 /// # Errors
 /// `DecodeError` if the tag is unknown: the store is corrupt or newer than this build.
 pub fn decode_version(bytes: &Bytes) -> Result<Option<Bytes>, DecodeError> {
@@ -103,15 +132,21 @@ pub fn value_start(version: &[u8]) -> Result<Option<usize>, DecodeError> {
         Some(&TAG_VALUE) => Ok(Some(1)),
         Some(&TAG_ONE_PHASE_TOMBSTONE) if version.len() == 1 + TXN_ID_LEN => Ok(None),
         Some(&TAG_ONE_PHASE_VALUE) if version.len() > TXN_ID_LEN => Ok(Some(1 + TXN_ID_LEN)),
+        _ => value_start_behind_log(version),
+    }
+}
+fn value_start_behind_log(version: &[u8]) -> Result<Option<usize>, DecodeError> {
+    match log_position(version) {
+        Some(log) if version[0] & TAG_VALUE != 0 => Ok(Some(log.end)),
+        Some(log) if log.end == version.len() => Ok(None),
         _ => Err(DecodeError::Form { what: "version value" }),
     }
 }
 /// The transaction that committed with this version in one phase, if it names one.
 pub fn one_phase_txn(version: &[u8]) -> Option<TxnId> {
-    match version.split_first()? {
-        (&(TAG_ONE_PHASE_TOMBSTONE | TAG_ONE_PHASE_VALUE), rest) => {
-            TxnId::from_slice(rest.get(..TXN_ID_LEN)?).ok()
-        }
+    let (tag, rest) = version.split_first()?;
+    match tag & !HAS_LOG {
+        TAG_ONE_PHASE_TOMBSTONE | TAG_ONE_PHASE_VALUE => TxnId::from_slice(rest.get(..TXN_ID_LEN)?).ok(),
         _ => None,
     }
 }
@@ -190,6 +225,16 @@ pub struct IntentValue {
     /// Absent: a tombstone.
     #[prost(bytes = "bytes", optional, tag = "2")]
     pub value: Option<Bytes>,
+    /// See `Put::log`.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub log: Bytes,
+}
+
+impl IntentValue {
+    /// The version that it becomes when its transaction commits.
+    pub fn to_version(&self) -> Vec<u8> {
+        with_log(encode_version(self.value.as_deref()), &self.log)
+    }
 }
 
 /// The durable lock of one transaction on one key. It names only the transaction's id; the record decides its fate.
@@ -293,8 +338,25 @@ mod tests {
     }
 
     #[test]
+    fn the_carrier_of_a_log_reads_like_the_version_without_it() {
+        for value in [None, Some(&b""[..]), Some(&b"v"[..])] {
+            for plain in [encode_version(value), encode_one_phase_version(value, TxnId([7; 16]))] {
+                let carrier = Bytes::from(with_log(plain.clone(), b"log"));
+                assert_eq!(decode_version(&carrier).unwrap().as_deref(), value);
+                assert_eq!(is_tombstone(&carrier).unwrap(), value.is_none());
+                assert_eq!(one_phase_txn(&carrier), one_phase_txn(&plain));
+                assert_eq!(&carrier[log_position(&carrier).unwrap()], b"log");
+                assert_eq!(without_log(&plain), None);
+                assert_eq!(without_log(&carrier), Some(plain));
+            }
+        }
+        assert_eq!(with_log(encode_version(Some(b"v")), b"l"), b"\x05\0\0\0\x01lv", "golden bytes");
+        assert!(decode_version(&Bytes::from_static(b"\x05\0\0\0\x02l")).is_err());
+    }
+
+    #[test]
     fn a_rolled_back_sequence_is_not_seen() {
-        let v = |sequence| IntentValue { sequence, value: None };
+        let v = |sequence| IntentValue { sequence, value: None, ..Default::default() };
         let lock = LockRecord { history: vec![v(1), v(4), v(6)], ..Default::default() };
         let ignored = [SequenceRange { first: 4, last: 5 }];
         assert_eq!(lock.value_at(5, &ignored).unwrap().sequence, 1);

@@ -345,6 +345,9 @@ pub struct Put {
     pub value: Bytes,
     #[prost(uint32, tag = "3")]
     pub sequence: u32,
+    /// A change log that the version carries (`change_log`), or empty. Since release 0.11.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub log: Bytes,
 }
 /// Writes a tombstone whatever was there.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -353,6 +356,9 @@ pub struct Delete {
     pub key: Key,
     #[prost(uint32, tag = "2")]
     pub sequence: u32,
+    /// See `Put::log`.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub log: Bytes,
 }
 /// Writes if the current value is `expected` (absent: if there is none); otherwise `KvError::ConditionFailed`.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -365,6 +371,9 @@ pub struct ConditionalPut {
     pub expected: Option<Bytes>,
     #[prost(uint32, tag = "4")]
     pub sequence: u32,
+    /// See `Put::log`.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub log: Bytes,
 }
 
 /// Many writes of a transaction; `kv::write_block` makes and checks it. The blocks of a batch do not overlap, and only the other

@@ -26,6 +26,11 @@ pub struct Update {
     /// `Header::unused_columns` for the program and for the returned row.
     #[prost(fixed64, tag = "5")]
     pub unused_columns: u64,
+    /// `Put::log` for a computed value, and for `if_absent`.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub log: Bytes,
+    #[prost(bytes = "bytes", tag = "7")]
+    pub log_if_absent: Bytes,
 }
 
 /// The result of an update's program for an existing row.

@@ -92,13 +92,16 @@ impl<'a> BlockWrite<'a> {
         let copy = Bytes::copy_from_slice;
         let (key, sequence) = (copy(self.key), self.sequence);
         match self.action {
-            Action::Delete => Request::Delete(Delete { key, sequence }),
-            Action::Put(value) => Request::Put(Put { key, value: copy(value), sequence }),
+            Action::Delete => Request::Delete(Delete { key, sequence, ..Default::default() }),
+            Action::Put(value) => {
+                Request::Put(Put { key, value: copy(value), sequence, ..Default::default() })
+            }
             Action::Conditional { value, expected } => Request::ConditionalPut(ConditionalPut {
                 key,
                 value: copy(value),
                 expected: expected.map(copy),
                 sequence,
+                ..Default::default()
             }),
         }
     }

@@ -63,20 +63,27 @@ pub(crate) struct BufferedWrite {
     pub sequence: u32,
     /// The caller's; comes back with `ConditionFailed`.
     pub tag: u64,
+    /// See `Put::log`. Only a commit sets it.
+    pub log: Bytes,
 }
 
 impl BufferedWrite {
+    pub fn new(key: Key, kind: WriteKind, sequence: u32, tag: u64) -> BufferedWrite {
+        BufferedWrite { key, kind, sequence, tag, log: Bytes::new() }
+    }
+
     pub fn request(&self) -> Request {
-        let (key, sequence) = (self.key.clone(), self.sequence);
+        let (key, sequence, log) = (self.key.clone(), self.sequence, self.log.clone());
         match &self.kind {
-            WriteKind::Put(value) => Request::Put(Put { key, value: value.clone(), sequence }),
+            WriteKind::Put(value) => Request::Put(Put { key, value: value.clone(), sequence, log }),
             WriteKind::Increment => Request::Increment(Increment { key, by: 1, sequence }),
-            WriteKind::Delete => Request::Delete(Delete { key, sequence }),
+            WriteKind::Delete => Request::Delete(Delete { key, sequence, log }),
             WriteKind::Conditional { value, expected, .. } => Request::ConditionalPut(ConditionalPut {
                 key,
                 value: value.clone(),
                 expected: expected.clone(),
                 sequence,
+                log,
             }),
         }
     }
@@ -191,6 +198,11 @@ impl WriteBuffer {
     /// None of them while the buffer is packed.
     pub fn writes(&self) -> &[BufferedWrite] {
         &self.writes
+    }
+
+    /// The keys of `writes` that a commit sends, provided that it finds carriers for its change logs.
+    pub fn row_keys(&self) -> impl Iterator<Item = &Key> + Clone {
+        self.writes.iter().map(|write| &write.key).filter(|key| !kv::change_log::is_log_key(key))
     }
 
     fn complete_index(&self) -> Ref<'_, BTreeSet<(Key, usize)>> {
@@ -322,6 +334,10 @@ impl WriteBuffer {
             }
         }
     }
+    /// Lets the write at the position `carrier` carry `log`.
+    pub fn carry(&mut self, carrier: usize, log: Bytes) {
+        self.writes[carrier].log = log;
+    }
     pub fn clear(&mut self) {
         *self = WriteBuffer::default();
     }
@@ -336,7 +352,7 @@ impl WriteBuffer {
         self.packed.truncate_after(sequence);
         self.keep(|w| w.sequence <= sequence);
     }
-    fn keep(&mut self, wanted: impl Fn(&BufferedWrite) -> bool) {
+    pub fn keep(&mut self, wanted: impl Fn(&BufferedWrite) -> bool) {
         if !self.is_packed() {
             self.growth = None;
         }
@@ -354,7 +370,7 @@ mod tests {
 
     fn write(key: &'static str, sequence: u32) -> BufferedWrite {
         let kind = WriteKind::Put(Bytes::from_static(b"value"));
-        BufferedWrite { key: Key::from_static(key.as_bytes()), kind, sequence, tag: 0 }
+        BufferedWrite::new(Key::from_static(key.as_bytes()), kind, sequence, 0)
     }
 
     #[test]

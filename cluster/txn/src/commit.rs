@@ -103,6 +103,7 @@ impl Coordinator {
         // 1. Finish the last statement's checks. They read and lock, which adds to the proofs of step 3.
         self.check_absences().await?;
         assert!(self.state.lock().absences.is_empty(), "no statement writes during the commit");
+        self.state.lock().seal_logs(self.id, &self.services.clock);
 
         // 2. Move a transaction with dated rows to the present first, so that step 3 proves its reads up to there.
         self.begin_dating();
@@ -116,6 +117,7 @@ impl Coordinator {
         //    so that the transaction waits for no row while it holds the counter.
         let dated_until = self.write_dated().await?;
         self.buffer_number().await?;
+        self.find_carriers();
         let last_write = self.state.lock().sequences.last();
 
         // 5. Secure the locks. Only now is it known whether intents exist, and which locked rows are written. Storing can wait, so

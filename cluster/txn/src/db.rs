@@ -221,7 +221,7 @@ impl Db {
 
     /// Writes one value, at once and by itself.
     pub async fn put(&self, key: impl Into<Key>, value: impl Into<Bytes>) -> Result<(), TxnError> {
-        let put = Put { key: key.into(), value: value.into(), sequence: 0 };
+        let put = Put { key: key.into(), value: value.into(), sequence: 0, ..Default::default() };
         self.single(Request::Put(put)).await.map(|_| ())
     }
     /// Writes one value if `expected` is there (`None`: nothing).
@@ -231,7 +231,13 @@ impl Db {
         value: impl Into<Bytes>,
         expected: Option<Bytes>,
     ) -> Result<(), TxnError> {
-        let put = ConditionalPut { key: key.into(), value: value.into(), expected, sequence: 0 };
+        let put = ConditionalPut {
+            key: key.into(),
+            value: value.into(),
+            expected,
+            sequence: 0,
+            ..Default::default()
+        };
         self.single(Request::ConditionalPut(put)).await.map(|_| ())
     }
     /// Adds to a counter and returns the new value. Final at once: not undone by any transaction.

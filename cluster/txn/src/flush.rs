@@ -134,6 +134,7 @@ impl Coordinator {
             let last = {
                 let state = &mut *self.state.lock();
                 state.usable()?;
+                state.seal_logs(self.id, &self.services.clock);
                 if state.buffer.is_empty() {
                     return Ok(());
                 }

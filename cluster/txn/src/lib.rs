@@ -56,6 +56,7 @@
 
 mod alive;
 mod buffer;
+mod change_log;
 mod changes;
 mod changes_reader;
 mod commit;
@@ -83,6 +84,7 @@ mod number;
 mod one_batch;
 mod observed_clocks;
 mod observer;
+mod open_logs;
 mod lock;
 mod locked_row;
 mod packed;

@@ -47,7 +47,7 @@ impl Lane {
                 check: slot.check.expect("a conditional write has a check"),
             },
         };
-        BufferedWrite { key: Key::copy_from_slice(key), kind, sequence, tag: slot.tag }
+        BufferedWrite::new(Key::copy_from_slice(key), kind, sequence, slot.tag)
     }
 
     /// How many writes lie at or below `sequence`, and their bytes.
@@ -257,7 +257,7 @@ mod tests {
                     }
                     _ => {
                         let kind = if what < 5 { WriteKind::Delete } else { WriteKind::Put(vec![what].into()) };
-                        list.push(BufferedWrite { key: key(n), kind, sequence, tag: 0 });
+                        list.push(BufferedWrite::new(key(n), kind, sequence, 0));
                         packed.push(&list[list.len() - 1]);
                     }
                 }

@@ -133,6 +133,7 @@ pub(crate) struct State {
     pub catalog_version: u64,
     pub sequences: Sequences,
     pub buffer: WriteBuffer,
+    pub logs: crate::open_logs::OpenLogs,
     /// Keys that must be free at the end of the statement.
     pub absences: Vec<Requirement>,
     /// Keys that must have a value then.
@@ -205,6 +206,7 @@ impl State {
             catalog_version: options.catalog_version,
             sequences: Sequences::default(),
             buffer: WriteBuffer::default(),
+            logs: Default::default(),
             absences: Vec::new(),
             required: Vec::new(),
             given_up: GivenUp::default(),
@@ -341,6 +343,13 @@ impl State {
             .collect()
     }
 
+    /// Turns the open change logs into buffered writes. That must precede every point to which a rollback can return.
+    pub fn seal_logs(&mut self, id: TxnId, clock: &runtime::Clock) {
+        if !self.logs.is_empty() {
+            self.logs.seal(id, clock.now().to_timestamp(), &mut self.sequences, &mut self.buffer);
+        }
+    }
+
     /// The buffered writes, without those that nothing can see any more.
     pub fn writes_to_send(&mut self) -> Vec<BufferedWrite> {
         self.buffer.drop_overwritten(self.statement_start.sequence);
@@ -359,6 +368,7 @@ impl State {
 
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.buffer.truncate_after(savepoint.sequence);
+        self.logs.clear();
         self.locked_row = None;
         self.absences.retain(|a| a.sequence <= savepoint.sequence);
         self.required.retain(|r| r.sequence <= savepoint.sequence);

@@ -536,6 +536,7 @@ impl Transaction {
         }
         let clock = &self.inner.services.clock;
         let now = clock.now();
+        state.seal_logs(self.inner.id, clock);
         state.begin_statement(now.to_timestamp());
         state.start_deadline();
         if self.is_weak() && !(self.isolation == Isolation::RepeatableRead && self.is_read_only()) {
@@ -645,6 +646,7 @@ impl Transaction {
     /// A cheaper savepoint for work that is tried again, and wants the same rows then.
     pub fn savepoint_keeping_locks(&self) -> Savepoint {
         let mut state = self.inner.state.lock();
+        state.seal_logs(self.inner.id, &self.inner.services.clock);
         let (statement, tasks) = (state.statement, state.tasks.count());
         let savepoint = Savepoint { statement, tasks, ..state.sequences.savepoint() };
         state.buffer.mark_savepoint(savepoint.sequence);

@@ -33,7 +33,8 @@ pub enum Updated {
 }
 
 impl Transaction {
-    /// Lets the leaseholder update one row and commit. All cells must be of release 0.10 or later.
+    /// Lets the leaseholder update one row and commit. All cells must be of release 0.10 or later. The logs of `update` hold only
+    /// their steps.
     ///
     /// # Errors
     /// As `commit_unless`.
@@ -55,9 +56,12 @@ impl Transaction {
 }
 
 impl Coordinator {
-    async fn send_update(&self, update: Update, returns: Returns) -> Result<Updated, TxnError> {
+    async fn send_update(&self, mut update: Update, returns: Returns) -> Result<Updated, TxnError> {
         if self.is_read_only() {
             return Ok(Updated::Declined);
+        }
+        for log in [&mut update.log, &mut update.log_if_absent].into_iter().filter(|log| !log.is_empty()) {
+            *log = kv::change_log::encode(self.id, self.services.clock.now().to_timestamp(), &log[..]);
         }
         let (header, end) = self.begin_update(&update.key, returns)?;
         let mut reply = match self.send(header, vec![Request::Update(update), Request::EndTxn(end)]).await {

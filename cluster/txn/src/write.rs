@@ -43,7 +43,7 @@ pub enum EntryWrite<'a> {
 
 impl Coordinator {
     pub async fn write(self: &Arc<Self>, key: Key, kind: WriteKind, tag: u64) -> Result<(), TxnError> {
-        let write = |sequence| BufferedWrite { key: key.clone(), kind, sequence, tag };
+        let write = |sequence| BufferedWrite::new(key.clone(), kind, sequence, tag);
         let due = self.buffer(&key, |state, sequence| state.buffer.push(write(sequence)))?;
         self.attend_to(due).await
     }
@@ -73,7 +73,7 @@ impl Coordinator {
                 (Some(value), None) => WriteKind::Put(value),
                 (Some(value), Some(check)) => WriteKind::Conditional { value, expected: None, check },
             };
-            buffer.push(BufferedWrite { key: Key::copy_from_slice(key), kind, sequence, tag });
+            buffer.push(BufferedWrite::new(Key::copy_from_slice(key), kind, sequence, tag));
         })
     }
 
@@ -201,7 +201,7 @@ impl Coordinator {
         let conditions = writes.iter().filter(|write| matches!(write.kind, WriteKind::Conditional { .. }));
         !(state.buffer.is_stream || state.footprint.has_intents() || state.tasks.is_leaf())
             && conditions.count() <= ONE_PHASE_CONDITIONS_MAX
-            && self.are_in_one_range(writes.iter().map(|write| &write.key))
+            && self.are_in_one_range(state.buffer.row_keys())
     }
 
     /// Checks the conditions that are due. With `parents` the batch is a shared one, and the result says whether all are present.

@@ -1,24 +1,19 @@
 //! The steps of a change log (`kv::change_log`): one for each row that a statement has written, with its entry in the primary index.
 //!
-//! ```text
-//! step   kind u8, number u32, length of the key u16, length of the row u32, key, row        big-endian
-//! ```
-//! A row of the length `REST` reaches to the end of the log. A cell appends the carrier's row to such a log when it returns it.
 //! A step of the kind `DESCRIPTOR` is no change: its row is the descriptor by which the following steps were written.
 
 use crate::{CatalogError, TableDescriptor, row};
-use kv::change_log::{ChangeLog, HEAD_BYTES};
+use kv::change_log::{ChangeLog, HEAD_BYTES, RawStep};
 use kv::large::RowView;
 use kv::{Bytes, Key};
 use prost::Message;
 
-const REST: u32 = u32::MAX;
 const DESCRIPTOR: u8 = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StepKind {
-    /// The row before an update, which has the same number. It is absent if the update keeps the key and the replica identity.
-    /// If the row moves to another domicile, each of the two logs has its own step.
+    /// The row before the update of the same number. It is absent if that keeps the key and a replica identity other than FULL.
+    /// If the row moves to another domicile, the step is in the log of the old one, and the new one has it without key and row.
     Before,
     Insert,
     Update,
@@ -62,8 +57,8 @@ pub struct Step {
     pub number: u32,
     /// The key in the primary index. For a truncation, the prefix of the index that it empties.
     pub key: Key,
-    /// The value in the primary index. An old row has only the columns of the replica identity. The row of an update may have
-    /// references (`kv::large`) in place of unchanged values.
+    /// The value in the primary index. An old row has only the columns of the replica identity. A new row may have
+    /// references (`kv::large`).
     pub row: Bytes,
     /// The table as the statement saw it (`decode_descriptor`), if the transaction had changed it by then. Otherwise the statement saw
     /// the table as it was just before the commit.
@@ -127,19 +122,19 @@ pub fn decode_descriptor(id: u32, bytes: &[u8]) -> Result<TableDescriptor, Catal
 }
 
 pub fn put_step(out: &mut Vec<u8>, kind: StepKind, number: u32, key: &[u8], row: &[u8]) {
-    RawStep { tag: kind.tag(), number, key, row }.put(out, row.len() as u32);
+    RawStep { tag: kind.tag(), number, key, row }.put(out);
 }
 
 /// Another step must follow.
 pub fn put_descriptor(out: &mut Vec<u8>, table: &TableDescriptor) {
     let row = table.encode_to_vec();
-    RawStep { tag: DESCRIPTOR, number: 0, key: &[], row: &row }.put(out, row.len() as u32);
+    RawStep { tag: DESCRIPTOR, number: 0, key: &[], row: &row }.put(out);
 }
 
 /// The only step of a transaction that leaves its row to the carrier.
 pub fn lone_step(kind: StepKind, key: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
-    RawStep { tag: kind.tag(), number: 0, key, row: &[] }.put(&mut out, REST);
+    RawStep { tag: kind.tag(), number: 0, key, row: &[] }.put_without_row(&mut out);
     out
 }
 
@@ -154,40 +149,9 @@ pub fn keep_columns(log: &[u8], ids: &[u32]) -> Option<Bytes> {
             true => Bytes::copy_from_slice(raw.row),
             false => row::keep_columns_and_references(&RowView::of(raw.key, raw.row), ids)?,
         };
-        RawStep { row: &row, ..raw }.put(&mut out, row.len() as u32);
+        RawStep { row: &row, ..raw }.put(&mut out);
     }
     Some(out.into())
-}
-
-struct RawStep<'a> {
-    tag: u8,
-    number: u32,
-    key: &'a [u8],
-    row: &'a [u8],
-}
-
-impl<'a> RawStep<'a> {
-    fn put(&self, out: &mut Vec<u8>, row_len: u32) {
-        out.push(self.tag);
-        out.extend_from_slice(&self.number.to_be_bytes());
-        out.extend_from_slice(&(self.key.len() as u16).to_be_bytes());
-        out.extend_from_slice(&row_len.to_be_bytes());
-        out.extend_from_slice(self.key);
-        out.extend_from_slice(self.row);
-    }
-
-    /// Returns the first step, and the bytes behind it.
-    fn split(bytes: &'a [u8]) -> Option<(RawStep<'a>, &'a [u8])> {
-        let (&tag, rest) = bytes.split_first()?;
-        let (number, rest) = rest.split_first_chunk::<4>()?;
-        let (key_len, rest) = rest.split_first_chunk::<2>()?;
-        let (row_len, rest) = rest.split_first_chunk::<4>()?;
-        let (key, rest) = rest.split_at_checked(usize::from(u16::from_be_bytes(*key_len)))?;
-        let row_len = u32::from_be_bytes(*row_len);
-        let (row, rest) =
-            rest.split_at_checked(if row_len == REST { rest.len() } else { row_len as usize })?;
-        Some((RawStep { tag, number: u32::from_be_bytes(*number), key, row }, rest))
-    }
 }
 
 #[cfg(test)]

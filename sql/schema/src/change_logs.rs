@@ -6,14 +6,16 @@
 use crate::change::DescriptorChange;
 use crate::publish::Publisher;
 use crate::{rows, unattended};
+use catalog::slot::Slot;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, Feature, TableDescriptor, publication};
 use futures::future::BoxFuture;
-use std::collections::{BTreeMap, BTreeSet};
+use prost::Message;
+use std::collections::BTreeMap;
 use tables::error::SqlResult;
 use txn::{Db, Transaction};
 
 /// Sets `DatabaseDescriptor::logs_all_changes`, and waits until every writer follows it. Does nothing before the upgrade to 0.11 is
-/// finished. The caller must hold no lock of the database.
+/// finished, and does not clear it while a slot needs it. The caller must hold no lock of the database.
 ///
 /// # Errors
 /// The system domicile cannot be written; it is safe to call again.
@@ -36,42 +38,73 @@ async fn switch(txn: Transaction, database_id: u32, is_wanted: bool) -> SqlResul
         return Ok(Vec::new());
     }
 
-    let database = DatabaseDescriptor { logs_all_changes: is_wanted, ..database.clone() };
-    let mut changes =
-        table_changes(&rows::read_all(&txn).await?, &BTreeMap::from([(database_id, &database)]));
-    changes.extend(before.map(|before| change_to(&before, DescriptorKind::Database(database))));
+    if !is_wanted && has_unpublished_reader(&txn, database_id).await? {
+        return Ok(Vec::new());
+    }
+
+    let database =
+        DescriptorKind::Database(DatabaseDescriptor { logs_all_changes: is_wanted, ..database.clone() });
+    let mut changes = Vec::from_iter(before.map(|before| change_to(&before, database)));
+    complete(&txn, &mut changes, |id| id == database_id).await?;
     Ok(changes)
 }
 
-/// The changes that give the tables of `databases` the right flag. `descriptors` is the whole catalog.
-pub(crate) fn table_changes(
-    descriptors: &[Descriptor],
-    databases: &BTreeMap<u32, &DatabaseDescriptor>,
-) -> Vec<DescriptorChange> {
-    let (mut tables, mut temporary_schemas) = (BTreeMap::new(), BTreeSet::new());
-    for descriptor in descriptors {
-        match &descriptor.kind {
-            Some(DescriptorKind::Table(table)) if !table.dropped => {
-                tables.insert(descriptor.id, (descriptor, table));
-            }
-            Some(DescriptorKind::Schema(schema)) if schema.temporary.is_some() => {
-                temporary_schemas.insert(descriptor.id);
-            }
-            _ => {}
-        }
-    }
+/// Whether a slot of the database reads its tables without a publication.
+async fn has_unpublished_reader(txn: &Transaction, database_id: u32) -> SqlResult<bool> {
+    let rows = txn.scan(Slot::span(), Default::default()).await?.rows;
+    let mut slots = rows.iter().filter_map(|row| Slot::decode(&row.value[..]).ok());
+    Ok(slots.any(|slot| slot.database_id == database_id && slot.plugin == "test_decoding"))
+}
 
-    let mut changes = Vec::new();
-    for (id, &(descriptor, table)) in &tables {
-        let Some(database) = databases.get(&table.database_id) else { continue };
-        let lineage = publication::lineage(*id, |id| tables.get(&id).map(|(_, table)| *table));
-        let logs_changes = database.needs_log(&lineage) && !temporary_schemas.contains(&table.schema_id);
-        if logs_changes != table.logs_changes {
-            let table = TableDescriptor { logs_changes, ..table.clone() };
-            changes.push(change_to(descriptor, DescriptorKind::Table(table)));
+/// As `complete`, for restored tables, which come without the flag. It reads the catalog only if a stream may read the databases.
+pub(crate) async fn complete_restore(
+    txn: &Transaction,
+    changes: &mut Vec<DescriptorChange>,
+    database_ids: &[u32],
+) -> SqlResult<()> {
+    let has_streams = rows::read(txn, database_ids).await?.into_iter().flatten().any(|stored| {
+        matches!(&stored.kind, Some(DescriptorKind::Database(own)) if own.logs_all_changes || !own.publications.is_empty())
+    });
+    if has_streams && rows::stored_cluster_version(txn).await?.allows(Feature::ChangeLogs) {
+        complete(txn, changes, |id| database_ids.contains(&id)).await?;
+    }
+    Ok(())
+}
+
+/// Extends `changes` so that they leave the right flag in all tables of the concerned databases.
+pub(crate) async fn complete(
+    txn: &Transaction,
+    changes: &mut Vec<DescriptorChange>,
+    is_concerned: impl Fn(u32) -> bool,
+) -> SqlResult<()> {
+    let mut catalog: BTreeMap<u32, Descriptor> =
+        rows::read_all(txn).await?.into_iter().map(|own| (own.id, own)).collect();
+    catalog.extend(changes.iter().filter_map(|change| Some((change.id, change.after.clone()?))));
+    let positions: BTreeMap<u32, usize> =
+        changes.iter().enumerate().map(|(at, change)| (change.id, at)).collect();
+    let kind = |id: u32| catalog.get(&id).and_then(|own| own.kind.as_ref());
+
+    for (id, descriptor) in &catalog {
+        let Some(table) =
+            descriptor.table().filter(|table| !table.dropped && is_concerned(table.database_id))
+        else {
+            continue;
+        };
+        let Some(DescriptorKind::Database(database)) = kind(table.database_id) else { continue };
+        let is_temporary = matches!(kind(table.schema_id), Some(DescriptorKind::Schema(schema)) if schema.temporary.is_some());
+        let lineage = publication::lineage(*id, |id| catalog.get(&id)?.table());
+        let logs_changes = database.needs_log(&lineage) && !is_temporary;
+        if logs_changes == table.logs_changes || database.dropped || database.restoring_job_id != 0 {
+            continue;
+        }
+
+        let new = DescriptorKind::Table(TableDescriptor { logs_changes, ..table.clone() });
+        match positions.get(id) {
+            Some(at) => changes[*at].after = Some(Descriptor { kind: Some(new), ..descriptor.clone() }),
+            None => changes.push(change_to(descriptor, new)),
         }
     }
-    changes
+    Ok(())
 }
 
 fn change_to(before: &Descriptor, kind: DescriptorKind) -> DescriptorChange {

@@ -7,7 +7,10 @@ use crate::rows::locks::Lock;
 use crate::seam::{DdlOutcome, DdlSession};
 use crate::tenants::isolation_warning;
 use crate::transaction::{SchemaTransaction, without_scaffolding};
+use catalog::change_log::StepKind;
+use planner::TableRef;
 use planner::parse::ddl::Ddl;
+use tables::compiled::change_log::log_truncation;
 use tables::error::{Retry, SqlError, SqlResult};
 use tables::policy::Reader;
 use tables::snapshot::{Entry, Object};
@@ -41,7 +44,13 @@ impl Statement<'_> {
 
     /// A retry locks the tables and waits for their writers, so a failed attempt must not go on blocking them.
     async fn truncate(&self, schema: &mut SchemaTransaction, start: Savepoint) -> SqlResult<DdlOutcome> {
-        let outcome = self.delete_or_replace(schema).await;
+        let mut notices = Vec::new();
+        let tables = truncate::tables_of(self.session, self.ddl, &mut notices)?;
+        let outcome = self.delete_or_replace(schema, &tables, notices).await;
+        if let (Ok(_), Ddl::Truncate { cascade, restart_identity, .. }) = (&outcome, self.ddl) {
+            let kind = StepKind::Truncate { cascades: *cascade, restarts_identity: *restart_identity };
+            log_truncation(self.txn, &tables, kind);
+        }
         if matches!(&outcome, Err(error) if error.retry() != Retry::Never) {
             schema.take_back_abandoned(self.desk.db).await?;
             self.txn.rollback_to(start)?;
@@ -50,12 +59,16 @@ impl Statement<'_> {
     }
 
     /// Deletes the rows of small tables, and edits the catalog only if large tables or sequences remain.
-    async fn delete_or_replace(&self, schema: &mut SchemaTransaction) -> SqlResult<DdlOutcome> {
-        let (mut notices, rows_max) = (Vec::new(), self.desk.small_table_rows_max);
-        let tables = truncate::tables_of(self.session, self.ddl, &mut notices)?;
-        let emptied_ids = truncate::empty_small_tables(self.txn, self.session, &tables, rows_max).await?;
+    async fn delete_or_replace(
+        &self,
+        schema: &mut SchemaTransaction,
+        tables: &[TableRef],
+        notices: Vec<SqlError>,
+    ) -> SqlResult<DdlOutcome> {
+        let rows_max = self.desk.small_table_rows_max;
+        let emptied_ids = truncate::empty_small_tables(self.txn, self.session, tables, rows_max).await?;
         if tables.iter().all(|table| emptied_ids.contains(&table.id))
-            && truncate::restarted_sequences(&self.session.catalog.snapshot, self.ddl, &tables).is_empty()
+            && truncate::restarted_sequences(&self.session.catalog.snapshot, self.ddl, tables).is_empty()
         {
             return Ok(DdlOutcome { tag: truncate::TAG.to_owned(), notices, ..Default::default() });
         }
@@ -201,6 +214,7 @@ impl Statement<'_> {
         edit.need_parts(self.ddl)?;
         edit.allow(self.ddl)?;
         ddl::execute(edit, self.desk.domiciles, self.desk.policies, self.ddl).await?;
+        edit.update_logged_tables();
         edit.check_distinct_names()?;
         edit.lock_or_defer().await?;
         self.desk.policies.provide(edit.snapshot(), Reader::Transaction(self.txn)).await

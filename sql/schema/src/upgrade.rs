@@ -2,9 +2,10 @@
 //!
 //! The transaction that raises the version also writes the name rows, under the lock that all schema changes take until then.
 //! So a crash leaves either the old version or all rows. The rows of mentions are written before that transaction.
-//! It also files the jobs that rebuild the deferrable indexes of earlier releases.
+//! It also files the jobs that rebuild the deferrable indexes of earlier releases, and makes published tables log their changes.
 
 use crate::change::DescriptorChange;
+use crate::change_logs;
 use crate::jobs::kinds::rebuild_keys;
 use crate::rows;
 use crate::unattended;
@@ -72,7 +73,11 @@ async fn next_step(db: &Db, txn: Transaction) -> SqlResult<Vec<DescriptorChange>
     let before = rows::read(&txn, &[reserved::CLUSTER_ID]).await?.pop().flatten();
     let version = before.as_ref().map_or(1, |before| before.version + 1);
     let after = Some(Descriptor { version, ..ClusterVersion::CURRENT.descriptor() });
-    Ok(vec![DescriptorChange { id: reserved::CLUSTER_ID, before, after }])
+    let mut changes = vec![DescriptorChange { id: reserved::CLUSTER_ID, before, after }];
+    if !stored.allows(Feature::ChangeLogs) {
+        change_logs::complete(&txn, &mut changes, |_| true).await?;
+    }
+    Ok(changes)
 }
 
 /// What each name meant in earlier releases: the newest object that has it, and an index only if nothing else does.

@@ -145,7 +145,7 @@ async fn perform(
             code: Bytes::new(),
             arguments: encoded(1),
             if_absent: Some(encoded(1)),
-            unused_columns: 0,
+            ..Default::default()
         };
         if let Updated::Committed(row) =
             txn.commit_update(update, Returns::Row, sleep(interrupted_after)).await?

@@ -186,7 +186,11 @@ impl World {
             txn_id: [[self.draw(0..3) as u8; 8], at.to_be_bytes()].concat().into(),
             timestamp: t(at),
             strength: LockStrength::Intent as i32,
-            history: vec![IntentValue { sequence: 1, value: Some(Bytes::from_static(b"intent")) }],
+            history: vec![IntentValue {
+                sequence: 1,
+                value: Some(Bytes::from_static(b"intent")),
+                ..Default::default()
+            }],
             ..Default::default()
         }
     }

@@ -49,8 +49,13 @@ impl Db {
             return Ok(Timestamp::ZERO);
         }
 
-        let put =
-            ConditionalPut { key, value: successor(found.value.as_ref())?, expected: found.value, sequence };
+        let put = ConditionalPut {
+            key,
+            value: successor(found.value.as_ref())?,
+            expected: found.value,
+            sequence,
+            ..Default::default()
+        };
         let laid = self.send_for(entry, sequence, Request::ConditionalPut(put)).await?;
         laid.txn.map(|txn| txn.write_ts).ok_or_else(|| KvError::bug("an intent was laid at no timestamp"))
     }
@@ -69,8 +74,13 @@ impl Db {
 
     /// The transaction that has a lock or an intent on a counter. The question takes no lock and writes nothing: no counter is empty.
     pub(super) async fn holder_of(&self, counter: Key) -> Result<Option<TxnId>, KvError> {
-        let probe =
-            ConditionalPut { key: counter, value: Bytes::new(), expected: Some(Bytes::new()), sequence: 0 };
+        let probe = ConditionalPut {
+            key: counter,
+            value: Bytes::new(),
+            expected: Some(Bytes::new()),
+            sequence: 0,
+            ..Default::default()
+        };
         let header = Header { wait_policy: WaitPolicy::Error as i32, ..system_header(PROBE_TIMEOUT_MS) };
         match self.sender().send(BatchRequest::new(header, [Request::ConditionalPut(probe)])).await {
             Err(KvError::LockConflict(conflict)) => Ok(TxnId::from_slice(&conflict.holder_id).ok()),

@@ -203,6 +203,7 @@ fn finish(state: &mut State, id: u64, answer: Bytes) -> TaskReply {
         sequence: state.sequences.last(),
         is_complete: matches!(phase, Phase::Active)
             && unsent.is_empty()
+            && state.logs.is_empty()
             && unchecked.is_empty()
             && state.required.is_empty(),
         aborted: match phase {

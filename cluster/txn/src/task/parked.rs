@@ -28,12 +28,7 @@ impl Coordinator {
             state.usable()?;
             let sequence = state.sequences.next();
             let key = key::parked(domicile, self.id, sequence);
-            state.buffer.push(BufferedWrite {
-                key: key.clone(),
-                kind: WriteKind::Put(bytes),
-                sequence,
-                tag: 0,
-            });
+            state.buffer.push(BufferedWrite::new(key.clone(), WriteKind::Put(bytes), sequence, 0));
             // The buffer must not drop this write for the deletion.
             state.buffer.mark_savepoint(sequence);
             (key, sequence)

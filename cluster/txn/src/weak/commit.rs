@@ -138,7 +138,7 @@ impl Coordinator {
             return true;
         }
 
-        let written = state.buffer.writes().iter().map(|write| &write.key);
+        let written = state.buffer.row_keys();
         state.stored.may_stay_in_memory
             && !(state.buffer.is_empty() || state.buffer.is_packed() || state.footprint.has_intents())
             && self.are_in_one_range(written.chain(reads.iter().map(|read| &read.key)))

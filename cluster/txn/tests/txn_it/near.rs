@@ -146,7 +146,7 @@ async fn a_lease_that_is_given_over_takes_along_what_is_closed() {
         let closed = cells.newest_closed(D);
         let transfer = AdminTransferLease { key: row(D, 1), target_store };
         db.send(vec![Request::AdminTransferLease(transfer)], 10_000).await.unwrap();
-        let put = Request::Put(Put { key: row(D, 1), value: bytes(1), sequence: 0 });
+        let put = Request::Put(Put { key: row(D, 1), value: bytes(1), sequence: 0, ..Default::default() });
         let at = db.send(vec![put], 10_000).await.unwrap().timestamp;
         assert!(at > closed, "store {target_store} wrote at {at}, and up to {closed} was closed");
     }

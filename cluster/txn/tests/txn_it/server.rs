@@ -295,7 +295,7 @@ impl Eval<'_> {
         });
         lock.strength = LockStrength::Intent as i32;
         lock.timestamp.forward(at);
-        lock.history.push(IntentValue { sequence, value: value.clone() });
+        lock.history.push(IntentValue { sequence, value: value.clone(), ..Default::default() });
         self.txn.as_mut().unwrap().write_ts.forward(lock.timestamp);
         Ok(value)
     }

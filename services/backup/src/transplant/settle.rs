@@ -227,6 +227,8 @@ pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
         match object {
             DescriptorKind::Table(table) => {
                 table.foreign_keys.retain(|key| !broken_keys.contains(&key.oid));
+                // The restore sets it again where it is needed (`schema::change_logs`).
+                table.logs_changes = false;
                 unlink(table, &ids, &referenced);
             }
             DescriptorKind::Sequence(own)
@@ -237,6 +239,7 @@ pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
             DescriptorKind::Database(database) => {
                 let is_there =
                     |schema_id: u32| schema_id < catalog::reserved::FIRST_USER_ID || ids.contains(&schema_id);
+                database.logs_all_changes = false; // slots are not restored
                 database.extensions.retain(|own| is_there(own.schema_id));
                 database.collations.retain(|own| is_there(own.schema_id));
                 database.search_objects.retain(|own| is_there(own.schema_id));

@@ -246,7 +246,10 @@ impl<'a> Editor<'a> {
         Ok(())
     }
 
-    fn replace(&mut self, id: u32, descriptor: Option<Descriptor>) {
+    pub(super) fn replace(&mut self, id: u32, descriptor: Option<Descriptor>) {
+        if descriptor.as_ref().is_some_and(|own| own.table().is_some()) {
+            self.txn.note_altered(id);
+        }
         if let Some(entry) = self.catalog.snapshot.entry(id).filter(|_| !self.schema.has_changed(id)) {
             self.schema.move_base(descriptor_of(entry));
         }

@@ -10,6 +10,7 @@
 mod ids;
 mod type_usage;
 mod edit;
+mod change_logs;
 mod evaluate;
 mod routine_copies;
 mod paused_reshard;

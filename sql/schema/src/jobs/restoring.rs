@@ -15,7 +15,7 @@ use crate::lease::Waiter;
 use crate::publish::Manner;
 use crate::rows::garbage::Garbage;
 use crate::rows::locks::{self, Lock};
-use crate::{domiciles, rows};
+use crate::{change_logs, domiciles, rows};
 use catalog::access::AccessConfig;
 use catalog::backup::Destination;
 use catalog::descriptor::StoredSetting;
@@ -233,6 +233,10 @@ impl Restoring {
                     }
                 }
 
+                let database_ids: BTreeSet<u32> =
+                    new.iter().filter_map(|own| Some(own.table()?.database_id)).collect();
+                change_logs::complete_restore(&step.txn, &mut changes, &Vec::from_iter(database_ids)).await?;
+
                 // The writers of a parent must know a new foreign key from its first moment.
                 self.commit_as(Manner::Switch, &step, &changes).await
             })
@@ -317,7 +321,9 @@ impl Restoring {
                     add_setting(role, setting);
                 }
             }
-            self.commit(&step, &step.changes()).await
+            let mut changes = step.changes();
+            change_logs::complete_restore(&step.txn, &mut changes, ids).await?;
+            self.commit(&step, &changes).await
         }))
     }
 

@@ -205,6 +205,8 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
         table.enums.retain(|used| used.definition.is_some());
         table.lends_row_type = false;
+        // A log that nobody reads does no harm.
+        table.logs_changes &= new.logs_changes;
         (table.inherited_column_ids, table.inherited_check_oids, table.inherited_not_null_ids) =
             Default::default();
         // `impact` sees to further children. The users of a table without any have not said whether they would read them.
@@ -231,6 +233,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.not_null_options.clear();
         (table.foreign_keys, table.referenced_by, table.disabled_foreign_keys) = Default::default();
         table.triggers.clear();
+        table.logs_changes = false;
         table.partition_of.iter_mut().for_each(|of| of.referenced_above.clear());
         // Only writers check the constraints of a domain.
         table.enums.retain(|used| !datum::TypeId(used.type_id).is_domain());
@@ -261,6 +264,7 @@ mod tests {
         assert_eq!(of(|t| t.checks.push(Default::default())), Conflict::Writers);
         assert_eq!(of(|t| t.triggers.push(Default::default())), Conflict::Writers);
         assert_eq!(of(|t| drop(t.indexes[0].retire())), Conflict::All);
+        assert_eq!(of(|t| t.logs_changes = true), Conflict::Writers);
         assert_eq!(of(|t| t.columns.push(Default::default())), Conflict::All);
         assert_eq!(of(|t| t.dropped = true), Conflict::All);
     }

@@ -14,7 +14,8 @@ use super::read::counter_value;
 use super::references::{living, needed_by};
 use crate::change::DescriptorChange;
 use catalog::names::{self, Name, NameKind};
-use catalog::{DescriptorKind, TableDescriptor, reserved};
+use catalog::publication::Publication;
+use catalog::{DatabaseDescriptor, DescriptorKind, TableDescriptor, reserved};
 use kv::{DomicileId, Key, Span, encoding, key, mvcc::LockStrength, reply::GetReply, request::WaitPolicy};
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
@@ -139,6 +140,7 @@ fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) 
         (Kind::Database(old), Some(Kind::Database(new))) => {
             (&old.regions, &old.primary_region, old.is_placement_restricted)
                 != (&new.regions, &new.primary_region, new.is_placement_restricted)
+                || widens_streams(old, new)
                 || old.super_regions != new.super_regions
                 || old.collations.iter().any(|collation| new.collation(collation.rules.oid).is_none())
                 || old.search_objects != new.search_objects
@@ -152,6 +154,18 @@ fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) 
         (Kind::Schema(_) | Kind::Sequence(_), Some(after)) => names::of(before) != names::of(after),
         _ => false,
     }
+}
+
+/// Whether a change of a database may make more tables log their changes.
+pub fn widens_streams(old: &DatabaseDescriptor, new: &DatabaseDescriptor) -> bool {
+    let had = |new: &Publication| {
+        old.publications.iter().any(|old| {
+            old.is_for_all_tables == new.is_for_all_tables
+                && new.tables.keys().all(|id| old.tables.contains_key(id))
+                && new.schemas.keys().all(|id| old.schemas.contains_key(id))
+        })
+    };
+    (new.logs_all_changes && !old.logs_all_changes) || !new.publications.iter().all(had)
 }
 
 /// The parents against which a change of their child is checked: that of a new foreign key, and all if the rows move.

@@ -4,6 +4,7 @@
 //! `Compiled` is made once for each plan (codecs, positions, pipelines) and run many times with other parameters.
 
 mod buckets;
+pub mod change_log;
 pub mod changed_rows;
 pub mod confined;
 pub mod entries;

@@ -1,5 +1,6 @@
 //! A table at one version, ready to read and write: the codecs of its indexes, and its constraints' errors.
 
+use super::change_log::OldColumns;
 use super::eval::{Env, eval};
 use super::rewrite::mirror::Mirror;
 use super::rewrite::resharding::OtherShape;
@@ -246,6 +247,8 @@ pub struct TableCodec {
     /// Position of the hidden row id, if that is the key of a primary index.
     pub row_id: Option<usize>,
     watch: Option<Watch>,
+    /// `None`: its writes go to no change log.
+    pub(super) logged: Option<OldColumns>,
     /// The other shapes of the table to which writes must go, too.
     pub(super) mirrors: Vec<Mirror>,
     /// The same for a reshard.
@@ -285,6 +288,7 @@ impl TableCodec {
             not_null,
             row_id,
             watch,
+            logged: OldColumns::of(d),
             mirrors: Mirror::chain(table)?,
             resharded: OtherShape::of(table)?.map(Box::new),
         })
@@ -442,6 +446,7 @@ impl TableCodec {
 pub(super) fn unused_columns(codec: &TableCodec, is_used: impl Fn(usize) -> bool) -> UnusedColumns {
     let used = codec.descriptor().columns.iter().enumerate().filter(|(position, column)| {
         is_used(*position)
+            || codec.logs_whole_old_rows()
             || codec.primary().carries(*position, Some(&[]))
             || column.enum_id().is_some()
             || TypeId(column.type_oid).catalog_type().is_some()

@@ -169,6 +169,9 @@ impl TableCodec {
                     None => Box::pin(self.search_now(txn, index, Key::copy_from_slice(key))).await?,
                 }
             }
+            if tag == 0 {
+                self.log(txn, None, Some((row, &entries)));
+            }
         }
 
         if let Some(other) = &self.resharded {
@@ -203,10 +206,13 @@ impl TableCodec {
     /// As the transaction's writes.
     pub async fn delete(&self, txn: &Transaction, row: &[Datum]) -> SqlResult<()> {
         let mut entries = RowEntries::default();
-        for index in &self.indexes {
+        for (tag, index) in self.indexes.iter().enumerate() {
             stored_keys(index, row, &mut entries)?;
             for key in entries.keys() {
                 self.take_out(txn, index, key, row).await?;
+            }
+            if tag == 0 {
+                self.log(txn, Some((row, &entries)), None);
             }
         }
 
@@ -298,7 +304,12 @@ impl TableCodec {
         let (mut before, mut after) = (RowEntries::default(), RowEntries::default());
         let (stamped, mut change) = (Parts::Stamped(row_stamp(txn)), txn::RowChange::Updated);
         for (tag, index) in self.indexes.iter().enumerate() {
-            if index.is_computed() && index.state == ElementState::Public && is_untouched(index, old, new) {
+            let is_logged = tag == 0 && self.logged.is_some();
+            if !is_logged
+                && index.is_computed()
+                && index.state == ElementState::Public
+                && is_untouched(index, old, new)
+            {
                 continue;
             }
             stored_keys(index, old, &mut before)?;
@@ -346,6 +357,9 @@ impl TableCodec {
             }
             for gone in old_keys {
                 self.take_out(txn, index, gone, old).await?;
+            }
+            if is_logged {
+                self.log(txn, Some((old, &before)), Some((new, &after)));
             }
         }
 

@@ -271,7 +271,10 @@ impl TravelPolicy for TravelPolicies {
         Box::pin(self.ask(journey))
     }
     fn keep_columns(&self, value: &[u8], columns: &[u32]) -> Option<Bytes> {
-        row::keep_columns(value, columns)
+        match kv::change_log::is_log(value) {
+            true => catalog::change_log::keep_columns(value, columns),
+            false => row::keep_columns(value, columns),
+        }
     }
     fn large_columns(&self, value: &[u8]) -> Vec<(u32, std::ops::Range<usize>)> {
         row::large_columns(value)

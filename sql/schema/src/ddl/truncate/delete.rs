@@ -70,7 +70,7 @@ fn is_being_filled(table: &TableRef) -> bool {
 
 /// Deletes row by row, as DELETE does. That leaves a tombstone also where a job has yet to put the row's entry.
 async fn delete_rows(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
-    let codec = TableCodec::new(table)?;
+    let codec = TableCodec::new(table)?.without_log();
     let all = vec![true; codec.columns_len()];
 
     let mut pages = Pages::of_rows(codec.primary().spans()).locking();

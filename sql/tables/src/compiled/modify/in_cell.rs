@@ -8,6 +8,7 @@ use crate::compiled::eval::{Env, eval};
 use crate::compiled::pipeline::SingleRow;
 use crate::compiled::table::{TableCodec, unused_columns};
 use crate::error::SqlResult;
+use catalog::change_log::{StepKind, lone_step};
 use catalog::descriptor::ElementState;
 use catalog::row::Layout;
 use datum::{Datum, TypeId};
@@ -108,7 +109,15 @@ impl CellUpdate {
         let values = self.arguments.iter().map(|argument| eval(argument, &row, env).ok().filter(is_small));
         let arguments = Bytes::from(wire::update::encode_arguments(values, env.ctx)?);
         let bytes = arguments.len() + if_absent.as_ref().map_or(0, Bytes::len);
+        let log = |kind| match self.codec.logged {
+            Some(_) => Bytes::from(lone_step(kind, &key)),
+            None => Bytes::new(),
+        };
+        let log_if_absent = if if_absent.is_some() { log(StepKind::Insert) } else { Bytes::new() };
+        let log = log(StepKind::Update);
         (bytes <= VALUE_BYTES_MAX).then(|| Update {
+            log,
+            log_if_absent,
             key,
             code: self.code.clone(),
             arguments,
@@ -151,7 +160,7 @@ fn is_plain_write(write: &Write) -> bool {
         && !write.has_extra
 }
 
-/// Whether the table is stored in one domicile, has no policy, and is not being changed.
+/// Whether the table is stored in one domicile, has no policy, logs no old rows, and is not being changed.
 fn is_plain_table(codec: &TableCodec) -> bool {
     let table = codec.descriptor();
     let is_settled = codec.mirrors.is_empty()
@@ -171,6 +180,7 @@ fn is_plain_table(codec: &TableCodec) -> bool {
 
     is_settled
         && !has_policy
+        && !codec.logs_whole_old_rows()
         && !has_defined_types
         && table.view.is_none()
         && table.partition_of.is_none()

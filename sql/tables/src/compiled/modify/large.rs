@@ -186,6 +186,7 @@ impl Write {
             || table.watched_residency.is_some()
             || !codec.mirrors.is_empty()
             || codec.resharded.is_some()
+            || codec.logs_whole_old_rows()
             || self.asks_queries()
             || returning.as_ref().is_some_and(|returning| returning.reads_conflicting_row);
         if passes_rows_on {

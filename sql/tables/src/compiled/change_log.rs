@@ -1,0 +1,120 @@
+//! Writes the changes of a table's rows to its change log (`catalog::change_log`).
+
+use super::rewrite::draft::is_same;
+use super::row_entries::RowEntries;
+use super::table::TableCodec;
+use catalog::TableDescriptor;
+use catalog::change_log::{StepKind, put_descriptor, put_step};
+use catalog::storage::ReplicaIdentity;
+use datum::Datum;
+use kv::{DomicileId, key};
+use planner::TableRef;
+use txn::Transaction;
+
+/// The columns that the log keeps of an old row, besides its key.
+pub(super) enum OldColumns {
+    All,
+    /// The positions of the replica identity.
+    Identity(Vec<usize>),
+}
+
+impl OldColumns {
+    /// `None`: the table logs nothing.
+    pub fn of(table: &TableDescriptor) -> Option<OldColumns> {
+        let position = |id: u32| table.columns.iter().position(|column| column.id == id);
+        table.logs_changes.then(|| match table.replica_identity() {
+            ReplicaIdentity::Full => OldColumns::All,
+            _ => OldColumns::Identity(table.identity_columns().filter_map(|key| position(key.id)).collect()),
+        })
+    }
+}
+
+impl TableCodec {
+    /// For writes that change no row of the table as its users see it.
+    pub fn without_log(mut self) -> TableCodec {
+        self.logged = None;
+        self
+    }
+
+    pub(super) fn logs_whole_old_rows(&self) -> bool {
+        matches!(self.logged, Some(OldColumns::All))
+    }
+
+    /// Logs a change after its first write. An old row comes with the keys of its primary index, and a new one with the entries.
+    pub(super) fn log(
+        &self,
+        txn: &Transaction,
+        old: Option<(&[Datum], &RowEntries)>,
+        new: Option<(&[Datum], &RowEntries)>,
+    ) {
+        let Some(old_columns) = &self.logged else { return };
+        let old = old.and_then(|(row, entries)| Some((row, entries.keys().next()?)));
+        let new = new.and_then(|(row, entries)| Some((row, entries.iter().next()?)));
+
+        let number = txn.number_change();
+        let log = |home: &[u8], kind: StepKind, key: &[u8], row: &[u8]| {
+            log_step(txn, &self.table, domicile_of(home), |out| put_step(out, kind, number, key, row));
+        };
+        match (old, new) {
+            (None, None) => {}
+            (None, Some((_, (key, value)))) => log(key, StepKind::Insert, key, value),
+            (Some((row, key)), None) => log(key, StepKind::Delete, key, &self.old_value(old_columns, row)),
+            (Some((old, old_key)), Some((new, (key, value)))) => {
+                let has_moved = domicile_of(old_key) != domicile_of(key);
+                let old_columns = match old_columns {
+                    // A job moves rows that no statement could update in a published table, and consumers must find them.
+                    OldColumns::Identity(positions) if has_moved && positions.is_empty() => &OldColumns::All,
+                    other => other,
+                };
+                let keeps_identity = matches!(old_columns, OldColumns::Identity(positions)
+                    if old_key == key && positions.iter().all(|at| is_same(&old[*at], &new[*at])));
+
+                if !keeps_identity {
+                    log(old_key, StepKind::Before, old_key, &self.old_value(old_columns, old));
+                }
+                if has_moved {
+                    log(key, StepKind::Before, &[], &[]);
+                }
+                log(key, StepKind::Update, key, value);
+            }
+        }
+    }
+
+    fn old_value(&self, columns: &OldColumns, row: &[Datum]) -> kv::Bytes {
+        let OldColumns::Identity(positions) = columns else { return self.primary().encode_value(row) };
+        let mut identity = vec![Datum::Null; row.len()];
+        positions.iter().for_each(|at| identity[*at] = row[*at].clone());
+        self.primary().encode_value(&identity)
+    }
+}
+
+/// Logs that one statement has emptied these tables. `kind` is a truncation.
+pub fn log_truncation(txn: &Transaction, tables: &[TableRef], kind: StepKind) {
+    let logging = || tables.iter().filter(|table| table.descriptor.logs_changes);
+    if logging().next().is_none() {
+        return;
+    }
+
+    txn.log_without_writes(|number| {
+        for table in logging() {
+            let primary = &table.descriptor.primary;
+            for domicile in primary.domiciles() {
+                let prefix = key::index_prefix(domicile, table.id, primary.id);
+                log_step(txn, table, domicile, |out| put_step(out, kind, number, &prefix, &[]));
+            }
+        }
+    });
+}
+
+fn log_step(txn: &Transaction, table: &TableRef, domicile: DomicileId, put: impl FnOnce(&mut Vec<u8>)) {
+    txn.log_change(domicile, table.id, |out, needs_descriptor| {
+        if needs_descriptor {
+            put_descriptor(out, &table.descriptor);
+        }
+        put(out);
+    });
+}
+
+fn domicile_of(entry: &[u8]) -> DomicileId {
+    key::domicile_of(entry).expect("the row codec has made the key")
+}
