@@ -89,7 +89,8 @@ def repeated(work: Path) -> None:
         markers.write()
         trial.start()
         trial.complete()
-        expected = set(PLACES) - {"notification", "aborted transaction", "abandoned transaction"}
+        never_live = {"notification", "aborted transaction", "abandoned transaction", "change log", "long change log"}
+        expected = set(PLACES) - never_live
         expect("the first purge keeps the live markers", sorted(markers.found()), sorted(expected))
 
         markers.delete()

@@ -18,6 +18,7 @@ ABORTED_ROWS, ABORTED_ROW_BYTES = 300, 32
 PLACES = (
     *("key", "index", "value", "dropped column", "statistic", "boundary", "notification", "aborted transaction"),
     *("large value", "dropped table", "columnar replica", "abandoned transaction"),
+    *("change log", "long change log"),
 )
 
 
@@ -78,7 +79,9 @@ class Markers:
                 create table events (name text primary key, filler text);
                 create table drafts (name text primary key, filler text);
                 create table sales (id int primary key, buyer text);
-                create table former (name text)""")
+                create table former (name text);
+                create table outbox (name text primary key, filler text);
+                create publication outgoing for table outbox""")
             insert = "insert into people values (%s, %s, %s, %s, %s)"
             client.execute(insert, [of["key"], None, None, None, None])
             client.execute(insert, ["deleted", of["index"], None, None, of["large value"] + secrets.token_hex(20_000)])
@@ -98,6 +101,16 @@ class Markers:
             client.execute("alter table events unsplit all")
             with client.transaction(force_rollback=True):
                 write_intents(client, of["aborted transaction"])
+
+            # Only logs hold these markers. A row that stays carries the first, and a flush gives the second a key of its own.
+            with client.transaction():
+                client.execute("insert into outbox values ('carrier', %s)", [of["change log"]])
+                client.execute("update outbox set filler = null where name = 'carrier'")
+            with client.transaction():
+                client.execute("insert into outbox values ('flushed', %s)", [of["long change log"]])
+                client.execute("update outbox set filler = null where name = 'flushed'")
+                write_intents(client, "plain")
+                client.execute("delete from drafts")
 
         self.await_derived()
 

@@ -40,6 +40,7 @@ mod truncate;
 mod in_cell;
 mod replica_lag;
 mod changes_read;
+mod change_logs;
 mod service_jobs;
 mod lost_home;
 mod exported;
