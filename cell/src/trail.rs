@@ -31,6 +31,10 @@ use tokio::time::Instant;
 const BYTES_MAX: usize = 64 << 20;
 /// How long a sealed lot is kept, and a trail that nobody asks for.
 const KEPT_FOR: Duration = Duration::from_secs(120);
+/// Streams stay behind younger writers anyway.
+const WRITER_AGE_MIN_NS: u64 = 50_000_000;
+/// It is as long as the longest pause of a stream.
+const WRITER_KEPT_FOR: Duration = Duration::from_secs(2);
 /// A lot of this size is sealed.
 const LOT_BYTES: usize = 256 << 10;
 /// Of a larger block only the span is noted.
@@ -70,6 +74,8 @@ pub struct Noted {
 pub struct Trail {
     all: Arc<Trails>,
     state: Mutex<State>,
+    /// The greatest recent age of a writer in nanoseconds, and when it was noted.
+    oldest_writer: Mutex<Option<(u64, Instant)>>,
 }
 
 struct State {
@@ -89,7 +95,7 @@ struct Kept {
 impl Trail {
     /// `newest`: see `AppliedState::newest`.
     pub fn new(all: Arc<Trails>, newest: Option<Timestamp>) -> Trail {
-        Trail { all, state: Mutex::new(State { newest, kept: None }) }
+        Trail { all, state: Mutex::new(State { newest, kept: None }), oldest_writer: Mutex::new(None) }
     }
 
     /// Somebody follows the changes: the trail begins, or is kept for longer.
@@ -101,6 +107,19 @@ impl Trail {
             state.kept =
                 Some(Kept { asked, floor, sealed: VecDeque::new(), open: Lot::new(self.all.clone()) });
         }
+    }
+
+    /// Notes a write of a transaction whose reads have this age.
+    pub fn note_writer(&self, age_ns: u64) {
+        if (WRITER_AGE_MIN_NS..=kv::changes::WRITER_AGE_MAX_NS).contains(&age_ns) && age_ns >= self.writer_age_ns() {
+            *self.oldest_writer.lock() = Some((age_ns, Instant::now()));
+        }
+    }
+
+    /// See `ChangesReply::writer_age_ns`.
+    pub fn writer_age_ns(&self) -> u64 {
+        let oldest = *self.oldest_writer.lock();
+        oldest.filter(|(_, noted)| noted.elapsed() < WRITER_KEPT_FOR).map_or(0, |(age_ns, _)| age_ns)
     }
 
     /// Takes in the writes of a run of entries, before any of them shows. `newest` is that of the range after the run.

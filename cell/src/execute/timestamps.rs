@@ -62,6 +62,7 @@ impl Executor {
         if !passage.is_write {
             return Ok(None);
         }
+        self.note_writer(passage);
         let mut at = self.above_presences(passage);
         if !self.faults.write_below_timestamp_cache() {
             let timestamps = self.concurrency.timestamps();
@@ -104,6 +105,19 @@ impl Executor {
             return Err(passage.write_ts);
         }
         Ok(Some(tracked))
+    }
+
+    /// Tells change streams of a transaction that could fail if their reads moved it: one that has reads to prove.
+    fn note_writer(&self, passage: &Passage) {
+        let batch = &passage.batch;
+        let has_reads = !passage.can_forward || batch.iter().any(|request| matches!(request, Request::Refresh(_)));
+        if let (Some(txn), Some(trail)) = (&batch.header.txn, self.replica.trail())
+            && has_reads
+            && !batch.header.is_background
+            && Self::writes_rows(batch)
+        {
+            trail.note_writer(self.clock.recent().wall_ns.saturating_sub(txn.read_ts.wall_ns));
+        }
     }
 
     /// `at`, moved above the reads of the keys in the batch's blocks.

@@ -155,6 +155,7 @@ fn page_below(
         undecided,
         is_quiet: !has_versions && !intents.has_any,
         range_id: window.range_id,
+        writer_age_ns: window.trail.map_or(0, Trail::writer_age_ns),
     })
 }
 

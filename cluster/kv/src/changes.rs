@@ -17,6 +17,9 @@
 
 use crate::{Bytes, Key, Span, Timestamp};
 
+/// Older writers do not count for `ChangesReply::writer_age_ns`.
+pub const WRITER_AGE_MAX_NS: u64 = 1_000_000_000;
+
 /// Asks for the versions of a span above `from`, up to the header's timestamp. It goes alone, without a transaction, and one range
 /// answers. The header's limits count versions. Since release 0.9.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -112,6 +115,10 @@ pub struct ChangesReply {
     /// The range that has answered.
     #[prost(uint64, tag = "600")]
     pub range_id: u64,
+    /// The greatest age at which a transaction with reads has lately written the range, up to `WRITER_AGE_MAX_NS`. A read that follows
+    /// the present more closely would move such writers. Only for `is_followed`. Since release 0.11.
+    #[prost(uint64, tag = "601")]
+    pub writer_age_ns: u64,
 }
 
 impl ChangesReply {

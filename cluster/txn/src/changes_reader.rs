@@ -122,6 +122,7 @@ pub struct ChangesReader {
     waited: Duration,
     has_waited: bool,
     announced: Option<Instant>,
+    writer_age_ns: u64,
 }
 
 impl ChangesReader {
@@ -170,7 +171,13 @@ impl ChangesReader {
             waited: Duration::ZERO,
             has_waited: false,
             announced: None,
+            writer_age_ns: 0,
         }
+    }
+
+    /// The greatest `ChangesReply::writer_age_ns` so far.
+    pub fn writer_age_ns(&self) -> u64 {
+        self.writer_age_ns
     }
 
     /// All versions of lesser keys have been yielded; `None`: all have.
@@ -187,6 +194,7 @@ impl ChangesReader {
         Box::pin(async move {
             while let Some(ask) = self.unread.last().cloned() {
                 let mut page = self.send(&ask).await?;
+                self.writer_age_ns = self.writer_age_ns.max(page.writer_age_ns);
                 let Some(rest) = self.rest(&ask, &mut page) else {
                     self.wait(&ask, &page).await;
                     continue;

@@ -1,6 +1,6 @@
 //! The output of a change stream, which the output plug-ins encode.
 
-use super::tick::Tick;
+use super::tick::Commit;
 use crate::pgoutput::Lsn;
 use catalog::storage::ReplicaIdentity;
 use datum::{Datum, EnumTypes, SqlType};
@@ -9,7 +9,10 @@ use tables::snapshot::CatalogSnapshot;
 
 pub enum Event {
     /// Starts a transaction, which has at least one change.
-    Begin(Tick),
+    Begin {
+        lsn: Lsn,
+        commit: Commit,
+    },
     Row {
         lsn: Lsn,
         relation: Arc<Relation>,
@@ -18,10 +21,12 @@ pub enum Event {
     Truncate {
         lsn: Lsn,
         relations: Vec<Arc<Relation>>,
+        cascades: bool,
+        restarts_identity: bool,
     },
-    Commit(Tick),
-    /// All transactions up to this tick have been yielded. It never comes within a transaction.
-    Resolved(Tick),
+    Commit(Commit),
+    /// All transactions that commit below this position have been yielded. It never comes within a transaction.
+    Resolved(Lsn),
 }
 
 /// A change of one row. Rows are laid out as [`Relation::columns`], and an `old` row is NULL outside the replica identity.
@@ -34,6 +39,8 @@ pub enum Change {
     Update {
         old: Option<Vec<Datum>>,
         new: Vec<Datum>,
+        /// The columns that `new` lacks. They keep a large value that the same transaction has both written and overwritten.
+        unchanged: Vec<usize>,
     },
     /// `old` is absent only if the table has no replica identity, and the stream has no publications.
     Delete {

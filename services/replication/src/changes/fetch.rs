@@ -1,7 +1,8 @@
-//! Reads the descriptors and the rows of a window from their leaseholders.
+//! Reads the descriptors, change logs and rows of a window from their leaseholders.
 //!
 //! A follower would do without waking the range, but it knows a time to be final only up to 11 s later.
 
+use super::framing::Batch;
 use super::plan::{Plan, Read, ReadKind};
 use super::published::CatalogCommit;
 use super::residency::Borders;
@@ -10,8 +11,10 @@ use catalog::{Descriptor, reserved};
 use futures::FutureExt;
 use futures::stream::{self, BoxStream, StreamExt};
 use kv::changes::Version;
-use kv::{DomicileId, Span, Timestamp, key};
+use kv::{DomicileId, Span, Timestamp, key, large};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tables::snapshot::CatalogSnapshot;
 use tables::{SqlError, SqlResult, SqlState};
@@ -37,13 +40,15 @@ pub fn is_history_lost(error: &SqlError) -> bool {
 pub struct Fetcher {
     pub db: Db,
     pub database_id: u32,
+    /// The greatest `ChangesReply::writer_age_ns` of the tables that were read.
+    pub writer_age_ns: Arc<AtomicU64>,
 }
 
 impl Fetcher {
     /// Returns the descriptors of the database as of a time.
     pub async fn catalog(&self, at: Timestamp) -> SqlResult<CatalogCommit> {
         let mut reader =
-            self.reader(vec![reserved::descriptor_span()], Timestamp::ZERO, at, StreamOptions::default());
+            self.catalog_reader(Timestamp::ZERO, at);
         let mut descriptors = Vec::new();
         while let Some(page) = next_page(&mut reader).await? {
             for version in page {
@@ -60,7 +65,7 @@ impl Fetcher {
         mut last: Tick,
     ) -> SqlResult<(BTreeMap<Timestamp, CatalogCommit>, Tick)> {
         let mut reader =
-            self.reader(vec![reserved::descriptor_span()], after.end(), last.end(), StreamOptions::default());
+            self.catalog_reader(after.end(), last.end());
         let mut commits = BTreeMap::<Timestamp, CatalogCommit>::new();
         while let Some(page) = next_page(&mut reader).await? {
             for version in page {
@@ -84,25 +89,30 @@ impl Fetcher {
         Ok(is_own.then_some((id, version.value.is_some().then_some(descriptor))))
     }
 
-    /// Runs the reads of a plan, which `borders` has allowed. The pages come in no particular order.
-    pub fn rows(&self, plan: &Plan, borders: &Borders) -> BoxStream<'static, SqlResult<Page>> {
+    fn catalog_reader(&self, from: Timestamp, to: Timestamp) -> ChangesReader {
+        let options = reader_options(from, StreamOptions::default());
+        ChangesReader::new(self.db.clone(), vec![reserved::descriptor_span()], from, to, options)
+    }
+
+    /// Runs the reads with these indexes, which `borders` has allowed. The pages come in no particular order.
+    pub fn rows(&self, plan: &Plan, indexes: &[usize], borders: &Borders) -> BoxStream<'static, SqlResult<Page>> {
         let mut groups = BTreeMap::<_, Vec<usize>>::new();
-        for (index, read) in plan.reads.iter().enumerate() {
-            for domicile in &read.shape.domiciles {
-                groups.entry((*domicile, read.kind, read.from, read.to)).or_default().push(index);
+        for index in indexes {
+            let read = &plan.reads[*index];
+            for domicile in &read.domiciles {
+                groups.entry((*domicile, read.kind, read.from, read.to)).or_default().push(*index);
             }
         }
 
         let mut readers = Vec::new();
         for ((domicile, ..), indexes) in groups {
-            let is_open = borders.is_open(domicile);
-            if is_open && indexes.len() > SEPARATE_TABLES_MAX {
+            if borders.is_open(domicile) && indexes.len() > SEPARATE_TABLES_MAX {
                 readers.push(self.row_reader(plan, &indexes, domicile, StreamOptions::default()));
                 continue;
             }
             for index in indexes {
-                let columns = (!is_open).then(|| plan.reads[index].shape.value_columns());
-                readers.push(self.row_reader(plan, &[index], domicile, StreamOptions { columns }));
+                let options = stream_options(&plan.reads[index], domicile, borders);
+                readers.push(self.row_reader(plan, &[index], domicile, options));
             }
         }
         stream::iter(readers).map(RowReader::into_pages).flatten_unordered(READERS_MAX).boxed()
@@ -118,35 +128,61 @@ impl Fetcher {
     ) -> RowReader {
         let Read { kind, from, to, .. } = plan.reads[indexes[0]];
         let (from, to, copied_for) = match kind {
-            ReadKind::Versions { .. } => (from, to, None),
+            ReadKind::Logs | ReadKind::Versions { .. } => (from, to, None),
             ReadKind::RowsBefore => (Timestamp::ZERO, from, Some(to)),
             ReadKind::NewRows | ReadKind::RowsAfter => (Timestamp::ZERO, to, Some(to)),
         };
-        let spans = indexes.iter().map(|index| plan.reads[*index].shape.span(domicile)).collect();
+        let span = |read: &Read| match kind {
+            ReadKind::Logs => key::table_span(domicile, read.shape.table_id()),
+            _ => read.shape.span(domicile),
+        };
+        let spans = indexes.iter().map(|index| span(&plan.reads[*index])).collect();
         let by_table = indexes.iter().map(|index| (plan.reads[*index].shape.table_id(), *index)).collect();
-        RowReader { reader: self.reader(spans, from, to, options), by_table, copied_for }
+
+        let options = ReaderOptions { logs_only: kind == ReadKind::Logs, ..reader_options(from, options) };
+        let reader = ChangesReader::new(self.db.clone(), spans, from, to, options);
+        RowReader { reader, by_table, copied_for, writer_age_ns: self.writer_age_ns.clone() }
     }
 
-    /// From timestamp zero, it reads the rows as of `to`.
-    fn reader(
-        &self,
-        spans: Vec<Span>,
-        from: Timestamp,
-        to: Timestamp,
-        stream: StreamOptions,
-    ) -> ChangesReader {
-        let options = ReaderOptions {
-            newest_only: from.is_zero(),
-            pages: ChangesOptions {
-                bytes_max: PAGE_BYTES,
-                ask_after: PUSH_AFTER,
-                push_after: PUSH_AFTER,
-                ..Default::default()
-            },
-            stream: Some(stream),
+    /// Fetches the large values to which logged rows refer. A reference stays if its value was never committed.
+    pub async fn fill(&self, plan: &Plan, borders: &Borders, batch: &mut Batch) -> SqlResult<()> {
+        let mut requests = Vec::new();
+        for (index, (_, record)) in batch.iter().enumerate() {
+            let Some(row) = &record.new else { continue };
+            if large::has_references(&row.key, &row.value) {
+                let domicile = key::domicile_of(&row.key).map_err(SqlError::internal)?;
+                let options = stream_options(&plan.reads[record.read as usize], domicile, borders);
+                let (db, row) = (self.db.clone(), row.clone());
+                requests.push(async move { (index, db.fill_logged_row(&row.key, &row.value, &options).await) }.boxed());
+            }
+        }
+
+        let mut replies = stream::iter(requests).buffer_unordered(READERS_MAX).boxed();
+        while let Some((index, filled)) = replies.next().await {
+            if let Some((row, value)) = batch[index].1.new.as_mut().zip(filled.map_err(read_error)?) {
+                row.value = value;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn stream_options(read: &Read, domicile: DomicileId, borders: &Borders) -> StreamOptions {
+    StreamOptions { columns: (!borders.is_open(domicile)).then(|| read.value_columns(domicile)) }
+}
+
+/// From timestamp zero, a reader returns the rows as they are.
+fn reader_options(from: Timestamp, stream: StreamOptions) -> ReaderOptions {
+    ReaderOptions {
+        newest_only: from.is_zero(),
+        pages: ChangesOptions {
+            bytes_max: PAGE_BYTES,
+            ask_after: PUSH_AFTER,
+            push_after: PUSH_AFTER,
             ..Default::default()
-        };
-        ChangesReader::new(self.db.clone(), spans, from, to, options)
+        },
+        stream: Some(stream),
+        ..Default::default()
     }
 }
 
@@ -156,6 +192,7 @@ struct RowReader {
     by_table: BTreeMap<u32, usize>,
     /// The commit to which the rows of a copy are attributed.
     copied_for: Option<Timestamp>,
+    writer_age_ns: Arc<AtomicU64>,
 }
 
 impl RowReader {
@@ -165,7 +202,9 @@ impl RowReader {
     }
 
     async fn advance(mut self) -> SqlResult<Option<(Page, RowReader)>> {
-        let Some(versions) = next_page(&mut self.reader).await? else { return Ok(None) };
+        let versions = next_page(&mut self.reader).await?;
+        self.writer_age_ns.fetch_max(self.reader.writer_age_ns(), Ordering::Relaxed);
+        let Some(versions) = versions else { return Ok(None) };
         let mut page = Page::with_capacity(versions.len());
         for version in versions {
             let (_, table_id, _, _) = key::split_prefix(&version.key).map_err(SqlError::internal)?;
@@ -179,12 +218,16 @@ impl RowReader {
 }
 
 async fn next_page(reader: &mut ChangesReader) -> SqlResult<Option<Vec<Version>>> {
-    reader.next_page().await.map_err(|error| match error {
+    reader.next_page().await.map_err(read_error)
+}
+
+fn read_error(error: TxnError) -> SqlError {
+    match error {
         TxnError::BelowCollection { .. } => SqlError::new(
             SqlState::SNAPSHOT_TOO_OLD,
             "garbage collection has removed changes that the slot needs",
         )
         .with_hint("Create a new slot, and copy the tables again."),
         other => other.into(),
-    })
+    }
 }

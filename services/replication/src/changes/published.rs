@@ -3,7 +3,7 @@
 use super::shape::{Definition, Shape};
 use catalog::publication::{Publication, PublishedColumn, PublishedTable, published_tables};
 use catalog::storage::ReplicaIdentity;
-use catalog::{DatabaseDescriptor, Descriptor, TableDescriptor};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::snapshot::CatalogSnapshot;
@@ -71,6 +71,33 @@ impl Published {
             shapes.insert(table_id, shape);
         }
         Ok(Published { database_id: self.database_id, selection: self.selection.clone(), catalog, shapes })
+    }
+
+    /// Returns the shape in which a statement saw a table, in the commit that leads from this version to `next`. `table` is absent if
+    /// the transaction had not changed it yet. The publications after the commit apply, unless they omit that shape or do not fit it.
+    pub fn shape_within_commit(
+        &self,
+        next: &Published,
+        id: u32,
+        table: Option<TableDescriptor>,
+    ) -> SqlResult<Option<Arc<Shape>>> {
+        let shape_in = |version: &Published, changed_id: u32, kind: DescriptorKind| -> SqlResult<_> {
+            Ok(version.after(vec![(changed_id, Some(Descriptor::new(changed_id, kind)))])?.shapes.remove(&id))
+        };
+        let Some(table) = table else {
+            let database = DescriptorKind::Database((**next.database_in(&next.catalog)?).clone());
+            let shape = shape_in(self, self.database_id, database).unwrap_or_default();
+            return Ok(shape.or_else(|| self.shapes.get(&id).cloned()));
+        };
+
+        if let Some(shape) = next.shapes.get(&id).filter(|shape| *shape.descriptor() == table) {
+            return Ok(Some(shape.clone()));
+        }
+        let kind = DescriptorKind::Table(table);
+        match shape_in(next, id, kind.clone()) {
+            Ok(None) | Err(_) if self.shapes.contains_key(&id) => shape_in(self, id, kind),
+            found => found,
+        }
     }
 
     /// # Errors

@@ -77,15 +77,17 @@ impl Borders {
     /// 42501: the plan reads rows that may not be stored here. 38000: a policy has no answer.
     pub async fn check(&self, plan: &Plan) -> SqlResult<()> {
         for read in &plan.reads {
-            for domicile in &read.shape.domiciles {
-                self.check_domicile(read, *domicile).await?;
+            for domicile in &read.domiciles {
+                for shape in Vec::from_iter(read.shapes_in(*domicile)) {
+                    self.check_domicile(read, shape, *domicile).await?;
+                }
             }
         }
         Ok(())
     }
 
-    async fn check_domicile(&self, read: &Read, domicile: DomicileId) -> SqlResult<()> {
-        let then = &read.shape.definition;
+    async fn check_domicile(&self, read: &Read, shape: &Shape, domicile: DomicileId) -> SqlResult<()> {
+        let then = &shape.definition;
         let database =
             if self.database.region_of(domicile).is_some() { &self.database } else { &then.database };
         let present_table = self.catalog.table(then.table.id);
@@ -93,12 +95,12 @@ impl Borders {
         let Some(rule) = rule_against(database, table, domicile, &self.region) else { return Ok(()) };
 
         let home = database.region_of(domicile).unwrap_or(&database.primary_region);
-        if !self.may_export(&read.shape, database, domicile) {
+        if !self.may_export(shape, database, domicile) {
             return Err(refusal(&Leak::of_table(table, &self.region, rule), home));
         }
 
         if Border::of(table).separates(Some(database), home, &self.region) {
-            self.ask_policy(read, table, home).await?;
+            self.ask_policy(read, shape, table, home).await?;
         }
         Ok(())
     }
@@ -122,14 +124,15 @@ impl Borders {
     }
 
     /// Even an exporting publication gets only the columns that a query from this region would get.
-    async fn ask_policy(&self, read: &Read, table: &TableDescriptor, home: &str) -> SqlResult<()> {
+    async fn ask_policy(&self, read: &Read, shape: &Shape, table: &TableDescriptor, home: &str) -> SqlResult<()> {
         let module_id = policy::uses(table)
             .find(|(_, used)| used.purpose == Purpose::Region)
             .map(|(_, used)| used.module);
         let Some(module_id) = module_id else { return Ok(()) };
         let mut module = self.catalog.policy_module(module_id).cloned();
         if module.is_none() {
-            let at = if read.kind == ReadKind::RowsBefore { read.from } else { read.to };
+            let is_earlier = read.kind == ReadKind::RowsBefore || !std::ptr::eq(shape, &*read.shape);
+            let at = if is_earlier { read.from } else { read.to };
             module = self
                 .store
                 .at(at, &[Lack::Outline(self.database_id)])
@@ -141,8 +144,8 @@ impl Borders {
             module.ok_or_else(|| SqlError::internal(format!("policy module {module_id} is gone")))?;
 
         // A policy knows columns by name, and they may have been renamed or dropped since.
-        let names = [table, read.shape.descriptor()].map(|version| {
-            policy::named_columns(version, |at| read.shape.reads_column(version.columns[at].id))
+        let names = [table, shape.descriptor()].map(|version| {
+            policy::named_columns(version, |at| shape.reads_column(version.columns[at].id))
         });
         let mut columns: Vec<&str> = names.iter().flatten().map(String::as_str).collect();
         columns.sort_unstable();

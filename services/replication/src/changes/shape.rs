@@ -8,15 +8,14 @@ use catalog::storage::ReplicaIdentity;
 use catalog::trigger::Operation;
 use catalog::{DatabaseDescriptor, IndexDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext, text_format};
+use kv::large::RowView;
 use kv::reply::Row;
-use kv::request::ColumnIds;
 use kv::{DomicileId, Span, key};
 use planner::{Scalar, TableRef};
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 use tables::compiled::rewrite::draft::is_same;
 use tables::compiled::stored::bound_insert;
-use tables::compiled::table::IndexEntry;
 use tables::publications::RowFilter;
 use tables::snapshot::CatalogSnapshot;
 use tables::{SqlError, SqlResult};
@@ -57,14 +56,8 @@ pub struct Shape {
     wanted: Vec<bool>,
     /// The filter of each rule.
     filters: Vec<Option<RowFilter>>,
-    /// The secondary unique indexes that a subscriber could have too.
-    unique_indexes: Vec<IndexEntry>,
-}
-
-/// A value of a unique index that an update changes.
-pub struct UniqueChange {
-    pub released: Option<Vec<u8>>,
-    pub taken: Option<Vec<u8>>,
+    /// The positions of the columns that a unique index or an exclusion constraint of a subscriber could read too.
+    constrained: Vec<usize>,
 }
 
 impl Shape {
@@ -112,8 +105,10 @@ impl Shape {
             wanted.fill(true);
         }
 
-        let unique = descriptor.indexes.iter().filter(|index| is_unique_over(descriptor, index, &wanted));
-        let unique_indexes = unique.map(|index| IndexEntry::new(table, index)).collect::<SqlResult<_>>()?;
+        let is_constrained = |at: &usize| {
+            wanted[*at] && descriptor.indexes.iter().any(|index| constrains(index, descriptor.columns[*at].id))
+        };
+        let constrained = (0..wanted.len()).filter(is_constrained).collect();
         let mut domiciles = descriptor.primary.domiciles();
         domiciles
             .retain(|domicile| published.rules.iter().any(|rule| rule.takes_domicile(database, *domicile)));
@@ -128,7 +123,7 @@ impl Shape {
             positions,
             wanted,
             filters,
-            unique_indexes,
+            constrained,
         })
     }
 
@@ -171,11 +166,11 @@ impl Shape {
     }
 
     /// Returns the columns that it needs of a stored value.
-    pub fn value_columns(&self) -> ColumnIds {
-        ColumnIds { ids: self.codec.value_ids(&self.wanted) }
+    pub fn value_column_ids(&self) -> Vec<u32> {
+        self.codec.value_ids(&self.wanted)
     }
 
-    /// Whether a column comes along in the key or in `value_columns`.
+    /// Whether a column comes along in the key or in `value_column_ids`.
     pub fn reads_column(&self, id: u32) -> bool {
         self.descriptor()
             .columns
@@ -188,14 +183,13 @@ impl Shape {
         Arc::clone(if matches!(change, Change::Insert { .. }) { &self.relation } else { &self.identified })
     }
 
-    /// Returns the published columns of a row, unless no rule publishes it for this operation.
-    pub fn published_row(&self, stored: &Row, operation: Operation) -> SqlResult<Option<Vec<Datum>>> {
-        let (row, domicile) =
-            (self.decode(stored)?, key::domicile_of(&stored.key).map_err(SqlError::internal)?);
+    /// Returns the published columns of a decoded row, unless no rule publishes it for this operation.
+    fn published_row(&self, key: &[u8], row: &[Datum], operation: Operation) -> SqlResult<Option<Vec<Datum>>> {
+        let domicile = key::domicile_of(key).map_err(SqlError::internal)?;
         for (rule, filter) in self.rules().iter().zip(&self.filters) {
             if rule.takes(operation)
                 && rule.takes_domicile(&self.definition.database, domicile)
-                && filter.as_ref().map_or(Ok(true), |filter| filter.accepts(&row))?
+                && filter.as_ref().map_or(Ok(true), |filter| filter.accepts(row))?
             {
                 return Ok(Some(self.positions.iter().map(|at| row[*at].clone()).collect()));
             }
@@ -224,17 +218,45 @@ impl Shape {
         Ok(verdict.is_ok_and(|value| value.as_bool() == Some(true)))
     }
 
-    /// Describes the step between two published rows; `None` if consumers would see no difference.
-    pub fn change(&self, old: Option<Vec<Datum>>, new: Option<Vec<Datum>>) -> Option<Change> {
-        let Some(old) = old else { return new.map(|new| Change::Insert { new }) };
-        let Some(new) = new else { return Some(Change::Delete { old: self.identity_of(old) }) };
-        if old.iter().zip(&new).all(|(old, new)| is_same(old, new)) {
-            return None;
+    /// Describes the step between two rows. An update becomes an insertion or a deletion if the rules publish only one of them.
+    pub fn change(&self, old: Option<&Row>, new: Option<&Row>, operation: Operation) -> SqlResult<Option<Change>> {
+        let is_full = self.identified.identity == ReplicaIdentity::Full;
+        let (mut before, mut after, mut unchanged) = (None, None, Vec::new());
+        let old_row = old.map(|old| self.decode(old)).transpose()?;
+        if let Some((old, row)) = old.zip(old_row.as_ref()) {
+            before = self.published_row(&old.key, row, operation)?;
+        }
+        if let Some(new) = new {
+            let (mut row, mut lacking) = self.decode_in_part(new)?;
+            if let Some(old_row) = old_row.filter(|_| is_full) {
+                lacking.drain(..).for_each(|at| row[at] = old_row[at].clone());
+            }
+            (after, unchanged) = (self.published_row(&new.key, &row, operation)?, self.published_columns(&lacking));
         }
 
+        let Some(old) = before else { return Ok(after.map(|new| Change::Insert { new })) };
+        let Some(new) = after else { return Ok(Some(Change::Delete { old: self.identity_of(old) })) };
         let mut columns = self.identified.columns.iter().enumerate();
-        let has_new_identity = columns.any(|(at, column)| column.is_key && !is_same(&old[at], &new[at]));
-        Some(Change::Update { old: if has_new_identity { self.identity_of(old) } else { None }, new })
+        let sends_old = is_full || columns.any(|(at, column)| column.is_key && !is_same(&old[at], &new[at]));
+        Ok(Some(Change::Update { old: if sends_old { self.identity_of(old) } else { None }, new, unchanged }))
+    }
+
+    /// Describes an update that keeps the replica identity. Filters read nothing else, so they judge both rows alike.
+    pub fn update_in_place(&self, new: &Row) -> SqlResult<Option<Change>> {
+        let (row, lacking) = self.decode_in_part(new)?;
+        let published = self.published_row(&new.key, &row, Operation::Update)?;
+        Ok(published.map(|new| Change::Update { old: None, new, unchanged: self.published_columns(&lacking) }))
+    }
+
+    /// Translates positions in a decoded row to those in a published one.
+    fn published_columns(&self, positions: &[usize]) -> Vec<usize> {
+        positions.iter().filter_map(|at| self.positions.iter().position(|own| own == at)).collect()
+    }
+
+    pub fn is_same_for_consumers(&self, old: &Row, new: &Row) -> SqlResult<bool> {
+        let published = |row: &Row| self.published_row(&row.key, &self.decode(row)?, Operation::Update);
+        let both = published(old)?.zip(published(new)?);
+        Ok(both.is_some_and(|(old, new)| old.iter().zip(&new).all(|(old, new)| is_same(old, new))))
     }
 
     fn identity_of(&self, row: Vec<Datum>) -> Option<Vec<Datum>> {
@@ -247,22 +269,13 @@ impl Shape {
             .then(|| values.collect())
     }
 
-    /// Lists the unique values that an update changes. A value is the same in all regions.
-    pub fn unique_changes(&self, old: &Row, new: &Row) -> SqlResult<Vec<UniqueChange>> {
-        if self.unique_indexes.is_empty() {
-            return Ok(Vec::new());
+    /// Whether an update could collide with another row at a subscriber.
+    pub fn changes_constrained_column(&self, old: &Row, new: &Row) -> SqlResult<bool> {
+        if self.constrained.is_empty() {
+            return Ok(false);
         }
-
-        // An index can be newer than the old row, and then its expression may fail for that row.
-        let value = |index: &IndexEntry, row: &[Datum]| {
-            Some(index.key(row).ok()??[size_of::<DomicileId>()..].to_vec())
-        };
         let (old, new) = (self.decode(old)?, self.decode(new)?);
-        let changes = self
-            .unique_indexes
-            .iter()
-            .map(|index| UniqueChange { released: value(index, &old), taken: value(index, &new) });
-        Ok(changes.filter(|change| change.released != change.taken).collect())
+        Ok(self.constrained.iter().any(|at| !is_same(&old[*at], &new[*at])))
     }
 
     /// Hashes the text of a row's published columns, which can be compared across a change of their types.
@@ -288,14 +301,28 @@ impl Shape {
         self.codec.decode(&stored.key, &stored.value, &self.wanted, &mut row)?;
         Ok(row)
     }
+
+    /// Decodes a logged row, and returns the positions of the columns whose references could not be filled in.
+    fn decode_in_part(&self, stored: &Row) -> SqlResult<(Vec<Datum>, Vec<usize>)> {
+        let view = RowView::of(&stored.key, &stored.value);
+        if view.references.is_empty() {
+            return Ok((self.decode(stored)?, Vec::new()));
+        }
+
+        let (mut wanted, mut lacking) = (self.wanted.clone(), Vec::new());
+        for (at, column) in self.descriptor().columns.iter().enumerate() {
+            if view.references.iter().any(|(_, reference)| reference.column == column.id) {
+                wanted[at] = false;
+                lacking.push(at);
+            }
+        }
+        let mut row = vec![Datum::Null; wanted.len()];
+        self.codec.decode(&stored.key, view.columns, &wanted, &mut row)?;
+        Ok((row, lacking))
+    }
 }
 
-fn is_unique_over(table: &TableDescriptor, index: &IndexDescriptor, wanted: &[bool]) -> bool {
-    let is_input = |id: u32| {
-        index.columns.iter().any(|key| key.column_id == id)
-            || index.input_column_ids().any(|input| input == id)
-    };
-    index.unique
-        && index.is_public()
-        && table.columns.iter().zip(wanted).all(|(column, is_wanted)| *is_wanted || !is_input(column.id))
+fn constrains(index: &IndexDescriptor, column_id: u32) -> bool {
+    let mut inputs = index.columns.iter().map(|key| key.column_id).chain(index.input_column_ids());
+    (index.unique || index.is_exclusion) && inputs.any(|id| id == column_id)
 }

@@ -6,19 +6,25 @@
 use super::event::Event;
 use super::fetch::{Fetcher, Page};
 use super::framing::Framer;
-use super::order::Orderer;
-use super::plan::Plan;
+use super::logs::Logs;
+use super::net_effect::NetEffect;
+use super::pace::{Pace, QUIET_WINDOW_MAX, Reading};
+use super::plan::{Plan, ReadKind};
+use super::record::Window;
 use super::published::{Published, Selection};
 use super::residency::Borders;
 use super::sorter::UNSPILLED_BYTES_MAX;
 use super::tick::Tick;
+use crate::pgoutput::Lsn;
 use futures::TryStreamExt;
+use kv::Timestamp;
 use kv::changes::Version;
 use runtime::background::run_blocking;
 use schema::CatalogStore;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tables::{SqlError, SqlResult, SqlState};
 use tokio::sync::mpsc;
@@ -26,12 +32,6 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 use txn::Db;
 
-/// How far a stream stays behind the present. Its reads push the writes of transactions that are older than this.
-const DELAY_NS: u64 = 1_000_000_000;
-/// The shortest window after one with changes, and after one without.
-const BUSY_WINDOW: Duration = Duration::from_millis(250);
-const QUIET_WINDOW: Duration = Duration::from_millis(500);
-const QUIET_WINDOW_MAX: Duration = Duration::from_secs(2);
 /// A stream that catches up may have to scan its ranges for each window, so it takes long ones.
 const WINDOW_MAX: Duration = Duration::from_secs(3_600);
 /// A larger window is shortened, unless its changes belong to one tick.
@@ -53,10 +53,10 @@ pub struct Source {
 pub struct Request {
     pub database_id: u32,
     pub selection: Selection,
-    /// The last tick that is not wanted.
-    pub after: Tick,
-    /// The last tick that is wanted, which is read without a delay. Without it, the stream follows the present.
-    pub until: Option<Tick>,
+    /// The transactions that commit at or above this position are wanted.
+    pub from: Lsn,
+    /// Only those below this position are wanted, which are read without a delay. Without it, the stream follows the present.
+    pub until: Option<Lsn>,
 }
 
 pub struct ChangeStream {
@@ -69,14 +69,15 @@ pub struct ChangeStream {
 impl ChangeStream {
     pub fn open(source: Source, request: Request) -> ChangeStream {
         let (sender, batches) = mpsc::channel(1);
-        let fetcher = Fetcher { db: source.db.clone(), database_id: request.database_id };
+        let fetcher = Fetcher { db: source.db.clone(), database_id: request.database_id, writer_age_ns: Arc::default() };
         let producer = Producer {
             source,
+            after: Tick::before(request.from),
             request,
             fetcher,
             published: None,
             borders: None,
-            window_min: BUSY_WINDOW,
+            pace: Pace::default(),
             window_max: WINDOW_MAX,
         };
         let task = Some(tokio::spawn(producer.run(sender)));
@@ -115,28 +116,36 @@ impl Drop for ChangeStream {
 
 struct Producer {
     source: Source,
-    /// Its `after` advances with each window.
     request: Request,
+    /// The end of the last window.
+    after: Tick,
     fetcher: Fetcher,
-    /// The catalog as of `request.after`.
+    /// The catalog as of `after`.
     published: Option<Arc<Published>>,
     borders: Option<Arc<Borders>>,
-    window_min: Duration,
+    pace: Pace,
     window_max: Duration,
 }
 
 impl Producer {
     async fn run(mut self, sender: mpsc::Sender<Vec<Event>>) -> SqlResult<()> {
-        while self.request.until.is_none_or(|until| self.request.after < until) {
+        while self.request.until.is_none_or(|until| self.after < Tick::reached_by(until)) {
             let mut framer = self.next_window().await?;
             while !framer.is_finished() {
-                // A slow consumer can take long over a window.
-                if !self.borders.as_ref().is_some_and(|borders| borders.are_current()) {
-                    self.check_borders(&framer.plan).await?;
-                }
                 let batch;
                 (batch, framer) = run_blocking(move || (framer.next_batch(), framer)).await;
-                if sender.send(batch?).await.is_err() {
+                let mut batch = batch?;
+
+                // A slow consumer can take long over a window.
+                let borders = match self.borders.clone().filter(|borders| borders.are_current()) {
+                    Some(borders) => borders,
+                    None => self.check_borders(&framer.plan).await?,
+                };
+                self.fetcher.fill(&framer.plan, &borders, &mut batch).await?;
+
+                let events;
+                (events, framer) = run_blocking(move || (framer.frame(batch), framer)).await;
+                if sender.send(events?).await.is_err() {
                     return Ok(());
                 }
             }
@@ -168,16 +177,15 @@ impl Producer {
 
     /// Waits until the next window is due, and returns its last tick.
     async fn wait_for_window(&self) -> Tick {
-        let Request { after, until, .. } = self.request;
-        let (longest, clock) = (after.later_by(self.window_max), self.source.db.clock());
-        if let Some(until) = until {
-            return until.min(longest);
+        let (longest, clock) = (self.after.later_by(self.window_max), self.source.db.clock());
+        if let Some(until) = self.request.until {
+            return Tick::reached_by(until).min(longest);
         }
 
-        let shortest = after.later_by(self.window_min);
-        sleep(Duration::from_nanos((shortest.end().wall_ns + DELAY_NS).saturating_sub(clock.now().wall_ns)))
+        let (shortest, delay_ns) = (self.pace.shortest_end(self.after), self.pace.delay.as_nanos() as u64);
+        sleep(Duration::from_nanos((shortest.end().wall_ns + delay_ns).saturating_sub(clock.now().wall_ns)))
             .await;
-        Tick::of(clock.now().to_timestamp().saturating_sub_ns(DELAY_NS)).prev().max(shortest).min(longest)
+        Tick::of(clock.now().to_timestamp().saturating_sub_ns(delay_ns)).prev().max(shortest).min(longest)
     }
 
     /// Reads and sorts a window, and advances past it. `None`: it must be planned again, because it is too large or a border has appeared.
@@ -191,41 +199,42 @@ impl Producer {
         let directory = self.source.spill_directory.clone();
         let mut size =
             WindowSize::new(if directory.is_some() { WINDOW_BYTES_MAX } else { UNSPILLED_BYTES_MAX / 4 });
-        let mut orderer = Orderer::new(plan.clone(), directory);
-        let (mut pages, started) = (self.fetcher.rows(&plan, &borders), Instant::now());
-        while let Some(page) = pages.try_next().await? {
-            size.add(&page);
-            if let Some(end) = size.shorter_end() {
-                self.window_max = Duration::from_nanos(end.end().wall_ns - self.request.after.end().wall_ns);
-                return Ok(None);
-            }
-            if !borders.are_current() {
-                let earlier = std::mem::replace(&mut borders, self.check_borders(&plan).await?);
-                if borders.closes_any(&earlier) {
+        let (mut sorting, started) = (Sorting::new(&plan, directory), Instant::now());
+        let (mut created, mut reads): (Vec<usize>, Vec<usize>) =
+            (0..plan.reads.len()).partition(|index| plan.reads[*index].kind == ReadKind::NewRows);
+        while !reads.is_empty() || !created.is_empty() {
+            let mut pages = self.fetcher.rows(&plan, &reads, &borders);
+            while let Some(page) = pages.try_next().await? {
+                size.add(&page);
+                if let Some(end) = size.shorter_end() {
+                    self.window_max = Duration::from_nanos(end.end().wall_ns - self.after.end().wall_ns);
                     return Ok(None);
                 }
+                if !borders.are_current() {
+                    let earlier = std::mem::replace(&mut borders, self.check_borders(&plan).await?);
+                    if borders.closes_any(&earlier) {
+                        return Ok(None);
+                    }
+                }
+                sorting = run_blocking(move || sorting.add(page).map(|()| sorting)).await?;
             }
-            let add = move || {
-                page.into_iter().try_for_each(|(read, version)| orderer.add(read, version)).map(|()| orderer)
-            };
-            orderer = run_blocking(add).await?;
+            reads = created.drain(..).filter(|index| !sorting.has_log_for(*index)).collect();
         }
-        let records = run_blocking(move || orderer.finish()).await?;
 
-        // An empty window is expensive too if it covers many ranges, or the intents of a large transaction.
-        self.window_min = if size.bytes > 0 {
-            BUSY_WINDOW
-        } else {
-            (started.elapsed() * 2).clamp(QUIET_WINDOW, QUIET_WINDOW_MAX)
-        };
+        let wanted = self.request.from..self.request.until.unwrap_or(Lsn::MAX);
+        let published = plan.last.clone();
+        let framer = run_blocking(move || Framer::new(plan, sorting.finish()?, wanted, last)).await?;
+
+        let writer_age = Duration::from_nanos(self.fetcher.writer_age_ns.swap(0, Ordering::Relaxed));
+        self.pace.learn(Reading { has_changes: size.bytes > 0, took: started.elapsed(), writer_age });
         self.window_max = WINDOW_MAX.min(self.window_max * 2).max(QUIET_WINDOW_MAX);
-        (self.request.after, self.published) = (last, Some(plan.last.clone()));
-        Ok(Some(Framer::new(plan, records, last)))
+        (self.after, self.published) = (last, Some(published));
+        Ok(Some(framer))
     }
 
     /// Returns the plan of a window and its end, which may be earlier than `last`.
     async fn plan(&mut self, last: Tick) -> SqlResult<(Arc<Plan>, Tick)> {
-        let Request { database_id, after, .. } = self.request;
+        let (database_id, after) = (self.request.database_id, self.after);
         let first = match self.published.clone() {
             Some(known) => known,
             None => {
@@ -248,6 +257,52 @@ impl Producer {
         };
         borders.check(plan).await?;
         Ok(self.borders.insert(borders).clone())
+    }
+}
+
+/// Passes the pages of a window to the stage that orders them. Its calls block on the disk.
+pub(super) struct Sorting {
+    plan: Arc<Plan>,
+    logs: Logs,
+    net_effect: NetEffect,
+    window: Window,
+    /// The tables and commits of the logs that were written beside a schema change.
+    logged: BTreeSet<(u32, Timestamp)>,
+}
+
+impl Sorting {
+    pub fn new(plan: &Arc<Plan>, spill_directory: Option<PathBuf>) -> Sorting {
+        Sorting {
+            plan: plan.clone(),
+            logs: Logs::new(plan.clone(), spill_directory.clone()),
+            net_effect: NetEffect::new(plan.clone(), spill_directory.clone()),
+            window: Window::new(spill_directory),
+            logged: BTreeSet::new(),
+        }
+    }
+
+    pub fn add(&mut self, page: Page) -> SqlResult<()> {
+        for (index, version) in page {
+            let read = &self.plan.reads[index];
+            self.logged.extend(read.is_schema_change.then_some((read.shape.table_id(), read.to)));
+            match read.kind {
+                ReadKind::Logs => self.logs.add(index, version, &mut self.window)?,
+                _ => self.net_effect.add(index, version, &mut self.window)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a log has replaced the read of a new table's rows.
+    fn has_log_for(&self, index: usize) -> bool {
+        let read = &self.plan.reads[index];
+        self.logged.contains(&(read.shape.table_id(), read.to))
+    }
+
+    pub fn finish(mut self) -> SqlResult<Window> {
+        self.logs.finish(&mut self.window)?;
+        self.net_effect.finish(&mut self.window)?;
+        Ok(self.window)
     }
 }
 

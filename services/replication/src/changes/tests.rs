@@ -2,10 +2,12 @@
 
 use super::event::{Change, Event};
 use super::framing::Framer;
-use super::order::Orderer;
 use super::plan::{Plan, ReadKind};
 use super::published::{Published, Selection};
+use super::stream::Sorting;
 use super::tick::Tick;
+use crate::pgoutput::Lsn;
+use catalog::change_log::{StepKind, put_descriptor, put_step};
 use catalog::publication::Publication;
 use catalog::rewrite::Rewrite;
 use catalog::row::IndexCodec;
@@ -16,7 +18,7 @@ use catalog::{
 };
 use datum::{Datum, TypeId};
 use kv::changes::Version;
-use kv::{Bytes, DomicileId, Key, Timestamp};
+use kv::{Bytes, DomicileId, Key, Timestamp, TxnId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -70,6 +72,7 @@ fn stored(id: u32, kind: DescriptorKind) -> (u32, Option<Descriptor>) {
 struct Store {
     tables: BTreeMap<u64, TableDescriptor>,
     rows: BTreeMap<Key, BTreeMap<Timestamp, Option<Bytes>>>,
+    logs: Vec<Version>,
 }
 
 impl Store {
@@ -89,6 +92,22 @@ impl Store {
             let versions = self.rows.entry(codec.encode_key(&row).unwrap()).or_default();
             versions.insert(Tick(tick).end(), code.is_some().then(|| codec.encode_value(&row)));
         }
+    }
+
+    /// Commits a log of the transaction `txn` at the end of a tick. `steps` are (kind, number, id, code).
+    fn log(&mut self, (tick, txn, clock): (u64, u8, u64), seen: Option<&TableDescriptor>, steps: &[(StepKind, u32, i32, i32)]) {
+        let table = seen.cloned().unwrap_or_else(|| table(1));
+        let (codec, mut bytes) = (IndexCodec::new(TABLE, &table, &table.primary).unwrap(), Vec::new());
+        seen.into_iter().for_each(|table| put_descriptor(&mut bytes, table));
+        for (kind, number, id, code) in steps {
+            let row = [Datum::Int4(*id), Datum::Int4(*code)];
+            put_step(&mut bytes, *kind, *number, &codec.encode_key(&row).unwrap(), &codec.encode_value(&row));
+        }
+
+        let id = TxnId([txn; 16]);
+        let value = Some(kv::change_log::encode(id, Timestamp::new(clock, 0), &bytes));
+        let key = kv::change_log::log_key(HOME, TABLE, id, 0);
+        self.logs.push(Version { key, at: Tick(tick).end(), value, previous: None });
     }
 
     fn plan(&self, after: u64, last: u64) -> Plan {
@@ -117,18 +136,22 @@ impl Store {
         Plan::new(Arc::new(first), commits.collect(), Tick(after).end(), Tick(last).end()).unwrap()
     }
 
-    fn window(&self, after: u64, last: u64) -> Vec<Event> {
-        let plan = Arc::new(self.plan(after, last));
-        let mut orderer = Orderer::new(plan.clone(), None);
+    fn window(&self, from: Lsn, last: u64) -> Vec<Event> {
+        let plan = Arc::new(self.plan(Tick::before(from).0, last));
+        let mut page = Vec::new();
         for (index, read) in plan.reads.iter().enumerate() {
+            let is_read = |log: &&Version| read.kind == ReadKind::Logs && read.from < log.at && log.at <= read.to;
+            page.extend(self.logs.iter().filter(is_read).map(|log| (index, log.clone())));
+
             let span = read.shape.span(HOME);
             for (key, versions) in self.rows.range(span.start..span.end).rev() {
                 let as_of =
                     |at: Timestamp| versions.range(..=at).next_back().and_then(|(_, value)| value.clone());
                 let mut add = |at, value, previous| {
-                    orderer.add(index, Version { key: key.clone(), at, value, previous }).unwrap()
+                    page.push((index, Version { key: key.clone(), at, value, previous }))
                 };
                 match read.kind {
+                    ReadKind::Logs => {}
                     ReadKind::RowsBefore => add(read.to, as_of(read.from), None),
                     ReadKind::RowsAfter | ReadKind::NewRows => add(read.to, as_of(read.to), None),
                     ReadKind::Versions { .. } => {
@@ -139,17 +162,27 @@ impl Store {
                 }
             }
         }
-        Framer::new(plan, orderer.finish().unwrap(), Tick(last)).next_batch().unwrap()
+
+        let mut sorting = Sorting::new(&plan, None);
+        sorting.add(page).unwrap();
+        let mut framer = Framer::new(plan, sorting.finish().unwrap(), from..Lsn::MAX, Tick(last)).unwrap();
+        let batch = framer.next_batch().unwrap();
+        framer.frame(batch).unwrap()
     }
 
-    /// Prints the whole stream, after checking that the bounds of windows affect neither its events nor their positions.
+    /// Prints the whole stream, after checking that neither the bounds of windows nor a restart affect its events and their positions.
     fn stream(&self) -> String {
-        let whole = Vec::from_iter(self.window(0, LAST_TICK).iter().filter_map(show));
+        let shown = |from: Lsn, last: u64| Vec::from_iter(self.window(from, last).iter().filter_map(show));
+        let whole = shown(Tick(0).end_lsn(), LAST_TICK);
         for end in 1..LAST_TICK {
-            let halves = [self.window(0, end), self.window(end, LAST_TICK)];
-            assert_eq!(Vec::from_iter(halves.iter().flatten().filter_map(show)), whole);
+            assert_eq!([shown(Tick(0).end_lsn(), end), shown(Tick(end).end_lsn(), LAST_TICK)].concat(), whole);
         }
-        assert!(whole.is_sorted_by(|a, b| a.0 < b.0));
+        for (index, (end, _)) in whole.iter().enumerate().filter(|(_, (_, text))| text == "]") {
+            assert_eq!(shown(Lsn(*end), LAST_TICK), whole[index + 1..]);
+        }
+
+        let (commits, others): (Vec<_>, Vec<_>) = whole.iter().partition(|(_, text)| text == "]");
+        assert!([commits, others].iter().all(|events| events.is_sorted_by(|a, b| a.0 < b.0)));
         Vec::from_iter(whole.into_iter().map(|(_, text)| text)).join(" ")
     }
 }
@@ -159,10 +192,13 @@ fn show(event: &Event) -> Option<(u64, String)> {
         Vec::from_iter(row.iter().filter_map(Datum::as_i64).map(|value| value.to_string())).join(":")
     };
     Some(match event {
-        Event::Begin(tick) => (tick.begin_lsn().0, "[".into()),
-        Event::Commit(tick) => (tick.commit_lsn().0, "]".into()),
+        Event::Begin { lsn, .. } => (lsn.0, "[".into()),
+        Event::Commit(commit) => (commit.end_lsn().0, "]".into()),
         Event::Truncate { lsn, .. } => (lsn.0, "truncate".into()),
         Event::Row { lsn, change: Change::Insert { new }, .. } => (lsn.0, format!("+{}", text(new))),
+        Event::Row { lsn, change: Change::Update { old: Some(old), new, .. }, .. } => {
+            (lsn.0, format!("{}={}", text(old), text(new)))
+        }
         Event::Row { lsn, change: Change::Update { new, .. }, .. } => (lsn.0, format!("={}", text(new))),
         Event::Row { lsn, change: Change::Delete { old }, .. } => {
             (lsn.0, format!("-{}", text(old.as_ref().unwrap())))
@@ -171,8 +207,49 @@ fn show(event: &Event) -> Option<(u64, String)> {
     })
 }
 
+fn logging(table: TableDescriptor) -> TableDescriptor {
+    TableDescriptor { logs_changes: true, ..table }
+}
+
 #[test]
-fn commits_come_in_time_order_as_deletions_updates_and_insertions() {
+fn the_logs_of_a_transaction_merge_in_the_order_of_its_statements() {
+    use StepKind::{Before, Delete, Insert, Update};
+    let mut store = Store::new(logging(table(1)));
+    store.log((2, 1, 5), None, &[(Delete, 2, 9, 0), (Before, 3, 1, 0), (Update, 3, 4, 10)]);
+    store.log((2, 1, 4), None, &[(Insert, 0, 9, 90), (Update, 1, 2, 20)]);
+    assert_eq!(store.stream(), "[ +9:90 =2:20 -9 1=4:10 ]");
+}
+
+#[test]
+fn transactions_of_one_timestamp_come_separately_by_their_last_clock() {
+    let mut store = Store::new(logging(table(1)));
+    store.log((2, 1, 3), None, &[(StepKind::Insert, 0, 7, 70)]);
+    store.log((2, 1, 8), None, &[(StepKind::Insert, 1, 6, 60)]);
+    store.log((2, 2, 5), None, &[(StepKind::Insert, 0, 8, 80)]);
+    assert_eq!(store.stream(), "[ +8:80 ] [ +7:70 +6:60 ]");
+}
+
+#[test]
+fn a_logged_truncation_stands_between_the_writes_to_both_indexes() {
+    let truncate = StepKind::Truncate { cascades: false, restarts_identity: false };
+    let (mut store, after) = (Store::new(logging(table(1))), TableDescriptor { truncations: 1, ..logging(table(2)) });
+    store.log((4, 1, 1), None, &[(StepKind::Insert, 0, 7, 70), (truncate, 1, 0, 0)]);
+    store.log((4, 1, 2), Some(&after), &[(StepKind::Insert, 2, 8, 80)]);
+    store.tables.insert(4, after);
+    assert_eq!(store.stream(), "[ +7:70 truncate +8:80 ]");
+}
+
+#[test]
+fn logs_take_over_from_versions_after_the_commit_that_starts_them() {
+    let mut store = Store::new(table(1));
+    store.tables.insert(4, logging(table(1)));
+    (3..=5).for_each(|tick| store.write(tick, 1, &[(1, Some(tick as i32))]));
+    store.log((5, 1, 1), None, &[(StepKind::Update, 0, 1, 5)]);
+    assert_eq!(store.stream(), "[ =1:3 ] [ =1:4 ] [ =1:5 ]");
+}
+
+#[test]
+fn commits_without_logs_come_as_deletions_updates_and_insertions() {
     let mut store = Store::new(table(1));
     store.write(2, 1, &[(0, Some(20)), (2, Some(30)), (3, None)]);
     store.write(5, 1, &[(0, None)]);
@@ -187,11 +264,11 @@ fn a_commit_without_a_net_effect_is_no_transaction() {
 }
 
 #[test]
-fn only_an_update_that_takes_a_released_value_is_split() {
+fn updates_of_unique_columns_without_logs_are_split_if_they_could_collide() {
     let mut store = Store::new(table(1));
-    store.write(2, 1, &[(1, Some(20)), (2, Some(10)), (3, Some(31))]);
-    store.write(3, 1, &[(1, Some(31)), (3, Some(30))]);
-    assert_eq!(store.stream(), "[ -1 -2 =3:31 +1:20 +2:10 ] [ -1 =3:30 +1:31 ]");
+    store.write(2, 1, &[(1, Some(20)), (2, Some(10)), (3, Some(30))]);
+    store.write(3, 1, &[(1, Some(31))]);
+    assert_eq!(store.stream(), "[ -1 -2 +1:20 +2:10 ] [ =1:31 ]");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::options::Options;
 use super::table::Tables;
 use super::{pgoutput_format, text_format};
-use crate::changes::{ChangeStream, Event, Request, Selection, Source, Tick};
+use crate::changes::{ChangeStream, Event, Request, Selection, Source};
 use crate::pgoutput::{Lsn, Message};
 use bytes::{Bytes, BytesMut};
 use datum::EvalContext;
@@ -77,9 +77,9 @@ impl Decoder {
     }
 
     /// Begins with the first transaction that commits at or above `from`. Without `until` the stream has no end.
-    pub fn start(self, source: Source, from: Lsn, until: Option<Tick>) -> Messages {
+    pub fn start(self, source: Source, from: Lsn, until: Option<Lsn>) -> Messages {
         let selection = self.selection.clone();
-        let request = Request { database_id: self.database_id, selection, after: Tick::before(from), until };
+        let request = Request { database_id: self.database_id, selection, from, until };
         let changes = ChangeStream::open(source, request);
         Messages { decoder: self, changes, xid: 0, pending: VecDeque::new(), buffer: BytesMut::new() }
     }
@@ -111,14 +111,14 @@ impl Messages {
 
     fn encode(&mut self, event: &Event) -> SqlResult<()> {
         let lsn = match event {
-            Event::Begin(tick) => {
-                self.xid = tick.xid();
-                tick.begin_lsn()
+            Event::Begin { lsn, commit } => {
+                self.xid = commit.xid();
+                *lsn
             }
             Event::Row { lsn, .. } | Event::Truncate { lsn, .. } => *lsn,
-            Event::Commit(tick) => tick.end_lsn(),
-            Event::Resolved(tick) => {
-                self.pending.push_back(Item::Progress(tick.end_lsn()));
+            Event::Commit(commit) => commit.end_lsn(),
+            Event::Resolved(position) => {
+                self.pending.push_back(Item::Progress(*position));
                 self.buffer = BytesMut::new();
                 return Ok(());
             }

@@ -7,4 +7,4 @@ mod text_format;
 mod messages;
 
 pub use messages::{Decoder, Item, Messages, Output};
-pub use options::{PGOUTPUT, boolean, check_distinct, check_name};
+pub use options::{PGOUTPUT, TEST_DECODING, boolean, check_distinct, check_name};

@@ -5,7 +5,7 @@ use tables::error::{SqlError, SqlResult, SqlState};
 use tables::names::split_idents;
 
 pub const PGOUTPUT: &str = "pgoutput";
-const TEST_DECODING: &str = "test_decoding";
+pub const TEST_DECODING: &str = "test_decoding";
 /// Versions 2 to 4 only add messages for streamed and prepared transactions, which are never sent.
 const PROTOCOL_VERSION_MAX: u32 = 4;
 

@@ -18,23 +18,21 @@ const FIRST_NAMED_TYPE: u32 = 10_000;
 pub(super) fn messages(tables: &mut Tables, values: ValueFormat, event: &Event) -> SqlResult<Vec<Message>> {
     let mut messages = Vec::with_capacity(1);
     let last = match event {
-        Event::Begin(tick) => {
-            Message::Begin { commit: tick.commit_lsn(), commit_micros: tick.commit_micros(), xid: tick.xid() }
+        Event::Begin { commit, .. } => {
+            Message::Begin { commit: commit.lsn(), commit_micros: commit.micros(), xid: commit.xid() }
         }
-        Event::Commit(tick) => Message::Commit {
-            commit: tick.commit_lsn(),
-            end: tick.end_lsn(),
-            commit_micros: tick.commit_micros(),
-        },
+        Event::Commit(commit) => {
+            Message::Commit { commit: commit.lsn(), end: commit.end_lsn(), commit_micros: commit.micros() }
+        }
         Event::Row { relation, change, .. } => {
             let table = tables.of(relation);
             describe(table, &mut messages)?;
             of_change(table, values, change)?
         }
-        Event::Truncate { relations, .. } => {
+        Event::Truncate { relations, cascades, restarts_identity, .. } => {
             relations.iter().try_for_each(|relation| describe(tables.of(relation), &mut messages))?;
             let relations = relations.iter().map(|relation| relation.id).collect();
-            Message::Truncate { relations, cascade: false, restart_identity: false }
+            Message::Truncate { relations, cascade: *cascades, restart_identity: *restarts_identity }
         }
         Event::Resolved(_) => return Ok(messages),
     };
@@ -94,11 +92,11 @@ fn of_change(table: &Table, values: ValueFormat, change: &Change) -> SqlResult<M
 
     Ok(match change {
         Change::Insert { new } => Message::Insert { relation, new: tuple(table, values, new)? },
-        Change::Update { old, new } => Message::Update {
-            relation,
-            old: old.as_deref().map(old_row).transpose()?,
-            new: tuple(table, values, new)?,
-        },
+        Change::Update { old, new, unchanged } => {
+            let mut new = tuple(table, values, new)?;
+            unchanged.iter().for_each(|at| new[*at] = Value::Unchanged);
+            Message::Update { relation, old: old.as_deref().map(old_row).transpose()?, new }
+        }
         Change::Delete { old: Some(old) } => Message::Delete { relation, old: old_row(old)? },
         Change::Delete { old: None } => return Err(SqlError::internal("a published deletion lacks its row")),
     })

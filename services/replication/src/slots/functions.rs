@@ -89,7 +89,7 @@ async fn advance(slots: &Slots, caller: &Caller, name: &str, to: Lsn) -> SqlResu
     if to > confirmed {
         let database = slots.database_of(caller).await?;
         // Closing the present closes every earlier position, whose history may be gone.
-        position::close(&slots.source, &database, Tick::before(to).max(Tick::of(slots.now()))).await?;
+        position::close(&slots.source, &database, Tick::reached_by(to).max(Tick::of(slots.now()))).await?;
     }
     slot.release_at(to).await?;
     Ok(to)
@@ -101,8 +101,8 @@ async fn changes(
     call: &ChangesCall,
     context: SlotCallContext,
 ) -> SqlResult<Datum> {
-    let latest = position::latest(&slots.source.db);
-    let until = call.until.map_or(latest, |until| Tick::before(Lsn(until)).min(latest));
+    let latest = position::latest(&slots.source.db).end_lsn();
+    let until = call.until.map_or(latest, |until| Lsn(until).min(latest));
 
     let slot = slots.acquire(caller, &call.name).await?;
     let decoder = Decoder::new(context.session.clone(), context.eval, &slot.plugin(), &call.options)?;

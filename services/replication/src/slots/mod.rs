@@ -11,6 +11,7 @@
 //! store      writes a slot together with its protected timestamp
 //! active     a claimed slot
 //! temporary  ends a slot with its session
+//! logging    change logs for the slots that read all tables
 //! service    creates, drops and claims slots, and maintains all of them
 //! functions  the SQL functions
 //! ```
@@ -22,6 +23,7 @@ mod progress;
 mod store;
 mod active;
 mod temporary;
+mod logging;
 mod service;
 mod functions;
 

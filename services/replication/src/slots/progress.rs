@@ -220,7 +220,7 @@ mod tests {
         let (mut slot, mut progress) = streaming(Lsn::ZERO);
         progress.sent_through(at(19));
         progress.sent_commit(at(20));
-        progress.feedback([at(20), Tick(20).commit_lsn(), at(20)], time(30));
+        progress.feedback([at(20), Lsn(at(20).0 - 1), at(20)], time(30));
         progress.sent_through(at(30));
         progress.store(&mut slot, time(30));
         assert_eq!((Tick::before(restart(&slot, "p")), slot.needed_from), (Tick(19), time(19)));

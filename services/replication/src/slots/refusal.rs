@@ -42,6 +42,12 @@ pub fn claim_lost(name: &str) -> SqlError {
         .with_hint("Connect again.")
 }
 
+pub fn logging_ended(name: &str) -> SqlError {
+    about(name, SqlState::OBJECT_IN_USE, "could not be created")
+        .with_detail("The database has just stopped logging the changes of unpublished tables, which no slot needed.")
+        .with_hint("Create the slot again.")
+}
+
 pub fn other_database(name: &str) -> SqlError {
     about(name, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "was not created in this database")
 }

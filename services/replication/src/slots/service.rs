@@ -2,6 +2,7 @@
 
 use super::active::ActiveSlot;
 use super::caller::Caller;
+use super::logging::{self, Logging};
 use super::store::{self, Stored};
 use super::{position, refusal, temporary};
 use crate::changes::Source;
@@ -41,11 +42,13 @@ pub struct Slots {
     pub(super) source: Source,
     router_id: u64,
     claims: Arc<Claims>,
+    logging: Logging,
 }
 
 impl Slots {
     pub fn new(source: Source, router_id: u64) -> Arc<Slots> {
-        Arc::new(Slots { claims: Claims::new(source.db.clone(), router_id), source, router_id })
+        let claims = Claims::new(source.db.clone(), router_id);
+        Arc::new(Slots { claims, source, router_id, logging: Logging::default() })
     }
 
     pub fn source(&self) -> Source {
@@ -73,6 +76,7 @@ impl Slots {
         self.check_room(name).await?;
 
         let db = &self.source.db;
+        self.logging.begin(&self.source, caller.database_id, plugin).await?;
         let tick = position::present(db).await;
         let database = self.database_of(caller).await?;
         position::close(&self.source, &database, tick).await?;
@@ -98,6 +102,10 @@ impl Slots {
             stored.slot.replace(slot.clone()).map_or(Ok(()), |_| Err(refusal::duplicate(name)))
         };
         store::update(db, name, &insert).await?;
+        if !logging::is_ready(&self.source, &slot).await? {
+            store::discard(db, &slot).await?;
+            return Err(refusal::logging_ended(name));
+        }
 
         if lifetime == Lifetime::Temporary {
             tokio::spawn(temporary::keep(db.clone(), caller.clone(), slot));
@@ -193,6 +201,7 @@ impl Slots {
     /// # Errors
     /// The system domicile does not answer.
     pub async fn maintain(&self, slots: &[Slot]) -> SqlResult<()> {
+        self.logging.follow(&self.source, slots);
         if slots.is_empty() {
             return Ok(());
         }
