@@ -109,9 +109,11 @@ impl Trail {
         }
     }
 
-    /// Notes a write of a transaction whose reads have this age.
+    /// Notes a write of a transaction whose write timestamp has this age.
     pub fn note_writer(&self, age_ns: u64) {
-        if (WRITER_AGE_MIN_NS..=kv::changes::WRITER_AGE_MAX_NS).contains(&age_ns) && age_ns >= self.writer_age_ns() {
+        if (WRITER_AGE_MIN_NS..=kv::changes::WRITER_AGE_MAX_NS).contains(&age_ns)
+            && age_ns >= self.writer_age_ns()
+        {
             *self.oldest_writer.lock() = Some((age_ns, Instant::now()));
         }
     }

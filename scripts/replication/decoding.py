@@ -1,9 +1,5 @@
-"""Runs scripts on PostgreSQL and on Meridian, and compares what the slot functions and `test_decoding` answer.
+"""Runs scripts on PostgreSQL and on Meridian, and compares what the slot functions and `test_decoding` answer."""
 
-Meridian sends a transaction's net changes in key order, so each transaction of these scripts writes its rows once, in that order.
-"""
-
-import time
 from difflib import unified_diff
 from pathlib import Path
 
@@ -14,8 +10,6 @@ from cluster import Failure
 from .harness import TEXT_FORMATS, Database, Scene, case
 
 SCRIPTS = Path(__file__).with_name("decoding_scripts")
-# Commits within one tick of 8 ms would be joined.
-BETWEEN_COMMITS_S = 0.02
 PLAIN = "'include-xids', '0', 'skip-empty-xacts', '1'"
 
 
@@ -32,7 +26,6 @@ def transcript(database: Database, script: str) -> list[str]:
                 if not statement.endswith("-- fails"):
                     raise Failure(f"{statement}\n{error}") from error
                 lines.append(f"    ERROR {error.sqlstate}")
-            time.sleep(BETWEEN_COMMITS_S)
     return lines
 
 
@@ -47,6 +40,12 @@ def compare(scene: Scene, name: str) -> None:
 def decoded_rows_match(scene: Scene) -> None:
     """Types, quoting and replica identities are decoded as in PostgreSQL."""
     compare(scene, "rows")
+
+
+@case(short=True)
+def decoded_transactions_match(scene: Scene) -> None:
+    """A transaction arrives with every change, in the order of its statements."""
+    compare(scene, "order")
 
 
 @case()

@@ -128,7 +128,6 @@ def a_stream_resumes_at_any_position(scene: Scene) -> None:
         for first in 10, 20, 30:
             client.execute(f"insert into t select i from generate_series({first}, {first} + 3) i")
             consumer.confirm(0)
-            client.execute("select pg_sleep(0.02)")
         client.execute("insert into t values (0, 'the end')")
     frames = consumer.through(b"the end")
     consumer.stop()
@@ -138,7 +137,7 @@ def a_stream_resumes_at_any_position(scene: Scene) -> None:
     sent = changes(frames)
     equal("the messages", "".join(frame.kind for frame in sent), "BIIIIC" * 3 + "BIC")
     end = sent[5].start
-    for position, skipped in (sent[2].start, 0), (end - 1, 0), (end, 6), (sent[6].start, 6):
+    for position, skipped in (sent[2].start, 0), (end - 1, 0), (end, 6), (sent[11].start, 12):
         consumer.start("s", position)
         equal(f"the stream from {position:X}", changes(consumer.through(b"the end")), sent[skipped:])
         consumer.stop()

@@ -60,7 +60,7 @@ def rewrites_send_only_the_written_rows(scene: Scene) -> None:
 
 @case(short=True)
 def truncations_swaps_and_large_values(scene: Scene) -> None:
-    """A TRUNCATE arrives as one, swapped unique values never collide, and an untouched large value stays whole."""
+    """Each TRUNCATE arrives, swapped unique values never collide, and an untouched large value stays whole."""
     replica = replay(
         scene,
         f"{TABLE}; create table keyless (id int references t)",
@@ -71,7 +71,7 @@ def truncations_swaps_and_large_values(scene: Scene) -> None:
         "update t set n = 7 where id = 1",
         "update t set n = n",
     )
-    equal("the changes", changes(replica), {"I": 44, "U": 2, "D": 2, "T": 1})
+    equal("the changes", changes(replica), {"I": 62, "U": 26, "T": 2})
 
 
 @case()
@@ -125,12 +125,12 @@ def rows_that_leave_a_table_before_it_is_attached_are_not_published(scene: Scene
         scene,
         f"{PARTITIONED}; create table high (n int, id int primary key); insert into high (id) values (1), (2)",
         "insert into t values (1), (2)",
-        """begin; delete from high where id = 1; update high set id = 102;
+        """begin; update high set id = 102 where id = 2; delete from high;
            alter table t attach partition high for values from (100) to (200); insert into t values (103); commit""",
         "delete from t where id = 103",
         publication=VIA_ROOT,
     )
-    equal("the changes", changes(replica), {"I": 4, "D": 1})
+    equal("the changes", changes(replica), {"I": 3, "D": 1})
 
 
 @case()
@@ -144,16 +144,16 @@ def attaching_a_partition_neither_hides_nor_causes_a_truncation(scene: Scene) ->
         "insert into t values (3)",
         "delete from t",
         "create publication other for table next",
-        """begin; drop table low, high; truncate next; insert into next values (4);
-           alter table t attach partition next default; commit""",
+        """begin; drop table low, high; truncate next;
+           alter table t attach partition next default; insert into t values (4); commit""",
         publication=VIA_ROOT,
     )
     equal("the changes", changes(replica), {"I": 4, "D": 1, "T": 1})
 
 
 @case()
-def a_truncation_during_a_reshard_arrives_as_deletions(scene: Scene) -> None:
-    """All tables of the statement are emptied row by row then, and one without a replica identity sends whole rows."""
+def a_truncation_during_a_reshard_arrives_as_one(scene: Scene) -> None:
+    """The statement empties its tables row by row then, which the stream does not show."""
     replica = replay(
         scene,
         """create table t (id int primary key); create table keyless (n int);
@@ -163,7 +163,7 @@ def a_truncation_during_a_reshard_arrives_as_deletions(scene: Scene) -> None:
         "truncate t, keyless",
         "alter table t reshard complete",
     )
-    equal("the changes", changes(replica), {"I": 4, "D": 4})
+    equal("the changes", changes(replica), {"I": 4, "T": 1})
 
 
 @case()

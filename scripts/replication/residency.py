@@ -12,6 +12,7 @@ import psycopg
 
 from cluster import Failure, until
 
+from .consumer import Consumer
 from .harness import Database, Scene, case, equal
 from .replica import Replica
 
@@ -101,7 +102,7 @@ def restricted_rows_stream_only_at_home(scene: Scene) -> None:
 
     ohio.run("alter publication whole set (may_export)")
     equal("the exported rows", names(whole, ohio), ["QZXParisMarker", "american", "mover"])
-    equal("a move is neither a deletion nor an update", (whole.kinds["D"], whole.kinds["U"]), (0, 0))
+    equal("a move is one update", (whole.kinds["D"], whole.kinds["U"]), (0, 1))
     equal("the tap sees an export", world.destinations("QZXParisMarker"), {"ohio"})
 
 
@@ -207,6 +208,60 @@ def a_new_super_region_stops_streams_outside_it(scene: Scene) -> None:
 
     paris.run("alter database world drop super region eu")
     equal("the stream continues without a gap", names(running, ohio), ["QZXMarker", "early"])
+
+
+@case()
+def a_publication_follows_the_members_of_a_super_region(scene: Scene) -> None:
+    """A move between members is an update, the initial copy is limited too, and a member's rows come and go with it."""
+    world = start(scene, "placement restricted")
+    paris, dublin, ohio = world.paris, world.dublin, world.ohio
+    paris.run("alter database world add super region eu values paris, dublin")
+    paris.run(PEOPLE)
+    replica = subscribe(paris, "eu", "for table people with (region = 'eu')")
+    paris.run("insert into people (name) values ('QZXMarker'), ('mover'), ('emigrant')")
+    ohio.run("insert into people (name) values ('american')")
+    paris.run("update people set meridian_region = 'dublin' where name = 'mover' and meridian_region = 'paris'")
+    paris.run("update people set meridian_region = 'ohio' where name = 'emigrant' and meridian_region = 'paris'")
+    european = ["QZXMarker", "mover"]
+    equal("the rows through another member", names(replica, dublin), european)
+    equal("the changes", [replica.kinds[kind] for kind in "IUD"], [3, 1, 1])
+    ohio.refuses("select pg_replication_slot_advance('eu', pg_current_wal_lsn())", "55000", "belongs to region")
+
+    snapshot = Consumer(scene, dublin).ask("CREATE_REPLICATION_SLOT copier LOGICAL pgoutput")[2]
+    for limit in f"begin; set transaction snapshot '{snapshot}'", "set meridian.snapshot_region = eu; begin read only":
+        equal(limit, sorted(name for (name,) in dublin.run(f"{limit}; select name from people")), european)
+    subscriber = scene.postgres()
+    subscriber.run("create table people (id uuid primary key, name text)")
+    subscriber.run(f"create subscription sub connection '{paris.conninfo}' publication eu")
+    subscriber.wait_for('select array_agg(name order by name collate "C") from people', european)
+    subscriber.run("drop subscription sub")
+    world.check_absent_from_ohio("QZXMarker")
+
+    paris.refuses("alter database world drop super region eu", "2BP01", "publication")
+    paris.run("alter database world alter super region eu values paris, dublin, ohio")
+    equal("the rows after a region has joined", names(replica, paris), ["QZXMarker", "american", "emigrant", "mover"])
+    leave = "alter database world alter super region eu values paris, dublin"
+    paris.refuses(leave, "2BP01", "publication")
+    paris.run("alter publication eu set (may_export)")
+    names(replica, paris)
+    paris.run(leave)
+    equal("the rows after it has left", names(replica, paris), european)
+
+
+@case()
+def the_slot_of_a_super_region_survives_a_member(scene: Scene) -> None:
+    """Another member serves the slot, with the changes of the lost region."""
+    world = start(scene)
+    world.paris.run("alter database world add super region wide values paris, dublin, ohio survive region failure")
+    world.paris.run(PEOPLE)
+    replica = subscribe(world.dublin, "wide", "for table people with (region = 'wide')")
+    world.dublin.run("insert into people (name) values ('first')")
+    equal("the rows at home", names(replica, world.dublin), ["first"])
+
+    world.dublin.run("insert into people (name) values ('second')")
+    world.paris.cluster.kill(2, 5, 8)
+    world.paris.cluster.ask("update people set name = 'third' where name = 'first'", "world")
+    equal("the rows elsewhere", names(replica, world.paris), ["second", "third"])
 
 
 @case()

@@ -55,6 +55,8 @@ def older_transactions_commit_after_a_new_position(scene: Scene) -> None:
     database = scene.meridian()
     database.run(TABLE)
     database.run("insert into t values (0)")
+    # The first slot of this plug-in would wait for the writer.
+    create(database, "first")
     calls = "pg_create_logical_replication_slot('s', 'test_decoding')", "pg_replication_slot_advance('s', pg_current_wal_lsn())"
     for number, call in enumerate(calls, 1):
         with database.connect() as writer, writer.transaction():

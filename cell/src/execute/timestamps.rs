@@ -110,13 +110,14 @@ impl Executor {
     /// Tells change streams of a transaction that could fail if their reads moved it: one that has reads to prove.
     fn note_writer(&self, passage: &Passage) {
         let batch = &passage.batch;
-        let has_reads = !passage.can_forward || batch.iter().any(|request| matches!(request, Request::Refresh(_)));
+        let has_reads =
+            !passage.can_forward || batch.iter().any(|request| matches!(request, Request::Refresh(_)));
         if let (Some(txn), Some(trail)) = (&batch.header.txn, self.replica.trail())
             && has_reads
             && !batch.header.is_background
             && Self::writes_rows(batch)
         {
-            trail.note_writer(self.clock.recent().wall_ns.saturating_sub(txn.read_ts.wall_ns));
+            trail.note_writer(self.clock.recent().wall_ns.saturating_sub(txn.write_ts.wall_ns));
         }
     }
 

@@ -1,5 +1,3 @@
--- Meridian decodes the rewrite or TRUNCATE of a small unpublished table as changes of its rows.
-create publication everything for all tables
 select slot_name from pg_create_logical_replication_slot('s', 'test_decoding')
 create table t (id int primary key, a text)
 insert into t values (1, 'a')
@@ -34,4 +32,15 @@ create table computed (id int primary key, twice int generated always as (id * 2
 insert into computed values (1)
 truncate filled
 insert into filled values (3)
+select data from pg_logical_slot_get_changes('s', null, null, :plain)
+
+create table w (id int primary key, code int unique, z text)
+insert into w values (1, 1, 'a'), (2, 2, 'b')
+alter table w add later int default 7
+update w set later = later
+begin; update w set z = 'c' where id = 1; alter table w rename z to y; update w set y = 'd' where id = 1; commit
+begin; insert into w values (3); alter table w rename to x; insert into x values (4); alter table x rename to w; commit
+begin; update w set code = 9 where id = 2; update w set code = 2 where id = 1; alter table w drop constraint w_code_key; commit
+begin; insert into w values (5); alter table w alter code type text; update w set code = 'e' where id = 5; alter table w drop y; commit
+begin; insert into w values (6); drop table w; commit
 select data from pg_logical_slot_get_changes('s', null, null, :plain)

@@ -47,8 +47,7 @@ pub struct Fetcher {
 impl Fetcher {
     /// Returns the descriptors of the database as of a time.
     pub async fn catalog(&self, at: Timestamp) -> SqlResult<CatalogCommit> {
-        let mut reader =
-            self.catalog_reader(Timestamp::ZERO, at);
+        let mut reader = self.catalog_reader(Timestamp::ZERO, at);
         let mut descriptors = Vec::new();
         while let Some(page) = next_page(&mut reader).await? {
             for version in page {
@@ -64,8 +63,7 @@ impl Fetcher {
         after: Tick,
         mut last: Tick,
     ) -> SqlResult<(BTreeMap<Timestamp, CatalogCommit>, Tick)> {
-        let mut reader =
-            self.catalog_reader(after.end(), last.end());
+        let mut reader = self.catalog_reader(after.end(), last.end());
         let mut commits = BTreeMap::<Timestamp, CatalogCommit>::new();
         while let Some(page) = next_page(&mut reader).await? {
             for version in page {
@@ -95,7 +93,12 @@ impl Fetcher {
     }
 
     /// Runs the reads with these indexes, which `borders` has allowed. The pages come in no particular order.
-    pub fn rows(&self, plan: &Plan, indexes: &[usize], borders: &Borders) -> BoxStream<'static, SqlResult<Page>> {
+    pub fn rows(
+        &self,
+        plan: &Plan,
+        indexes: &[usize],
+        borders: &Borders,
+    ) -> BoxStream<'static, SqlResult<Page>> {
         let mut groups = BTreeMap::<_, Vec<usize>>::new();
         for index in indexes {
             let read = &plan.reads[*index];
@@ -153,7 +156,9 @@ impl Fetcher {
                 let domicile = key::domicile_of(&row.key).map_err(SqlError::internal)?;
                 let options = stream_options(&plan.reads[record.read as usize], domicile, borders);
                 let (db, row) = (self.db.clone(), row.clone());
-                requests.push(async move { (index, db.fill_logged_row(&row.key, &row.value, &options).await) }.boxed());
+                requests.push(
+                    async move { (index, db.fill_logged_row(&row.key, &row.value, &options).await) }.boxed(),
+                );
             }
         }
 

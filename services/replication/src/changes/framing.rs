@@ -55,7 +55,9 @@ impl Framer {
 
             key.truncate(TXN_KEY_BYTES);
             let commit = match self.reading.take() {
-                _ if self.window.joined.contains(&Tick::of(record.at)) => Commit::of_tick(Tick::of(record.at)),
+                _ if self.window.joined.contains(&Tick::of(record.at)) => {
+                    Commit::of_tick(Tick::of(record.at))
+                }
                 Some((txn, commit)) if txn == key => commit,
                 earlier => Commit::at(record.at, earlier.map(|(_, commit)| commit)),
             };
@@ -108,11 +110,17 @@ impl Framer {
     fn event_of(&self, record: &Record) -> SqlResult<Option<Event>> {
         let mut shapes = record.shapes.iter().map(|index| &self.window.shapes[*index as usize]);
         if record.kind() == Kind::Truncate {
-            let published = shapes.filter(|shape| shape.rules().iter().any(|rule| rule.takes(Operation::Truncate)));
+            let published =
+                shapes.filter(|shape| shape.rules().iter().any(|rule| rule.takes(Operation::Truncate)));
             let relations: Vec<_> = published.map(|shape| shape.relation.clone()).collect();
             let Record { cascades, restarts_identity, .. } = *record;
             let lsn = Lsn::ZERO;
-            return Ok((!relations.is_empty()).then_some(Event::Truncate { lsn, relations, cascades, restarts_identity }));
+            return Ok((!relations.is_empty()).then_some(Event::Truncate {
+                lsn,
+                relations,
+                cascades,
+                restarts_identity,
+            }));
         }
 
         let shape = shapes.next().expect("the change of a row has a shape");

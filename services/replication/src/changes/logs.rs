@@ -54,7 +54,10 @@ impl Logs {
 
         let txn = txn_key(version.at, Timestamp::ZERO, log.txn_id);
         let descending = log.clock.encode().map(|byte| !byte);
-        self.parts.push([&txn[..], &[CLOCK], &descending[..]].concat(), txn_key(version.at, log.clock, log.txn_id))?;
+        self.parts.push(
+            [&txn[..], &[CLOCK], &descending[..]].concat(),
+            txn_key(version.at, log.clock, log.txn_id),
+        )?;
 
         for step in Steps::of(table_id, &log) {
             let step = step?;
@@ -140,12 +143,14 @@ impl Logs {
         let is_whole = |root_id: u32| {
             let mut leaves = before.shapes.iter().filter(|(_, leaf)| leaf.relation.id == root_id);
             leaves.all(|(id, _)| {
-                by_table.contains_key(id) || after.shapes.get(id).is_none_or(|leaf| leaf.relation.id != root_id)
+                by_table.contains_key(id)
+                    || after.shapes.get(id).is_none_or(|leaf| leaf.relation.id != root_id)
             })
         };
         let by_root: BTreeMap<u32, u32> =
             by_table.values().map(|index| (shape(*index).relation.id, *index)).collect();
-        let whole = by_root.into_iter().filter(|(root_id, _)| by_table.contains_key(root_id) || is_whole(*root_id));
+        let whole =
+            by_root.into_iter().filter(|(root_id, _)| by_table.contains_key(root_id) || is_whole(*root_id));
         Record { shapes: whole.map(|(_, index)| index).collect(), ..record }
     }
 }

@@ -54,7 +54,12 @@ impl NetEffect {
     }
 
     /// Adds a version that the read with this index has found. The order of the calls does not matter.
-    pub fn add(&mut self, index: usize, Version { key, at, value, previous }: Version, window: &mut Window) -> SqlResult<()> {
+    pub fn add(
+        &mut self,
+        index: usize,
+        Version { key, at, value, previous }: Version,
+        window: &mut Window,
+    ) -> SqlResult<()> {
         let read = &self.plan.reads[index];
         let (old, new) = if read.kind == ReadKind::RowsBefore { (value, None) } else { (previous, value) };
         let [mut old, new] = [old, new].map(|value| value.map(|value| Row { key: key.clone(), value }));
@@ -100,7 +105,8 @@ impl NetEffect {
         let read = &self.plan.reads[record.read as usize];
         let step = if let ReadKind::Versions { step } = read.kind { step } else { LAST_STEP };
         let table_id = read.shape.table_id();
-        [&unknown_txn(record.at)[..], &step.to_be_bytes(), &[kind as u8], &table_id.to_be_bytes(), suffix].concat()
+        [&unknown_txn(record.at)[..], &step.to_be_bytes(), &[kind as u8], &table_id.to_be_bytes(), suffix]
+            .concat()
     }
 
     fn place(&self, kind: Kind, mut record: Record, window: &mut Window) -> SqlResult<()> {

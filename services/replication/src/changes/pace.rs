@@ -44,10 +44,12 @@ impl Pace {
 
     pub fn learn(&mut self, Reading { has_changes, took, writer_age }: Reading) {
         let decayed = self.delay.saturating_sub(self.window_min.max(took) / DELAY_DECAY);
-        self.delay = decayed.max(writer_age * 5 / 4).clamp(DELAY_MIN, Duration::from_nanos(WRITER_AGE_MAX_NS));
+        self.delay =
+            decayed.max(writer_age * 9 / 8).clamp(DELAY_MIN, Duration::from_nanos(WRITER_AGE_MAX_NS));
 
         // An empty window is expensive too if it covers many ranges, or the intents of a large transaction.
-        self.window_min = if has_changes { BUSY_WINDOW } else { (took * 2).clamp(QUIET_WINDOW, QUIET_WINDOW_MAX) };
+        self.window_min =
+            if has_changes { BUSY_WINDOW } else { (took * 2).clamp(QUIET_WINDOW, QUIET_WINDOW_MAX) };
     }
 }
 
@@ -57,7 +59,11 @@ mod tests {
 
     #[test]
     fn a_stream_makes_room_for_slow_writers_and_catches_up_after_them() {
-        let reading = |age_ms| Reading { has_changes: true, took: Duration::ZERO, writer_age: Duration::from_millis(age_ms) };
+        let reading = |age_ms| Reading {
+            has_changes: true,
+            took: Duration::ZERO,
+            writer_age: Duration::from_millis(age_ms),
+        };
         let mut pace = Pace::default();
         pace.learn(reading(400));
         pace.learn(reading(5));

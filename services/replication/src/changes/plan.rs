@@ -71,7 +71,8 @@ impl Read {
 
     /// Returns the columns that it needs of the stored values of a domicile.
     pub fn value_columns(&self, domicile: DomicileId) -> ColumnIds {
-        let ids: BTreeSet<u32> = self.shapes_in(domicile).flat_map(|shape| shape.value_column_ids()).collect();
+        let ids: BTreeSet<u32> =
+            self.shapes_in(domicile).flat_map(|shape| shape.value_column_ids()).collect();
         ColumnIds { ids: ids.into_iter().collect() }
     }
 }
@@ -141,12 +142,17 @@ impl Plan {
 
     /// Returns the catalog just before a timestamp of the window, and as of it.
     pub fn around(&self, at: Timestamp) -> (&Published, &Published) {
-        let before = |at: Timestamp| &**self.replaced.range(at..).next().map_or(&self.last, |(_, version)| version);
+        let before =
+            |at: Timestamp| &**self.replaced.range(at..).next().map_or(&self.last, |(_, version)| version);
         (before(at), before(at.next()))
     }
 
     fn follow(&mut self, shape: &Arc<Shape>, from: Timestamp, to: Timestamp) {
-        let kind = if shape.descriptor().logs_changes { ReadKind::Logs } else { ReadKind::Versions { step: LAST_STEP } };
+        let kind = if shape.descriptor().logs_changes {
+            ReadKind::Logs
+        } else {
+            ReadKind::Versions { step: LAST_STEP }
+        };
         if from < to {
             self.reads.push(Read::new(shape, kind, from, to));
         }
@@ -157,14 +163,16 @@ impl Plan {
         let read = |shape: &Arc<Shape>, kind| Read::new(shape, kind, at.prev(), at);
         let old = before.shapes.get(&new.table_id());
         let mut logs = Read { is_schema_change: true, earlier: old.cloned(), ..read(new, ReadKind::Logs) };
-        logs.domiciles.extend(old.iter().flat_map(|old| &old.domiciles).filter(|id| !new.domiciles.contains(id)));
+        logs.domiciles
+            .extend(old.iter().flat_map(|old| &old.domiciles).filter(|id| !new.domiciles.contains(id)));
 
         if before.catalog.table(new.table_id()).is_none() {
             self.reads.push(read(new, ReadKind::NewRows));
         }
         if let Some(old) = old.filter(|old| changes_published_region(old, new)) {
             // If the rows stay in their index, only whole domiciles enter or leave. One that the table gains or loses has no rows.
-            let layout = |shape: &Shape| (shape.descriptor().primary.id, shape.descriptor().primary.region_column_id);
+            let layout =
+                |shape: &Shape| (shape.descriptor().primary.id, shape.descriptor().primary.region_column_id);
             for (own, other, kind) in [(old, new, ReadKind::RowsBefore), (new, old, ReadKind::RowsAfter)] {
                 let (mut rows, stored) = (read(own, kind), other.descriptor().primary.domiciles());
                 if layout(own) == layout(other) {
@@ -179,9 +187,7 @@ impl Plan {
 
     /// Plans the commit that gives a table without logs the shape `new`. Returns the time above which its versions are its changes.
     fn begin_shape(&mut self, before: &Published, new: &Arc<Shape>, at: Timestamp) -> SqlResult<Timestamp> {
-        let mut read = |shape: &Arc<Shape>, kind| {
-            self.reads.push(Read::new(shape, kind, at.prev(), at))
-        };
+        let mut read = |shape: &Arc<Shape>, kind| self.reads.push(Read::new(shape, kind, at.prev(), at));
         let (id, table) = (new.table_id(), new.descriptor());
         let Some(stored) =
             before.catalog.table(id).filter(|old| old.descriptor.truncations == table.truncations)

@@ -124,7 +124,13 @@ impl Borders {
     }
 
     /// Even an exporting publication gets only the columns that a query from this region would get.
-    async fn ask_policy(&self, read: &Read, shape: &Shape, table: &TableDescriptor, home: &str) -> SqlResult<()> {
+    async fn ask_policy(
+        &self,
+        read: &Read,
+        shape: &Shape,
+        table: &TableDescriptor,
+        home: &str,
+    ) -> SqlResult<()> {
         let module_id = policy::uses(table)
             .find(|(_, used)| used.purpose == Purpose::Region)
             .map(|(_, used)| used.module);
@@ -144,9 +150,8 @@ impl Borders {
             module.ok_or_else(|| SqlError::internal(format!("policy module {module_id} is gone")))?;
 
         // A policy knows columns by name, and they may have been renamed or dropped since.
-        let names = [table, shape.descriptor()].map(|version| {
-            policy::named_columns(version, |at| shape.reads_column(version.columns[at].id))
-        });
+        let names = [table, shape.descriptor()]
+            .map(|version| policy::named_columns(version, |at| shape.reads_column(version.columns[at].id)));
         let mut columns: Vec<&str> = names.iter().flatten().map(String::as_str).collect();
         columns.sort_unstable();
         columns.dedup();

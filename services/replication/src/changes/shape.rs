@@ -106,7 +106,8 @@ impl Shape {
         }
 
         let is_constrained = |at: &usize| {
-            wanted[*at] && descriptor.indexes.iter().any(|index| constrains(index, descriptor.columns[*at].id))
+            wanted[*at]
+                && descriptor.indexes.iter().any(|index| constrains(index, descriptor.columns[*at].id))
         };
         let constrained = (0..wanted.len()).filter(is_constrained).collect();
         let mut domiciles = descriptor.primary.domiciles();
@@ -184,7 +185,12 @@ impl Shape {
     }
 
     /// Returns the published columns of a decoded row, unless no rule publishes it for this operation.
-    fn published_row(&self, key: &[u8], row: &[Datum], operation: Operation) -> SqlResult<Option<Vec<Datum>>> {
+    fn published_row(
+        &self,
+        key: &[u8],
+        row: &[Datum],
+        operation: Operation,
+    ) -> SqlResult<Option<Vec<Datum>>> {
         let domicile = key::domicile_of(key).map_err(SqlError::internal)?;
         for (rule, filter) in self.rules().iter().zip(&self.filters) {
             if rule.takes(operation)
@@ -219,7 +225,12 @@ impl Shape {
     }
 
     /// Describes the step between two rows. An update becomes an insertion or a deletion if the rules publish only one of them.
-    pub fn change(&self, old: Option<&Row>, new: Option<&Row>, operation: Operation) -> SqlResult<Option<Change>> {
+    pub fn change(
+        &self,
+        old: Option<&Row>,
+        new: Option<&Row>,
+        operation: Operation,
+    ) -> SqlResult<Option<Change>> {
         let is_full = self.identified.identity == ReplicaIdentity::Full;
         let (mut before, mut after, mut unchanged) = (None, None, Vec::new());
         let old_row = old.map(|old| self.decode(old)).transpose()?;
@@ -231,7 +242,8 @@ impl Shape {
             if let Some(old_row) = old_row.filter(|_| is_full) {
                 lacking.drain(..).for_each(|at| row[at] = old_row[at].clone());
             }
-            (after, unchanged) = (self.published_row(&new.key, &row, operation)?, self.published_columns(&lacking));
+            (after, unchanged) =
+                (self.published_row(&new.key, &row, operation)?, self.published_columns(&lacking));
         }
 
         let Some(old) = before else { return Ok(after.map(|new| Change::Insert { new })) };
@@ -245,7 +257,11 @@ impl Shape {
     pub fn update_in_place(&self, new: &Row) -> SqlResult<Option<Change>> {
         let (row, lacking) = self.decode_in_part(new)?;
         let published = self.published_row(&new.key, &row, Operation::Update)?;
-        Ok(published.map(|new| Change::Update { old: None, new, unchanged: self.published_columns(&lacking) }))
+        Ok(published.map(|new| Change::Update {
+            old: None,
+            new,
+            unchanged: self.published_columns(&lacking),
+        }))
     }
 
     /// Translates positions in a decoded row to those in a published one.

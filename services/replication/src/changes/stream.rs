@@ -10,8 +10,8 @@ use super::logs::Logs;
 use super::net_effect::NetEffect;
 use super::pace::{Pace, QUIET_WINDOW_MAX, Reading};
 use super::plan::{Plan, ReadKind};
-use super::record::Window;
 use super::published::{Published, Selection};
+use super::record::Window;
 use super::residency::Borders;
 use super::sorter::UNSPILLED_BYTES_MAX;
 use super::tick::Tick;
@@ -69,7 +69,11 @@ pub struct ChangeStream {
 impl ChangeStream {
     pub fn open(source: Source, request: Request) -> ChangeStream {
         let (sender, batches) = mpsc::channel(1);
-        let fetcher = Fetcher { db: source.db.clone(), database_id: request.database_id, writer_age_ns: Arc::default() };
+        let fetcher = Fetcher {
+            db: source.db.clone(),
+            database_id: request.database_id,
+            writer_age_ns: Arc::default(),
+        };
         let producer = Producer {
             source,
             after: Tick::before(request.from),

@@ -95,7 +95,12 @@ impl Store {
     }
 
     /// Commits a log of the transaction `txn` at the end of a tick. `steps` are (kind, number, id, code).
-    fn log(&mut self, (tick, txn, clock): (u64, u8, u64), seen: Option<&TableDescriptor>, steps: &[(StepKind, u32, i32, i32)]) {
+    fn log(
+        &mut self,
+        (tick, txn, clock): (u64, u8, u64),
+        seen: Option<&TableDescriptor>,
+        steps: &[(StepKind, u32, i32, i32)],
+    ) {
         let table = seen.cloned().unwrap_or_else(|| table(1));
         let (codec, mut bytes) = (IndexCodec::new(TABLE, &table, &table.primary).unwrap(), Vec::new());
         seen.into_iter().for_each(|table| put_descriptor(&mut bytes, table));
@@ -140,7 +145,8 @@ impl Store {
         let plan = Arc::new(self.plan(Tick::before(from).0, last));
         let mut page = Vec::new();
         for (index, read) in plan.reads.iter().enumerate() {
-            let is_read = |log: &&Version| read.kind == ReadKind::Logs && read.from < log.at && log.at <= read.to;
+            let is_read =
+                |log: &&Version| read.kind == ReadKind::Logs && read.from < log.at && log.at <= read.to;
             page.extend(self.logs.iter().filter(is_read).map(|log| (index, log.clone())));
 
             let span = read.shape.span(HOME);
@@ -175,7 +181,10 @@ impl Store {
         let shown = |from: Lsn, last: u64| Vec::from_iter(self.window(from, last).iter().filter_map(show));
         let whole = shown(Tick(0).end_lsn(), LAST_TICK);
         for end in 1..LAST_TICK {
-            assert_eq!([shown(Tick(0).end_lsn(), end), shown(Tick(end).end_lsn(), LAST_TICK)].concat(), whole);
+            assert_eq!(
+                [shown(Tick(0).end_lsn(), end), shown(Tick(end).end_lsn(), LAST_TICK)].concat(),
+                whole
+            );
         }
         for (index, (end, _)) in whole.iter().enumerate().filter(|(_, (_, text))| text == "]") {
             assert_eq!(shown(Lsn(*end), LAST_TICK), whole[index + 1..]);
@@ -232,7 +241,8 @@ fn transactions_of_one_timestamp_come_separately_by_their_last_clock() {
 #[test]
 fn a_logged_truncation_stands_between_the_writes_to_both_indexes() {
     let truncate = StepKind::Truncate { cascades: false, restarts_identity: false };
-    let (mut store, after) = (Store::new(logging(table(1))), TableDescriptor { truncations: 1, ..logging(table(2)) });
+    let (mut store, after) =
+        (Store::new(logging(table(1))), TableDescriptor { truncations: 1, ..logging(table(2)) });
     store.log((4, 1, 1), None, &[(StepKind::Insert, 0, 7, 70), (truncate, 1, 0, 0)]);
     store.log((4, 1, 2), Some(&after), &[(StepKind::Insert, 2, 8, 80)]);
     store.tables.insert(4, after);

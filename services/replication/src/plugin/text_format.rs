@@ -24,8 +24,7 @@ pub(super) fn line(tables: &mut Tables, options: TextOptions, event: &Event) -> 
     Ok(Some(match event {
         Event::Begin { commit, .. } => format!("BEGIN{}", xid(commit)),
         Event::Commit(commit) if options.has_timestamps => {
-            let at =
-                try_output(&Datum::Timestamptz(commit.micros()), TypeId::TIMESTAMPTZ, &tables.eval)?;
+            let at = try_output(&Datum::Timestamptz(commit.micros()), TypeId::TIMESTAMPTZ, &tables.eval)?;
             format!("COMMIT{} (at {at})", xid(commit))
         }
         Event::Commit(commit) => format!("COMMIT{}", xid(commit)),

@@ -46,17 +46,23 @@ impl Logging {
         let earlier = std::mem::take(&mut state.due);
         for (id, database) in catalog.databases() {
             let is_wanted = slots.iter().any(|slot| slot.database_id == id && slot.plugin == TEST_DECODING);
-            if database.logs_all_changes == is_wanted || !catalog.cluster_version.allows(Feature::ChangeLogs) {
+            if database.logs_all_changes == is_wanted || !catalog.cluster_version.allows(Feature::ChangeLogs)
+            {
                 continue;
             }
 
-            let mut at = earlier.get(&id).copied().unwrap_or(if is_wanted { now } else { now + SWITCH_OFF_AFTER });
+            let mut at =
+                earlier.get(&id).copied().unwrap_or(if is_wanted { now } else { now + SWITCH_OFF_AFTER });
             if at <= now {
                 at = now + SWITCH_OFF_AFTER;
                 let db = source.db.clone();
                 tokio::spawn(tokio::time::timeout(SWITCH_OFF_AFTER, async move {
                     if let Err(error) = schema::set_logs_all_changes(&db, id, is_wanted).await {
-                        tracing::warn!(database_id = id, code = error.code().label(), "cannot switch change logs");
+                        tracing::warn!(
+                            database_id = id,
+                            code = error.code().label(),
+                            "cannot switch change logs"
+                        );
                     }
                 }));
             }

@@ -44,7 +44,9 @@ pub fn claim_lost(name: &str) -> SqlError {
 
 pub fn logging_ended(name: &str) -> SqlError {
     about(name, SqlState::OBJECT_IN_USE, "could not be created")
-        .with_detail("The database has just stopped logging the changes of unpublished tables, which no slot needed.")
+        .with_detail(
+            "The database has just stopped logging the changes of unpublished tables, which no slot needed.",
+        )
         .with_hint("Create the slot again.")
 }
 
