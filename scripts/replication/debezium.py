@@ -1,6 +1,7 @@
 """Debezium's PostgreSQL connector reads Meridian's changes, in its embedded engine. Maven fetches it."""
 
 import json
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ EXIT_CRASHED = 9
 
 
 class Debezium:
-    def __init__(self, scene: Scene, database: Database, role: str) -> None:
+    def __init__(self, scene: Scene, database: Database, role: str, further: Mapping[str, str] | None = None) -> None:
         self.scene, self.home = scene, scene.work / scene.name("debezium")
         self.home.mkdir()
         (self.home / "events").touch()
@@ -40,6 +41,7 @@ class Debezium:
             "offset.storage.file.filename": self.home / "offsets",
             # The engine requires an address of Kafka, and never connects to it.
             "bootstrap.servers": f"{LOOPBACK}:{BASE_PORT + 90}",
+            **(further or {}),
         }
         (self.home / "properties").write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
 
