@@ -35,6 +35,8 @@ COPIED = "select bool_and(srsubstate in ('s', 'r')) from pg_subscription_rel"
 BALANCES = "select count(*), sum(abalance), (select count(*) from pgbench_history) from pgbench_accounts"
 
 Figures = dict[str, float]
+SUMMARIES: dict[str, Callable[[list[float]], float]] = {"median": median, "lowest": min, "highest": max}
+SYSTEMS = ("PostgreSQL", "Meridian")
 
 
 @contextmanager
@@ -274,37 +276,35 @@ def cutover(bench: Bench) -> Figures:
 
 
 def consume(bench: Bench) -> Figures:
-    """pgbench without and with pg_recvlogical, in turns. Aims: a lag under 2 s, and a cost under 10 %."""
-    alone: list[float] = []
-    consumed: list[float] = []
+    """pgbench without a publication, with one, and with pg_recvlogical too. Aims: a cost under 10 %, and a median lag under 0.3 s."""
+    rates: dict[str, list[float]] = {"no publication": [], "a publication": [], "a consumer": []}
     lags: list[float] = []
     with bench.databases() as (_, database):
         bench.prepare_pgbench(database, "tpg")
-        database.run("analyze; create publication p for all tables")
+        database.run("analyze")
 
         def run_alone() -> float:
             database.run("delete from marks")
             return bench.pgbench(database, Marks(database, bench.scene.stack))
 
-        # The first run only warms the caches. Each run with the consumer then lies between two without it, which cancels a drift.
+        # The first run only warms the caches. Each round then lies between two runs without a publication, which cancels a drift.
         run_alone()
-        alone.append(run_alone())
+        rates["no publication"].append(run_alone())
         for _round in range(bench.options.rounds):
+            database.run("create publication p for all tables")
+            rates["a publication"].append(run_alone())
             with bench.consumer(database) as marks:
-                consumed.append(bench.pgbench(database, marks))
+                rates["a consumer"].append(bench.pgbench(database, marks))
                 lags += marks.drain()[1:]
-            alone.append(run_alone())
+            database.run("drop publication p")
+            rates["no publication"].append(run_alone())
 
-    costs = [100 - 200 * rate / sum(around) for rate, around in zip(consumed, pairwise(alone), strict=True)]
-    return {
-        "without a consumer: tps": median(alone),
-        "with a consumer: tps": median(consumed),
-        "median cost to writers: %": median(costs),
-        "lowest cost of a round: %": min(costs),
-        "highest cost of a round: %": max(costs),
-        "median lag: seconds": median(lags),
-        "longest lag: seconds": max(lags),
-    }
+    figures = {f"with {name}: tps": median(own) for name, own in rates.items()}
+    for name, share in ("a publication", 1 / 3), ("a consumer", 2 / 3):
+        unpublished = [before + share * (after - before) for before, after in pairwise(rates["no publication"])]
+        costs = [100 - 100 * rate / base for rate, base in zip(rates[name], unpublished, strict=True)]
+        figures |= {f"{kind} cost of {name}: %": of(costs) for kind, of in SUMMARIES.items()}
+    return figures | {"median lag: seconds": median(lags), "longest lag: seconds": max(lags)}
 
 
 def transaction(bench: Bench) -> Figures:
@@ -339,13 +339,14 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="bench-replication.sh", description=__doc__)
     option = parser.add_argument
     option("--cases", nargs="+", choices=CASES, default=list(CASES))
+    option("--systems", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
     option(
         "--rows", type=int, default=1_000_000, help="of the larger copy and transaction; the smaller have a tenth (%(default)s)"
     )
     option("--scale", type=int, default=4, help="of pgbench (%(default)s)")
     option("--clients", type=int, default=4, help="of pgbench (%(default)s)")
     option("--seconds", type=int, default=15, help="of each run of pgbench (%(default)s)")
-    option("--rounds", type=int, default=3, help="of pgbench with a consumer (%(default)s)")
+    option("--rounds", type=int, default=3, help="of pgbench with a publication (%(default)s)")
     option("--postgres", type=int, default=15, metavar="VERSION", help="its major version (%(default)s)")
     return parser.parse_args()
 
@@ -368,18 +369,18 @@ def measure(name: str, system: str, options: argparse.Namespace) -> Figures:
 
 def main() -> None:
     options, failed = parse_options(), []
-    print(*(f"--{name} {value}" for name, value in vars(options).items() if name != "cases"))
+    print(*(f"--{name} {value}" for name, value in vars(options).items() if name not in ("cases", "systems")))
     for name in options.cases:
         print(f"\n{name}: {CASES[name].__doc__}")
         try:
-            theirs, ours = (measure(name, system, options) for system in ("PostgreSQL", "Meridian"))
+            results = [measure(name, system, options) for system in options.systems]
         except (Failure, psycopg.Error) as error:
             print(f"FAIL {error}")
             failed.append(name)
             continue
-        print(f"{'':40}{'PostgreSQL':>12}{'Meridian':>12}")
-        for figure in ours:
-            print(f"{figure:40}{theirs[figure]:12.2f}{ours[figure]:12.2f}")
+        print(" " * 40, *(f"{system:>12}" for system in options.systems), sep="")
+        for figure in results[0]:
+            print(f"{figure:40}", *(f"{figures[figure]:12.2f}" for figures in results), sep="")
     if failed:
         raise SystemExit(f"FAIL {', '.join(failed)}")
 
