@@ -82,6 +82,7 @@ large_statements() { # CHANGER NAME
 # Statements whose results an earlier release would misread. Whatever this release adds to the catalog belongs into the first list.
 after_0_10=(
   "create database closed allow_connections false"
+  "grant pg_read_verifiers to keeper"
   "create extension if not exists \"uuid-ossp\"; revoke execute on function uuid_nil() from public"
 )
 after_0_9=(

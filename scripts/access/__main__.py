@@ -8,7 +8,7 @@ import psycopg
 
 from cluster import Failure, work_folder
 
-from . import balancer, certificates, commands, rules, tokens, verdicts
+from . import balancer, certificates, commands, pooler, rules, tokens, verdicts
 from .scene import scene
 
 SHORT = [
@@ -17,7 +17,8 @@ SHORT = [
     *(tokens.key_forms, certificates.unusable_authorities, certificates.subjects),
     *(commands.false_server, commands.verified_server),
 ]
-CASES = {case.__name__: case for case in [*SHORT, tokens.key_files, tokens.session_max, certificates.jdbc, rules.restore]}
+LONG = [tokens.key_files, tokens.session_max, certificates.jdbc, pooler.pooler, rules.restore]
+CASES = {case.__name__: case for case in [*SHORT, *LONG]}
 
 
 def main() -> None:
