@@ -58,6 +58,11 @@ impl Transaction {
         self.inner.state.lock().row_changes.has_freed_key
     }
 
+    /// Whether this handle is a cursor's, or that of an enclosing statement, and the transaction has written since it was made.
+    pub fn has_later_writes(&self) -> bool {
+        self.view.sequence.is_some_and(|seen| seen < self.write_sequence())
+    }
+
     /// A number that is higher than for any earlier statement that has written.
     pub fn earlier_writes(&self) -> u32 {
         self.inner.state.lock().sequences.read_at()

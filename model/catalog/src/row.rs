@@ -512,13 +512,19 @@ impl IndexCodec {
     /// # Errors
     /// `stored` is corrupt.
     pub fn encode_successor(&self, row: &[Datum], stored: &[u8]) -> Result<Bytes, CatalogError> {
+        let mut out = Vec::with_capacity(stored.len() + 16);
+        self.encode_stamped_into(row, Some(self.stamp_of(stored)?.unwrap_or(0).wrapping_add(1)), &mut out);
+        Ok(out.into())
+    }
+
+    /// The stamp in the value of a primary entry, if it has one.
+    ///
+    /// # Errors
+    /// `stored` is corrupt.
+    pub fn stamp_of(&self, stored: &[u8]) -> Result<Option<i64>, CatalogError> {
         let mut found: &[u8] = &[];
         self.locate(stored, &[XMIN_STAMP_ID], |_, bytes| found = bytes)?;
-        let stamp = if found.is_empty() { None } else { value_format::decode(&mut found)?.as_i64() };
-
-        let mut out = Vec::with_capacity(stored.len() + 16);
-        self.encode_stamped_into(row, Some(stamp.unwrap_or(0).wrapping_add(1)), &mut out);
-        Ok(out.into())
+        Ok(if found.is_empty() { None } else { value_format::decode(&mut found)?.as_i64() })
     }
 
     /// As `encode_value_into`. A primary entry also gets the stamp, unless the row has one among its columns.

@@ -24,6 +24,11 @@ pub fn stamp_of_statement(txn_number: u32, earlier_writes: u32) -> i64 {
     (statement << NUMBER_BITS) | i64::from(txn_number >> 1)
 }
 
+/// Whether two stamps name the same transaction.
+pub fn are_of_one_transaction(a: i64, b: i64) -> bool {
+    (a ^ b).trailing_zeros() >= NUMBER_BITS
+}
+
 /// Whether the upgrade from 0.10 is finished. Until then, `xmin` and `ctid` must be the same as through a router of that release.
 pub(super) fn has_version_identity(ctx: &EvalContext) -> bool {
     ctx.session.as_ref().is_none_or(|session| session.has_version_identity())

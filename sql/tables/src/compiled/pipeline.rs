@@ -5,6 +5,7 @@ mod carry;
 mod function;
 mod hosted;
 pub mod lookup;
+mod own_changes;
 mod single;
 mod sorted_keys;
 mod union;
@@ -28,6 +29,7 @@ use datum::{Datum, EvalContext};
 use kv::large::UnusedColumns;
 use kv::request::ColumnIds;
 use kv::{Bytes, Key};
+use own_changes::without_own_changes;
 use planner::Scalar;
 use planner::calls::{Calls, suspends};
 use planner::plan::{IndexSpan, Rel, RelKind, RowLock, SetCall, SetFunction};
@@ -313,12 +315,13 @@ impl ScanOp {
             }
 
             let keys = || chosen.iter().map(|row| row.0.clone()).collect();
-            if txn.lock_unchanged(keys(), lock.strength).await? {
-                granted.append(&mut chosen);
+            let locked = if txn.lock_unchanged(keys(), lock.strength).await? {
+                chosen
             } else {
                 let newest = get(txn, keys(), values, Some(lock)).await?;
-                granted.extend(self.admitted(newest, &chosen.into_iter().collect(), &mut full, env).await?);
-            }
+                self.admitted(newest, &chosen.into_iter().collect(), &mut full, env).await?
+            };
+            granted.extend(without_own_changes(txn, self.codec.primary(), lock, locked).await?);
         }
     }
 
@@ -745,6 +748,9 @@ impl Cursor {
             primary_rows =
                 get_first(&self.txn, &mut self.unjoined, &mut self.joined_keys, &of_rows, direct).await?;
         }
+        if let Some(lock) = op.lock.filter(|_| locked) {
+            primary_rows = without_own_changes(&self.txn, op.codec.primary(), lock, primary_rows).await?;
+        }
 
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
@@ -816,6 +822,9 @@ impl Cursor {
                     .into_iter()
                     .collect();
                 rows.retain(|row| still.contains(&row.0));
+            }
+            if let Some(lock) = op.lock {
+                rows = without_own_changes(&self.txn, op.codec.primary(), lock, rows).await?;
             }
             granted.extend(op.admitted(rows, &passed, &mut full, env).await?);
         }

@@ -13,6 +13,7 @@ use super::super::entries::{Entry, Guard, get, values_of};
 use super::super::eval::{Env, is_compilable, passes};
 use super::super::span::{self, Target};
 use super::super::table::Tables;
+use super::own_changes::without_own_changes;
 use super::{ScanOp, is_identity, row_count};
 use crate::error::{SqlResult, SqlState};
 use catalog::row::IndexCodec;
@@ -218,7 +219,11 @@ impl Lookup {
         keys.sort_unstable();
         keys.dedup();
         let reads = keys.chunks(GET_KEYS_MAX).map(|keys| get(&self.txn, keys.to_vec(), values, lock));
-        Ok(try_join_all(reads.collect::<Vec<_>>()).await?.into_iter().flatten().collect())
+        let entries: Vec<Entry> = try_join_all(reads.collect::<Vec<_>>()).await?.into_iter().flatten().collect();
+        match lock {
+            Some(lock) => without_own_changes(&self.txn, self.op.codec.primary(), lock, entries).await,
+            None => Ok(entries),
+        }
     }
 }
 
