@@ -92,6 +92,8 @@ pub struct Entries {
     /// No key is in two regions, for it names its own, and nobody asks for an order.
     apart: bool,
     page_rows: u64,
+    /// The most complete keys that one part had at the start.
+    keys_len: usize,
     /// Keys that were taken from the lanes, but whose rows the last page had no room for.
     unread_keys: Vec<Key>,
     page_keys: PageKeys,
@@ -180,6 +182,7 @@ impl Entries {
         let are_far = lanes.iter().any(|lane| !lane.region.is_empty() && lane.region != home);
         let (page_rows, guard, values) = (PAGE_ROWS_FIRST, None, Values::All);
         Entries {
+            keys_len: lanes.iter().map(|lane| lane.keys.len()).max().unwrap_or(0),
             lanes,
             reverse,
             ordered,
@@ -265,6 +268,11 @@ impl Entries {
     /// Whether only complete keys are read.
     pub fn are_keys(&self) -> bool {
         self.lanes.iter().all(|lane| lane.spans.is_empty())
+    }
+
+    /// The number of complete keys that the read names in one part.
+    pub(super) fn keys_len(&self) -> usize {
+        self.keys_len
     }
 
     /// Tells that the reader stops after `limit` rows. If any few will do, the region `home` may have enough.

@@ -259,6 +259,11 @@ impl ScanOp {
             .is_some_and(|index| index.is_inverted())
     }
 
+    /// Whether the rows at so many keys may be locked as they are read: all are wanted, or a single one saves a call that way.
+    fn locks_keys_at_once(&self, keys: usize, rows_max: u64) -> bool {
+        keys <= 1 || self.filter.is_none() && keys as u64 <= rows_max
+    }
+
     /// The primary keys of the rows of entries. `full`: room for a row.
     fn row_keys(&self, entries: &[Entry], full: &mut [Datum]) -> SqlResult<Vec<Key>> {
         let row_key = |(key, value): &Entry| {
@@ -488,8 +493,10 @@ impl Cursor {
             self.start(&pipeline)?;
             if let (Source::Scan(op), State::Reading(Some(entries))) = (&pipeline.source, &self.state)
                 && let Some(lock) = op.lock
-                && !(entries.are_keys() && op.others.is_empty())
-                && (op.index_join || op.filter.is_some() || !entries.is_one_part())
+                && match entries.are_keys() && op.others.is_empty() {
+                    true => !op.locks_keys_at_once(entries.keys_len(), self.scan_left),
+                    false => op.index_join || op.filter.is_some() || !entries.is_one_part(),
+                }
             {
                 self.search = Box::pin(Search::begin(&self.txn, lock)).await?;
             }
@@ -703,7 +710,7 @@ impl Cursor {
         let lock = op.lock.filter(|_| op.index == 0).or(search);
         let options = PageOptions {
             wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left },
-            lock_keys: lock,
+            lock_keys: lock.filter(|_| op.locks_keys_at_once(entries.keys_len(), self.scan_left)).or(search),
             lock_spans: lock.filter(|_| op.filter.is_none()).or(search),
         };
         let of_rows = entries.values_of(&op.row_columns);
@@ -743,7 +750,8 @@ impl Cursor {
         }
 
         if op.index_join {
-            let direct = op.lock.filter(|_| op.filter.is_none()).or(search);
+            let wants_all = op.filter.is_none() && self.unjoined.len() as u64 <= self.scan_left;
+            let direct = op.lock.filter(|_| wants_all).or(search);
             locked = direct.is_some();
             primary_rows =
                 get_first(&self.txn, &mut self.unjoined, &mut self.joined_keys, &of_rows, direct).await?;
