@@ -20,5 +20,5 @@ pub use prune::{Append, AppendOrder, BoundPruning, Pruning};
 pub(crate) use prune::{Condition, Operand};
 pub use tree::{
     CTID_ID, Child, Leaf, Level, OWN_COLUMNS_ID, REGION_TAG_ID, TABLEOID_ID, Tree, below, compared_keys,
-    descendants, holders, is_of_other_session, is_widened, spans_children, widened,
+    descendants, holders, is_of_other_session, is_widened, spans_children, widened, with_carried_ctid,
 };

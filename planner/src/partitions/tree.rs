@@ -29,7 +29,32 @@ pub const OWN_COLUMNS_ID: u32 = 32_767;
 /// A parent by INHERITS is widened too. Its children have keys of their own, so its rows carry their `ctid`. They may also lack
 /// its NOT NULL constraints.
 pub fn widened(table: &TableRef) -> TableRef {
-    let column = |id, name: &str, ty: TypeId, state: ElementState| ColumnDescriptor {
+    let mut descriptor = (*table.descriptor).clone();
+    if descriptor.has_children() {
+        descriptor.columns.iter_mut().for_each(|column| column.not_null = false);
+        descriptor.columns.push(ctid_column());
+    } else if descriptor.has_hidden_primary() {
+        descriptor.columns.push(added_column(REGION_TAG_ID, "ctid region tag", TypeId::TID, ElementState::Public));
+    }
+    descriptor.columns.push(added_column(TABLEOID_ID, "tableoid", TypeId::OID, ElementState::Public));
+    descriptor.columns.push(added_column(OWN_COLUMNS_ID, "own columns", TypeId::RECORD, ElementState::WriteOnly));
+    TableRef { descriptor: Arc::new(descriptor), ..*table }
+}
+
+/// A widened partitioned table whose rows also carry the `ctid` that they have in their partition.
+pub fn with_carried_ctid(table: &TableRef) -> TableRef {
+    let mut descriptor = (*table.descriptor).clone();
+    let at = descriptor.columns.iter().take_while(|column| column.id < CTID_ID).count();
+    descriptor.columns.insert(at, ctid_column());
+    TableRef { descriptor: Arc::new(descriptor), ..*table }
+}
+
+fn ctid_column() -> ColumnDescriptor {
+    added_column(CTID_ID, "carried ctid", TypeId::TID, ElementState::Public)
+}
+
+fn added_column(id: u32, name: &str, ty: TypeId, state: ElementState) -> ColumnDescriptor {
+    ColumnDescriptor {
         id,
         name: name.to_owned(),
         type_oid: ty.0,
@@ -37,17 +62,7 @@ pub fn widened(table: &TableRef) -> TableRef {
         hidden: true,
         state: state as i32,
         ..Default::default()
-    };
-    let mut descriptor = (*table.descriptor).clone();
-    if descriptor.has_children() {
-        descriptor.columns.iter_mut().for_each(|column| column.not_null = false);
-        descriptor.columns.push(column(CTID_ID, "carried ctid", TypeId::TID, ElementState::Public));
-    } else if descriptor.has_hidden_primary() {
-        descriptor.columns.push(column(REGION_TAG_ID, "ctid region tag", TypeId::TID, ElementState::Public));
     }
-    descriptor.columns.push(column(TABLEOID_ID, "tableoid", TypeId::OID, ElementState::Public));
-    descriptor.columns.push(column(OWN_COLUMNS_ID, "own columns", TypeId::RECORD, ElementState::WriteOnly));
-    TableRef { descriptor: Arc::new(descriptor), ..*table }
 }
 
 /// Whether a table of a statement stands for the rows of its partitions or children too.

@@ -141,6 +141,8 @@ pub struct RowLock {
     pub is_of_write: bool,
     /// The nearest `ApplyKind::Lock` above the scan may take this lock over. False in a finished plan.
     pub has_step: bool,
+    /// Nothing above the scan can test a newer version of its row, so READ COMMITTED restarts the statement instead of returning one.
+    pub needs_same_version: bool,
 }
 
 impl RowLock {
@@ -148,7 +150,7 @@ impl RowLock {
     pub const SEARCH: RowLock = RowLock::new(LockStrength::None, WaitPolicy::Skip);
 
     pub const fn new(strength: LockStrength, wait: WaitPolicy) -> RowLock {
-        RowLock { strength, wait, is_of_write: false, has_step: false }
+        RowLock { strength, wait, is_of_write: false, has_step: false, needs_same_version: false }
     }
 
     pub const fn of_write(strength: LockStrength) -> RowLock {

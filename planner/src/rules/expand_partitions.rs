@@ -58,7 +58,7 @@ impl Rules<'_, '_> {
         let mut inputs = Vec::with_capacity(tables.len());
         for table in &tables {
             let mut rows = self.leaf_rows(scan, &parent.columns, table)?;
-            if has_children && scan.fetch.contains(&CTID_ID) {
+            if scan.fetch.contains(&CTID_ID) {
                 self.look_up_ctids(&mut rows);
             }
             inputs.push(self.order_joins(rows).0);

@@ -10,12 +10,14 @@
 //! ```
 //! It leaves out the expressions that name only keys and other tables, so their subqueries and effects are not repeated.
 //!
+//! A FULL JOIN or a LATERAL item may make other rows of a newer version. Their step has no recheck, and a change restarts the statement.
+//!
 //! Source: PostgreSQL's `src/backend/executor/README`, "EvalPlanQual".
 
 use super::effects::has_effect;
 use super::{Rules, for_each_rel_mut, free_columns, ids, node_scalars_mut, used_by, wrap};
 use crate::bind::ctid::key_of_ctid;
-use crate::partitions::{CTID_ID, TABLEOID_ID, spans_children};
+use crate::partitions::{CTID_ID, TABLEOID_ID, below, spans_children, with_carried_ctid};
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::TypeId;
@@ -86,7 +88,7 @@ pub(super) fn key_positions(scan: &Scan) -> Vec<usize> {
 
     let finds_row = |id: u32| match id {
         TABLEOID_ID => spans_children(table) || table.has_hidden_primary(),
-        _ if spans_children(table) => id == CTID_ID,
+        _ if table.column(CTID_ID).is_some() => id == CTID_ID,
         _ => is_key(id) && is_given(id),
     };
     (0..scan.fetch.len()).filter(|at| finds_row(scan.fetch[*at])).collect()
@@ -105,6 +107,52 @@ struct Recheck {
 }
 
 impl Recheck {
+    /// `None`: no step can lock the rows of this tree.
+    fn of(input: &Rel) -> Option<Recheck> {
+        let mut recheck = Recheck::default();
+        if recheck.follow(input).is_none() {
+            recheck = Recheck::default();
+            recheck.add_unchanging(input, JoinKind::Inner)?;
+        }
+        (!recheck.tables.is_empty()).then_some(recheck)
+    }
+
+    /// Collects the locked tables of a tree that cannot be repeated for a single row. `kind` is `Left` on a nullable side.
+    fn add_unchanging(&mut self, rel: &Rel, kind: JoinKind) -> Option<()> {
+        if !has_locks(rel) {
+            return Some(());
+        }
+
+        match &rel.kind {
+            RelKind::Scan(scan) => {
+                self.add_table(scan, &rel.columns)?;
+                let table = self.tables.last_mut()?;
+                let lock = table.scan.lock.as_mut()?;
+
+                // The search of SKIP LOCKED counts as no read, so it causes no restart. A row that has changed is skipped instead.
+                let skips = lock.wait == WaitPolicy::Skip;
+                (table.kind, lock.needs_same_version) = (kind, !skips);
+                self.is_by_version |= skips;
+                (!skips || kind == JoinKind::Inner).then_some(())
+            }
+            RelKind::Filter { input, .. }
+            | RelKind::Project { input, .. }
+            | RelKind::Sort { input, .. }
+            | RelKind::Limit { input, limit: None, offset: None, .. } => self.add_unchanging(input, kind),
+            RelKind::Join(join) => {
+                let (of_left, of_right) = match join.kind {
+                    JoinKind::Inner => (kind, kind),
+                    JoinKind::Left => (kind, JoinKind::Left),
+                    JoinKind::Full => (JoinKind::Left, JoinKind::Left),
+                    _ => return None,
+                };
+                self.add_unchanging(&join.left, of_left)?;
+                self.add_unchanging(&join.right, of_right)
+            }
+            _ => None,
+        }
+    }
+
     /// Collects the expressions of the operators above the locked scans. `None`: one of them cannot be repeated for a single row.
     fn follow(&mut self, rel: &Rel) -> Option<()> {
         if !has_locks(rel) {
@@ -268,10 +316,12 @@ impl Rules<'_, '_> {
         if !step.tables.is_empty() {
             return;
         }
-        let mut recheck = Recheck::default();
-        if recheck.follow(input).is_none() || recheck.tables.is_empty() {
+        let Some(mut recheck) = Recheck::of(input) else {
             *rel = without_step(std::mem::replace(input, Rel::one_row()));
             return;
+        };
+        if self.add_ctids(input) {
+            recheck = Recheck::of(input).expect("only the keys of its tables have changed");
         }
 
         let is_computed = |column: &&Column| recheck.computed.contains_key(&column.id);
@@ -295,6 +345,33 @@ impl Rules<'_, '_> {
         let all = input.columns.iter().cloned().chain([verdict]).collect();
         let shown = std::mem::replace(&mut rel.columns, all);
         *rel = std::mem::replace(rel, Rel::one_row()).project(shown, Vec::new());
+    }
+
+    /// Lets the locked scans of partitioned tables yield a `ctid`, if partitions have primary keys that the parent lacks. Says
+    /// whether there was such a scan. `pass_up` must follow.
+    fn add_ctids(&mut self, rel: &mut Rel) -> bool {
+        if !has_locks(rel) {
+            return false;
+        }
+        let RelKind::Scan(scan) = &mut rel.kind else {
+            let mut has_added = false;
+            rel.inputs_mut().into_iter().for_each(|input| has_added |= self.add_ctids(input));
+            return has_added;
+        };
+
+        let table = &scan.table.descriptor;
+        let lacks_keys = table.is_partitioned()
+            && table.has_hidden_primary()
+            && below(&scan.table, self.binder.view).iter().any(|own| !own.descriptor.has_hidden_primary());
+        if lacks_keys {
+            let (id, source) = (self.binder.fresh(), Some((scan.table.id, CTID_ID)));
+            scan.table = with_carried_ctid(&scan.table);
+            scan.output.push(scan.fetch.len());
+            scan.fetch.push(CTID_ID);
+            scan.fetch_ids.push(id);
+            rel.columns.push(Column { id, name: "ctid".into(), ty: TypeId::TID.plain(), source });
+        }
+        lacks_keys
     }
 }
 
@@ -321,19 +398,23 @@ fn pass_up(rel: &mut Rel, wanted: &HashSet<usize>) {
         return;
     }
     rel.inputs_mut().into_iter().for_each(|input| pass_up(input, wanted));
+    pass_on(rel, wanted);
+}
 
-    let below: Vec<Column> = rel.inputs().into_iter().flat_map(|input| input.columns.clone()).collect();
+/// Makes a projection, a join, or an operator that keeps its input's columns yield these columns of its inputs too.
+pub(crate) fn pass_on(rel: &mut Rel, wanted: &HashSet<usize>) {
+    let offered: Vec<Column> = rel.inputs().into_iter().flat_map(|input| input.columns.clone()).collect();
     let own = ids(rel);
     match &mut rel.kind {
         RelKind::Project { exprs, .. } => {
             for column in
-                below.into_iter().filter(|column| wanted.contains(&column.id) && !own.contains(&column.id))
+                offered.into_iter().filter(|column| wanted.contains(&column.id) && !own.contains(&column.id))
             {
                 exprs.push(Scalar::column(column.id, column.ty));
                 rel.columns.push(column);
             }
         }
-        RelKind::Join(join) => (join.output, rel.columns) = ((0..below.len()).collect(), below),
-        _ => rel.columns = below,
+        RelKind::Join(join) => (join.output, rel.columns) = ((0..offered.len()).collect(), offered),
+        _ => rel.columns = offered,
     }
 }

@@ -78,6 +78,10 @@ fn locks_exactly(rel: &Rel, returned: Returned) -> bool {
 }
 
 fn join_locks_exactly(join: &Join, returned: Returned) -> bool {
+    if join.kind == JoinKind::Full {
+        return locks_exactly(&join.left, returned) && locks_exactly(&join.right, returned);
+    }
+
     let of_left = if join.kind == JoinKind::Left { returned } else { Returned::Unknown };
     if !locks_exactly(&join.left, of_left) {
         return false;

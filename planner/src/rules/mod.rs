@@ -64,7 +64,7 @@ pub use fold::fold;
 pub(crate) use fold::is_foldable;
 pub use implication::implies;
 pub(crate) use leakproof::barrier;
-pub(crate) use lock_recheck::is_filtered_scan;
+pub(crate) use lock_recheck::{is_filtered_scan, pass_on};
 pub use number_columns::number_scalar;
 pub use probes::Probes;
 

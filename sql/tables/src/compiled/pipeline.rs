@@ -566,7 +566,8 @@ impl Cursor {
             _ => State::Reading(None),
         };
         if let Source::Scan(op) = &pipeline.source {
-            if op.index == 0 && !op.index_join || !op.others.is_empty() {
+            let may_follow = !op.lock.is_some_and(|lock| lock.needs_same_version);
+            if may_follow && (op.index == 0 && !op.index_join || !op.others.is_empty()) {
                 // The spans speak only of the key or prove nothing, and the filter is tested on the version that is locked.
                 self.txn.follow_rows();
             }

@@ -104,7 +104,7 @@ impl CompiledLookup {
         mut txn: Transaction,
     ) -> SqlResult<Lookup> {
         let op = self.0.clone();
-        if op.lock.is_some() && op.index == 0 && !op.index_join {
+        if op.lock.is_some_and(|lock| !lock.needs_same_version) && op.index == 0 && !op.index_join {
             // The spans speak only of the key, and all conditions are tested on the version that is locked.
             txn.follow_rows();
         }
