@@ -14,6 +14,8 @@ pub struct CursorKeys {
     pub is_locking: bool,
     /// In the order of their columns. Empty if the rows of the query are not rows of tables.
     pub tables: Vec<TableKey>,
+    /// A LIMIT may have ended a locking query that has yielded so many rows.
+    pub limit_rows: Option<u64>,
 }
 
 #[derive(Clone)]

@@ -3,17 +3,17 @@
 use super::Binder;
 use super::ctid::identity_column_ids;
 use super::query::{Target, filter};
-use super::scope::ScopeTable;
 use super::views::WriteTarget;
 use crate::cursor::{Identity, TableKey};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{OperatorName, Query, Select, SetExpr, Statement, StatementKind, TableExpr};
 use crate::parse::cursor::CurrentOf;
 use crate::partitions::{CTID_ID, TABLEOID_ID, spans_children, widened};
-use crate::plan::{PlanKind, Rel};
+use crate::plan::{ApplyKind, Column, PlanKind, Rel, RelKind};
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use catalog::TableDescriptor;
+use std::collections::HashSet;
 
 /// The columns that tell the rows of a table apart.
 fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
@@ -46,6 +46,22 @@ fn table_key(table: &TableRef, position: usize, column_ids: Vec<u32>) -> TableKe
     }
 }
 
+/// The locked tables whose keys reach the top of a query.
+#[derive(Default)]
+struct Locked {
+    /// Each with the ids of its key's columns, and these columns.
+    tables: Vec<(TableRef, Vec<u32>, Vec<Column>)>,
+    /// The limits above them.
+    limits: Vec<Scalar>,
+}
+
+/// The place of the lock relative to an operator.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LockPlace {
+    Above,
+    Below,
+}
+
 impl Binder<'_> {
     /// Binds the query of DECLARE.
     pub(super) fn cursor_query(&mut self, statement: &Statement) -> Result<PlanKind> {
@@ -60,39 +76,91 @@ impl Binder<'_> {
         self.is_cursor = true;
         self.is_cursor_next = matches!(query.body, SetExpr::Select(_));
         let rel = self.query(&Query { with: None, ..(**query).clone() })?;
-        Ok(PlanKind::Query(Box::new(rel)))
+        Ok(PlanKind::Query(Box::new(self.add_locked_keys(rel, query))))
     }
 
-    /// Adds the keys to the select list of a query whose rows are rows of its tables. Reading them takes no privilege.
+    /// The ids of the columns by which a cursor knows the rows of a table. Empty if its partitions have keys of their own.
+    fn cursor_key_ids(&mut self, table: &TableRef) -> Vec<u32> {
+        let has_own_keys = table.descriptor.has_hidden_primary()
+            && table.descriptor.is_partitioned()
+            && self.require_same_key_below(table).is_err();
+        if has_own_keys { Vec::new() } else { key_column_ids(&table.descriptor) }
+    }
+
+    /// Adds the key to the select list of a query that reads one table without a lock. Reading it takes no privilege.
     pub(super) fn add_cursor_keys(&mut self, select: &Select, query: &Query, targets: &mut Vec<Target>) {
-        self.cursor_keys.is_locking = !query.locks.is_empty();
-        let is_lone = query.locks.is_empty() && matches!(select.from[..], [TableExpr::Table { .. }]);
-        let is_locked = |table: &ScopeTable| {
-            query
-                .locks
-                .iter()
-                .any(|lock| lock.of.is_empty() || lock.of.iter().any(|name| *name.name == *table.alias))
+        if !query.locks.is_empty() || !matches!(select.from[..], [TableExpr::Table { .. }]) {
+            return;
+        }
+        let Some(table) = self.scopes.last().and_then(|scope| scope.tables.first()).cloned() else { return };
+        let Some(stored) = self.stored_table(&table).filter(|stored| stored.descriptor.view.is_none()) else {
+            return;
         };
 
-        let tables = self.scopes.last().map_or_else(Vec::new, |scope| scope.tables.clone());
-        for table in tables.iter().filter(|table| is_lone || is_locked(table)) {
-            let Some(stored) = self.stored_table(table).filter(|stored| stored.descriptor.view.is_none())
-            else {
-                continue;
-            };
-            let named = if super::ctid::carried_ctid(table).is_some() { widened(&stored) } else { stored };
-            let has_own_keys = named.descriptor.has_hidden_primary()
-                && named.descriptor.is_partitioned()
-                && self.require_same_key_below(&named).is_err();
-            let column_ids = if has_own_keys { Vec::new() } else { key_column_ids(&named.descriptor) };
-            let value = |id: &u32| {
-                let column = table.columns.iter().find(|c| c.column.source == Some((table.oid, *id)))?;
-                Some(Target { expr: column.scalar(), name: "key".to_owned(), at: 0, group: None })
-            };
-            let Some(key) = column_ids.iter().map(value).collect::<Option<Vec<_>>>() else { continue };
+        let named = if super::ctid::carried_ctid(&table).is_some() { widened(&stored) } else { stored };
+        let column_ids = self.cursor_key_ids(&named);
+        let value = |id: &u32| {
+            let column = table.columns.iter().find(|c| c.column.source == Some((table.oid, *id)))?;
+            Some(Target { expr: column.scalar(), name: "key".to_owned(), at: 0, group: None })
+        };
+        let Some(key) = column_ids.iter().map(value).collect::<Option<Vec<_>>>() else { return };
 
-            self.cursor_keys.tables.push(table_key(&named, targets.len(), column_ids));
-            targets.extend(key);
+        self.cursor_keys.tables.push(table_key(&named, targets.len(), column_ids));
+        targets.extend(key);
+    }
+
+    /// Adds the keys of the tables that a query locks, also through its views and subqueries.
+    fn add_locked_keys(&mut self, mut rel: Rel, query: &Query) -> Rel {
+        let (shown, mut locked) = (rel.columns.clone(), Locked::default());
+        let place = if query.locks.is_empty() { LockPlace::Below } else { LockPlace::Above };
+        self.pass_keys_up(&mut rel, place, &mut locked);
+        self.cursor_keys.is_locking = place == LockPlace::Above || !locked.tables.is_empty();
+        if locked.tables.is_empty() {
+            return rel;
+        }
+
+        self.cursor_keys.limit_rows = match &mut locked.limits[..] {
+            [] => None,
+            [own] if query.limit.is_some() => {
+                crate::rules::fold(own);
+                own.as_const().map_or(Some(0), |rows| rows.as_i64().map(i64::unsigned_abs))
+            }
+            _ => Some(0),
+        };
+
+        let mut keys = Vec::new();
+        for (table, column_ids, columns) in locked.tables {
+            self.cursor_keys.tables.push(table_key(&table, shown.len() + keys.len(), column_ids));
+            for Column { id, ty, .. } in columns {
+                keys.push((Column { id: self.fresh(), name: "key".into(), ty, source: None }, Scalar::column(id, ty)));
+            }
+        }
+        rel.project(shown, keys)
+    }
+
+    /// Makes a tree yield the keys of the rows that it locks as they are fetched. A sort has locked all rows below it beforehand.
+    fn pass_keys_up(&mut self, rel: &mut Rel, place: LockPlace, locked: &mut Locked) {
+        let place = match &rel.kind {
+            RelKind::Scan(scan) if scan.lock.is_some() => {
+                let column_ids = self.cursor_key_ids(&scan.table);
+                let column = |id: &u32| rel.columns.get(scan.fetch.iter().position(|own| own == id)?).cloned();
+                let columns: Option<Vec<Column>> = column_ids.iter().map(column).collect();
+                return locked.tables.extend(columns.map(|columns| (scan.table.clone(), column_ids, columns)));
+            }
+            RelKind::Apply(apply) if matches!(apply.kind, ApplyKind::Lock(_)) => LockPlace::Above,
+            RelKind::Sort { .. } if place == LockPlace::Above => place,
+            RelKind::Filter { .. } | RelKind::Project { .. } | RelKind::Limit { .. } | RelKind::Join(_) => place,
+            _ => return,
+        };
+
+        let first = locked.tables.len();
+        rel.inputs_mut().into_iter().for_each(|input| self.pass_keys_up(input, place, locked));
+        if locked.tables.len() > first {
+            let keys = locked.tables[first..].iter().flat_map(|(_, _, columns)| columns);
+            crate::rules::pass_on(rel, &keys.map(|column| column.id).collect::<HashSet<_>>());
+            if let RelKind::Limit { limit: Some(limit), .. } = &rel.kind {
+                locked.limits.push(limit.clone());
+            }
         }
     }
 

@@ -27,6 +27,8 @@ pub struct Place {
     /// The number of the current row; 0 is before the first, and `read + 1` behind the last.
     at: u64,
     read: u64,
+    /// Rows that were passed over, because the transaction had changed them.
+    skipped: u64,
     /// The query has no further rows.
     pub is_exhausted: bool,
     /// The last rows of those that were read.
@@ -141,7 +143,7 @@ impl Place {
     async fn go_to(&mut self, mut rest: Option<&mut Suspended>, target: u64) -> SqlResult<()> {
         while self.read < target && !self.is_exhausted {
             let row = match rest.as_deref_mut() {
-                Some(rest) => rest.next_unchanged_row(self.changes.as_ref()).await?,
+                Some(rest) => self.next_unchanged_row(rest).await?,
                 None => None,
             };
             match row {
@@ -151,6 +153,24 @@ impl Place {
         }
         self.at = target.min(self.read + 1);
         Ok(())
+    }
+
+    /// The query skips the rows that have changed before it reads them. This skips those that have changed since.
+    async fn next_unchanged_row(&mut self, rest: &mut Suspended) -> SqlResult<Option<Vec<Datum>>> {
+        while let Some(row) = rest.next_row().await? {
+            let keys = &rest.compiled.plan.cursor_keys;
+            if !self.changes.as_ref().map_or(Ok(false), |own| own.skips(keys, &row))? {
+                return Ok(Some(row));
+            }
+            self.skipped += 1;
+        }
+
+        let limit_rows = rest.compiled.plan.cursor_keys.limit_rows;
+        if self.skipped > 0 && limit_rows.is_some_and(|rows| self.read + self.skipped >= rows) {
+            let text = "a locking cursor with LIMIT cannot replace rows that its transaction has changed since the first FETCH";
+            return Err(SqlError::unsupported(text).with_hint("Omit LIMIT, and fetch only as many rows as you need."));
+        }
+        Ok(None)
     }
 
     fn keep(&mut self, row: Vec<Datum>) -> SqlResult<()> {
@@ -173,15 +193,6 @@ impl Place {
 }
 
 impl Suspended {
-    async fn next_unchanged_row(&mut self, changes: Option<&OwnChanges>) -> SqlResult<Option<Vec<Datum>>> {
-        while let Some(row) = self.next_row().await? {
-            if !changes.map_or(Ok(false), |own| own.skips(&self.compiled.plan.cursor_keys, &row))? {
-                return Ok(Some(row));
-            }
-        }
-        Ok(None)
-    }
-
     async fn next_row(&mut self) -> SqlResult<Option<Vec<Datum>>> {
         while self.left.is_empty() {
             let batch = self.source.next().await;
