@@ -667,6 +667,8 @@ pub struct Plan {
     /// The error of a constant expression (`1 / 0`). Executing the statement raises it, even if there are no rows.
     pub failure: Option<datum::DatumError>,
     pub open_literals: Vec<OpenLiteral>,
+    /// The statement's literals of enum types. They are constants of this plan, but a label can be renamed.
+    pub labels: Vec<OpenLiteral>,
     /// It is the query of a cursor, whose client may fetch only a few rows.
     pub is_cursor: bool,
     /// Of the query of a cursor: the last of `columns`.
@@ -680,6 +682,14 @@ pub struct OpenLiteral {
     pub ty: SqlType,
     /// Its position in the statement.
     pub at: Option<usize>,
+}
+
+/// The value that a literal had when its statement was prepared or its cursor declared.
+#[derive(Clone)]
+pub struct FixedLiteral {
+    pub text: Arc<str>,
+    pub ty: SqlType,
+    pub value: datum::Datum,
 }
 
 impl Plan {

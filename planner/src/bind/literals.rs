@@ -15,7 +15,7 @@ use super::Binder;
 use crate::error::{PlanError, Result};
 use crate::parse::literals::{StringLiteral, quoted, replaced, string_literals, with_elements};
 use crate::parse::parse_expr;
-use crate::plan::OpenLiteral;
+use crate::plan::{FixedLiteral, OpenLiteral, Plan};
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::view::ViewDefinition;
@@ -75,7 +75,60 @@ impl Notes {
     }
 }
 
+impl FixedLiteral {
+    /// Reads the literals of a plan whose values depend on settings or on the labels of an enum. Names of objects, rows and words
+    /// such as `'today'` stay open. PostgreSQL reads these again whenever it plans anew, so they must not last for a whole session.
+    pub fn all_of(plan: &Plan, ctx: &EvalContext) -> Vec<FixedLiteral> {
+        let lasts = |literal: &&OpenLiteral| {
+            let ty = literal.ty.id.innermost();
+            !(ty.is_reg() || ty.is_row() || datum::datetime::has_clock_word(&literal.text))
+        };
+        let read = |OpenLiteral { text, ty, .. }: &OpenLiteral| {
+            Some(FixedLiteral { text: text.clone(), ty: *ty, value: input(*ty, text, ctx).ok()? })
+        };
+        let mut all: Vec<FixedLiteral> =
+            plan.open_literals.iter().filter(lasts).chain(&plan.labels).filter_map(read).collect();
+        all.sort_by(|a, b| a.text.cmp(&b.text));
+        all.dedup_by(|a, b| a.text == b.text && a.ty == b.ty);
+        all
+    }
+
+    /// Whether its text still has its value.
+    pub fn holds_in(&self, ctx: &EvalContext) -> bool {
+        input(self.ty, &self.text, ctx).is_ok_and(|value| super::same::identical(&value, &self.value))
+    }
+}
+
 impl Binder<'_> {
+    /// The constant that a literal of the statement was fixed to, if any. `fixed_literals` is sorted by text.
+    fn fixed_literal(&self, text: &str, ty: SqlType) -> Option<Datum> {
+        let first = self.fixed_literals.partition_point(|own| &*own.text < text);
+        let mut alike = self.fixed_literals[first..].iter().take_while(|own| &*own.text == text);
+        alike.find(|own| own.ty == ty && !self.views.binds_definition()).map(|own| own.value.clone())
+    }
+
+    /// A literal whose value depends on the session.
+    pub(super) fn session_literal(&mut self, text: Arc<str>, ty: SqlType, at: usize) -> Scalar {
+        if let Some(value) = self.fixed_literal(&text, ty) {
+            return Scalar::Const { value, ty };
+        }
+        self.check_before_execution(&text, ty, at);
+        self.open_literal(text, ty)
+    }
+
+    /// Lists a literal of an enum type or of its array in the plan. If it is fixed, returns its value under the present labels.
+    pub(super) fn fixed_label(&mut self, text: &Arc<str>, ty: SqlType) -> Result<Option<Datum>> {
+        let of_members = ty.id.element().unwrap_or(ty.id);
+        if of_members.category() != 'E' || self.is_stored || self.views.binds_definition() {
+            return Ok(None);
+        }
+
+        self.labels.push(OpenLiteral { text: text.clone(), ty, at: None });
+        let Some(mut value) = self.fixed_literal(text, ty) else { return Ok(None) };
+        self.view.enums().get(of_members)?.name(&mut value)?;
+        Ok(Some(value))
+    }
+
     /// A string literal, which has no type yet.
     pub(super) fn string_literal(&mut self, text: &str, at: usize) -> Scalar {
         let text: Arc<str> = text.into();
@@ -103,7 +156,7 @@ impl Binder<'_> {
     /// Lists an open literal of the statement in its plan, so that an invalid one fails even if no row reaches it.
     ///
     /// Names that may mean a built-in object are exempt: tools mention catalogs, types and functions that only PostgreSQL has.
-    pub(super) fn check_before_execution(&mut self, text: &Arc<str>, ty: SqlType, at: usize) {
+    fn check_before_execution(&mut self, text: &Arc<str>, ty: SqlType, at: usize) {
         let may_be_built_in = match ty.id.innermost() {
             TypeId::REGCLASS | TypeId::REGNAMESPACE | TypeId::REGROLE => text.contains("pg_"),
             other => other.is_reg(),

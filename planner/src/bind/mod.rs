@@ -145,6 +145,8 @@ pub struct Binder<'a> {
     pub(crate) open_literals: Vec<crate::plan::OpenLiteral>,
     /// The open literals of inlined function bodies. They join `open_literals` unless constant folding removes the call.
     inlined_literals: Vec<crate::plan::OpenLiteral>,
+    pub(crate) labels: Vec<crate::plan::OpenLiteral>,
+    fixed_literals: Vec<crate::plan::FixedLiteral>,
     /// Kept while a template is bound.
     pub(crate) strings: Option<strings::Strings>,
 }
@@ -201,6 +203,8 @@ impl<'a> Binder<'a> {
             literal_notes: None,
             open_literals: Vec::new(),
             inlined_literals: Vec::new(),
+            labels: Vec::new(),
+            fixed_literals: Vec::new(),
             strings: None,
         }
     }

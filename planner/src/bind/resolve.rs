@@ -559,8 +559,10 @@ impl Binder<'_> {
                         || !self.views.binds_definition()
                             && (depends_on_xml_option(to, &text) || depends_on_locale(to.id, &text)))
                 {
-                    self.check_before_execution(&text, to, at);
-                    return Ok(self.open_literal(text, to));
+                    return Ok(self.session_literal(text, to, at));
+                }
+                if let Some(value) = self.fixed_label(&text, input_ty)? {
+                    return Ok(Scalar::Const { value, ty: input_ty });
                 }
                 let meant = self.views.literal(to.id, &text);
                 if meant.is_some()
@@ -597,8 +599,7 @@ impl Binder<'_> {
                 {
                     return Ok(value);
                 }
-                self.check_before_execution(&text, input_ty, at);
-                Ok(typmod(self.open_literal(text, input_ty)))
+                Ok(typmod(self.session_literal(text, input_ty, at)))
             }
             Scalar::Param { index, .. } => {
                 if let Some(strings) = &mut self.strings {

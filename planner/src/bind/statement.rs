@@ -22,7 +22,7 @@ use datum::{CastContext, SqlType, TypeId};
 /// For the client, with the position in the text.
 pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlType>]) -> Result<Plan> {
     bounded(|| {
-        let (b, kind) = unfinished(statement, view, types, BindAs::Statement)?;
+        let (b, kind) = unfinished(statement, view, types, BindAs::Statement, &[])?;
         finished(b, kind, None)
     })
 }
@@ -43,6 +43,7 @@ pub(crate) fn unfinished<'a>(
     view: &'a dyn CatalogView,
     types: &[Option<SqlType>],
     bind_as: BindAs,
+    literals: &[crate::plan::FixedLiteral],
 ) -> Result<(Binder<'a>, PlanKind)> {
     let is_template = bind_as == BindAs::Template;
     let mut parameters: Vec<Option<SqlType>> =
@@ -53,6 +54,7 @@ pub(crate) fn unfinished<'a>(
         strings: is_template.then(Default::default),
         variables: statement.variables.clone(),
         altered_table_id: statement.altered_table_id,
+        fixed_literals: literals.to_vec(),
         views: super::views::Views::of_statement(statement),
         ..Binder::new(view, parameters.clone())
     };

@@ -115,7 +115,7 @@ pub fn select_list(
     }
 
     bounded(|| {
-        let (mut binder, PlanKind::Query(rel)) = unfinished(statement, view, types, BindAs::Statement)?
+        let (mut binder, PlanKind::Query(rel)) = unfinished(statement, view, types, BindAs::Statement, &[])?
         else {
             return Ok(None);
         };

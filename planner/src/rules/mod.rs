@@ -708,6 +708,7 @@ pub(crate) fn finish(
         road: Road::Router,
         failure,
         open_literals: std::mem::take(&mut b.open_literals),
+        labels: std::mem::take(&mut b.labels),
         is_cursor: b.is_cursor,
         cursor_keys: std::mem::take(&mut b.cursor_keys),
     };

@@ -28,7 +28,7 @@ use crate::bind::{finished, unfinished};
 use crate::budget::bounded;
 use crate::error::Result;
 use crate::parse::Statement;
-use crate::plan::Plan;
+use crate::plan::{FixedLiteral, Plan};
 use crate::view::CatalogView;
 use datum::SqlType;
 
@@ -39,6 +39,8 @@ pub struct Request<'a> {
     /// As in `bind`; of a template, as its pattern says.
     pub types: &'a [Option<SqlType>],
     pub bind_as: BindAs,
+    /// As `FixedLiteral::all_of` has returned them.
+    pub literals: &'a [FixedLiteral],
 }
 
 /// The plan for any values.
@@ -69,12 +71,12 @@ pub fn tailored(request: Request<'_>, view: &dyn CatalogView, known: &[Known]) -
 }
 
 fn plan(
-    Request { statement, types, bind_as }: Request<'_>,
+    Request { statement, types, bind_as, literals }: Request<'_>,
     view: &dyn CatalogView,
     known: &[Known],
     probes: Option<&mut Probes>,
 ) -> Result<(Plan, Recipes)> {
-    let (mut binder, mut kind) = unfinished(statement, view, types, bind_as)?;
+    let (mut binder, mut kind) = unfinished(statement, view, types, bind_as, literals)?;
     let recipes = match bind_as {
         BindAs::Template => template::recipes(&mut binder, &mut kind)?,
         BindAs::Statement | BindAs::Cursor => Recipes::default(),

@@ -146,7 +146,7 @@ impl Bound {
         let query = Query::of(callee, view).ok_or("Its body is not a single query.")?;
         let unbound = |error: PlanError| Impure::unbound_body(&error);
         let (mut binder, kind) =
-            unfinished(&query.statement, view, &query.types(), BindAs::Statement).map_err(unbound)?;
+            unfinished(&query.statement, view, &query.types(), BindAs::Statement, &[]).map_err(unbound)?;
         let PlanKind::Query(rel) = kind else { return Err("Its body is not a single query.".into()) };
         for access in &binder.access {
             view.check_access(access).map_err(|error| format!("Its body is refused: {error}."))?;

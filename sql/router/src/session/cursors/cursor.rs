@@ -15,7 +15,7 @@ use datum::{Datum, SqlType};
 use planner::parse::Statement;
 use planner::parse::cursor::Scroll;
 use planner::parse::ddl::FetchCount;
-use planner::plan::PlanKind;
+use planner::plan::{FixedLiteral, PlanKind};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::activity::listing::CursorRow;
@@ -57,12 +57,16 @@ impl Session {
         }
         let declared: Vec<Option<SqlType>> = types.iter().map(|t| Some(*t)).collect();
         // What is wrong with the query is said now.
-        let prepared = Prepared::of_cursor(Arc::new(query.clone()), declared);
-        let compiled = prepared
-            .choose(catalog, Some(&bound.params), &self.choosing(&prepared))?
-            .planned
-            .compiled
-            .clone();
+        let mut prepared = Prepared::of_cursor(Arc::new(query.clone()), declared);
+        let how = self.choosing(&prepared);
+        let mut compiled = prepared.choose(catalog, Some(&bound.params), &how)?.planned.compiled.clone();
+
+        // The query starts at the first FETCH, when its literals may mean something else.
+        let literals = FixedLiteral::all_of(&compiled.plan, &self.eval_context());
+        if !literals.is_empty() {
+            prepared = prepared.with_literals(literals);
+            compiled = prepared.choose(catalog, Some(&bound.params), &how)?.planned.compiled.clone();
+        }
         if !compiled.steps.is_empty() {
             return Err(SqlError::unsupported(
                 "DECLARE CURSOR must not contain data-modifying statements in WITH",

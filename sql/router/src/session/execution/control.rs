@@ -276,7 +276,7 @@ impl Session {
                 tag("PREPARE")
             }
             Command::Execute { name, arguments } => {
-                let prepared = self.find_prepared(name)?;
+                let prepared = self.prepared_to_plan(name)?;
                 let inner = Box::pin(self.planned(&prepared, None, None)).await?.1.planned.compiled.clone();
                 self.keep_shape(name, &inner.fields)?;
                 self.count_execution(name);
@@ -551,7 +551,11 @@ impl Session {
 
         let list = || self.shared.statements.add(StatementRow { created_micros: self.now_micros(), ..row });
         let listed = (!name.is_empty()).then(list);
-        self.prepared.insert(name, Named::new(prepared, listed, self.traces.caller()));
+        let has_literals = |plan: &Arc<planner::Plan>| !(plan.open_literals.is_empty() && plan.labels.is_empty());
+        let plan = listed.as_ref().and_then(|_| prepared.generic_plan()).filter(has_literals);
+        let literals =
+            plan.map_or_else(Vec::new, |plan| planner::plan::FixedLiteral::all_of(&plan, &self.eval_context()));
+        self.prepared.insert(name, Named::new(prepared, literals, listed, self.traces.caller()));
         Ok(())
     }
 
@@ -563,6 +567,15 @@ impl Session {
 
     pub(crate) fn find_prepared(&self, name: &str) -> SqlResult<Arc<Prepared>> {
         self.prepared.get(name).map(|n| n.prepared.clone()).ok_or_else(|| no_prepared(name))
+    }
+
+    /// As `find_prepared`, with the values that its literals had at first. The session's catalog must be up to date.
+    pub(crate) fn prepared_to_plan(&mut self, name: &str) -> SqlResult<Arc<Prepared>> {
+        if self.prepared.get(name).is_some_and(Named::has_open_literals) {
+            let ctx = self.eval_context();
+            self.prepared.get_mut(name).into_iter().for_each(|named| named.keep_literals(&ctx));
+        }
+        self.find_prepared(name)
     }
 
     /// The prepared statement that EXECUTE names, with its arguments and its plan for them. `None`: the statement is no EXECUTE.
@@ -577,7 +590,7 @@ impl Session {
         let planner::parse::ast::StatementKind::Session(command) = &statement.kind else { return Ok(None) };
         let Command::Execute { name, arguments } = command.as_ref() else { return Ok(None) };
 
-        let prepared = self.find_prepared(name)?;
+        let prepared = self.prepared_to_plan(name)?;
         let generic = prepared.plan(catalog)?;
         let arguments = planner::execute_arguments(arguments, &generic.plan.parameters, name, &**catalog)?;
         let params: Arc<[Datum]> = self.evaluate_alone(&arguments, &generic.plan).await?.into();

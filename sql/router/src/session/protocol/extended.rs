@@ -41,6 +41,8 @@ impl Session {
         }
         let key = crate::session::monitoring::traceparent::plan_key(query);
         let prepared = match self.plans.get(&key, type_oids) {
+            // A template reads the constants again at each execution.
+            Some(p) if p.has_template() && !name.is_empty() => Prepared::new(p.statement.clone(), Vec::new()),
             Some(p) => p,
             None => {
                 let mut statements = planning::parse(query)?;
@@ -102,8 +104,22 @@ impl Session {
         }
     }
 
+    /// As `prepared_to_plan`, between statements. A label may have been renamed since the last one.
+    async fn find_for_message(&mut self, name: &str) -> SqlResult<Arc<Prepared>> {
+        let prepared = self.find_prepared(name)?;
+        if self.txn.failed || !self.prepared.get(name).is_some_and(|named| named.has_open_literals()) {
+            return Ok(prepared);
+        }
+
+        if self.shortcut(&prepared, None).is_none() {
+            self.loading.wanted.clear();
+            Box::pin(self.look_up(None, |_| ())).await?;
+        }
+        self.prepared_to_plan(name)
+    }
+
     pub(crate) async fn bind(&mut self, wire: &mut Wire, bind: Bind) -> SqlResult<()> {
-        let prepared = self.find_prepared(&bind.statement)?;
+        let prepared = self.find_for_message(&bind.statement).await?;
         if self.portals.len() >= PORTALS_MAX {
             return Err(SqlError::new(
                 SqlState::OUT_OF_MEMORY,
@@ -284,7 +300,7 @@ impl Session {
     pub(crate) async fn describe(&mut self, wire: &mut Wire, portal: bool, name: &str) -> SqlResult<()> {
         let prepared = match portal {
             true => self.portals.get(name).ok_or_else(|| no_portal(name))?.prepared.clone(),
-            false => self.find_prepared(name)?,
+            false => self.find_for_message(name).await?,
         };
         let compiled = self.plan(&prepared).await?;
         if !portal {
@@ -310,7 +326,7 @@ impl Session {
         use planner::parse::ddl::Session as Command;
         let PlanKind::Session(command) = &compiled.plan.kind else { return Ok(compiled.clone()) };
         let inner = match command.as_ref() {
-            Command::Execute { name, .. } => self.find_prepared(name)?,
+            Command::Execute { name, .. } => self.prepared_to_plan(name)?,
             Command::Fetch { name, is_move: false, .. } => match self.portals.get(name) {
                 Some(cursor) => return Ok(Arc::clone(&*cursor.compiled)),
                 None => return Ok(compiled.clone()),

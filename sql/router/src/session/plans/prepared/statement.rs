@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use planner::Plan;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
+use planner::plan::FixedLiteral;
 use planner::values::{BindAs, Known, Request};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
@@ -64,6 +65,8 @@ pub struct Prepared {
     /// As declared by Parse or PREPARE; `None`: to be inferred.
     pub declared: Vec<Option<SqlType>>,
     bind_as: BindAs,
+    /// Empty if the session's cache shares the statement.
+    literals: Vec<FixedLiteral>,
     plans: Mutex<Option<Plans>>,
     alike: Option<Alike>,
     /// Of a template: it has failed where one of its statements has not.
@@ -82,6 +85,11 @@ impl Prepared {
     /// As `new`, for the query of DECLARE.
     pub fn of_cursor(statement: Arc<Statement>, declared: Vec<Option<SqlType>>) -> Arc<Prepared> {
         Arc::new(Prepared::of(statement, declared, BindAs::Cursor))
+    }
+
+    /// The same statement with plans of its own, in which these literals are constants.
+    pub fn with_literals(&self, literals: Vec<FixedLiteral>) -> Arc<Prepared> {
+        Arc::new(Prepared { literals, ..Prepared::of(self.statement.clone(), self.declared.clone(), self.bind_as) })
     }
 
     pub fn is_of_cursor(&self) -> bool {
@@ -103,6 +111,7 @@ impl Prepared {
             statement,
             declared,
             bind_as,
+            literals: Vec::new(),
             plans,
             alike: None,
             is_refused,
@@ -274,6 +283,6 @@ impl Prepared {
     }
 
     fn request(&self) -> Request<'_> {
-        Request { statement: &self.statement, types: &self.declared, bind_as: self.bind_as }
+        Request { statement: &self.statement, types: &self.declared, bind_as: self.bind_as, literals: &self.literals }
     }
 }
