@@ -28,7 +28,7 @@ async fn ctid_names_one_row_and_finds_it_by_its_key() {
     }
     rows_of_partitions_differ(&client).await;
     a_cursor_refuses_a_row_that_may_be_another(&demo, &client).await;
-    a_cursor_refuses_a_replaced_view(&client).await;
+    a_cursor_keeps_a_replaced_view(&client).await;
     xmin_has_no_order(&client).await;
     a_regional_partition_agrees_with_its_parent(&client).await;
     a_column_of_that_name_keeps_its_meaning(&client).await;
@@ -81,10 +81,10 @@ async fn a_cursor_refuses_a_row_that_may_be_another(demo: &Demo, client: &Client
     run(client, "rollback").await;
 }
 
-async fn a_cursor_refuses_a_replaced_view(client: &Client) {
+async fn a_cursor_keeps_a_replaced_view(client: &Client) {
     run(client, "create view one as select 1 as x").await;
     run(client, "begin; declare c cursor for table one; create or replace view one as select 2 as x").await;
-    refused(client, "fetch c", "0A000", "since the cursor was declared").await;
+    assert_eq!(rows(client, "fetch c").await, "1");
     run(client, "rollback").await;
 }
 

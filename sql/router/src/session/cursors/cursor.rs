@@ -1,7 +1,7 @@
 //! SQL cursors: DECLARE, FETCH, MOVE, CLOSE. A cursor is a portal with a name that statements use.
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
-use super::in_use::check_views;
+use super::in_use::replanning;
 use super::own_changes::OwnChanges;
 use super::position::{HELD_BYTES_MAX, Place, row_bytes};
 use crate::session::Session;
@@ -221,8 +221,8 @@ impl Session {
         present: &SessionCatalog,
         portal: &mut Portal,
     ) -> SqlResult<Box<Suspended>> {
-        check_views(portal, present, &|id| self.txn.schema.has_changed(id))?;
-        portal.catch_up(present, &Choosing { eval: None, ..self.choosing(&portal.prepared) })?;
+        let replan = replanning(portal, present, &|id| self.txn.schema.has_changed(id))?;
+        portal.catch_up(present, replan, &Choosing { eval: None, ..self.choosing(&portal.prepared) })?;
         let (catalog, compiled) = (&portal.catalog, &portal.compiled);
         let (PlanKind::Query(rel), CompiledKind::Query(reader), []) =
             (&compiled.plan.kind, &compiled.kind, &compiled.steps[..])
@@ -322,8 +322,8 @@ impl Session {
             let _recipient = self.track_cursor(&mut portal)?;
             if matches!(portal.state, PortalState::Ready) {
                 let how = Choosing { eval: None, ..self.choosing(&portal.prepared) };
-                check_views(&portal, &self.shared.catalog(), &|id| self.txn.schema.has_changed(id))?;
-                let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog, &how)).await?;
+                let replan = replanning(&portal, &self.shared.catalog(), &|id| self.txn.schema.has_changed(id))?;
+                let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog, replan, &how)).await?;
                 portal.state = PortalState::Suspended(self.open_cursor(&catalog, &mut portal).await?);
             }
             portal.view = None;

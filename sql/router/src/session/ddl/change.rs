@@ -3,7 +3,8 @@
 use super::editing::Editing;
 use super::materialize;
 use crate::session::Session;
-use crate::session::cursors::in_use::check_truncate;
+use crate::session::cursors::in_use::check_unread;
+use crate::session::execution::constraints::reshaped;
 use crate::session::execution::run::{Bound, Mode};
 use crate::session::plans::planning;
 use crate::statistics::Retyped;
@@ -31,6 +32,16 @@ fn refuse_in_erasure(ddl: &Ddl) -> SqlResult<()> {
     };
     Err(SqlError::unsupported(format!("{statement} cannot be recorded as an erasure"))
         .with_hint("Erase the rows with DELETE or UPDATE, and run this statement without meridian.erasure."))
+}
+
+/// The command's name, and the tables that it empties, drops or reshapes.
+fn reached_tables(catalog: &SessionCatalog, ddl: &Ddl, emptied_ids: &BTreeSet<u32>) -> (&'static str, BTreeSet<u32>) {
+    if matches!(ddl, Ddl::Truncate { .. }) {
+        return ("TRUNCATE", emptied_ids.clone());
+    }
+    let (command, tables) = reshaped(catalog, ddl);
+    let all = tables.iter().flat_map(|table| planner::partitions::holders(table, catalog));
+    (command, all.map(|table| table.id).collect())
 }
 
 impl Session {
@@ -89,7 +100,7 @@ impl Session {
             Box::pin(self.use_catalog(&catalog.snapshot)).await?;
             BTreeSet::new()
         };
-        check_truncate(&self.portals, catalog, ddl, &emptied)?;
+        check_unread(&self.portals, catalog, || reached_tables(catalog, ddl, &emptied))?;
         let truncated = self.truncated_with_triggers(catalog, ddl, &emptied)?;
         let mut fired = None;
         if !truncated.is_empty() {

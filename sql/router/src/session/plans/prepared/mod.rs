@@ -117,20 +117,28 @@ pub struct Portal {
     pub _listed: Option<Listed<CursorRow>>,
 }
 
+/// When a portal that has not started yet gets a new plan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Replan {
+    Never,
+    /// One of the plan's tables has changed, or it is a template's.
+    IfStale,
+}
+
 impl Portal {
-    /// Moves a portal that has not started yet to the catalog of `present`. It keeps its role and search path, and also its plan
-    /// unless one of the plan's tables has changed or it is a template's. `how` must not allow one of these.
+    /// Moves a portal that has not started yet to the catalog of `present`. It keeps its role and search path. `how` must not
+    /// allow a template's plan.
     ///
     /// # Errors
     /// For the client: the query no longer binds, or it has other columns now.
-    pub fn catch_up(&mut self, present: &SessionCatalog, how: &Choosing) -> SqlResult<()> {
+    pub fn catch_up(&mut self, present: &SessionCatalog, replan: Replan, how: &Choosing) -> SqlResult<()> {
         let snapshot = &present.snapshot;
         Arc::make_mut(&mut self.catalog).snapshot = snapshot.clone();
         look_ahead_with(&self.compiled.plan, &self.catalog, &self.params)?;
 
         let is_current =
             |&(id, version): &(u32, u64)| snapshot.entry(id).is_some_and(|e| e.version == version);
-        if !self.prepared.has_template() && self.compiled.plan.versions.iter().all(is_current) {
+        if replan == Replan::Never || !self.prepared.has_template() && self.compiled.plan.versions.iter().all(is_current) {
             look_ahead(&self.compiled.plan, &self.catalog);
             return snapshot.check_answered();
         }
