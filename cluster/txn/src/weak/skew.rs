@@ -9,10 +9,10 @@
 //! -----|-- a clock was this far ahead --|-- one may have been --|-- committed after the snapshot was taken -->
 //! ```
 //! The snapshot ignores the values above the upper bound. For the others it moves up, unless rows that it has read have changed.
-//! If they have, REPEATABLE READ fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree neither
+//! If they have, the read fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree neither
 //! move nor fail a snapshot.
 
-use super::{Basis, ClockBounds, Isolation, SnapshotView};
+use super::{Basis, ClockBounds, SnapshotView};
 use crate::{Transaction, TxnError, coordinator::Coordinator};
 use futures::future::BoxFuture;
 use kv::{KvError, Timestamp};
@@ -97,13 +97,10 @@ impl Coordinator {
             return Ok(());
         }
 
-        let mut state = self.state.lock();
-        let required =
-            if state.isolation() == Isolation::RepeatableRead { bounds.lower } else { Timestamp::ZERO };
-        if value_ts <= required {
+        if value_ts <= bounds.lower {
             return Err(TxnError::SnapshotTooOld { source: cause });
         }
-        state.snapshot(view).uncertainty_limit = limit.min(required);
+        self.state.lock().snapshot(view).uncertainty_limit = limit.min(bounds.lower);
         Ok(())
     }
 }

@@ -5,7 +5,7 @@
 //! fixed    the client has seen rows, or its statement has ended: `skew` decides about an uncertain value
 //! ```
 //! Routines take new snapshots even when the client's statement can no longer restart. An uncertain value moves such a snapshot if
-//! it can, and otherwise ends its uncertainty.
+//! it can, and otherwise fixes it.
 
 use super::Isolation;
 use crate::{
@@ -265,8 +265,8 @@ impl Coordinator {
         self.move_past_uncertain(view, at, cause).await
     }
 
-    /// Moves a snapshot up to `at` because of an uncertain value. If it can neither move nor restart its statement, it stays where
-    /// it is, without uncertainty.
+    /// Moves a snapshot up to `at` because of an uncertain value. If it can neither move nor restart its statement, it becomes
+    /// fixed, or loses its uncertainty if the routers cannot be asked for their clocks.
     ///
     /// # Errors
     /// `Restart` with `cause`.
@@ -287,7 +287,11 @@ impl Coordinator {
             return Ok(()); // it was fixed meanwhile, and the next read meets the value again
         }
         if snapshots.is_restart_forbidden {
-            snapshot.uncertainty_limit = snapshot.at;
+            if snapshots.keeps_uncertainty {
+                snapshot.is_fixed = true;
+            } else {
+                snapshot.uncertainty_limit = snapshot.at;
+            }
             return Ok(());
         }
         let clock = &self.services.clock;
