@@ -2,6 +2,7 @@
 
 use super::batched::{Batched, is_decided_by_one};
 use crate::ExecError;
+use crate::meter::Meter;
 use crate::rows::Row;
 use crate::scope::Scope;
 use crate::source::{LookupBounds, Matches};
@@ -42,6 +43,13 @@ fn branches_for(right: &Rel, scope: &Scope, left: &Row) -> Vec<usize> {
     let Some(pruning) = &append.pruning else { return (0..append.inputs.len()).collect() };
     let scope = scope.with_outer(left.as_slice().into());
     pruning.leaves(&append.operands.iter().map(|operand| scope.eval(operand, &[]).ok()).collect::<Vec<_>>())
+}
+
+/// The meters of a branch's operators under EXPLAIN ANALYZE. The join itself counts for the top of its right side.
+fn meters(join: &Join, branch: usize, scan: &Rel, scope: &Scope) -> Vec<Meter> {
+    let Some(profile) = &scope.run.ctx.profile else { return Vec::new() };
+    let projection = matches!(join.right.kind, RelKind::Append(_)).then(|| &branches(&join.right)[branch]);
+    projection.into_iter().chain([scan]).map(|rel| Meter::new(profile, rel)).collect()
 }
 
 impl ByPartition {
@@ -99,9 +107,11 @@ impl ByPartition {
             self.lookups[branch].get_or_init(|| batched);
         }
         let Some(Some(batched)) = self.lookups[branch].get() else { return Ok(Vec::new()) };
+        let meters = meters(join, branch, scan, scope);
+        let started = meters.first().and_then(Meter::start);
         let answers = batched.find(left, bounds).await?;
 
-        scope.with_env(|env| {
+        let found: Result<Vec<Option<Vec<Row>>>, ExecError> = scope.with_env(|env| {
             let passing = |left: &Row, found: &[Row]| {
                 let mut rows = Vec::new();
                 for right in found {
@@ -120,6 +130,12 @@ impl ByPartition {
                 .zip(answers)
                 .map(|(left, found)| found.map(|found| passing(left, &found)).transpose())
                 .collect()
-        })
+        });
+        let found = found?;
+
+        for meter in meters {
+            meter.note(started, found.iter().flatten().count(), found.iter().flatten().map(Vec::len).sum());
+        }
+        Ok(found)
     }
 }

@@ -137,18 +137,14 @@ impl Joiner {
             },
             bytes_max: BLOCK_BYTES_MAX.min(self.scope.run.ctx.memory_limit_bytes / BLOCK_SHARE),
         };
-        // EXPLAIN ANALYZE counts the rows of each partition's scan.
-        if let Some(partitions) =
-            self.by_partition.as_ref().filter(|_| left.len() > SCANS_MAX && self.meter.is_none())
-        {
-            return partitions.find(&self.join, &self.scope, left, bounds).await;
-        }
-        let Some(batched) = self.batched.as_ref().filter(|batched| left.len() >= batched.rows_min) else {
-            return Ok(vec![None; left.len()]);
-        };
-
         let started = self.meter.as_ref().and_then(Meter::start);
-        let found = batched.find(left, bounds).await?;
+        let found = match (&self.by_partition, &self.batched) {
+            (Some(partitions), _) if left.len() > SCANS_MAX => {
+                partitions.find(&self.join, &self.scope, left, bounds).await?
+            }
+            (_, Some(batched)) if left.len() >= batched.rows_min => batched.find(left, bounds).await?,
+            _ => return Ok(vec![None; left.len()]),
+        };
 
         if let Some(meter) = &self.meter {
             let answered = || found.iter().flatten();
