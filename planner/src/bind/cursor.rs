@@ -132,7 +132,10 @@ impl Binder<'_> {
         for (table, column_ids, columns) in locked.tables {
             self.cursor_keys.tables.push(table_key(&table, shown.len() + keys.len(), column_ids));
             for Column { id, ty, .. } in columns {
-                keys.push((Column { id: self.fresh(), name: "key".into(), ty, source: None }, Scalar::column(id, ty)));
+                keys.push((
+                    Column { id: self.fresh(), name: "key".into(), ty, source: None },
+                    Scalar::column(id, ty),
+                ));
             }
         }
         rel.project(shown, keys)
@@ -143,13 +146,18 @@ impl Binder<'_> {
         let place = match &rel.kind {
             RelKind::Scan(scan) if scan.lock.is_some() => {
                 let column_ids = self.cursor_key_ids(&scan.table);
-                let column = |id: &u32| rel.columns.get(scan.fetch.iter().position(|own| own == id)?).cloned();
+                let column =
+                    |id: &u32| rel.columns.get(scan.fetch.iter().position(|own| own == id)?).cloned();
                 let columns: Option<Vec<Column>> = column_ids.iter().map(column).collect();
-                return locked.tables.extend(columns.map(|columns| (scan.table.clone(), column_ids, columns)));
+                return locked
+                    .tables
+                    .extend(columns.map(|columns| (scan.table.clone(), column_ids, columns)));
             }
             RelKind::Apply(apply) if matches!(apply.kind, ApplyKind::Lock(_)) => LockPlace::Above,
             RelKind::Sort { .. } if place == LockPlace::Above => place,
-            RelKind::Filter { .. } | RelKind::Project { .. } | RelKind::Limit { .. } | RelKind::Join(_) => place,
+            RelKind::Filter { .. } | RelKind::Project { .. } | RelKind::Limit { .. } | RelKind::Join(_) => {
+                place
+            }
             _ => return,
         };
 

@@ -137,7 +137,7 @@ impl Fragment {
             road: Road::DataFusion,
             failure: None,
             open_literals: Vec::new(),
-labels: Vec::new(),
+            labels: Vec::new(),
             calls: Default::default(),
             is_cursor: false,
             cursor_keys: Default::default(),

@@ -10,6 +10,8 @@ pub struct Reindex {
     pub object: Reindexed,
     pub concurrently: bool,
     pub verbose: bool,
+    /// Narrows a schema or a database to the tables of one transaction. The session sets it.
+    pub table_ids: Option<Vec<u32>>,
 }
 
 #[derive(Clone, Debug)]
@@ -67,7 +69,7 @@ impl Parser<'_> {
                 if kind == "database" { Reindexed::Database(name) } else { Reindexed::System(name) }
             }
         };
-        Ok(Ddl::Reindex(Reindex { object, concurrently, verbose }))
+        Ok(Ddl::Reindex(Reindex { object, concurrently, verbose, table_ids: None }))
     }
 
     pub(super) fn reindex_flag(&mut self, option: &str) -> Result<bool> {

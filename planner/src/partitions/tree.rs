@@ -34,10 +34,20 @@ pub fn widened(table: &TableRef) -> TableRef {
         descriptor.columns.iter_mut().for_each(|column| column.not_null = false);
         descriptor.columns.push(ctid_column());
     } else if descriptor.has_hidden_primary() {
-        descriptor.columns.push(added_column(REGION_TAG_ID, "ctid region tag", TypeId::TID, ElementState::Public));
+        descriptor.columns.push(added_column(
+            REGION_TAG_ID,
+            "ctid region tag",
+            TypeId::TID,
+            ElementState::Public,
+        ));
     }
     descriptor.columns.push(added_column(TABLEOID_ID, "tableoid", TypeId::OID, ElementState::Public));
-    descriptor.columns.push(added_column(OWN_COLUMNS_ID, "own columns", TypeId::RECORD, ElementState::WriteOnly));
+    descriptor.columns.push(added_column(
+        OWN_COLUMNS_ID,
+        "own columns",
+        TypeId::RECORD,
+        ElementState::WriteOnly,
+    ));
     TableRef { descriptor: Arc::new(descriptor), ..*table }
 }
 

@@ -54,7 +54,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         road: Road::Router,
         failure: None,
         open_literals: Vec::new(),
-labels: Vec::new(),
+        labels: Vec::new(),
         calls: Default::default(),
         is_cursor: false,
         cursor_keys: Default::default(),

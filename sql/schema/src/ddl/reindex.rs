@@ -122,7 +122,9 @@ fn choose(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<Vec<Chosen>> 
             && snapshot.schema_name(table.schema_id).as_deref() != edit.catalog.temporary_schema.as_deref();
         !is_of_others && schema_id.is_none_or(|id| id == table.schema_id)
     };
-    let tables = snapshot.tables(edit.session.database_id).filter(|(_, table)| is_meant(table));
+    let is_due = |id: &u32| statement.table_ids.as_ref().is_none_or(|ids| ids.contains(id));
+    let tables =
+        snapshot.tables(edit.session.database_id).filter(|(id, table)| is_due(id) && is_meant(table));
     Ok(tables.map(|(id, table)| all_of(id, table)).collect())
 }
 

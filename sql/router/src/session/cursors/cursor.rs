@@ -322,8 +322,10 @@ impl Session {
             let _recipient = self.track_cursor(&mut portal)?;
             if matches!(portal.state, PortalState::Ready) {
                 let how = Choosing { eval: None, ..self.choosing(&portal.prepared) };
-                let replan = replanning(&portal, &self.shared.catalog(), &|id| self.txn.schema.has_changed(id))?;
-                let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog, replan, &how)).await?;
+                let replan =
+                    replanning(&portal, &self.shared.catalog(), &|id| self.txn.schema.has_changed(id))?;
+                let (catalog, _) =
+                    self.look_up(None, |catalog| portal.catch_up(catalog, replan, &how)).await?;
                 portal.state = PortalState::Suspended(self.open_cursor(&catalog, &mut portal).await?);
             }
             portal.view = None;

@@ -31,8 +31,9 @@ pub(crate) fn check_unread(
     for (name, portal) in open {
         let read = portal.compiled.plan.versions.iter().find(|(id, _)| table_ids.contains(id));
         if let Some(table) = read.and_then(|(id, _)| catalog.snapshot.table(*id)) {
-            return Err(in_use(command, &table.descriptor.name)
-                .with_hint(format!("Close cursor \"{name}\" first.")));
+            return Err(
+                in_use(command, &table.descriptor.name).with_hint(format!("Close cursor \"{name}\" first."))
+            );
         }
     }
     Ok(())
@@ -48,11 +49,16 @@ pub(crate) fn replanning(
     present: &SessionCatalog,
     has_changed: &dyn Fn(u32) -> bool,
 ) -> SqlResult<Replan> {
-    let types_of = |catalog: &SessionCatalog| catalog.snapshot.enums_stamp(catalog.database_id).map(Arc::as_ptr);
+    let types_of =
+        |catalog: &SessionCatalog| catalog.snapshot.enums_stamp(catalog.database_id).map(Arc::as_ptr);
     let keeps_plan = portal.prepared.is_of_cursor()
         && types_of(&portal.catalog) == types_of(present)
         && portal.compiled.plan.versions.iter().any(|(id, _)| has_changed(*id));
-    if keeps_plan { Ok(Replan::Never) } else { check_views(portal, present, has_changed).map(|()| Replan::IfStale) }
+    if keeps_plan {
+        Ok(Replan::Never)
+    } else {
+        check_views(portal, present, has_changed).map(|()| Replan::IfStale)
+    }
 }
 
 /// Refuses to plan a portal anew over a view that its transaction has changed since DECLARE. It would read the new definition.

@@ -35,7 +35,11 @@ fn refuse_in_erasure(ddl: &Ddl) -> SqlResult<()> {
 }
 
 /// The command's name, and the tables that it empties, drops or reshapes.
-fn reached_tables(catalog: &SessionCatalog, ddl: &Ddl, emptied_ids: &BTreeSet<u32>) -> (&'static str, BTreeSet<u32>) {
+fn reached_tables(
+    catalog: &SessionCatalog,
+    ddl: &Ddl,
+    emptied_ids: &BTreeSet<u32>,
+) -> (&'static str, BTreeSet<u32>) {
     if matches!(ddl, Ddl::Truncate { .. }) {
         return ("TRUNCATE", emptied_ids.clone());
     }
@@ -88,6 +92,12 @@ impl Session {
             refuse_in_erasure(ddl)?;
         } else if matches!(ddl, Ddl::Truncate { .. }) {
             self.shared.settings.lock().has_unmarked_changes = true;
+        }
+        if let Ddl::Reindex(reindex) = ddl
+            && mode.autocommit
+            && Box::pin(self.reindex_each(reindex, &bound.prepared.statement.text)).await?
+        {
+            return Ok("REINDEX".to_owned());
         }
         let _eviction = Box::pin(self.vacate_database(catalog, ddl)).await?;
 

@@ -5,6 +5,7 @@ pub(super) mod copies;
 mod database_sessions;
 mod detach;
 mod editing;
+mod reindex;
 mod truncate;
 mod pg_cron;
 pub(super) mod change;

@@ -551,10 +551,11 @@ impl Session {
 
         let list = || self.shared.statements.add(StatementRow { created_micros: self.now_micros(), ..row });
         let listed = (!name.is_empty()).then(list);
-        let has_literals = |plan: &Arc<planner::Plan>| !(plan.open_literals.is_empty() && plan.labels.is_empty());
+        let has_literals =
+            |plan: &Arc<planner::Plan>| !(plan.open_literals.is_empty() && plan.labels.is_empty());
         let plan = listed.as_ref().and_then(|_| prepared.generic_plan()).filter(has_literals);
-        let literals =
-            plan.map_or_else(Vec::new, |plan| planner::plan::FixedLiteral::all_of(&plan, &self.eval_context()));
+        let literals = plan
+            .map_or_else(Vec::new, |plan| planner::plan::FixedLiteral::all_of(&plan, &self.eval_context()));
         self.prepared.insert(name, Named::new(prepared, literals, listed, self.traces.caller()));
         Ok(())
     }

@@ -219,7 +219,8 @@ impl Lookup {
         keys.sort_unstable();
         keys.dedup();
         let reads = keys.chunks(GET_KEYS_MAX).map(|keys| get(&self.txn, keys.to_vec(), values, lock));
-        let entries: Vec<Entry> = try_join_all(reads.collect::<Vec<_>>()).await?.into_iter().flatten().collect();
+        let entries: Vec<Entry> =
+            try_join_all(reads.collect::<Vec<_>>()).await?.into_iter().flatten().collect();
         match lock {
             Some(lock) => without_own_changes(&self.txn, self.op.codec.primary(), lock, entries).await,
             None => Ok(entries),

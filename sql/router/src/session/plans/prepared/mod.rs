@@ -138,7 +138,9 @@ impl Portal {
 
         let is_current =
             |&(id, version): &(u32, u64)| snapshot.entry(id).is_some_and(|e| e.version == version);
-        if replan == Replan::Never || !self.prepared.has_template() && self.compiled.plan.versions.iter().all(is_current) {
+        if replan == Replan::Never
+            || !self.prepared.has_template() && self.compiled.plan.versions.iter().all(is_current)
+        {
             look_ahead(&self.compiled.plan, &self.catalog);
             return snapshot.check_answered();
         }

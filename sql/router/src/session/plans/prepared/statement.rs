@@ -89,7 +89,10 @@ impl Prepared {
 
     /// The same statement with plans of its own, in which these literals are constants.
     pub fn with_literals(&self, literals: Vec<FixedLiteral>) -> Arc<Prepared> {
-        Arc::new(Prepared { literals, ..Prepared::of(self.statement.clone(), self.declared.clone(), self.bind_as) })
+        Arc::new(Prepared {
+            literals,
+            ..Prepared::of(self.statement.clone(), self.declared.clone(), self.bind_as)
+        })
     }
 
     pub fn is_of_cursor(&self) -> bool {
@@ -283,6 +286,11 @@ impl Prepared {
     }
 
     fn request(&self) -> Request<'_> {
-        Request { statement: &self.statement, types: &self.declared, bind_as: self.bind_as, literals: &self.literals }
+        Request {
+            statement: &self.statement,
+            types: &self.declared,
+            bind_as: self.bind_as,
+            literals: &self.literals,
+        }
     }
 }
