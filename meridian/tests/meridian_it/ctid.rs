@@ -29,6 +29,8 @@ async fn ctid_names_one_row_and_finds_it_by_its_key() {
     rows_of_partitions_differ(&client).await;
     a_cursor_refuses_a_row_that_may_be_another(&demo, &client).await;
     a_cursor_keeps_a_replaced_view(&client).await;
+    a_locking_cursor_does_not_end_before_its_limit(&client).await;
+    a_statement_of_the_protocol_keeps_its_literals(&client).await;
     xmin_has_no_order(&client).await;
     a_regional_partition_agrees_with_its_parent(&client).await;
     a_column_of_that_name_keeps_its_meaning(&client).await;
@@ -86,6 +88,28 @@ async fn a_cursor_keeps_a_replaced_view(client: &Client) {
     run(client, "begin; declare c cursor for table one; create or replace view one as select 2 as x").await;
     assert_eq!(rows(client, "fetch c").await, "1");
     run(client, "rollback").await;
+}
+
+async fn a_locking_cursor_does_not_end_before_its_limit(client: &Client) {
+    run(client, "begin; insert into cards values (3, 'third')").await;
+    run(client, "declare c cursor for select id from cards order by id limit 2 for update; fetch c").await;
+    run(client, "update cards set v = 'changed' where id = 2").await;
+    refused(client, "fetch c", "0A000", "LIMIT").await;
+    run(client, "rollback").await;
+}
+
+async fn a_statement_of_the_protocol_keeps_its_literals(client: &Client) {
+    const QUERY: &str = "select 'low'::mood::text || extract(month from date '04/03/2024')";
+    run(client, "create type mood as enum ('low'); set datestyle = 'ISO, DMY'").await;
+    let first = client.prepare(QUERY).await.unwrap();
+    run(client, "reset datestyle").await;
+    let second = client.prepare(QUERY).await.unwrap();
+
+    run(client, "alter type mood rename value 'low' to 'calm'").await;
+    for (statement, expected) in [(first, "calm3"), (second, "calm4")] {
+        assert_eq!(client.query_one(&statement, &[]).await.unwrap().get::<_, String>(0), expected);
+    }
+    refused(client, QUERY, "22P02", "low").await;
 }
 
 async fn xmin_has_no_order(client: &Client) {

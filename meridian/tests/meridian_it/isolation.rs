@@ -244,6 +244,35 @@ async fn read_committed_goes_on_from_what_it_has_waited_for() {
     let read = waiter.query_one("select queue from jobs where id = 2", &[]);
     assert_eq!(after_commit(&holder, &watcher, &pid, read).await.unwrap().get::<_, i32>(0), 0);
     run(&waiter, "commit").await;
+
+    // A REINDEX that waits for one table of a schema holds no other.
+    run(&holder, "create table dropped (id int primary key)").await;
+    run(&holder, "begin; lock table jobs in share update exclusive mode").await;
+    tokio::join!(run(&waiter, "reindex schema public"), async {
+        until(&watcher, &format!("select cardinality(pg_blocking_pids({pid}))"), "1").await;
+        run(&watcher, "drop table dropped").await;
+        run(&holder, "commit").await;
+    });
+
+    run(&watcher, "create database newer with isolation 'read committed' postgres_version 18").await;
+    merge_by_source_locks_only_its_changes(&demo.url.replace("/app?", "/newer?")).await;
+}
+
+async fn merge_by_source_locks_only_its_changes(url: &str) {
+    const MERGE: &str = "merge into t using (values (1, 1), (2, 20), (5, 5)) s (id, v) on s.id = t.id
+        when matched and t.v <> s.v then update set v = t.v + s.v
+        when not matched then insert values (s.id, s.v)
+        when not matched by source and t.v = 3 then delete";
+    let (holder, waiter, watcher) = (connect(url).await, connect(url).await, connect(url).await);
+    let pid = answer(&waiter, "select pg_backend_pid()").await;
+    run(&holder, "create table t (id int primary key, v int)").await;
+    run(&holder, "insert into t values (1, 1), (2, 2), (3, 3), (4, 4)").await;
+
+    run(&holder, "begin; update t set v = 100 where id = 2").await;
+    run(&waiter, "begin").await;
+    after_commit(&holder, &watcher, &pid, run(&waiter, MERGE)).await;
+    assert_eq!(crate::sql::rows(&watcher, "select id from t order by id for update skip locked").await, "1\n4");
+    assert_eq!(crate::sql::rows(&waiter, "select v from t order by id; commit").await, "1\n120\n4\n5");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -309,6 +309,31 @@ async fn a_fixed_snapshot_follows_the_commits_that_the_clocks_of_the_routers_had
 }
 
 #[tokio::test(start_paused = true)]
+async fn read_committed_fails_instead_of_missing_a_commit_after_rows_were_sent() {
+    let cells = Cells::start(&[16], 250_000_000).await;
+    let db = cells.db();
+
+    for is_of_routine in [false, true] {
+        widen_uncertainty(&db, row(16, 3)).await;
+        let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
+        let reading = statement(&txn);
+        reading.get(row(16, 1)).await.unwrap();
+        if is_of_routine {
+            txn.forbid_restart();
+        } else {
+            txn.show_snapshot().unwrap();
+        }
+        for n in [1, 2] {
+            db.put(row(16, n), bytes(1)).await.unwrap();
+        }
+
+        let ahead = db.clock().now().to_timestamp();
+        txn.keep_uncertainty(&Arc::new(GivenClocks(ClockBounds { lower: ahead, upper: ahead })));
+        assert!(matches!(reading.get(row(16, 2)).await, Err(TxnError::SnapshotTooOld { .. })));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_uncertain_value_moves_an_exported_snapshot() {
     let cells = Cells::start(&[16], 250_000_000).await;
     let db = cells.db();
