@@ -271,7 +271,10 @@ async fn merge_by_source_locks_only_its_changes(url: &str) {
     run(&holder, "begin; update t set v = 100 where id = 2").await;
     run(&waiter, "begin").await;
     after_commit(&holder, &watcher, &pid, run(&waiter, MERGE)).await;
-    assert_eq!(crate::sql::rows(&watcher, "select id from t order by id for update skip locked").await, "1\n4");
+    assert_eq!(
+        crate::sql::rows(&watcher, "select id from t order by id for update skip locked").await,
+        "1\n4"
+    );
     assert_eq!(crate::sql::rows(&waiter, "select v from t order by id; commit").await, "1\n120\n4\n5");
 }
 

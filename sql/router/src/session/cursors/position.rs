@@ -167,7 +167,8 @@ impl Place {
 
         let limit_rows = rest.compiled.plan.cursor_keys.limit_rows;
         if self.skipped > 0 && limit_rows.is_some_and(|rows| self.read + self.skipped >= rows) {
-            let text = "a locking cursor with LIMIT cannot replace rows that were changed after it had read them";
+            let text =
+                "a locking cursor with LIMIT cannot replace rows that were changed after it had read them";
             return Err(
                 SqlError::unsupported(text).with_hint("Omit LIMIT, and fetch only as many rows as you need.")
             );
