@@ -26,13 +26,15 @@ impl Session {
     /// Waits for the writers of the tables that a TRUNCATE empties, registers its own uses, and returns the ids of these tables.
     ///
     /// # Errors
-    /// 55P03, 40P01; as `use_objects`.
+    /// 42501 before any wait; 55P03, 40P01; as `use_objects`.
     pub(super) async fn use_truncated(
         &mut self,
         catalog: &Arc<SessionCatalog>,
         ddl: &Ddl,
         mode: Mode,
     ) -> SqlResult<BTreeSet<u32>> {
+        catalog.allow_change(ddl)?;
+
         let snapshot = &catalog.snapshot;
         let (emptied, above) = reached_ids(catalog, ddl);
         let shared_ids: Vec<u32> =
