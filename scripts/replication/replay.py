@@ -12,7 +12,7 @@ import psycopg
 
 from cluster import Failure, is_transient, until
 
-from .harness import Database, Scene, case, equal
+from .harness import Database, Scene, case, equal, same_rows
 from .replica import Replica, present_position, stream
 
 TABLE = "create table t (id int primary key, code int unique, n int, body text)"
@@ -72,6 +72,20 @@ def truncations_swaps_and_large_values(scene: Scene) -> None:
         "update t set n = n",
     )
     equal("the changes", changes(replica), {"I": 62, "U": 26, "T": 2})
+
+
+@case()
+def a_statement_that_passes_through_duplicates_can_be_applied(scene: Scene) -> None:
+    """PostgreSQL refuses these updates as a publisher, and as a subscriber checks each row."""
+    source, target = scene.meridian(), scene.postgres()
+    for database in source, target:
+        database.run("create table t (id int primary key, code int unique, during int4range, exclude using gist (during with &&))")
+    source.run("create publication p for table t")
+    target.run(f"create subscription sub connection '{source.conninfo}' publication p with (copy_data = false)")
+    source.run("insert into t select g, g, int4range(g, g + 1) from generate_series(1, 4) g")
+    for change in "code = code + 1", "code = 7 - code", "id = id + 1", "during = int4range(upper(during), upper(during) + 1)":
+        source.run(f"update t set {change}")
+        same_rows(source, target, "t")
 
 
 @case()

@@ -18,6 +18,8 @@ pub enum StepKind {
     Insert,
     Update,
     Delete,
+    /// The update of the same number takes a unique value that a later one frees. The key is the number from which it is free.
+    Postponed,
     /// All tables of the statement have the same number.
     Truncate {
         cascades: bool,
@@ -32,6 +34,7 @@ impl StepKind {
             StepKind::Insert => 2,
             StepKind::Update => 3,
             StepKind::Delete => 4,
+            StepKind::Postponed => 5,
             StepKind::Truncate { cascades, restarts_identity } => {
                 8 + u8::from(cascades) + 2 * u8::from(restarts_identity)
             }
@@ -44,6 +47,7 @@ impl StepKind {
             2 => StepKind::Insert,
             3 => StepKind::Update,
             4 => StepKind::Delete,
+            5 => StepKind::Postponed,
             8..=11 => StepKind::Truncate { cascades: tag & 1 != 0, restarts_identity: tag & 2 != 0 },
             _ => return None,
         })
@@ -55,7 +59,7 @@ pub struct Step {
     pub kind: StepKind,
     /// Ascends with the changes of a transaction, over all tables and domiciles.
     pub number: u32,
-    /// The key in the primary index. For a truncation, the prefix of the index that it empties.
+    /// The key in the primary index. For a truncation, the table's position in the statement.
     pub key: Key,
     /// The value in the primary index. An old row has only the columns of the replica identity. A new row may have
     /// references (`kv::large`).
@@ -63,6 +67,13 @@ pub struct Step {
     /// The table as the statement saw it (`decode_descriptor`), if the transaction had changed it by then. Otherwise the statement saw
     /// the table as it was just before the commit.
     pub descriptor: Option<Bytes>,
+}
+
+impl Step {
+    /// The number that `Postponed` and `Truncate` have in place of a key.
+    pub fn argument(&self) -> Option<u32> {
+        self.key[..].try_into().ok().map(u32::from_be_bytes)
+    }
 }
 
 /// Iterates over the steps of a log.

@@ -124,13 +124,12 @@ impl Framer {
         }
 
         let shape = shapes.next().expect("the change of a row has a shape");
-        let operation = match (record.kind(), &record.old, &record.new) {
-            (Kind::Insert, None, _) => Operation::Insert,
-            (Kind::Delete, _, None) => Operation::Delete,
-            _ => Operation::Update,
+        let (operation, old, new) = match record.kind() {
+            Kind::Insert => (Operation::Insert, None, record.new.as_ref()),
+            Kind::Delete => (Operation::Delete, record.old.as_ref().or(record.new.as_ref()), None),
+            _ => (Operation::Update, record.old.as_ref(), record.new.as_ref()),
         };
-        let old = record.old.as_ref().filter(|_| record.kind() != Kind::Insert);
-        let new = record.new.as_ref().filter(|_| record.kind() != Kind::Delete);
+        let operation = if record.is_split { Operation::Update } else { operation };
         let change = match (old, new) {
             (None, Some(new)) if record.kind() == Kind::Update => shape.update_in_place(new)?,
             // Jobs write versions too, and those are no changes.

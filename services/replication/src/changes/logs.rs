@@ -17,6 +17,7 @@ use kv::changes::Version;
 use kv::reply::Row;
 use kv::{Bytes, Timestamp, key};
 use prost::Message;
+use std::collections::BTreeSet;
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,6 +33,9 @@ struct Part {
     domicile_id: u32,
     #[prost(message, required, tag = "2")]
     record: Record,
+    /// See `Step::argument`. If it is no truncation, the step only postpones an update.
+    #[prost(uint32, optional, tag = "3")]
+    argument: Option<u32>,
 }
 
 pub struct Logs {
@@ -61,6 +65,8 @@ impl Logs {
 
         for step in Steps::of(table_id, &log) {
             let step = step?;
+            let has_argument = matches!(step.kind, StepKind::Postponed | StepKind::Truncate { .. });
+            let argument = step.argument().filter(|_| has_argument);
             let Some(shape) = self.shape_of(read, step.descriptor)? else { continue };
             let mut record = Record {
                 at: version.at,
@@ -75,6 +81,7 @@ impl Logs {
                 StepKind::Before => (record.kind, record.old) = (Kind::Update as i32, row),
                 StepKind::Update => (record.kind, record.new) = (Kind::Update as i32, row),
                 StepKind::Delete => (record.kind, record.old) = (Kind::Delete as i32, row),
+                StepKind::Postponed => record.set_kind(Kind::Update),
                 StepKind::Truncate { cascades, restarts_identity } => {
                     (record.cascades, record.restarts_identity, group_id) = (cascades, restarts_identity, 0);
                     record.set_kind(Kind::Truncate);
@@ -82,7 +89,7 @@ impl Logs {
             }
 
             let key = [&txn[..], &[STEP], &step.number.to_be_bytes(), &group_id.to_be_bytes()].concat();
-            self.parts.push(key, Part { domicile_id: domicile.0, record }.encode_to_vec())?;
+            self.parts.push(key, Part { domicile_id: domicile.0, record, argument }.encode_to_vec())?;
         }
         Ok(())
     }
@@ -115,18 +122,38 @@ impl Logs {
                 continue;
             }
 
-            // A number occurs at most three times for each table and domicile.
+            // A number occurs at most four times for each table and domicile.
             let (mut group, mut next) = (Vec::new(), Some(value));
             while let Some(bytes) = next {
                 group.push(Part::decode(Bytes::from(bytes)).map_err(SqlError::internal)?);
                 next = parts.pop_of(&key)?;
             }
-            let records = match group[0].record.kind() {
-                Kind::Truncate => vec![self.truncation(group, window)],
-                _ => pair_updates(group),
-            };
-            for (record, position) in records.iter().zip(0u32..) {
-                window.push([&place[..], rest, &position.to_be_bytes()].concat(), record)?;
+            if group[0].record.kind() == Kind::Truncate {
+                let truncation = self.truncation(group, window);
+                window.push([&place[..], rest].concat(), &truncation)?;
+                continue;
+            }
+
+            for (Part { record, argument, .. }, position) in pair_updates(group).into_iter().zip(0u32..) {
+                let suffix = [rest, &position.to_be_bytes()].concat();
+                let key = [&place[..], &suffix[..]].concat();
+                let Some(end) = argument else {
+                    window.push(key, &record)?;
+                    continue;
+                };
+
+                let half = |kind: Kind| Record {
+                    kind: kind as i32,
+                    is_split: record.kind() == Kind::Update,
+                    ..record.clone()
+                };
+                if record.kind() == Kind::Update {
+                    window.push(key, &half(Kind::Delete))?;
+                }
+                window.push(
+                    [&place[..], &[STEP], &end.to_be_bytes(), &suffix[..]].concat(),
+                    &half(Kind::Insert),
+                )?;
             }
         }
         Ok(())
@@ -134,47 +161,52 @@ impl Logs {
 
     /// As in PostgreSQL, a truncation of only some partitions is not published under the name of their root.
     fn truncation(&self, mut group: Vec<Part>, window: &Window) -> Record {
+        group.sort_by_key(|part| part.argument);
+        let mut shapes: Vec<u32> = group.iter().map(|part| part.record.shapes[0]).collect();
         let shape = |index: u32| &window.shapes[index as usize];
-        let indexes = group.iter().map(|part| part.record.shapes[0]);
-        let by_table: BTreeMap<u32, u32> = indexes.map(|index| (shape(index).table_id(), index)).collect();
+        let table_ids: BTreeSet<u32> = shapes.iter().map(|index| shape(*index).table_id()).collect();
 
         let record = group.swap_remove(0).record;
         let (before, after) = self.plan.around(record.at);
         let is_whole = |root_id: u32| {
             let mut leaves = before.shapes.iter().filter(|(_, leaf)| leaf.relation.id == root_id);
             leaves.all(|(id, _)| {
-                by_table.contains_key(id)
-                    || after.shapes.get(id).is_none_or(|leaf| leaf.relation.id != root_id)
+                table_ids.contains(id) || after.shapes.get(id).is_none_or(|leaf| leaf.relation.id != root_id)
             })
         };
-        let by_root: BTreeMap<u32, u32> =
-            by_table.values().map(|index| (shape(*index).relation.id, *index)).collect();
-        let whole =
-            by_root.into_iter().filter(|(root_id, _)| by_table.contains_key(root_id) || is_whole(*root_id));
-        Record { shapes: whole.map(|(_, index)| index).collect(), ..record }
+        let mut root_ids = BTreeSet::new();
+        shapes.retain(|index| {
+            let root_id = shape(*index).relation.id;
+            root_ids.insert(root_id) && (table_ids.contains(&root_id) || is_whole(root_id))
+        });
+        Record { shapes, ..record }
     }
 }
 
-/// Gives each update its old row. If a row has moved, and only one of its domiciles is published, the update is an insertion or a deletion.
-fn pair_updates(mut group: Vec<Part>) -> Vec<Record> {
+/// Gives each update its old row and its postponement. If a row has moved, and only one of its domiciles is published, the update is an
+/// insertion or a deletion.
+fn pair_updates(mut group: Vec<Part>) -> Vec<Part> {
     group.sort_by_key(|part| part.domicile_id);
-    let (mut befores, changes): (Vec<Part>, Vec<Part>) =
-        group.into_iter().partition(|part| part.record.kind() == Kind::Update && part.record.new.is_none());
+    let postponements: Vec<Part> = group.extract_if(.., |part| part.argument.is_some()).collect();
+    let is_before = |part: &mut Part| part.record.kind() == Kind::Update && part.record.new.is_none();
+    let mut befores: Vec<Part> = group.extract_if(.., is_before).collect();
 
-    let mut records = Vec::new();
-    for Part { domicile_id, mut record } in changes {
-        if record.kind() == Kind::Update
-            && let Some(own) = befores.iter().position(|before| before.domicile_id == domicile_id)
-        {
-            record.old = befores.remove(own).record.old;
-            // An empty key marks a row that has come from another domicile.
-            if record.old.as_ref().is_some_and(|old| old.key.is_empty()) {
-                record.old = befores.pop().and_then(|before| before.record.old);
-                record.set_kind(if record.old.is_some() { Kind::Update } else { Kind::Insert });
-            }
+    for Part { domicile_id, record, argument } in
+        group.iter_mut().filter(|part| part.record.kind() == Kind::Update)
+    {
+        let is_own = |part: &Part| part.domicile_id == *domicile_id;
+        *argument = postponements.iter().find(|part| is_own(part)).and_then(|part| part.argument);
+        record.old = befores.iter().position(is_own).and_then(|own| befores.remove(own).record.old);
+
+        // An empty key marks a row that has come from another domicile.
+        if record.old.as_ref().is_some_and(|old| old.key.is_empty()) {
+            record.old = befores.pop().and_then(|before| before.record.old);
+            record.set_kind(if record.old.is_some() { Kind::Update } else { Kind::Insert });
         }
-        records.push(record);
     }
-    records.extend(befores.into_iter().map(|before| Record { kind: Kind::Delete as i32, ..before.record }));
-    records
+    for mut left in befores {
+        left.record.set_kind(Kind::Delete);
+        group.push(left);
+    }
+    group
 }

@@ -174,6 +174,7 @@ impl NetEffect {
         while let Some((table, bytes)) = updates.pop()? {
             let record = Record::from_bytes(bytes)?;
             if table == previous || updates.next_key() == Some(&table[..]) {
+                let record = Record { is_split: true, ..record };
                 self.place(Kind::Delete, record.clone(), window)?;
                 self.place(Kind::Insert, record, window)?;
             } else {

@@ -30,7 +30,7 @@ pub struct Record {
     pub at: Timestamp,
     #[prost(enumeration = "Kind", tag = "2")]
     pub kind: i32,
-    /// A logged update lacks it if the key and the replica identity stay. Both halves of a split update have both rows.
+    /// A logged update lacks it if the key and the replica identity stay.
     #[prost(message, optional, tag = "3")]
     pub old: Option<Row>,
     #[prost(message, optional, tag = "4")]
@@ -48,6 +48,9 @@ pub struct Record {
     pub cascades: bool,
     #[prost(bool, tag = "9")]
     pub restarts_identity: bool,
+    /// The deletion or insertion is half of an update, whose rows it has.
+    #[prost(bool, tag = "10")]
+    pub is_split: bool,
 }
 
 impl Record {

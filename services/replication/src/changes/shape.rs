@@ -233,7 +233,7 @@ impl Shape {
     ) -> SqlResult<Option<Change>> {
         let is_full = self.identified.identity == ReplicaIdentity::Full;
         let (mut before, mut after, mut unchanged) = (None, None, Vec::new());
-        let old_row = old.map(|old| self.decode(old)).transpose()?;
+        let old_row = old.map(|old| self.decode_in_part(old)).transpose()?.map(|(row, _)| row);
         if let Some((old, row)) = old.zip(old_row.as_ref()) {
             before = self.published_row(&old.key, row, operation)?;
         }

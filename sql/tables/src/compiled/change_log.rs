@@ -29,6 +29,13 @@ impl OldColumns {
     }
 }
 
+/// Identifies a change in the change log of its table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LoggedChange {
+    pub domicile: DomicileId,
+    pub number: u32,
+}
+
 impl TableCodec {
     /// For writes that change no row of the table as its users see it.
     pub fn without_log(mut self) -> TableCodec {
@@ -41,13 +48,14 @@ impl TableCodec {
     }
 
     /// Logs a change after its first write. An old row comes with the keys of its primary index, and a new one with the entries.
+    /// Returns where the new row was logged.
     pub(super) fn log(
         &self,
         txn: &Transaction,
         old: Option<(&[Datum], &RowEntries)>,
         new: Option<(&[Datum], &RowEntries)>,
-    ) {
-        let Some(old_columns) = &self.logged else { return };
+    ) -> Option<LoggedChange> {
+        let old_columns = self.logged.as_ref()?;
         let old = old.and_then(|(row, entries)| Some((row, entries.keys().next()?)));
         let new = new.and_then(|(row, entries)| Some((row, entries.iter().next()?)));
 
@@ -78,6 +86,7 @@ impl TableCodec {
                 log(key, StepKind::Update, key, value);
             }
         }
+        new.map(|(_, (key, _))| LoggedChange { domicile: domicile_of(key), number })
     }
 
     fn old_value(&self, columns: &OldColumns, row: &[Datum]) -> kv::Bytes {
@@ -96,17 +105,20 @@ pub fn log_truncation(txn: &Transaction, tables: &[TableRef], kind: StepKind) {
     }
 
     txn.log_without_writes(|number| {
-        for table in logging() {
-            let primary = &table.descriptor.primary;
-            for domicile in primary.domiciles() {
-                let prefix = key::index_prefix(domicile, table.id, primary.id);
-                log_step(txn, table, domicile, |out| put_step(out, kind, number, &prefix, &[]));
+        for (table, position) in logging().zip((0..).map(u32::to_be_bytes)) {
+            for domicile in table.descriptor.primary.domiciles() {
+                log_step(txn, table, domicile, |out| put_step(out, kind, number, &position, &[]));
             }
         }
     });
 }
 
-fn log_step(txn: &Transaction, table: &TableRef, domicile: DomicileId, put: impl FnOnce(&mut Vec<u8>)) {
+pub(super) fn log_step(
+    txn: &Transaction,
+    table: &TableRef,
+    domicile: DomicileId,
+    put: impl FnOnce(&mut Vec<u8>),
+) {
     txn.log_change(domicile, table.id, |out, needs_descriptor| {
         if needs_descriptor {
             put_descriptor(out, &table.descriptor);

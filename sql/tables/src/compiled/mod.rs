@@ -6,6 +6,7 @@
 mod buckets;
 pub mod change_log;
 pub mod changed_rows;
+mod collisions;
 pub mod confined;
 pub mod entries;
 pub mod erasure;

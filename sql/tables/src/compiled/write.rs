@@ -14,6 +14,7 @@
 //!
 //! Source: Rae et al., "Online, Asynchronous Schema Change in F1", VLDB 2013, section 3.
 
+use super::collisions::Collisions;
 use super::exclusion::Checker;
 use super::rewrite::draft::is_same;
 use super::rewrite::mirror::RowChange;
@@ -47,6 +48,8 @@ pub struct MovedEntries {
     mirrored_bytes: usize,
     /// Entries of searched exclusion constraints that are checked as soon as they are written.
     searched: Unsettled,
+    /// Only for tables with a change log.
+    collisions: Collisions,
 }
 
 struct MovedEntry {
@@ -72,7 +75,8 @@ impl MovedEntries {
     /// # Errors
     /// As `TableCodec::insert`.
     pub async fn write(&mut self, txn: &Transaction) -> SqlResult<()> {
-        let MovedEntries { entries, mut searched, .. } = std::mem::take(self);
+        let MovedEntries { entries, mut searched, collisions, .. } = std::mem::take(self);
+        collisions.log(txn);
         for MovedEntry { key, value, unique_tag, elsewhere } in entries {
             let Some(tag) = unique_tag else {
                 txn.put(key, value).await?;
@@ -301,7 +305,11 @@ impl TableCodec {
             self.primary().check_region(new)?;
         }
 
-        let (mut before, mut after) = (RowEntries::default(), RowEntries::default());
+        if moved.collisions.must_search(self.table.id) {
+            Box::pin(moved.collisions.search(self, txn)).await?;
+        }
+
+        let (mut before, mut after, mut logged) = (RowEntries::default(), RowEntries::default(), None);
         let (stamped, mut change) = (Parts::Stamped(row_stamp(txn)), txn::RowChange::Updated);
         for (tag, index) in self.indexes.iter().enumerate() {
             let is_logged = tag == 0 && self.logged.is_some();
@@ -359,7 +367,10 @@ impl TableCodec {
                 self.take_out(txn, index, gone, old).await?;
             }
             if is_logged {
-                self.log(txn, Some((old, &before)), Some((new, &after)));
+                logged = self.log(txn, Some((old, &before)), Some((new, &after)));
+            }
+            if let Some(logged) = logged {
+                moved.collisions.note(self, tag, [&before, &after], logged);
             }
         }
 
