@@ -36,6 +36,9 @@ pub struct Publication {
     pub schemas: BTreeMap<u32, u32>,
     #[prost(string, optional, tag = "11")]
     pub comment: Option<String>,
+    /// The option `publish_hidden_columns`.
+    #[prost(bool, tag = "12")]
+    pub has_hidden_columns: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -28,6 +28,8 @@ pub enum Feature {
     DatabaseConnectionLimit,
     /// Older routers would accept connections to such a database.
     AllowConnections,
+    /// Older routers would leave these columns out of a change stream.
+    PublishedHiddenColumns,
     ForeignKeys,
     /// Locks that are weaker than FOR UPDATE, and reads that only ask whether a row exists.
     LockStrengths,
@@ -211,6 +213,7 @@ impl Feature {
             Feature::RevokeFromOwner => (ClusterVersion::V0_3, "REVOKE from an owner"),
             Feature::DatabaseConnectionLimit => (ClusterVersion::V0_3, "CONNECTION LIMIT of a database"),
             Feature::AllowConnections => (ClusterVersion::V0_11, "ALLOW_CONNECTIONS false"),
+            Feature::PublishedHiddenColumns => (ClusterVersion::V0_11, "publish_hidden_columns"),
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
             Feature::EarlierClocks => (ClusterVersion::V0_11, "snapshots that keep their uncertainty"),
@@ -342,6 +345,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
             used.push(Feature::ExtensionPrivileges);
         }
         used.extend(database.is_template.then_some(Feature::TEMPLATES));
+        if database.publications.iter().any(|own| own.has_hidden_columns) {
+            used.push(Feature::PublishedHiddenColumns);
+        }
         used.extend(database.purge_every_seconds.map(|_| Feature::PURGES));
         used.extend(database.postgres_version().is_18().then_some(Feature::POSTGRES_18));
         used.extend((!database.subscriptions.is_empty()).then_some(Feature::SUBSCRIPTIONS));

@@ -4,6 +4,7 @@
 //! the session sets [`SETTING`]. pg_catalog then shows their hidden columns as ordinary ones, and the dump holds their values.
 
 use super::selection::Selection;
+use catalog::publication::is_publishable_hidden;
 use catalog::view::ViewDefinition;
 use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, ForeignKey, TableDescriptor};
 use datum::functions::string_any::{quote_ident, quote_literal};
@@ -14,9 +15,16 @@ use tables::error::{SqlError, SqlResult, SqlState};
 use tables::{crossings, policy};
 
 const SETTING: &str = "meridian.plain_dump";
+const REGIONS_SETTING: &str = "meridian.plain_dump_regions";
+/// With both, pg_catalog shows exactly the hidden columns that `publish_hidden_columns` sends.
+pub const SETTINGS: [&str; 2] = [SETTING, REGIONS_SETTING];
+
+fn has(catalog: &SessionCatalog, setting: &str) -> bool {
+    catalog.session().and_then(|session| session.setting(setting)).is_some_and(|value| value == "on")
+}
 
 pub(crate) fn is_on(catalog: &SessionCatalog) -> bool {
-    catalog.session().and_then(|session| session.setting(SETTING)).is_some_and(|value| value == "on")
+    has(catalog, SETTING)
 }
 
 fn is_hidden(table: &TableDescriptor, column: &ColumnDescriptor) -> bool {
@@ -144,9 +152,10 @@ fn plain_column(
     // A policy computes its column again when rows are restored under it, so only other definitions need the values.
     // A partition could not be attached with a column that its parent lacks.
     let parent = table.parent_id().and_then(|id| catalog.snapshot.table(id));
-    let is_spare =
-        is_filled || parent.is_some_and(|parent| parent.descriptor.column_by_name(&column.name).is_none());
-    if is_hidden(table, column) && (!is_spare || is_named(catalog, table_id, table, column)) {
+    let parent = parent.as_ref().map(|parent| &*parent.descriptor);
+    let is_spare = is_filled || parent.is_some_and(|parent| parent.column_by_name(&column.name).is_none());
+    let is_wanted = || has(catalog, REGIONS_SETTING) && is_publishable_hidden(table, parent, column);
+    if is_hidden(table, column) && (!is_spare || is_wanted() || is_named(catalog, table_id, table, column)) {
         plain.hidden = false;
     }
 

@@ -87,7 +87,12 @@ fn shown_columns<'t>(
 ) -> impl Iterator<Item = &'t catalog::ColumnDescriptor> + use<'t> {
     let list = publication.restriction(id, table).map(|listed| listed.column_ids.clone()).unwrap_or_default();
     let shows_generated = !catalog.postgres_version().is_18();
-    table.visible_columns().filter(move |column| match list.is_empty() {
+    let parent = table.parent_id().and_then(|id| catalog.snapshot.table(id)).map(|parent| parent.descriptor);
+    let has_hidden = publication.has_hidden_columns;
+    table.columns.iter().filter(|column| column.is_public()).filter(move |column| match list.is_empty() {
+        true if column.hidden => {
+            has_hidden && catalog::publication::is_publishable_hidden(table, parent.as_deref(), column)
+        }
         true => shows_generated || column.generated_sql.is_none(),
         false => list.contains(&column.id),
     })

@@ -1,6 +1,6 @@
 //! Decides whether consumers could find the row that a published UPDATE or DELETE changes.
 
-use super::{Lineage, Publication};
+use super::{Lineage, Publication, is_publishable_hidden};
 use crate::descriptor::{ColumnDescriptor, DatabaseDescriptor};
 use crate::storage::ReplicaIdentity;
 use crate::trigger::Operation;
@@ -50,7 +50,10 @@ fn fault_in(
     // Within one region, the rest of the key is unique without the region column.
     let is_one_region = database.region(&publication.region).is_some();
     let is_constant = |key: &ColumnDescriptor| is_one_region && key.id == table.primary.region_column_id;
-    if table.identity_columns().any(|key| key.hidden && !is_constant(key)) {
+
+    let parent = lineage.get(1).map(|(_, parent)| *parent);
+    let is_sent = |key: &ColumnDescriptor| publication.has_hidden_columns && is_publishable_hidden(table, parent, key);
+    if table.identity_columns().any(|key| key.hidden && !is_constant(key) && !is_sent(key)) {
         return Some(IdentityFault::HiddenColumn);
     }
     (!is_full && table.identity_index().is_none()).then_some(IdentityFault::Missing)

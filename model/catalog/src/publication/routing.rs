@@ -1,7 +1,7 @@
 //! Combines the publications of one stream into the name, columns and rules under which each table's changes are sent.
 
 use super::{Lineage, ListedTable, Publication, Tables, lineage};
-use crate::descriptor::{DatabaseDescriptor, TableDescriptor};
+use crate::descriptor::{ColumnDescriptor, DatabaseDescriptor, TableDescriptor};
 use crate::index::IndexExpression;
 use crate::storage::ReplicaIdentity;
 use crate::trigger::Operation;
@@ -13,7 +13,7 @@ pub struct PublishedTable {
     pub table_id: u32,
     /// The table that consumers see: the same, or an ancestor under `publish_via_partition_root`.
     pub root_id: u32,
-    /// In the root's order. Hidden and generated columns are never published.
+    /// In the root's order. Hidden columns need an option, and other generated ones are never published.
     pub columns: Vec<PublishedColumn>,
     /// The root's setting.
     pub identity: ReplicaIdentity,
@@ -94,7 +94,10 @@ pub fn published_table(
     let (mut columns, mut rules) = (Vec::new(), Vec::new());
     for (publication, _) in covering().filter(|(_, level)| *level == top) {
         let restriction = publication.restriction(root_id, root);
-        let own = published_columns(table, root, restriction);
+        let parent = lineage.get(top + 1).map(|(_, parent)| *parent);
+        let own = published_columns(table, root, restriction, |column| {
+            publication.has_hidden_columns && is_publishable_hidden(root, parent, column)
+        });
         if !rules.is_empty() && own != columns {
             return Err(DifferentColumns { table: root.name.clone() });
         }
@@ -110,15 +113,34 @@ pub fn published_table(
     Ok(Some(PublishedTable { table_id, root_id, columns, identity: root.replica_identity(), rules }))
 }
 
+/// Whether `publish_hidden_columns` sends this column. A subscriber has no policies, so it gets the region that one has computed.
+///
+/// A subscriber's partition cannot have a column that its `parent` lacks.
+pub fn is_publishable_hidden(
+    table: &TableDescriptor,
+    parent: Option<&TableDescriptor>,
+    column: &ColumnDescriptor,
+) -> bool {
+    column.hidden
+        && column.is_public()
+        && Some(column.id) != table.row_id()
+        && column.generated_sql.as_ref().is_none_or(|sql| sql.starts_with("policy_region("))
+        && parent.is_none_or(|parent| parent.column_by_name(&column.name).is_some())
+}
+
 fn published_columns(
     table: &TableDescriptor,
     root: &TableDescriptor,
     restriction: Option<&ListedTable>,
+    sends_hidden: impl Fn(&ColumnDescriptor) -> bool,
 ) -> Vec<PublishedColumn> {
     let list = restriction.map_or(&[][..], |listed| &listed.column_ids[..]);
     let is_full = root.replica_identity() == ReplicaIdentity::Full;
-    root.visible_columns()
-        .filter(|column| column.generated_sql.is_none() && (list.is_empty() || list.contains(&column.id)))
+    let is_ordinary = |column: &ColumnDescriptor| column.is_public() && !column.hidden && column.generated_sql.is_none();
+    root.columns
+        .iter()
+        .filter(|column| is_ordinary(column) || sends_hidden(column))
+        .filter(|column| list.is_empty() || list.contains(&column.id))
         .filter_map(|column| {
             let is_key = is_full || root.identity_columns().any(|key| key.id == column.id);
             Some(PublishedColumn { id: table.shared_column(column)?.id, root_id: column.id, is_key })

@@ -230,6 +230,7 @@ parameters! {
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";
     "meridian.may_export" = "off", Kind::Bool, false, "Lets a write store values in a region that may not hold them. It counts in the SET clause of a function, and for the database's owner.";
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";
+    "meridian.plain_dump_regions" = "off", Kind::Bool, false, "Keeps the hidden region columns that policies fill in a plain dump.";
     "meridian.query_cores" = "0", Kind::Int { min: 0, max: 64, unit: Unit::None }, false, "Sets on how many cores a hash join or an aggregate runs. With 0 a large one runs on all.";
     "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";
     "meridian.read_from" = "cost", Kind::Enum(&["cost", "rows", "columns"]), false, "Says whether scans read the rows of a table or its columnar replica.";

@@ -39,13 +39,20 @@ pub trait ReplicationCommands: Send + Sync {
 
 impl SessionShared {
     /// Runs before `pg_get_publication_tables`. A subscriber calls that on its replication connection before it copies a table, and
-    /// nothing else tells for which publication it copies.
+    /// nothing else tells for which publication it copies. It then looks for the table's columns in `pg_attribute`.
     pub(in crate::session) fn check_initial_copy(&self, args: &[Datum]) -> Result<(), DatumError> {
         let is_sender = self.settings.lock().backend_type == BackendType::Sender;
         let commands = self.services.upgrade().and_then(|services| services.options.replication.clone());
         let (true, Some(commands)) = (is_sender, commands) else { return Ok(()) };
 
         let (catalog, mut publications) = (self.catalog(), args.iter().filter_map(Datum::as_str));
+        let all = catalog.snapshot.publications(catalog.database_id);
+        if publications.clone().any(|name| all.iter().any(|own| own.name == name && own.has_hidden_columns)) {
+            for setting in virtual_catalog::plain_dump::SETTINGS {
+                self.settings.lock().set_checked(setting, Some("on".to_owned()), false);
+            }
+        }
+
         publications.try_for_each(|name| commands.check_initial_copy(&catalog, name)).map_err(|error| {
             let (message, detail, hint) = (error.0.message, error.0.detail, error.0.hint);
             DatumError::Raised(Box::new(Raised {

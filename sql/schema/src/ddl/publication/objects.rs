@@ -72,7 +72,9 @@ pub async fn add(edit: &mut Editor<'_>, publication: &mut Publication, objects: 
         }
     }
 
-    warn_of_hidden_columns(edit, publication);
+    if !publication.has_hidden_columns {
+        warn_of_hidden_columns(edit, publication);
+    }
 
     // The tables' descriptors stay unchanged, so only their locks keep other transactions from dropping these columns.
     if with_columns.is_empty() { Ok(()) } else { edit.lock(&with_columns).await }

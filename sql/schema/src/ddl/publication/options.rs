@@ -34,11 +34,12 @@ pub fn apply(
                 return Err(SqlError::unsupported("generated columns cannot be published")
                     .with_hint("Define them as generated columns at the subscriber too."));
             }
+            "publish_hidden_columns" => publication.has_hidden_columns = flag()?,
             "region" => publication.region = region(text()?, database)?,
             "may_export" => publication.may_export = flag()?,
             _ => {
                 return Err(malformed(format!("unrecognized publication parameter: \"{name}\"")).with_hint(
-                    "The parameters are publish, publish_via_partition_root, region and may_export.",
+                    "The parameters are publish, publish_via_partition_root, publish_hidden_columns, region and may_export.",
                 ));
             }
         }
