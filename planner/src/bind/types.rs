@@ -140,7 +140,9 @@ impl Binder<'_> {
     /// Whether a type is that of the database's regions. What a generated column of it computes is cast to it: `CASE WHEN ... THEN
     /// 'eu-west' ...` is text by PostgreSQL's rules, and in CockroachDB the way to say where a row lives.
     pub(super) fn is_region(&self, ty: SqlType) -> bool {
-        ty.id.is_enum() && self.view.enum_named(None, REGION_TYPE) == Some(ty.id)
+        // `pg_catalog` finds the type under any search path, such as the empty one of pg_dump.
+        let is_in = |schema| self.view.enum_named(schema, REGION_TYPE) == Some(ty.id);
+        ty.id.is_enum() && (is_in(None) || is_in(Some("pg_catalog")))
     }
     fn mark_index(&self, index: &mut CreateIndex) -> Result<()> {
         index.columns.iter_mut().try_for_each(|column| self.resolve_collate(&mut column.collate, None))?;
