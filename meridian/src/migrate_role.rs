@@ -6,7 +6,9 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use parking_lot::Mutex;
 use replication::client::Config;
-use replication::migrate::{self, CutoverOptions, Direction, Migration, Output, SchemaSource, TableOptions};
+use replication::migrate::{
+    self, CutoverOptions, Direction, Export, Migration, OutOptions, Output, SchemaSource, TableOptions,
+};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,12 +32,20 @@ enum Command {
         #[arg(long, value_name = "URL", env = "MERIDIAN_SOURCE_CONNECTION", hide_env_values = true)]
         source_connection: Option<String>,
     },
-    /// Compares all rows of both databases while the application writes
-    Verify(Databases),
+    /// Compares the definitions, privileges and rows of both databases while the application writes
+    Verify {
+        #[command(flatten)]
+        databases: Databases,
+        /// Goes on despite the blocker of this name, or despite one of its subjects; may be repeated
+        #[arg(long, value_name = "NAME[:SUBJECT]")]
+        accept: Vec<String>,
+    },
     /// Closes the source for writes, and opens the target once it has every change
     Cutover(Cutover),
     /// Stops replication, and removes the migration's objects from the database that accepts writes
     Cleanup(Databases),
+    /// Copies a database of Meridian to PostgreSQL, which then follows it, so that `cutover --back` can go there
+    Out(Out),
 }
 
 #[derive(Args)]
@@ -74,8 +84,18 @@ struct Contents {
 
 #[derive(Args)]
 struct Cutover {
-    #[command(flatten)]
-    databases: Databases,
+    /// The source: a database in PostgreSQL, as a URL or connection string
+    #[arg(long, value_name = "URL", env = "MERIDIAN_FROM", hide_env_values = true)]
+    from: String,
+    /// The target: a database in Meridian, and a superuser. Only --force can do without it. Its password may be in `MERIDIAN_TO_PASSWORD`
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "MERIDIAN_TO",
+        hide_env_values = true,
+        required_unless_present = "force"
+    )]
+    to: Option<String>,
     /// Lets the old database follow the new one afterwards, so that you can go back
     #[arg(long)]
     way_back: bool,
@@ -85,12 +105,50 @@ struct Cutover {
     /// Goes back from the target to the source
     #[arg(long)]
     back: bool,
+    /// Opens the source even if the target is lost, together with the writes that it has not sent
+    #[arg(long, requires = "back", conflicts_with_all = ["way_back", "verify"])]
+    force: bool,
     /// Compares all rows during the pause, and cuts over only if they are equal
     #[arg(long)]
     verify: bool,
     /// Gives up and reopens the old database if writes have paused for this long
     #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
     max_pause: u64,
+    /// Goes on despite the blocker of this name, or despite one of its subjects; may be repeated
+    #[arg(long, value_name = "NAME[:SUBJECT]")]
+    accept: Vec<String>,
+}
+
+/// The variables keep the meaning that they have for the other commands, so they go with the opposite flags.
+#[derive(Args)]
+struct Out {
+    /// The database in Meridian, and a superuser. Other commands call it the target. Its password may be in `MERIDIAN_TO_PASSWORD`
+    #[arg(long, value_name = "URL", env = "MERIDIAN_TO", hide_env_values = true)]
+    from: String,
+    /// An empty database in PostgreSQL, and a superuser. Other commands call it the source
+    #[arg(long, value_name = "URL", env = "MERIDIAN_FROM", hide_env_values = true)]
+    to: String,
+    /// The connection string by which PostgreSQL reaches Meridian, if it is not --from
+    #[arg(long, value_name = "URL")]
+    way_back_connection: Option<String>,
+    /// Allows rows that a border confines to be stored wherever PostgreSQL runs
+    #[arg(long)]
+    may_export: bool,
+    /// Takes the schema from this output of `pg_dump --schema-only`, which you may have edited
+    #[arg(long, value_name = "FILE", conflicts_with = "pg_dump")]
+    schema: Option<PathBuf>,
+    /// The program that dumps the schema; it must be at least as new as the database's version
+    #[arg(long, value_name = "PROGRAM", default_value = "pg_dump")]
+    pg_dump: PathBuf,
+    /// Leaves the contents of this table or sequence behind; may be repeated
+    #[arg(long, value_name = "SCHEMA.NAME")]
+    skip_table: Vec<String>,
+    /// Sets REPLICA IDENTITY FULL on the tables that have no replica identity
+    #[arg(long)]
+    replica_identity_full: bool,
+    /// Goes on despite the blocker of this name, or despite one of its subjects; may be repeated
+    #[arg(long, value_name = "NAME[:SUBJECT]")]
+    accept: Vec<String>,
 }
 
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
@@ -111,13 +169,22 @@ impl Command {
                 stop.run_until_cancelled(Box::pin(migrate::start(&migration, &schema, &tables, &address)))
                     .await
             }
-            Command::Verify(databases) => {
+            Command::Verify { databases, accept } => {
                 let migration = databases.resolve(output).await?;
-                stop.run_until_cancelled(Box::pin(migrate::verify(&migration))).await
+                let accepted: migrate::Accepted = accept.into_iter().collect();
+                stop.run_until_cancelled(Box::pin(migrate::verify(&migration, &accepted))).await
+            }
+            Command::Cutover(cutover) if cutover.force => {
+                let (migration, options) = cutover.resolve(output).await?;
+                stop.run_until_cancelled(Box::pin(migrate::force_back(migration, &options))).await
             }
             Command::Cutover(cutover) => {
                 let (migration, options) = cutover.resolve(output).await?;
                 Some(migrate::cutover(&migration, &options, stop.cancelled()).await)
+            }
+            Command::Out(out) => {
+                let (migration, options) = out.resolve(output).await?;
+                stop.run_until_cancelled(Box::pin(migrate::out(&migration, &options))).await
             }
             Command::Cleanup(databases) => {
                 let migration = databases.resolve(output).await?;
@@ -154,14 +221,41 @@ impl Contents {
 
 impl Cutover {
     async fn resolve(self, output: Arc<dyn Output>) -> anyhow::Result<(Migration, CutoverOptions)> {
-        let migration = self.databases.resolve(output).await?;
+        let migration = match self.to {
+            Some(to) => Databases { from: self.from, to }.resolve(output).await?,
+            None => {
+                let source = config(&self.from, None).await.context("--from")?;
+                Migration { source, target: Config::default(), output }
+            }
+        };
         let (direction, new) = match self.back {
             true => (Direction::BackToSource, &migration.source),
             false => (Direction::ToTarget, &migration.target),
         };
         let address = address(self.way_back_connection, new).context("--way-back-connection")?;
         let (way_back, pause_max) = (self.way_back.then_some(address), Duration::from_secs(self.max_pause));
-        Ok((migration, CutoverOptions { direction, way_back, verify: self.verify, pause_max }))
+        let accepted = self.accept.into_iter().collect();
+        Ok((migration, CutoverOptions { direction, way_back, verify: self.verify, pause_max, accepted }))
+    }
+}
+
+impl Out {
+    async fn resolve(self, output: Arc<dyn Output>) -> anyhow::Result<(Migration, OutOptions)> {
+        let source = config(&self.to, None).await.context("--to")?;
+        let target =
+            config(&self.from, std::env::var("MERIDIAN_TO_PASSWORD").ok()).await.context("--from")?;
+        let options = OutOptions {
+            address: address(self.way_back_connection, &target).context("--way-back-connection")?,
+            export: if self.may_export { Export::Allowed } else { Export::Forbidden },
+            schema: self.schema.map_or(SchemaSource::Program(self.pg_dump), SchemaSource::File),
+            tables: TableOptions {
+                skipped: self.skip_table,
+                replica_identity_full: self.replica_identity_full,
+                any_region: false,
+                accepted: self.accept.into_iter().collect(),
+            },
+        };
+        Ok((Migration { source, target, output }, options))
     }
 }
 

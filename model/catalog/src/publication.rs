@@ -11,7 +11,8 @@ mod tests;
 pub use crate::stored_publication::{ListedTable, Publication};
 pub use identity::{IdentityFault, identity_fault};
 pub use routing::{
-    DifferentColumns, PublishedColumn, PublishedTable, Rule, is_publishable_hidden, published_table, published_tables,
+    DifferentColumns, PublishedColumn, PublishedTable, Rule, is_publishable_hidden, published_table,
+    published_tables,
 };
 
 use crate::descriptor::{DatabaseDescriptor, TableDescriptor};

@@ -52,7 +52,8 @@ fn fault_in(
     let is_constant = |key: &ColumnDescriptor| is_one_region && key.id == table.primary.region_column_id;
 
     let parent = lineage.get(1).map(|(_, parent)| *parent);
-    let is_sent = |key: &ColumnDescriptor| publication.has_hidden_columns && is_publishable_hidden(table, parent, key);
+    let is_sent =
+        |key: &ColumnDescriptor| publication.has_hidden_columns && is_publishable_hidden(table, parent, key);
     if table.identity_columns().any(|key| key.hidden && !is_constant(key) && !is_sent(key)) {
         return Some(IdentityFault::HiddenColumn);
     }

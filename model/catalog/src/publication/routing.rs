@@ -136,7 +136,8 @@ fn published_columns(
 ) -> Vec<PublishedColumn> {
     let list = restriction.map_or(&[][..], |listed| &listed.column_ids[..]);
     let is_full = root.replica_identity() == ReplicaIdentity::Full;
-    let is_ordinary = |column: &ColumnDescriptor| column.is_public() && !column.hidden && column.generated_sql.is_none();
+    let is_ordinary =
+        |column: &ColumnDescriptor| column.is_public() && !column.hidden && column.generated_sql.is_none();
     root.columns
         .iter()
         .filter(|column| is_ordinary(column) || sends_hidden(column))

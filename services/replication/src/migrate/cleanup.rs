@@ -1,8 +1,9 @@
 //! `meridian migrate cleanup`: ends a migration, before or after the cut-over.
 
+use super::cron;
 use super::error::Result;
 use super::fence::{self, Blockers};
-use super::server::{Migration, Side};
+use super::server::{Migration, Server, Side};
 use super::state::{Role, States};
 use super::stream::Stream;
 
@@ -11,6 +12,13 @@ use super::stream::Stream;
 pub async fn cleanup(migration: &Migration) -> Result<()> {
     let mut source = migration.lock(Side::Source).await?;
     let mut target = migration.lock(Side::Target).await?;
+    let states = States::read_even_if_split(&mut source, &mut target).await?;
+    if states.is_split() {
+        fence::retire(&mut target).await?;
+        migration
+            .output
+            .line("The source was opened by force. Writes that the target has taken since exist only there.");
+    }
     let states = States::read(&mut source, &mut target).await?;
     let is_subscribed = Stream::new(&mut source, &mut target, &states.id).exists().await?;
     match states.roles {
@@ -23,7 +31,10 @@ pub async fn cleanup(migration: &Migration) -> Result<()> {
 
     for (server, role) in [(&mut source, states.roles.0), (&mut target, states.roles.1)] {
         match role {
-            Some(Role::Paused) => fence::open(server).await?,
+            Some(Role::Paused) => {
+                cron::resume(migration, server).await?;
+                fence::open(server).await?;
+            }
             Some(Role::Loading | Role::Standby) => server.change(&Role::Retired.update()).await?,
             _ => {}
         }
@@ -34,16 +45,19 @@ pub async fn cleanup(migration: &Migration) -> Result<()> {
 
     for (server, role) in [(&mut source, states.roles.0), (&mut target, states.roles.1)] {
         match role {
-            Some(Role::Primary | Role::Paused) => {
-                fence::remove(server).await?;
-                let sql = "DROP SCHEMA meridian_migrate CASCADE";
-                server.say(sql);
-                fence::alter(server, sql, Blockers::Spare).await?;
-            }
+            Some(Role::Primary | Role::Paused) => remove_state(server).await?,
             Some(_) => migration.output.line(&format!("The {} stays closed for writes.", server.name())),
             None => {}
         }
     }
     migration.output.line("The migration has ended.");
     Ok(())
+}
+
+/// Removes the triggers and the schema of a migration from an open database.
+pub(super) async fn remove_state(server: &mut Server) -> Result<()> {
+    fence::remove(server).await?;
+    let sql = "DROP SCHEMA meridian_migrate CASCADE";
+    server.say(sql);
+    fence::alter(server, sql, Blockers::Spare).await
 }

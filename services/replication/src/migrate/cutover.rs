@@ -8,13 +8,15 @@
 //!
 //! The slot of the way back is created while neither accepts writes. It thus has every write of the new database, and no change loops.
 
+use super::differences::{self, Baseline};
 use super::error::{Error, Result};
-use super::inventory::{self, Inventory, Name};
-use super::server::{Migration, Side};
+use super::findings::{Accepted, Findings, Severity};
+use super::inventory::{self, Inventory};
+use super::server::{Migration, Output, Side};
 use super::state::{self, Role, State, States};
 use super::stream::Stream;
-use super::{fence, verify};
-use crate::client::{Config, literal};
+use super::{cron, fence, sequences, verify, way_back};
+use crate::client::Config;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
@@ -48,6 +50,7 @@ pub struct CutoverOptions {
     pub verify: bool,
     /// Bounds the pause up to the decision.
     pub pause_max: Duration,
+    pub accepted: Accepted,
 }
 
 /// Cuts over, or finishes an interrupted cut-over. Completing `interrupt` counts as a failure.
@@ -83,7 +86,9 @@ async fn run(migration: &Migration, options: &CutoverOptions) -> Result<()> {
     let mut stream = Stream::new(old, new, &states.id);
 
     match states.roles {
-        (Some(Role::Primary | Role::Paused), Some(Role::Standby)) => switch(&mut stream, options).await?,
+        (Some(Role::Primary | Role::Paused), Some(Role::Standby)) => {
+            Box::pin(switch(migration, &mut stream, options)).await?
+        }
         (Some(Role::HandingOver), Some(Role::Standby)) => fence::open(stream.subscriber).await?,
         (Some(Role::HandingOver | Role::Standby | Role::Retired), Some(Role::Primary)) => {}
         _ => return Err(states.refusal()),
@@ -92,21 +97,24 @@ async fn run(migration: &Migration, options: &CutoverOptions) -> Result<()> {
         .output
         .line(&format!("The {} accepts writes. Point the application at it.", stream.subscriber.name()));
     if !matches!(states.roles.0, Some(Role::Standby | Role::Retired)) {
-        finish(&mut stream).await?;
+        finish(migration, &mut stream).await?;
     }
     report(&mut stream.reverse(), options).await
 }
 
-async fn switch(stream: &mut Stream<'_>, options: &CutoverOptions) -> Result<()> {
+async fn switch(migration: &Migration, stream: &mut Stream<'_>, options: &CutoverOptions) -> Result<()> {
     let skipped = match options.direction {
         Direction::ToTarget => state::skipped(stream.subscriber).await?,
         Direction::BackToSource => state::skipped(stream.publisher).await?,
     };
     let inventory = Inventory::read(stream.publisher, &skipped).await?;
+    let baseline = Box::pin(compare(migration, stream, &inventory, options)).await?;
     prepare(stream, &inventory, options).await?;
 
     let paused = Instant::now();
-    timeout(options.pause_max, drain(stream, &inventory, &skipped, options)).await.map_err(|_| {
+    timeout(options.pause_max, Box::pin(drain(migration, stream, &inventory, &baseline, options)))
+        .await
+        .map_err(|_| {
         let seconds = options.pause_max.as_secs();
         Error::TimedOut(format!(
             "the pause exceeded {seconds} s; try again under less load, or raise --max-pause"
@@ -118,11 +126,32 @@ async fn switch(stream: &mut Stream<'_>, options: &CutoverOptions) -> Result<()>
     Ok(())
 }
 
-/// Does everything that needs no pause, so that most failures cause none.
-async fn prepare(stream: &mut Stream<'_>, inventory: &Inventory, options: &CutoverOptions) -> Result<()> {
+/// Refuses a new database that would behave differently from the old one.
+async fn compare(
+    migration: &Migration,
+    stream: &mut Stream<'_>,
+    inventory: &Inventory,
+    options: &CutoverOptions,
+) -> Result<Baseline> {
     fence::check_writers(stream.publisher).await?;
     stream.cover(inventory).await?;
-    inventory::warn_of_missing_objects(stream.publisher, stream.subscriber).await?;
+
+    let mut findings = Findings::default();
+    Box::pin(cron::check(migration, stream.publisher, stream.subscriber, &mut findings)).await?;
+    if options.way_back.is_some() && options.direction == Direction::ToTarget {
+        way_back::check(
+            stream.publisher,
+            &inventory.skipped,
+            Severity::Acceptable("way-back"),
+            &mut findings,
+        )
+        .await?;
+    }
+    differences::refuse(migration, stream, &options.accepted, findings).await
+}
+
+/// Does everything else that needs no pause, so that most failures cause none.
+async fn prepare(stream: &mut Stream<'_>, inventory: &Inventory, options: &CutoverOptions) -> Result<()> {
     match &options.way_back {
         Some(address) => {
             stream.reverse().prepare(&inventory.tables.keys().collect::<Vec<_>>(), address).await?
@@ -149,23 +178,30 @@ async fn prepare(stream: &mut Stream<'_>, inventory: &Inventory, options: &Cutov
 
 /// Stops the writes, and makes the new database equal to the old one.
 async fn drain(
+    migration: &Migration,
     stream: &mut Stream<'_>,
     inventory: &Inventory,
-    skipped: &[String],
+    baseline: &Baseline,
     options: &CutoverOptions,
 ) -> Result<()> {
     fence::close(stream.publisher).await?;
-    if Inventory::read(stream.publisher, skipped).await? != *inventory {
+
+    // The catalogs are read while the marker travels.
+    let marker = stream.send_marker().await?;
+    Box::pin(cron::hand_over(migration, stream.publisher, stream.subscriber)).await?;
+    if !baseline.holds(stream).await?
+        || Inventory::read(stream.publisher, &inventory.skipped).await? != *inventory
+    {
         return Err(Error::Refused(
             "the schema changed during the cut-over; run the command again".to_owned(),
         ));
     }
-    stream.catch_up().await?;
+    stream.await_marker(&marker).await?;
     if options.verify {
         verify::compare(stream, inventory).await?;
     }
 
-    copy_sequences(stream, &inventory.sequences).await?;
+    sequences::copy(stream.publisher, stream.subscriber, &inventory.sequences).await?;
     // PostgreSQL applies changes without waiting for its disk. This commit makes them durable.
     stream.subscriber.run(&Role::Standby.update()).await?;
     if options.way_back.is_some() {
@@ -174,26 +210,8 @@ async fn drain(
     Ok(())
 }
 
-async fn copy_sequences(stream: &mut Stream<'_>, sequences: &[Name]) -> Result<()> {
-    if sequences.is_empty() {
-        return Ok(());
-    }
-    stream.subscriber.say(&format!("setting {} sequences", sequences.len()));
-    let reads: Vec<String> =
-        sequences.iter().map(|name| format!("SELECT last_value, is_called FROM {}", name.sql())).collect();
-    let mut writes = Vec::new();
-    for (name, row) in sequences.iter().zip(stream.publisher.run(&reads.join("; ")).await?) {
-        writes.push(format!(
-            "SELECT setval({}, '{}', {})",
-            literal(&name.sql()),
-            row.parse::<i64>(0)?,
-            row.is_true(1)
-        ));
-    }
-    stream.subscriber.run(&writes.join("; ")).await.map(drop)
-}
-
-async fn finish(stream: &mut Stream<'_>) -> Result<()> {
+async fn finish(migration: &Migration, stream: &mut Stream<'_>) -> Result<()> {
+    cron::resume(migration, stream.subscriber).await?;
     stream.remove().await?;
     let has_way_back = stream.reverse().exists().await?;
     if has_way_back {
@@ -202,22 +220,31 @@ async fn finish(stream: &mut Stream<'_>) -> Result<()> {
 
     // These two must not keep the application from going back.
     let output = stream.publisher.output.clone();
-    let tolerate = |consequence: &str, result: Result<()>| match result {
-        Err(Error::Server { server, error }) if error.is_transient() => Err(Error::Server { server, error }),
-        Err(error) => {
-            output.line(&format!("warning: {consequence}, because {error}"));
-            Ok(())
-        }
-        Ok(()) => Ok(()),
-    };
-    tolerate("idle triggers stay until `meridian migrate cleanup`", fence::remove(stream.subscriber).await)?;
     tolerate(
+        &*output,
+        "idle triggers stay until `meridian migrate cleanup`",
+        fence::remove(stream.subscriber).await,
+    )?;
+    tolerate(
+        &*output,
         "materialized views still need a refresh",
         inventory::refresh_views(stream.publisher, stream.subscriber).await,
     )?;
 
     let role = if has_way_back { Role::Standby } else { Role::Retired };
     stream.publisher.run(&role.update()).await.map(drop)
+}
+
+/// Turns the failure of a step into a warning, unless another attempt may succeed.
+pub(super) fn tolerate(output: &dyn Output, consequence: &str, result: Result<()>) -> Result<()> {
+    match result {
+        Err(Error::Server { server, error }) if error.is_transient() => Err(Error::Server { server, error }),
+        Err(error) => {
+            output.line(&format!("warning: {consequence}, because {error}"));
+            Ok(())
+        }
+        Ok(()) => Ok(()),
+    }
 }
 
 /// Proves that the way back works, if there is one.
@@ -250,6 +277,10 @@ async fn undo(migration: &Migration, direction: Direction) -> Result<()> {
     if state.role != Role::Paused {
         return Ok(());
     }
+    if direction == Direction::BackToSource && is_source_open(migration).await {
+        return Ok(());
+    }
+    cron::resume(migration, &mut old).await?;
     fence::open(&mut old).await?;
     migration.output.line(&format!("The cut-over is undone, and the {} accepts writes again.", old.name()));
 
@@ -261,4 +292,10 @@ async fn undo(migration: &Migration, direction: Direction) -> Result<()> {
         ));
     }
     Ok(())
+}
+
+/// `--force` may have opened the source while the target was paused and out of reach.
+async fn is_source_open(migration: &Migration) -> bool {
+    let read = async { State::read(&mut migration.connect(Side::Source).await?).await };
+    matches!(timeout(UNDO_TIMEOUT, Box::pin(read)).await, Ok(Ok(Some(state))) if state.role.owns_writes())
 }

@@ -92,8 +92,12 @@ impl Object {
 
 impl SchemaSource {
     pub(super) async fn read(&self, source: &Config) -> Result<Vec<Object>> {
+        self.read_at(Side::Source, source).await
+    }
+
+    pub(super) async fn read_at(&self, side: Side, config: &Config) -> Result<Vec<Object>> {
         let bytes = match self {
-            SchemaSource::Program(program) => run_pg_dump(program, source).await?,
+            SchemaSource::Program(program) => run_pg_dump(program, side, config).await?,
             SchemaSource::File(path) => tokio::fs::read(path)
                 .await
                 .map_err(|error| Error::SchemaUnreadable(format!("{}: {error}", path.display())))?,
@@ -102,14 +106,14 @@ impl SchemaSource {
     }
 }
 
-async fn run_pg_dump(program: &Path, source: &Config) -> Result<Vec<u8>> {
+async fn run_pg_dump(program: &Path, side: Side, config: &Config) -> Result<Vec<u8>> {
     let failed = |reason: &str| {
         Error::SchemaUnreadable(format!(
             "{}: {reason}\nName a pg_dump at least as new as the source with --pg-dump, or a dump with --schema",
             program.display()
         ))
     };
-    let session = Connection::connect(source).await.map_err(|error| Side::Source.failed(error))?;
+    let session = Connection::connect(config).await.map_err(|error| side.failed(error))?;
     let mut command = Command::new(program);
     command.args([
         "--schema-only",

@@ -131,19 +131,24 @@ pub(super) fn read_only_default(server: &Server) -> String {
     format!("ALTER DATABASE {} SET default_transaction_read_only = on", identifier(&server.database))
 }
 
-/// Pauses writes. On return, no client's write can commit any more.
-pub(super) async fn close(server: &mut Server) -> Result<()> {
+/// Stores a role in which the triggers refuse writes, and ends the sessions, whose transactions may have passed the triggers.
+async fn refuse_writes(server: &mut Server, role: Role) -> Result<()> {
     let read_only = read_only_default(server);
     server.say("closing the database for writes, and ending its sessions");
-    alter(
-        server,
-        &format!("{}; {read_only}; {}", Role::Paused.update(), function(Role::Paused)),
-        Blockers::End,
-    )
-    .await?;
+    alter(server, &format!("{}; {read_only}; {}", role.update(), function(role)), Blockers::End).await?;
+    end_sessions(server).await
+}
 
-    // An open transaction may have passed the old function.
-    end_sessions(server).await?;
+/// Closes a primary for good. It has no triggers yet, so the read-only default stops most clients first.
+pub(super) async fn retire(server: &mut Server) -> Result<()> {
+    refuse_writes(server, Role::Retired).await?;
+    install(server).await?;
+    await_writers(server).await
+}
+
+/// Pauses writes. On return, no client's write can commit any more.
+pub(super) async fn close(server: &mut Server) -> Result<()> {
+    refuse_writes(server, Role::Paused).await?;
     check_writers(server).await?;
     if server.side == Side::Target {
         await_writers(server).await?;

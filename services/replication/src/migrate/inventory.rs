@@ -1,14 +1,14 @@
 //! Lists the tables, sequences and materialized views of a database. The same queries run on both servers.
 
-use super::error::{READ_ONLY_ADVICE, Result, list, refuse_any};
+use super::error::{READ_ONLY_ADVICE, Result, refuse_any};
 use super::server::Server;
 use crate::client::{Row, identifier};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// The application's relations, as `c` and `n`. A query may append conditions.
 pub(super) const RELATIONS: &str = "pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-    WHERE n.nspname !~ '^(pg_.*|information_schema|meridian_catalog|meridian_migrate)$'
+    WHERE n.nspname !~ '^(pg_.*|information_schema|meridian_catalog|meridian_migrate|meridian_compat)$'
     AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')";
 
 /// A condition on `pg_class c`: the replica identity has a generated column, which the stream omits. PostgreSQL 18 then refuses updates
@@ -74,7 +74,7 @@ pub(super) struct Table {
 pub(super) struct Inventory {
     pub tables: BTreeMap<Name, Table>,
     pub sequences: Vec<Name>,
-    skipped: Vec<String>,
+    pub skipped: Vec<String>,
 }
 
 impl Inventory {
@@ -159,29 +159,19 @@ pub(super) async fn with_rows(server: &mut Server, tables: &[&Name]) -> Result<V
     Ok(filled)
 }
 
-/// Warns of objects that only the original has, such as an index that was created after `start`. It compares names, not definitions.
-pub(super) async fn warn_of_missing_objects(original: &mut Server, copy: &mut Server) -> Result<()> {
-    let sql = format!(
-        "WITH own AS (SELECT c.oid, c.relkind, n.nspname || '.' || c.relname AS name FROM {RELATIONS})
-        SELECT CASE WHEN relkind IN ('i', 'I') THEN 'index ' ELSE 'view ' END || name FROM own WHERE relkind IN ('i', 'I', 'v', 'm')
-        UNION SELECT 'constraint ' || conname || ' on ' || name FROM pg_constraint JOIN own ON own.oid = conrelid
-            WHERE contype IN ('c', 'f') AND conparentid = 0
-        UNION SELECT 'trigger ' || tgname || ' on ' || name FROM pg_trigger JOIN own ON own.oid = tgrelid
-            WHERE NOT tgisinternal AND tgname <> 'meridian_migrate'
-        UNION SELECT 'policy ' || polname || ' on ' || name FROM pg_policy JOIN own ON own.oid = polrelid
-        UNION SELECT 'label ' || enumlabel || ' of ' || format_type(enumtypid, NULL) FROM pg_enum"
-    );
-    let present = BTreeSet::from_iter(copy.texts(&sql).await?);
-    let mut missing = original.texts(&format!("{sql} ORDER BY 1")).await?;
-    missing.retain(|object| !present.contains(object));
-    if !missing.is_empty() {
-        copy.output.line(&format!("warning: the {} lacks {}", copy.name(), list(&missing)));
+/// Refreshes the materialized views that are populated in the original.
+pub(super) async fn refresh_views(original: &mut Server, copy: &mut Server) -> Result<()> {
+    let present = names(copy, "c.relkind = 'm'").await?;
+    if present.is_empty() {
+        return Ok(());
     }
-    Ok(())
+    let mut views = populated_views(original).await?;
+    views.retain(|name| present.contains(name));
+    refresh(copy, &views).await
 }
 
-/// Refreshes the materialized views that are populated in the original, each after those that it reads.
-pub(super) async fn refresh_views(original: &mut Server, copy: &mut Server) -> Result<()> {
+/// Lists the materialized views that have been refreshed, each after those that it reads.
+pub(super) async fn populated_views(server: &mut Server) -> Result<Vec<Name>> {
     let sql = format!(
         "WITH RECURSIVE reads AS (
             SELECT DISTINCT r.ev_class AS reader, d.refobjid AS input FROM pg_rewrite r JOIN pg_depend d ON d.objid = r.oid
@@ -191,19 +181,15 @@ pub(super) async fn refresh_views(original: &mut Server, copy: &mut Server) -> R
             UNION SELECT i.nspname, i.relname, r.input FROM inputs i JOIN reads r ON r.reader = i.input
         ) SELECT nspname, relname FROM inputs GROUP BY 1, 2 ORDER BY count(*), 1, 2"
     );
-    let present = names(copy, "c.relkind = 'm'").await?;
-    if present.is_empty() {
-        return Ok(());
-    }
+    server.run(&sql).await?.iter().map(Name::of).collect()
+}
 
-    for row in original.run(&sql).await? {
-        let name = Name::of(&row)?;
-        if present.contains(&name) {
-            // The view's functions may rely on the usual search path.
-            let refresh = format!("REFRESH MATERIALIZED VIEW {}", name.sql());
-            copy.say(&refresh);
-            copy.run(&format!("RESET search_path; {refresh}; SET search_path = ''")).await?;
-        }
+pub(super) async fn refresh(server: &mut Server, views: &[Name]) -> Result<()> {
+    for name in views {
+        // The view's functions may rely on the usual search path.
+        let refresh = format!("REFRESH MATERIALIZED VIEW {}", name.sql());
+        server.say(&refresh);
+        server.run(&format!("RESET search_path; {refresh}; SET search_path = ''")).await?;
     }
     Ok(())
 }

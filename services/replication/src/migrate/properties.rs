@@ -157,6 +157,38 @@ impl Properties {
         );
     }
 
+    /// Names the differences of an empty database in PostgreSQL that is to follow this one of Meridian.
+    pub async fn compare_out(&self, source: &mut Server, findings: &mut Findings) -> Result<()> {
+        let actual = Properties::read(source).await?;
+        let locale = match &self.collation {
+            Collation::Bytes => "LOCALE 'C.UTF-8'".to_owned(),
+            Collation::Libc(_) => format!("LOCALE {}", literal(&self.collation.to_string())),
+            Collation::Icu(name) => format!("LOCALE_PROVIDER icu ICU_LOCALE {}", literal(name)),
+        };
+        let create = format!(
+            "Drop it, and run CREATE DATABASE {} TEMPLATE template0 ENCODING 'UTF8' {locale}.",
+            identifier(&source.database)
+        );
+        let upgrade = format!("Name a server of PostgreSQL {} or later.", self.major_version);
+
+        let ctype = "LC_CTYPE C".to_owned();
+        for (differs, name, subject, remedy) in [
+            (actual.major_version < self.major_version, "version", actual.version_subject(), &upgrade),
+            (actual.encoding != self.encoding, "encoding", actual.encoding.clone(), &create),
+            (actual.collation != self.collation, "collation", actual.collation.to_string(), &create),
+            (!actual.maps_all_letters, "case-mapping", ctype, &create),
+        ] {
+            let problem = "the database in PostgreSQL would give other answers than Meridian";
+            findings.add(
+                Severity::Acceptable(name),
+                problem,
+                Vec::from_iter(differs.then_some(subject)),
+                remedy,
+            );
+        }
+        Ok(())
+    }
+
     /// Names the differences of an existing target. Returns the properties that the target will have once none is left to accept.
     pub async fn compare(
         &self,

@@ -120,7 +120,7 @@ impl Server {
 
         let is_meridian = server.is_true("SELECT to_regnamespace('meridian_catalog') IS NOT NULL").await?;
         if is_meridian != (side == Side::Target) {
-            let text = "--from must name PostgreSQL and --to must name Meridian, also for `cutover --back`";
+            let text = "--from must name PostgreSQL and --to must name Meridian, also for `cutover --back`; only `out` takes them the other way round";
             return Err(Error::Refused(text.to_owned()));
         }
         if side == Side::Source {

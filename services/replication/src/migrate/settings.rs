@@ -203,12 +203,69 @@ pub(super) async fn compare(
         differing.extend(Some(Key::of(row)?).filter(|key| !settings.values.contains_key(key)));
     }
     differing.retain(|key| !key.is_reserved() && settings.is_decisive(&key.name));
+    report_changed(differing.iter().map(ToString::to_string).collect(), findings);
+    Ok(())
+}
+
+fn report_changed(names: Vec<String>, findings: &mut Findings) {
     findings.add(
         Severity::Acceptable("changed-settings"),
         "these settings differ between the two databases",
-        differing.iter().map(ToString::to_string).collect(),
+        names,
         "Make them equal with ALTER DATABASE or ALTER ROLE ... IN DATABASE, after SET default_transaction_read_only = off.",
     );
+}
+
+/// The settings that a database of `out` gives its sessions, without Meridian's own and those of roles other than `roles`.
+async fn read_portable(server: &mut Server, roles: &[String]) -> Result<BTreeMap<Key, String>> {
+    let mut values = BTreeMap::new();
+    for row in server.run("SELECT NULL, lower(name), reset_val FROM pg_settings").await? {
+        let key = Key::of(&row)?;
+        if OTHER_DEFAULTS.contains(&key.name.as_str()) {
+            values.insert(key, row.text(2)?.to_owned());
+        }
+    }
+    values.extend(read_stored(server).await?);
+    values.retain(|key, _| {
+        !key.is_reserved()
+            && !["meridian.", "cron."].iter().any(|start| key.name.starts_with(start))
+            && key.role.as_ref().is_none_or(|role| roles.contains(role))
+    });
+    Ok(values)
+}
+
+/// Stores the target's settings at the source, which must be in a transaction block.
+pub(super) async fn copy_out(
+    target: &mut Server,
+    source: &mut Server,
+    findings: &mut Findings,
+) -> Result<()> {
+    let roles = source.texts("SELECT rolname FROM pg_roles").await?;
+    for (key, value) in read_portable(target, &roles).await? {
+        let sql = key.statement(&source.database, &value);
+        if source.run_or_reject(&sql).await?.is_some() {
+            let (problem, remedy) =
+                ("PostgreSQL refuses these settings", "Check that the application does not rely on them.");
+            findings.add(Severity::Acceptable("changed-settings"), problem, vec![key.to_string()], remedy);
+        }
+    }
+    Ok(())
+}
+
+/// Like `compare`, for a source that `out` has filled. Its server's configuration was never the application's.
+pub(super) async fn compare_out(
+    source: &mut Server,
+    target: &mut Server,
+    findings: &mut Findings,
+) -> Result<()> {
+    let at_target = target.texts("SELECT rolname FROM pg_roles").await?;
+    let mut roles = source.texts("SELECT rolname FROM pg_roles").await?;
+    roles.retain(|role| at_target.contains(role));
+    let (one, other) = (read_portable(source, &roles).await?, read_portable(target, &roles).await?);
+
+    let differing = one.keys().filter(|key| one.get(*key) != other.get(*key));
+    let missing = other.keys().filter(|key| !one.contains_key(*key));
+    report_changed(differing.chain(missing).map(ToString::to_string).collect(), findings);
     Ok(())
 }
 

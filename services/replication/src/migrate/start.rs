@@ -124,10 +124,7 @@ async fn create_target(
     let settings = checks::try_settings_and_jobs(migration, source, target, &roles, &mut findings).await?;
     let accepted = findings.report(&tables.accepted, &*migration.output)?;
 
-    let state = State {
-        id: target.text("SELECT left(md5(gen_random_uuid()::text), 16)").await?,
-        role: Role::Loading,
-    };
+    let state = State::new(target, Role::Loading).await?;
     target.run("BEGIN").await?;
     target
         .run(&format!("{}; {}; {}", state.definition(), state::TARGET_TABLES, fence::function(state.role)))
@@ -154,7 +151,7 @@ async fn create_target(
     Ok(state.id)
 }
 
-async fn create(target: &mut Server, object: &Object, sql: &str) -> Result<()> {
+pub(super) async fn create(target: &mut Server, object: &Object, sql: &str) -> Result<()> {
     target.take_warnings();
     target.run(sql).await.map_err(|cause| match &cause {
         Error::Server { error, .. } if error.is_transient() => cause,
@@ -164,11 +161,12 @@ async fn create(target: &mut Server, object: &Object, sql: &str) -> Result<()> {
 }
 
 /// Applies the user's decisions about tables, and returns the relations to move.
-async fn choose_tables(
-    source: &mut Server,
-    target: &mut Server,
+pub(super) async fn choose_tables(
+    primary: &mut Server,
+    follower: &mut Server,
     options: &TableOptions,
 ) -> Result<Inventory> {
+    let target = if primary.side == Side::Target { &mut *primary } else { &mut *follower };
     for name in &options.skipped {
         target
             .run(&format!(
@@ -177,23 +175,24 @@ async fn choose_tables(
             ))
             .await?;
     }
-    let inventory = Inventory::read(source, &state::skipped(target).await?).await?;
-    inventory.require_at(target).await?;
+    let skipped = state::skipped(target).await?;
+    let inventory = Inventory::read(primary, &skipped).await?;
+    inventory.require_at(follower).await?;
 
     for (name, table) in &inventory.tables {
         if options.replica_identity_full && !table.has_replica_identity {
-            // The target needs it for the way back. It goes first, because a second run asks only the source.
+            // The follower needs it for the way back. It goes first, because a second run asks only the primary.
             let sql = format!("ALTER TABLE {} REPLICA IDENTITY FULL", name.sql());
-            target.change(&sql).await?;
-            source.say(&sql);
-            fence::alter(source, &sql, Blockers::Spare).await?;
+            follower.change(&sql).await?;
+            primary.say(&sql);
+            fence::alter(primary, &sql, Blockers::Spare).await?;
         }
     }
     Ok(inventory)
 }
 
 /// Builds the remaining indexes and constraints. Each commits with the record that it is done.
-async fn finish_target(stream: &mut Stream<'_>, objects: &[Object]) -> Result<()> {
+pub(super) async fn finish_target(stream: &mut Stream<'_>, objects: &[Object]) -> Result<()> {
     let target = &mut *stream.subscriber;
     let late: Vec<&Object> = objects.iter().filter(|object| object.phase == Phase::AfterCopy).collect();
     target.say(&format!("building {} indexes and constraints", late.len()));

@@ -6,8 +6,11 @@
 //!
 //! The step to `HandingOver` decides a cut-over. It commits in the database that gives up the writes, so a `Paused` database can
 //! always be reopened, even while the other server is down.
+//!
+//! Only `cutover --back --force` opens a database without that step. Both may then be the primary, until the target is closed.
 
 use super::error::{Error, Result};
+use super::plain;
 use super::server::Server;
 use crate::client::literal;
 
@@ -40,6 +43,11 @@ impl Role {
         }
     }
 
+    /// Whether clients may write, or may again after a failed cut-over.
+    pub fn owns_writes(self) -> bool {
+        matches!(self, Role::Primary | Role::Paused)
+    }
+
     /// The statement that stores this role.
     pub fn update(self) -> String {
         format!("UPDATE meridian_migrate.state SET role = '{}'", self.name())
@@ -53,6 +61,10 @@ pub(super) struct State {
 }
 
 impl State {
+    pub async fn new(server: &mut Server, role: Role) -> Result<State> {
+        Ok(State { id: server.text("SELECT left(md5(gen_random_uuid()::text), 16)").await?, role })
+    }
+
     /// The statements that create the schema with this state.
     pub fn definition(&self) -> String {
         format!(
@@ -89,12 +101,31 @@ pub(super) struct States {
 }
 
 impl States {
+    /// Fails unless the databases belong together, and only one of them accepts writes.
     pub async fn read(first: &mut Server, second: &mut Server) -> Result<States> {
+        let states = States::read_even_if_split(first, second).await?;
+        if states.is_split() {
+            let text = "the source was opened by force, and the target is not closed, so clients may write to both\n\
+                Run `meridian migrate cutover --back --force` again at once, which closes the target";
+            return Err(Error::Refused(text.to_owned()));
+        }
+        Ok(states)
+    }
+
+    pub fn is_split(&self) -> bool {
+        self.roles.0.is_some_and(Role::owns_writes) && self.roles.1.is_some_and(Role::owns_writes)
+    }
+
+    /// Also prepares the target's session for the kind of the migration.
+    pub async fn read_even_if_split(first: &mut Server, second: &mut Server) -> Result<States> {
         let (one, other) = (State::read(first).await?, State::read(second).await?);
         if one.as_ref().zip(other.as_ref()).is_some_and(|(one, other)| one.id != other.id) {
             let text = "the two databases belong to different migrations; check --from and --to";
             return Err(Error::Refused(text.to_owned()));
         }
+        plain::resume(first).await?;
+        plain::resume(second).await?;
+
         let roles = (one.as_ref().map(|state| state.role), other.as_ref().map(|state| state.role));
         let id = one.or(other).map(|state| state.id).unwrap_or_default();
         Ok(States { id, roles, names: (first.name(), second.name()) })
@@ -108,9 +139,9 @@ impl States {
         } else if has(Some(Role::Retired)) && has(None) {
             "The retired database is left from an earlier migration, and has missed changes. Name another database, or drop it and create it again"
         } else if has(Some(Role::Retired)) {
-            "A retired database has missed changes, so there is no way back to it. A new migration needs `meridian migrate cleanup` and an empty target"
+            "A retired database has missed changes, so there is no way back to it. `meridian migrate out` makes a new way back to an empty database of PostgreSQL. A new migration needs `meridian migrate cleanup` and an empty target"
         } else if has(Some(Role::Loading)) || self.roles == (None, None) {
-            "Run `meridian migrate start` to its end first"
+            "Run `meridian migrate start` to its end first, or `meridian migrate out` for a way back"
         } else if has(None) {
             "Check --from and --to. If the target was dropped, run `meridian migrate cleanup`"
         } else {

@@ -5,6 +5,7 @@ use super::fence;
 use super::inventory::{
     self, GENERATED_IDENTITY, GENERATED_IDENTITY_PROBLEM, Inventory, Name, REPLICA_TRIGGERS,
 };
+use super::plain;
 use super::server::{Poll, RELEASE_WAIT_MAX, Server, Side};
 use crate::client::{Config, literal};
 use std::collections::BTreeSet;
@@ -15,7 +16,8 @@ use tokio::time::Instant;
 const STALL_MAX: Duration = Duration::from_secs(60);
 /// A shorter wait for a marker does not ask how the subscription is.
 const WATCH_AFTER: Duration = Duration::from_secs(1);
-const SUBSCRIPTION: &str = "(SELECT s.oid FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
+pub(super) const SUBSCRIPTION: &str =
+    "(SELECT s.oid FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid
     WHERE datname = current_database() AND subname = 'meridian_migrate')";
 const REFRESH: &str = "ALTER SUBSCRIPTION meridian_migrate REFRESH PUBLICATION";
 
@@ -24,16 +26,38 @@ pub(super) struct Stream<'a> {
     pub subscriber: &'a mut Server,
     /// A literal. Slots belong to a whole server, so the name contains the migration's id.
     slot: String,
+    export: Export,
+}
+
+/// Whether a new stream from Meridian may carry rows across a border.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Export {
+    Allowed,
+    Forbidden,
 }
 
 impl<'a> Stream<'a> {
     pub fn new(publisher: &'a mut Server, subscriber: &'a mut Server, id: &str) -> Stream<'a> {
-        Stream { publisher, subscriber, slot: literal(&format!("meridian_migrate_{id}")) }
+        Stream {
+            publisher,
+            subscriber,
+            slot: literal(&format!("meridian_migrate_{id}")),
+            export: Export::Allowed,
+        }
+    }
+
+    pub fn with_export(self, export: Export) -> Stream<'a> {
+        Stream { export, ..self }
     }
 
     /// The stream in the other direction.
     pub fn reverse(&mut self) -> Stream<'_> {
-        Stream { publisher: &mut *self.subscriber, subscriber: &mut *self.publisher, slot: self.slot.clone() }
+        Stream {
+            publisher: &mut *self.subscriber,
+            subscriber: &mut *self.publisher,
+            slot: self.slot.clone(),
+            export: self.export,
+        }
     }
 
     pub async fn exists(&mut self) -> Result<bool> {
@@ -71,9 +95,13 @@ impl<'a> Stream<'a> {
 
     async fn replace(&mut self, tables: &[&Name], address: &Config, options: &str) -> Result<()> {
         self.remove().await?;
-        let export = if self.publisher.side == Side::Target { " WITH (may_export)" } else { "" };
-        let publication =
-            format!("CREATE PUBLICATION meridian_migrate FOR TABLE meridian_migrate.markers{export}");
+        let mut publication =
+            "CREATE PUBLICATION meridian_migrate FOR TABLE meridian_migrate.markers".to_owned();
+        if self.publisher.side == Side::Target {
+            let export = if self.export == Export::Allowed { "may_export" } else { "may_export = false" };
+            let hidden = if plain::is_on(self.publisher).await? { ", publish_hidden_columns" } else { "" };
+            publication += &format!(" WITH ({export}{hidden})");
+        }
         self.publisher.change(&publication).await?;
         self.publish(tables).await?;
 
@@ -141,12 +169,7 @@ impl<'a> Stream<'a> {
 
     /// Drops whichever parts of the stream exist.
     pub async fn remove(&mut self) -> Result<()> {
-        if self.exists().await? {
-            // The subscription leaves the slot to us: it may be missing, or the subscriber may not reach it.
-            self.subscriber.run("ALTER SUBSCRIPTION meridian_migrate DISABLE").await?;
-            self.subscriber.run("ALTER SUBSCRIPTION meridian_migrate SET (slot_name = NONE)").await?;
-            self.subscriber.change("DROP SUBSCRIPTION meridian_migrate").await?;
-        }
+        unsubscribe(self.subscriber).await?;
 
         let has_slot = format!("SELECT true FROM pg_replication_slots WHERE slot_name = {}", self.slot);
         let poll = Poll::start();
@@ -213,12 +236,19 @@ impl<'a> Stream<'a> {
     /// It sends a marker row through the stream. Unlike a comparison of positions, that covers asynchronous commits, and proves that
     /// the subscriber follows this very database.
     pub async fn catch_up(&mut self) -> Result<Duration> {
+        let token = self.send_marker().await?;
+        self.await_marker(&token).await
+    }
+
+    pub async fn send_marker(&mut self) -> Result<String> {
         // Meridian's function waits out the clock offset, so that the marker is ordered after the commits of other routers.
         self.publisher.run("SELECT pg_current_wal_lsn()").await?;
         let mark = "INSERT INTO meridian_migrate.markers VALUES (gen_random_uuid()::text) RETURNING token";
-        let token = literal(&self.publisher.text(mark).await?);
+        self.publisher.text(mark).await
+    }
 
-        let arrived = format!("SELECT true FROM meridian_migrate.markers WHERE token = {token}");
+    pub async fn await_marker(&mut self, token: &str) -> Result<Duration> {
+        let arrived = format!("SELECT true FROM meridian_migrate.markers WHERE token = {}", literal(token));
         let (poll, mut watch) = (Poll::start(), Watch::default());
         while !self.subscriber.is_true(&arrived).await? {
             if poll.wait().await > WATCH_AFTER {
@@ -227,6 +257,16 @@ impl<'a> Stream<'a> {
         }
         Ok(poll.elapsed())
     }
+}
+
+/// Drops the subscription if there is one, without asking its publisher. The slot may be missing, or out of the subscriber's reach.
+pub(super) async fn unsubscribe(subscriber: &mut Server) -> Result<()> {
+    if subscriber.is_true(&format!("SELECT EXISTS {SUBSCRIPTION}")).await? {
+        subscriber.run("ALTER SUBSCRIPTION meridian_migrate DISABLE").await?;
+        subscriber.run("ALTER SUBSCRIPTION meridian_migrate SET (slot_name = NONE)").await?;
+        subscriber.change("DROP SUBSCRIPTION meridian_migrate").await?;
+    }
+    Ok(())
 }
 
 /// Names those of the tables that meet a condition at this server.

@@ -1,4 +1,4 @@
-//! `meridian migrate verify`: compares all rows of both databases while the application writes.
+//! `meridian migrate verify`: compares the definitions and all rows of both databases while the application writes.
 //!
 //! A temporary slot gives a snapshot of the source and its position. The subscription applies exactly the commits below that position,
 //! and returns the timestamp at which the target equals the snapshot.
@@ -6,8 +6,10 @@
 //! Each server groups a table's rows into buckets by a hash of the key, and sums the rows' hashes in each. Buckets that differ are
 //! divided further until their keys can be listed. Unlike spans of keys, buckets do not depend on the servers' collations.
 
+use super::differences;
 use super::error::{Error, Result};
-use super::inventory::{self, Inventory, Name, Table};
+use super::findings::{Accepted, Findings};
+use super::inventory::{Inventory, Name, Table};
 use super::server::{Migration, Server, Side};
 use super::state::{self, Role, States};
 use super::stream::Stream;
@@ -22,8 +24,8 @@ const DIFFERENCES_MAX: usize = 10;
 const ROWS_LISTED_MAX: u64 = 10_000;
 const KEY_CHARS_MAX: usize = 200;
 
-/// Prints the keys of rows that differ, and fails if there are any.
-pub async fn verify(migration: &Migration) -> Result<()> {
+/// Prints the definitions or the keys of rows that differ, and fails if there are any.
+pub async fn verify(migration: &Migration, accepted: &Accepted) -> Result<()> {
     let mut source = migration.lock(Side::Source).await?;
     let mut target = migration.lock(Side::Target).await?;
     let states = States::read(&mut source, &mut target).await?;
@@ -38,7 +40,7 @@ pub async fn verify(migration: &Migration) -> Result<()> {
     let inventory = Inventory::read(&mut source, &skipped).await?;
     let mut stream = Stream::new(&mut source, &mut target, &states.id);
     stream.cover(&inventory).await?;
-    inventory::warn_of_missing_objects(stream.publisher, stream.subscriber).await?;
+    Box::pin(differences::refuse(migration, &mut stream, accepted, Findings::default())).await?;
     stream.catch_up().await?;
     if let Err(error) = begin_at_one_position(migration, &mut stream).await {
         // If this fails too, the hold expires by itself.

@@ -1,0 +1,153 @@
+//! Reads the definitions and privileges of a database, and finds those that differ from another's.
+
+use super::error::Result;
+use super::server::{Server, Side};
+use super::users::Users;
+use super::{plain, reprint};
+use std::collections::{BTreeMap, BTreeSet};
+
+const QUERY: &str = include_str!("definitions.sql");
+/// A cut-over sets the read-only default itself.
+const SETTINGS: &str =
+    "SELECT md5(setrole::text || setting) FROM pg_db_role_setting, unnest(setconfig) setting
+    WHERE setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+        AND setting !~ '^default_transaction_read_only=' ORDER BY 1";
+/// The privilege that PostgreSQL 17 has added to those of every owner.
+const MAINTAIN: &str = "MAINTAIN";
+
+#[derive(PartialEq, Eq)]
+struct Value {
+    text: String,
+    /// These two are for `reprint`.
+    form: String,
+    context: String,
+}
+
+#[derive(Default, PartialEq, Eq)]
+struct Object {
+    kind: String,
+    /// The name of the object that contains it, or an empty text.
+    parent: String,
+    properties: BTreeMap<String, Value>,
+}
+
+pub(super) struct Definitions {
+    /// By their kind and name, such as `index by_day on public.orders`.
+    objects: BTreeMap<String, Object>,
+    pub users: Users,
+    /// Digests, which only tell whether a setting has changed.
+    settings: Vec<String>,
+    has_maintain: bool,
+}
+
+pub(super) struct Difference {
+    pub kind: String,
+    pub object: String,
+    pub detail: Detail,
+}
+
+pub(super) enum Detail {
+    OnlyAt(Side),
+    /// The first property that differs, with its values at the source and the target.
+    Property(String, [Option<String>; 2]),
+}
+
+impl Definitions {
+    pub async fn read(server: &mut Server) -> Result<Definitions> {
+        let (mut objects, mut mentioned) = (BTreeMap::<String, Object>::new(), BTreeSet::new());
+        for row in server.run(QUERY).await? {
+            let (kind, name, parent) = (row.text(0)?, row.text(1)?, row.text(2)?);
+            let name_with_kind = if name.is_empty() { kind.to_owned() } else { format!("{kind} {name}") };
+            if kind == "user" {
+                mentioned.insert(name.to_owned());
+            } else if !plain::STAND_INS.contains(&name_with_kind.as_str())
+                && !plain::STAND_INS.contains(&parent)
+            {
+                let object = objects.entry(name_with_kind).or_default();
+                (object.kind, object.parent) = (kind.to_owned(), parent.to_owned());
+                let form = row.text(5)?.to_owned();
+                let text = if form.is_empty() {
+                    row.text(4)?.to_owned()
+                } else {
+                    plain::qualify_calls(row.text(4)?)
+                };
+                object
+                    .properties
+                    .insert(row.text(3)?.to_owned(), Value { text, form, context: row.text(6)?.to_owned() });
+            }
+        }
+
+        Ok(Definitions {
+            objects,
+            users: Users::read(server, mentioned).await?,
+            settings: server.texts(SETTINGS).await?,
+            has_maintain: server
+                .is_true("SELECT current_setting('server_version_num')::int >= 170000")
+                .await?,
+        })
+    }
+
+    /// Compares two readings of one database.
+    pub fn equals(&self, later: &Definitions) -> bool {
+        self.objects == later.objects && self.users.equals(&later.users) && self.settings == later.settings
+    }
+
+    /// Whether only `other` has the object.
+    fn lacks(&self, name: &str, other: &Definitions) -> bool {
+        !self.objects.contains_key(name) && other.objects.contains_key(name)
+    }
+
+    /// Lists the differences between the source and the target. The parts of a missing object are not listed again.
+    pub async fn compare(sides: [&Definitions; 2], source: &mut Server) -> Result<Vec<Difference>> {
+        let [one, other] = sides;
+        let names: BTreeSet<&String> = one.objects.keys().chain(other.objects.keys()).collect();
+        let knows_maintain = one.has_maintain && other.has_maintain;
+
+        let mut differences = Vec::new();
+        for name in names {
+            let (object, detail) = match (one.objects.get(name), other.objects.get(name)) {
+                (Some(object), Some(twin)) => {
+                    (object, first_difference([object, twin], knows_maintain, source).await?)
+                }
+                (Some(object), None) if !other.lacks(&object.parent, one) => {
+                    (object, Some(Detail::OnlyAt(Side::Source)))
+                }
+                (None, Some(object)) if !one.lacks(&object.parent, other) => {
+                    (object, Some(Detail::OnlyAt(Side::Target)))
+                }
+                _ => continue,
+            };
+            differences.extend(detail.map(|detail| Difference {
+                kind: object.kind.clone(),
+                object: name.clone(),
+                detail,
+            }));
+        }
+        Ok(differences)
+    }
+}
+
+async fn first_difference(
+    objects: [&Object; 2],
+    knows_maintain: bool,
+    source: &mut Server,
+) -> Result<Option<Detail>> {
+    let names: BTreeSet<&String> = objects[0].properties.keys().chain(objects[1].properties.keys()).collect();
+    for name in names {
+        let values = objects.map(|object| object.properties.get(name));
+        let is_equal = match values {
+            [Some(one), Some(other)] => {
+                one.text == other.text
+                    || reprint::are_equal(source, &one.form, &one.context, [&one.text, &other.text]).await?
+            }
+            _ => name == MAINTAIN && !knows_maintain,
+        };
+        if !is_equal {
+            return Ok(Some(Detail::Property(
+                name.clone(),
+                values.map(|value| value.map(|value| value.text.clone())),
+            )));
+        }
+    }
+    Ok(None)
+}
