@@ -80,6 +80,7 @@ def kinto_moves_in_and_back(scene: Scene) -> None:
     )
 
     commands = re.findall(r"(?m)^meridian migrate (.*)$", GUIDE.read_text().partition("## Subscriptions")[0])
+    commands = [command for command in commands if "--force" not in command and not command.startswith("out ")]
     equal("the manual's commands", commands, ["assess", "start", "verify", "cutover --way-back", "cutover --back", "cleanup"])
     move = Move(scene, source, target)
     with running(kinto.write, kinto.write):

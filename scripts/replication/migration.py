@@ -280,7 +280,8 @@ def schema_changes_lose_no_rows(scene: Scene) -> None:
         new.run(f"begin read write; alter table {table} alter n type numeric(6, 3); commit")
         if old is move.source:
             old.run("create index late on a (n)")
-            move.run("verify", says="target lacks index public.late\n.*All 3 tables")
+            move.fails("verify", says="only the source has these definitions\n  found:  index late on public.a")
+            move.run("verify", "--accept", "definitions", says="All 3 tables")
             old.run("drop table a; create table a (id serial primary key, n numeric(6, 3)); insert into a values (5, 5)")
             move.fails("cutover", flag, says="have rows at the target: public.a")
             new.run(REPAIR.format("truncate a"))
@@ -411,7 +412,8 @@ def no_trigger_fires_twice_on_the_way_back(scene: Scene) -> None:
     file.write_text(scene.run("pg_dump", "--schema-only", move.source.url))
     move.source.run("alter table t enable always trigger note")
     move.run("start", "--schema", str(file), "--replica-identity-full")
-    move.fails("cutover", "--way-back", says="triggers at the source would fire.*public.t")
+    accepted = ("--accept", "definitions", "--accept", "way-back")
+    move.fails("cutover", "--way-back", *accepted, says="triggers at the source would fire.*public.t")
 
     move.source.run("alter table t enable trigger note")
     move.run("cutover", "--way-back")

@@ -61,7 +61,7 @@ class Move:
             proxy(self.target, partial(pass_on, self.target)) as target,
         ):
             env = {"MERIDIAN_FROM": source, "MERIDIAN_TO": target, "MERIDIAN_SOURCE_CONNECTION": self.source.url}
-            if "--way-back" in arguments:
+            if "--way-back" in arguments or "out" in arguments:
                 arguments = [*arguments, "--way-back-connection", (self.source if "--back" in arguments else self.target).url]
             process = self.scene.spawn(BINARY, "migrate", *arguments, env=env)
             started.set()

@@ -1,0 +1,130 @@
+"""`verify` and `cutover` refuse two databases whose definitions, privileges, policies or roles differ, and no others."""
+
+import re
+from pathlib import Path
+
+from .harness import Database, Process, Scene, case, equal
+from .migration import move_of
+from .migration_database import blockers
+
+SCHEMA = """
+    create role {role}; create role {role}s;
+    create type mood as enum ('sad', 'glad');
+    create domain positive as int check (value > 0);
+    create table salaries (name text primary key, cents int default 0 check (cents >= 0));
+    create table notes (id serial primary key, owner name);
+    alter table notes enable row level security;
+    create policy own on notes using (true);
+    grant select on salaries, notes to {role};
+    create view rich as select name from salaries where cents > 100;
+    create function stamp() returns trigger language plpgsql as 'begin return new; end';
+    create trigger stamp before insert on notes for each row execute function stamp();
+"""
+# Each statement, with the blocker and the subject that it causes.
+CHANGES = (
+    ("revoke select on salaries from {role}", "privileges", "privileges on table public.salaries for {role}"),
+    ("grant update (owner) on notes to {role}", "privileges", "privileges on column public.notes.owner for {role}"),
+    ("alter default privileges in schema public grant select on tables to {role}", "privileges", "new tables of root in public"),
+    ("revoke execute on function stamp from public", "privileges", "privileges on function public.stamp() for PUBLIC"),
+    ("alter policy own on notes using (owner = current_user)", "policies", "policy own on public.notes"),
+    ("alter table notes force row level security", "policies", "row-level security of public.notes"),
+    ("create unique index one_each on salaries (cents)", "definitions", "index one_each on public.salaries"),
+    ("alter table salaries alter cents set default 1", "definitions", "column public.salaries.cents"),
+    ("alter table notes alter owner set not null", "definitions", "column public.notes.owner"),
+    ("alter table salaries drop constraint salaries_cents_check", "definitions", "constraint salaries_cents_check on"),
+    ("alter table notes disable trigger stamp", "definitions", "trigger stamp on public.notes"),
+    ("create or replace view rich as select name from salaries where cents > 200", "definitions", "view public.rich"),
+    ("alter function stamp security definer", "definitions", "function public.stamp()"),
+    ("alter type mood add value 'calm'", "definitions", "type public.mood"),
+    ("alter domain positive owner to {role}", "definitions", "type public.positive"),
+    ("alter sequence notes_id_seq increment 5", "definitions", "sequence public.notes_id_seq"),
+    ("create extension citext", "definitions", "extension citext"),
+    ("alter role {role} bypassrls", "roles", "{role}"),
+    ("alter role {role} createrole", "role-attributes", "{role}"),
+    ("grant {role}s to {role}", "role-memberships", "{role} in {role}s"),
+)
+
+
+def change(database: Database, sql: str) -> None:
+    database.run(f"begin read write; {sql}; commit")
+
+
+def subjects(report: str, name: str) -> str:
+    return " ".join(re.findall(rf"blocker \({name}\):.*\n  found:  (.*)", report))
+
+
+@case(versions=(15, 18))
+def every_kind_of_difference_is_named(scene: Scene) -> None:
+    """The same change at the follower removes it, in both directions."""
+    role = scene.name("intern")
+    move = move_of(scene, SCHEMA.format(role=role))
+    move.run("start")
+    for sql, _, _ in CHANGES:
+        change(move.source, sql.format(role=role))
+    for command in ("verify", "cutover"):
+        report = move.fails(command, says="own on public.notes: USING\n  source: .*CURRENT_USER.*\n  target: true")
+        for sql, name, subject in CHANGES:
+            equal(f"{report}\nnames {sql}", subject.format(role=role) in subjects(report, name), True)
+    for sql, _, _ in CHANGES:
+        change(move.target, sql.format(role=role))
+    move.run("cutover", "--way-back")
+
+    revoke = f"revoke select on notes from {role}"
+    move.target.run(revoke)
+    move.fails("cutover", "--back", says=f"only the source has these privileges\n.*public.notes for {role}")
+    change(move.source, revoke)
+    move.run("cutover", "--back")
+    for database in (move.source, move.target):
+        change(database, f"drop owned by {role} cascade; drop role {role}, {role}s")
+
+
+@case()
+def an_accepted_difference_hides_no_later_one(scene: Scene) -> None:
+    """An edited dump lacks an index, and a password changes. The parts of a missing view need no names of their own."""
+    role = scene.name("app")
+    schema = f"""create role {role} login password 'one'; create table t (id int primary key, n int); create index by_n on t (n);
+        grant select on t to {role}"""
+    move, file = move_of(scene, schema), scene.work / "schema.sql"
+    file.write_text(re.sub("CREATE INDEX.*", "", scene.run("pg_dump", "--schema-only", move.source.url)))
+    move.run("start", "--schema", str(file))
+    equal("the blockers", blockers(move.fails("verify", says="")), {"definitions": "index by_n on public.t"})
+    move.run("verify", "--accept", "definitions")
+
+    move.source.run(f"alter role {role} password 'two'; create view v as table t; grant select on v to {role}")
+    equal("the blockers", blockers(move.fails("cutover", says="")), {"definitions": "view public.v", "role-passwords": role})
+    verifier = move.source.value("select rolpassword from pg_authid where rolname = %s", role)
+    change(move.target, f"alter role {role} password '{verifier}'")
+    move.run("cutover", "--accept", "definitions:view public.v")
+
+
+@case()
+def a_change_just_before_the_fence_is_noticed(scene: Scene) -> None:
+    """It comes after the comparison, at either server."""
+    move = move_of(scene, "create table t (id int primary key); grant select on t to public")
+    move.run("start")
+    for database in (move.source, move.target):
+
+        def revoke(_: Process, __: Database, query: bytes, database: Database = database) -> None:
+            if b"'paused'" in query:
+                change(database, "revoke select on t from public")
+
+        output = move.intercept(["cutover"], revoke).output()
+        equal(output, bool(re.search("accepts writes again.*schema changed", output, re.DOTALL)), True)
+        change(database, "grant select on t to public")
+    move.run("cutover")
+
+
+@case(versions=(15, 18))
+def other_spellings_are_no_differences(scene: Scene) -> None:
+    """The schema arrives by a dump, or is written at both servers as an application's migration would."""
+    schema = (Path(__file__).parent / "spellings.sql").read_text()
+    dumped = move_of(scene, schema)
+    dumped.run("start")
+    dumped.run("cutover", "--way-back")
+    dumped.run("cutover", "--back")
+
+    written = move_of(scene, "")
+    written.run("start")
+    for database in (written.source, written.target):
+        change(database, schema)
+    written.run("cutover")
