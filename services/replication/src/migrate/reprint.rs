@@ -97,7 +97,8 @@ impl Probe {
         source.run("ROLLBACK").await?;
         match printed {
             Ok(text) if !text.is_empty() => {
-                self.text = text;
+                // Meridian prints the constants of an IN list without this cast, which changes nothing.
+                self.text = text.replace("'::character varying)::text", "'::text)");
                 Ok(true)
             }
             result => rejection(result).map(|_| false),
