@@ -9,7 +9,7 @@ use super::error::{Error, Result};
 use super::findings::{Accepted, Findings, Severity};
 use super::inventory::{self, Inventory};
 use super::properties::Properties;
-use super::server::{Migration, Server, Side};
+use super::server::{Migration, Server, Side, rejection};
 use super::state::{self, Role, State, States};
 use super::stream::{Export, Stream};
 use super::users::Users;
@@ -17,9 +17,13 @@ use super::{cleanup, differences, fence, plain, roles, settings, start, way_back
 use crate::client::Config;
 use std::collections::BTreeSet;
 
-/// The regions whose rows may not be stored everywhere.
+/// The rules that keep rows from some regions. A residency policy counts, since it may protect columns.
 const BORDERS: &str = "SELECT 'PLACEMENT RESTRICTED' FROM meridian_catalog.databases WHERE name = current_database() AND placement = 'restricted'
-    UNION ALL SELECT 'super region ' || super_region_name FROM meridian_catalog.super_regions WHERE database_name = current_database()";
+    UNION ALL SELECT 'super region ' || super_region_name FROM meridian_catalog.super_regions WHERE database_name = current_database()
+    UNION ALL SELECT 'the policy of ' || schema_name || '.' || table_name FROM meridian_catalog.tables
+        WHERE database = current_database() AND residency <> ''";
+const TABLES_WITH_POLICIES: &str = "(n.nspname::text, c.relname::text) IN (
+    SELECT schema_name::text, table_name::text FROM meridian_catalog.tables WHERE database = current_database() AND residency <> '')";
 const REGION: &str =
     "SELECT coalesce(nullif(primary_region, ''), gateway_region()) FROM meridian_catalog.databases
     WHERE name = current_database()";
@@ -185,6 +189,25 @@ async fn check(
     for (problem, subjects, remedy) in blockers {
         findings.add(Severity::Blocker, problem, subjects, remedy);
     }
+    check_policies(target, &inventory, findings).await
+}
+
+/// No flag lets a stream carry a protected column to another region. Only PostgreSQL's log would show that refusal.
+async fn check_policies(target: &mut Server, inventory: &Inventory, findings: &mut Findings) -> Result<()> {
+    for name in inventory::names(target, TABLES_WITH_POLICIES).await? {
+        if !inventory.tables.contains_key(&name) {
+            continue;
+        }
+        let read = target.run(&format!("SELECT count(own.*) FROM ONLY {} own", name.sql())).await;
+        if let Some(refusal) = rejection(read)? {
+            findings.add(
+                Severity::Blocker,
+                &refusal.message,
+                vec![name.to_string()],
+                "Leave the rows behind with --skip-table.",
+            );
+        }
+    }
     Ok(())
 }
 
@@ -215,7 +238,10 @@ async fn create_source(
 
     let early: Vec<&Object> = objects.iter().filter(|object| object.phase == Phase::BeforeCopy).collect();
     source.say(&format!("creating {} objects of the schema", early.len()));
-    source.run(&plain::stand_ins(&target.text(REGION).await?)).await?;
+    // A database that has been out before, and has come back, has them in its schema.
+    if !objects.iter().any(|object| object.label() == "schema meridian_compat") {
+        source.run(&plain::stand_ins(&target.text(REGION).await?)).await?;
+    }
     for (done, object) in early.iter().enumerate() {
         output.progress("creating the schema", Some((done as u64, early.len() as u64)));
         start::create(source, object, &object.statements.join(";\n")).await?;
