@@ -256,6 +256,30 @@ spec:
                       description: "Fills the empty database from a running PostgreSQL, and follows that until `meridian migrate cutover`. Take it out after `meridian migrate cleanup`: the database's scripts and `tables` wait until then."
                       nullable: true
                       properties:
+                        accept:
+                          description: Blockers despite which the migration goes on, each as NAME or NAME:SUBJECT.
+                          items:
+                            maxLength: 200
+                            minLength: 1
+                            type: string
+                          maxItems: 100
+                          type: array
+                        icuLocale:
+                          description: >-
+                            The source's ICU_LOCALE, such as en-US, if its locale provider is ICU. It takes
+                            precedence over `locale`.
+                          maxLength: 100
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        locale:
+                          description: >-
+                            The source's LC_COLLATE, such as en_US.UTF-8, with which the database is
+                            created. Without it, text sorts by bytes.
+                          maxLength: 100
+                          minLength: 1
+                          nullable: true
+                          type: string
                         pgDumpImage:
                           description: >-
                             A container image with `pg_dump` of the source's major version, such as
