@@ -31,7 +31,7 @@ def install_extensions() -> None:
 @case(versions=(15, 18))
 def the_target_is_created_like_the_source(scene: Scene) -> None:
     """It gets the version and the collation, and so does the trial of `assess`. A target that differs is refused."""
-    source = create(scene.postgres(), scene.name("db"), "locale_provider icu icu_locale 'en-US'")
+    source = create(scene.postgres(), scene.name("db"), "locale_provider icu icu_locale 'en-US' connection limit 40")
     source.run(WORDS)
     if scene.version >= 18:
         source.run("create table recent (id uuid primary key default uuidv7())")
@@ -50,6 +50,7 @@ def the_target_is_created_like_the_source(scene: Scene) -> None:
     move.run("cutover", "--verify")
     for query in ("select word from words order by word", "select current_setting('server_version_num')::int / 10000"):
         equal(query, move.target.run(query), source.run(query))
+    equal("the limit", move.target.value("select datconnlimit from pg_database where datname = current_database()"), 40)
     move.run("cleanup")
 
 
@@ -88,7 +89,7 @@ def losses_are_accepted_by_name(scene: Scene) -> None:
     move = Move(scene, scene.postgres("max_connections=50"), scene.meridian())
     move.source.run(f"""{WORDS}; select lo_create(0); create publication feed; create materialized view frozen as select now();
         create role {role}_a login; create role {role}_b login; create role {role}_c createrole in role pg_read_all_data;
-        create role {role}_d login password 'secret';
+        create role {role}_d login password 'secret'; grant set on parameter log_statement to {role}_d;
         create trigger same before update on words for each row execute function suppress_redundant_updates_trigger();
         alter table words enable always trigger same""")
     move.target.run(f"create role {role}_d login password 'a stranger'")
@@ -96,6 +97,7 @@ def losses_are_accepted_by_name(scene: Scene) -> None:
         "existing-roles": f"{role}_d",
         "large-objects": "pg_largeobject",
         "materialized-views": "public.frozen",
+        "parameter-privileges": f"parameter log_statement of {role}_d",
         "publications": "feed",
         "replica-triggers": "trigger public.words same",
         "role-attributes": f"{role}_c",
@@ -103,7 +105,7 @@ def losses_are_accepted_by_name(scene: Scene) -> None:
         "role-passwords": f"{role}_a, {role}_b",
     }
     for command in ("assess", "start"):
-        equal(command, blockers(move.fails(command, says="blockers: 8")), expected)
+        equal(command, blockers(move.fails(command, says="blockers: 9")), expected)
 
     flags = [f"--accept={name}" for name in expected if name != "role-passwords"] + [f"--accept=role-passwords:{role}_a"]
     equal("the rest", blockers(move.fails("start", *flags, says="blockers: 1")), {"role-passwords": f"{role}_b"})

@@ -112,6 +112,14 @@ const LOSSES: &[(&str, Check)] = &[
         ),
         remedy: "Disable them before the cut-over, and create them at the target afterwards.",
     }),
+    ("parameter-privileges", Check {
+        problem: "privileges on settings are not moved",
+        subjects: Subjects::Query(
+            "SELECT pg_describe_object(classid, objid, 0) || ' of ' || pg_get_userbyid(refobjid) FROM pg_shdepend
+            WHERE classid = to_regclass('pg_parameter_acl') ORDER BY 1",
+        ),
+        remedy: "Store the values that these roles need with ALTER ROLE ... SET.",
+    }),
     ("libc-collation", Check {
         problem: "Meridian sorts these locales by ICU's rules, which order punctuation and some letters differently than libc",
         subjects: Subjects::Query(

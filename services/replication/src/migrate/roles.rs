@@ -170,13 +170,17 @@ async fn read_roles(server: &mut Server) -> Result<BTreeMap<String, Row>> {
     server.run(&sql).await?.into_iter().map(|row| Ok((row.text(0)?.to_owned(), row))).collect()
 }
 
-/// Gives the target database the owner and privileges of the source.
+/// Gives the target database the owner, connection limit and privileges of the source.
 pub(super) async fn copy_privileges(source: &mut Server, target: &mut Server) -> Result<()> {
     let database = identifier(&target.database);
-    let owner = source
-        .text("SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = current_database()")
-        .await?;
-    target.change(&format!("ALTER DATABASE {database} OWNER TO {}", identifier(&owner))).await?;
+    let sql =
+        "SELECT pg_get_userbyid(datdba), datconnlimit FROM pg_database WHERE datname = current_database()";
+    let row = source.row(sql).await?;
+    target.change(&format!("ALTER DATABASE {database} OWNER TO {}", identifier(row.text(0)?))).await?;
+    let limit: i32 = row.parse(1)?;
+    if limit >= 0 {
+        target.change(&format!("ALTER DATABASE {database} CONNECTION LIMIT {limit}")).await?;
+    }
 
     let sql = "SELECT privilege_type, pg_get_userbyid(nullif(grantee, 0)), is_grantable FROM pg_database, aclexplode(datacl)
         WHERE datname = current_database()";
