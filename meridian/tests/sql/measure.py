@@ -31,7 +31,7 @@ LARGE_TABLES = {"onek": "onek", "onek2": "onek2", "tenk1": "tenk[12]", "tenk2": 
 COMMON_INDEX = re.compile(r"create index (onek|tenk)\w+ on ")
 FAILING = psql_scripts.Statement("SELECT 1 / 0;")
 # The classes of statements for which both servers succeed with other rows. All but the first two are sections of the list.
-OTHER_ROWS = ("unlisted", "after a refusal", "open", "documented", "faults")
+OTHER_ROWS = ("unlisted", "after a refusal", "open", "documented")
 # What PostgreSQL's own runner has: the name of the database, and how psql is called.
 DATABASE = "regression"
 OPTIONS = ["-q", "-v", "HIDE_TABLEAM=on", "-v", "HIDE_TOAST_COMPRESSION=on"]

@@ -82,3 +82,12 @@ CREATE TABLE ty_tree (id int PRIMARY KEY, up int REFERENCES ty_tree); INSERT INT
 ALTER TABLE ty_tree ALTER id TYPE text, ALTER up TYPE text
 SELECT * FROM ty_tree
 DROP TABLE ty_child, ty_parent, ty_tree
+-- Checks and indexes keep the casts that they had under the old type.
+CREATE TABLE ty_kept (id int, a float8 CHECK (a / 2 > 1.2), code varchar(9) CHECK (length(code) < 3), w float8) PARTITION BY RANGE (id)
+CREATE TABLE ty_kept_all PARTITION OF ty_kept DEFAULT; CREATE UNIQUE INDEX ty_halves ON ty_kept_all ((w / 2)); INSERT INTO ty_kept VALUES (1, 3, '7', 2), (2, 3, '8', 3)
+ALTER TABLE ty_kept ALTER a TYPE int, ALTER code TYPE int USING code::int, ALTER w TYPE int
+INSERT INTO ty_kept VALUES (3, 3, 99, 4), (4, 3, 99, 5)
+INSERT INTO ty_kept VALUES (5, 3, 100, 6)
+SELECT conrelid::regclass::text, pg_get_constraintdef(oid) FROM pg_constraint WHERE conname LIKE 'ty_kept%'
+SELECT pg_get_indexdef('ty_halves'::regclass)
+DROP TABLE ty_kept

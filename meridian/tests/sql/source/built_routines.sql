@@ -145,3 +145,12 @@ CREATE VIEW br_changed AS SELECT id FROM br_paid WHERE a IS DISTINCT FROM b OR a
 SELECT * FROM br_changed
 ALTER TABLE br_paid ADD CHECK (id < 6 OR a IS DISTINCT FROM b)
 INSERT INTO br_paid VALUES (6, (1, 'x'), (1, 'y'))
+-- The functions of an aggregate may need the session.
+CREATE TABLE br_rates (k int, rate int); INSERT INTO br_rates VALUES (1, 10), (2, 20), (2, NULL), (3, 30), (3, 30); CREATE TABLE br_calls (n int)
+CREATE FUNCTION br_noted(int, int) RETURNS int LANGUAGE sql STRICT AS 'INSERT INTO br_calls VALUES ($2) RETURNING $1 + $2'; CREATE AGGREGATE br_noting(int) (sfunc = br_noted, stype = int)
+SELECT k, br_noting(rate), br_noting(DISTINCT rate + 1) FILTER (WHERE k > 1) FROM br_rates GROUP BY ROLLUP (k) ORDER BY k
+SELECT count(*), sum(n) FROM br_calls
+CREATE FUNCTION br_priced(text, int, int[]) RETURNS text LANGUAGE sql STABLE AS 'SELECT concat($1, min(rate), $3) FROM br_rates WHERE k = $2'; CREATE AGGREGATE br_prices(int, int[]) (sfunc = br_priced, stype = text, initcond = 'x', finalfunc = reverse)
+SELECT br_prices(k, array_fill(0, ARRAY[k]) ORDER BY k DESC), br_prices(k, NULL) FILTER (WHERE false) FROM br_rates HAVING br_noting(k) > 0
+SELECT (SELECT br_noting(r.k)) FROM br_rates r
+SELECT sum(br_noting(k)) FROM br_rates

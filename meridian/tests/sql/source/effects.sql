@@ -75,6 +75,9 @@ UPDATE bills SET k = 0 WHERE id = 99 AND n = (SELECT charge())
 DELETE FROM bills WHERE id = 99 AND n IN (SELECT charge())
 SELECT id FROM bills WHERE id < 0 AND n NOT IN (SELECT charge())
 SELECT id FROM bills WHERE id = 99 AND k <> (SELECT charge())
+CREATE TABLE lines (bill int, pos int, k bigint, PRIMARY KEY (bill, pos)); CREATE UNIQUE INDEX ON lines (k); CREATE INDEX ON lines (pos, bill)
+SELECT pos FROM lines WHERE k = 99 AND pos > (SELECT charge())
+DELETE FROM lines WHERE k = 99 AND bill < (SELECT charge())
 INSERT INTO bills SELECT 7 WHERE NOT EXISTS (SELECT FROM bills) AND (SELECT charge()) > 0
 SELECT id FROM bills WHERE id = (SELECT charge()) AND EXISTS (SELECT FROM bills WHERE id = 99)
 SELECT (SELECT id + (SELECT charge())) FROM bills WHERE id = 99

@@ -109,3 +109,8 @@ CREATE INDEX ON gen_add (b)
 SELECT * FROM gen_add WHERE b = 2000
 ALTER TABLE gen_add ADD COLUMN d int DEFAULT 3, ADD COLUMN e int GENERATED ALWAYS AS (d + a) STORED
 SELECT * FROM gen_add WHERE b IN (2, 4000) ORDER BY a
+-- The default of a view counts as a given value.
+CREATE TABLE ge_below (a int, b int GENERATED ALWAYS AS (a * 2) STORED); CREATE VIEW ge_above AS TABLE ge_below; ALTER VIEW ge_above ALTER b SET DEFAULT 100
+INSERT INTO ge_above VALUES (8, DEFAULT)
+INSERT INTO ge_above (a) VALUES (8)
+DROP TABLE ge_below CASCADE

@@ -39,3 +39,10 @@ SELECT true = NOT false AND false, true IS DISTINCT FROM NOT true, false = NOT 1
 CREATE TABLE jn_values (values int[]);
 INSERT INTO jn_values (values) (VALUES ('{1,2}'::int[]));
 SELECT 1 = ANY (values), (values)[2] FROM jn_values;
+(SELECT id FROM jn_b) ORDER BY k DESC, jn_b.id LIMIT 3;
+(SELECT -id AS id FROM jn_b) ORDER BY id;
+(SELECT DISTINCT ON (k) k, id FROM jn_b) ORDER BY k, id DESC;
+SELECT id FROM jn_b ORDER BY id FETCH FIRST NULL ROWS WITH TIES;
+-- A lateral item is joined first to the table that it names.
+SELECT * FROM jn_a a, jn_b b JOIN LATERAL (VALUES (a.id), (1)) l (x) ON b.id = l.x ORDER BY a.id, x, b.id;
+SELECT a.id, b.id FROM jn_a a JOIN (LATERAL generate_series(1, a.id) g JOIN jn_b b ON b.id = g) ON a.k = b.k ORDER BY 1, 2;

@@ -68,3 +68,8 @@ SELECT attname FROM pg_attribute WHERE attrelid = 'queue'::regclass AND attnum >
 CREATE SCHEMA desk CREATE TABLE owners (id serial); CREATE DOMAIN desk.ticket AS bigint DEFAULT nextval('desk.owners_id_seq'); ALTER TABLE desk.owners ADD n desk.ticket; ALTER TABLE queue ADD n desk.ticket
 BEGIN; DROP TABLE desk.owners CASCADE; SELECT to_regtype('desk.ticket'); ROLLBACK
 DROP SCHEMA desk CASCADE; DROP TABLE queue
+-- The characters of the mark are ordinary text within a literal.
+CREATE TABLE quoting (a text DEFAULT lower('A/*‹strict›*/'), b text DEFAULT $q$it's /*‹strict›*/$q$, c text DEFAULT upper(E'\'/*‹strict›*/'), CHECK (a <> 'a'))
+INSERT INTO quoting DEFAULT VALUES RETURNING *
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'quoting'::regclass
+DROP TABLE quoting

@@ -56,3 +56,19 @@ SELECT land, home, source, meridian_using_1 FROM ONLY visits, (SELECT meridian_u
 CREATE FUNCTION is_named(oid, name) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RETURN EXISTS (SELECT FROM pg_class WHERE oid = $1 AND relname = $2); END $$
 ALTER TABLE old_visits ADD CHECK (is_named(tableoid, 'old_visits'))
 ALTER TABLE old_visits ADD CHECK (is_named(tableoid, 'visits'))
+-- The name of an array type avoids those of other types.
+CREATE TABLE td_pair (n name); CREATE TABLE _td_pair (id int); CREATE INDEX td_names ON td_pair (n)
+SELECT typname, typelem::regtype::text FROM pg_type WHERE typname IN ('_td_pair', '__td_pair', '___td_pair')
+SELECT '__td_pair'::regtype::text, '___td_pair'::regtype::text, atttypid::regtype::text FROM pg_attribute WHERE attrelid = 'td_names'::regclass
+-- An access list stays explicit after its last REVOKE.
+GRANT SELECT ON td_pair TO PUBLIC; REVOKE SELECT ON td_pair FROM PUBLIC; GRANT SELECT (id) ON _td_pair TO PUBLIC
+SELECT relname, cardinality(relacl) FROM pg_class WHERE relname IN ('td_pair', '_td_pair')
+-- A concurrent detach adds no check that the constraints imply.
+CREATE TABLE td_tree (a int PRIMARY KEY) PARTITION BY RANGE (a); CREATE TABLE td_made PARTITION OF td_tree FOR VALUES FROM (0) TO (10); CREATE TABLE td_joined (a int PRIMARY KEY CHECK (a BETWEEN 12 AND 13)); ALTER TABLE td_tree ATTACH PARTITION td_joined FOR VALUES FROM (10) TO (20)
+SELECT conname, connoinherit FROM pg_constraint WHERE conname IN ('td_made_pkey', 'td_joined_pkey')
+ALTER TABLE td_tree DETACH PARTITION td_joined CONCURRENTLY
+ALTER TABLE td_tree DETACH PARTITION td_made CONCURRENTLY
+SELECT conname FROM pg_constraint WHERE contype = 'c' AND conname ~ '^td_(made|joined)'
+DROP TABLE td_tree, td_made, td_joined, td_pair, _td_pair
+-- New objects are temporary if pg_temp leads the search path.
+DO $$ BEGIN SET LOCAL search_path = pg_temp, public; ASSERT current_schema() ~ '^pg_temp_'; CREATE TABLE td_brief (a int); DROP TABLE pg_temp.td_brief; END $$
