@@ -77,6 +77,7 @@ async fn replay(
         with_previous: true,
         is_followed: true,
         keeps_references: false,
+        logs_only: false,
         passed: Vec::new(),
     }];
     while let Some(ask) = unread.pop() {
