@@ -1,6 +1,5 @@
 """A change stream has every change of a transaction in the order of its statements, as PostgreSQL's has."""
 
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -12,7 +11,7 @@ import psycopg
 from cluster import Client, Failure, is_transient
 
 from . import ordering_load as load
-from .decoding import BETWEEN_COMMITS_S, PLAIN
+from .decoding import PLAIN
 from .harness import Database, Scene, case, equal, same_rows
 from .subscribers import ALL_COPIED
 
@@ -161,7 +160,6 @@ def compare_streams(scene: Scene, ours: Database, transactions: int) -> None:
                 equal(f"the result of {statement} in\n{script}", attempt(router, statement), result)
             for stream, _ in streams:
                 expected[stream.name] += [(changes, script) for changes in stream.read(oracle)]
-            time.sleep(BETWEEN_COMMITS_S)
     same_rows(theirs, ours, *load.TABLES, seconds=0)
 
     for _, stream in streams:
