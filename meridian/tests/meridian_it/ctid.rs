@@ -91,7 +91,7 @@ async fn a_cursor_keeps_a_replaced_view(client: &Client) {
 }
 
 async fn a_locking_cursor_does_not_end_before_its_limit(client: &Client) {
-    run(client, "begin; insert into cards values (3, 'third')").await;
+    run(client, "begin isolation level read committed; insert into cards values (3, 'third')").await;
     run(client, "declare c cursor for select id from cards order by id limit 2 for update; fetch c").await;
     run(client, "update cards set v = 'changed' where id = 2").await;
     refused(client, "fetch c", "0A000", "LIMIT").await;

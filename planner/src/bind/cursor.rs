@@ -51,8 +51,8 @@ fn table_key(table: &TableRef, position: usize, column_ids: Vec<u32>) -> TableKe
 struct Locked {
     /// Each with the ids of its key's columns, and these columns.
     tables: Vec<(TableRef, Vec<u32>, Vec<Column>)>,
-    /// The limits above them.
-    limits: Vec<Scalar>,
+    /// See `CursorKeys::limit_rows`. It is 0 if the count is unknown.
+    limit_rows: Option<u64>,
 }
 
 /// The place of the lock relative to an operator.
@@ -60,6 +60,19 @@ struct Locked {
 enum LockPlace {
     Above,
     Below,
+}
+
+/// `Locked::limit_rows` of an operator, given that of its inputs.
+fn limit_rows(rel: &Rel, below: Option<u64>) -> Option<u64> {
+    match &rel.kind {
+        RelKind::Limit { limit: Some(limit), .. } if below.is_none() => {
+            let mut limit = limit.clone();
+            crate::rules::fold(&mut limit);
+            limit.as_const().map_or(Some(0), |rows| rows.as_i64().map(i64::unsigned_abs))
+        }
+        RelKind::Limit { .. } | RelKind::Filter { .. } | RelKind::Join(_) => below.and(Some(0)),
+        _ => below,
+    }
 }
 
 impl Binder<'_> {
@@ -119,15 +132,7 @@ impl Binder<'_> {
             return rel;
         }
 
-        self.cursor_keys.limit_rows = match &mut locked.limits[..] {
-            [] => None,
-            [own] if query.limit.is_some() => {
-                crate::rules::fold(own);
-                own.as_const().map_or(Some(0), |rows| rows.as_i64().map(i64::unsigned_abs))
-            }
-            _ => Some(0),
-        };
-
+        self.cursor_keys.limit_rows = locked.limit_rows;
         let mut keys = Vec::new();
         for (table, column_ids, columns) in locked.tables {
             self.cursor_keys.tables.push(table_key(&table, shown.len() + keys.len(), column_ids));
@@ -166,9 +171,7 @@ impl Binder<'_> {
         if locked.tables.len() > first {
             let keys = locked.tables[first..].iter().flat_map(|(_, _, columns)| columns);
             crate::rules::pass_on(rel, &keys.map(|column| column.id).collect::<HashSet<_>>());
-            if let RelKind::Limit { limit: Some(limit), .. } = &rel.kind {
-                locked.limits.push(limit.clone());
-            }
+            locked.limit_rows = limit_rows(rel, locked.limit_rows);
         }
     }
 
