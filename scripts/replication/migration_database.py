@@ -187,6 +187,16 @@ def cron_jobs_run_on_one_side(scene: Scene) -> None:
     )
 
 
+@case()
+def the_jobs_of_other_databases_are_a_blocker(scene: Scene) -> None:
+    """PostgreSQL's launcher cannot work in a read-only database, so closing the one that has the extension stops all jobs."""
+    install_extensions()
+    other = scene.postgres(*EXTENSIONS)
+    move = Move(scene, replace(other, name="postgres"), scene.meridian())
+    move.source.run(f"create extension pg_cron; select cron.schedule_in_database('j', '0 3 * * *', 'select 1', '{other.name}')")
+    equal("the blockers", blockers(move.fails("assess", says="blockers: 1")), {"cron-other-databases": other.name})
+
+
 @case(versions=(15, 18))
 def assess_says_whether_the_way_back_works(scene: Scene) -> None:
     """A type without equality may hide in a domain, an array or a composite type."""

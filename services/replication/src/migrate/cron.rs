@@ -79,8 +79,7 @@ impl Job {
         let Some(scheduler) = scheduler else { return Ok(Some("the source has no pg_cron".to_owned())) };
         // Only the function checks the schedule and the role.
         let sql = format!(
-            "{}SELECT cron.schedule_in_database('meridian_migrate', {}, '', {}, {}, false); {}",
-            installation(scheduler.side),
+            "SELECT cron.schedule_in_database('meridian_migrate', {}, '', {}, {}, false); {}",
             literal(&self.schedule),
             literal(database),
             literal(&self.role),
@@ -90,11 +89,13 @@ impl Job {
     }
 }
 
-fn installation(side: Side) -> &'static str {
-    match side {
-        Side::Source => "",
-        Side::Target => "CREATE EXTENSION IF NOT EXISTS pg_cron; ",
+/// Creates the extension at the target if it can. Otherwise each job then meets an obstacle.
+async fn install(new: &mut Server) -> Result<()> {
+    let sql = "CREATE EXTENSION pg_cron";
+    if new.side == Side::Target && !new.is_true(HAS_EXTENSION).await? && new.rehearse(sql).await?.is_none() {
+        new.run(sql).await?;
     }
+    Ok(())
 }
 
 fn array(ids: &[i64]) -> String {
@@ -154,7 +155,8 @@ async fn open(migration: &Migration, server: &mut Server) -> Result<Option<(Opti
     }
 }
 
-/// Names the jobs that would not run on the new side as they do on the old one.
+/// Names the jobs that would not run on the new side as they do on the old one. It gives the target the extension, which spares
+/// the pause that time.
 pub(super) async fn check(
     migration: &Migration,
     old: &mut Server,
@@ -170,9 +172,18 @@ pub(super) async fn check(
         );
         return Ok(());
     };
+    if old.side == Side::Source && old.is_true(HAS_EXTENSION).await? {
+        findings.add(
+            Severity::Acceptable("cron-other-databases"),
+            "the cron jobs of other databases would stop at the cut-over, because pg_cron cannot work in a closed database",
+            old.texts("SELECT DISTINCT database FROM cron.job WHERE active AND database <> current_database() ORDER BY 1").await?,
+            "Move the extension and its jobs to another database first, and name that in cron.database_name.",
+        );
+    }
     if jobs.is_empty() {
         return Ok(());
     }
+    install(new).await?;
 
     let source = if old.side == Side::Source { &mut *old } else { &mut *new };
     let zone = match source.text(TIME_ZONE).await {
@@ -236,6 +247,9 @@ pub(super) async fn hand_over(migration: &Migration, old: &mut Server, new: &mut
             .await?;
     }
 
+    if !jobs.is_empty() {
+        install(new).await?;
+    }
     let (database, output, mut remote) = (new.database.clone(), new.output.clone(), None);
     let mut scheduler = new_scheduler(migration, new, &mut remote).await?;
     let (mut moved, mut copies, mut to_run) = (Vec::new(), Vec::new(), Vec::new());
@@ -243,8 +257,7 @@ pub(super) async fn hand_over(migration: &Migration, old: &mut Server, new: &mut
         if let Some(reason) = job.obstacle(scheduler.as_deref_mut(), &database).await? {
             output.line(&format!("warning: the cron job {} stays behind: {reason}", job.label()));
         } else if let Some(scheduler) = scheduler.as_deref_mut() {
-            let sql = format!("{}{}", installation(scheduler.side), job.copy(&database, &copies));
-            let id: i64 = scheduler.row(&sql).await?.parse(0)?;
+            let id: i64 = scheduler.row(&job.copy(&database, &copies)).await?.parse(0)?;
             moved.push(job.id);
             copies.push(id);
             to_run.extend(running.contains(&job.id).then_some(id));
