@@ -6,6 +6,8 @@
 use crate::{flush::Flushing, packed::Packed};
 use kv::{
     Bytes, Key, Request, Span,
+    change_log::{HEAD_BYTES, is_log_key},
+    key::INDEX_PREFIX_LEN,
     request::{ConditionalPut, Delete, Increment, Put},
     transaction::SequenceRange,
 };
@@ -20,6 +22,8 @@ pub(crate) const BUFFER_BYTES_MAX: usize = 2 << 20;
 pub(crate) const BUFFER_WRITES_MAX: usize = 4_000;
 /// Up to this many writes, a look-up of one key searches the list and builds no index.
 const UNINDEXED_WRITES_MAX: usize = 32;
+/// A longer part of a change log stays a write of its own.
+const JOINED_PART_BYTES_MAX: usize = 64 << 10;
 
 /// What a write does with what is there.
 #[derive(Clone, Debug)]
@@ -133,6 +137,8 @@ pub(crate) struct WriteBuffer {
     index: RefCell<BTreeSet<(Key, usize)>>,
     /// The sequence number of the write that last caused the buffer to be packed.
     packed_at: u32,
+    /// See `join_logs`.
+    joined_up_to: u32,
     /// How many savepoints and cursors lie at each sequence number.
     savepoints: BTreeMap<u32, usize>,
     bytes: usize,
@@ -166,6 +172,7 @@ impl WriteBuffer {
         }
 
         self.drop_overwritten(statement_start);
+        self.join_logs(statement_start);
         self.packed_at = self.writes.last().map_or(self.packed_at, |write| write.sequence);
         self.index.get_mut().clear();
         std::mem::take(&mut self.writes).iter().for_each(|write| self.packed.push(write));
@@ -202,7 +209,7 @@ impl WriteBuffer {
 
     /// The keys of `writes` that a commit sends, provided that it finds carriers for its change logs.
     pub fn row_keys(&self) -> impl Iterator<Item = &Key> + Clone {
-        self.writes.iter().map(|write| &write.key).filter(|key| !kv::change_log::is_log_key(key))
+        self.writes.iter().map(|write| &write.key).filter(|key| !is_log_key(key))
     }
 
     fn complete_index(&self) -> Ref<'_, BTreeSet<(Key, usize)>> {
@@ -334,6 +341,38 @@ impl WriteBuffer {
             }
         }
     }
+    /// Joins the short parts of each change log that no rollback can separate, since every nested statement seals one. The caller
+    /// may send all writes next, so these parts are never joined again: a range could have one of them already.
+    pub fn join_logs(&mut self, statement_start: u32) {
+        let mut groups = BTreeMap::<(Key, Option<u32>), Vec<usize>>::new();
+        for (at, write) in self.writes.iter().enumerate() {
+            if is_log_key(&write.key)
+                && write.sequence > self.joined_up_to
+                && write.bytes() <= JOINED_PART_BYTES_MAX
+            {
+                let savepoint = self.savepoints.range(write.sequence..).next().map(|(at, _)| *at);
+                let restart = Some(statement_start).filter(|start| *start >= write.sequence);
+                let next_rollback = savepoint.into_iter().chain(restart).min();
+                groups.entry((write.key.slice(..INDEX_PREFIX_LEN), next_rollback)).or_default().push(at);
+            }
+        }
+        self.joined_up_to = self.writes.last().map_or(self.joined_up_to, |write| write.sequence);
+
+        let mut dropped = BTreeSet::new();
+        for group in groups.values().filter(|group| group.len() > 1) {
+            let newest = group[group.len() - 1];
+            let part = |at: usize| self.writes[at].kind.value().expect("a part of a log is a value");
+            let mut joined = part(newest)[..HEAD_BYTES].to_vec();
+            group.iter().for_each(|at| joined.extend_from_slice(&part(*at)[HEAD_BYTES..]));
+
+            self.writes[newest].kind = WriteKind::Put(joined.into());
+            dropped.extend(group.iter().filter(|at| **at != newest).map(|at| self.writes[*at].sequence));
+        }
+        if !dropped.is_empty() {
+            self.keep(|write| !dropped.contains(&write.sequence));
+        }
+    }
+
     /// Lets the write at the position `carrier` carry `log`.
     pub fn carry(&mut self, carrier: usize, log: Bytes) {
         self.writes[carrier].log = log;
@@ -391,6 +430,25 @@ mod tests {
         buffer.sent(BUFFER_WRITES_MAX as u32 - 2);
         assert_eq!(buffer.writes().len(), 1, "written while the others were sent");
         assert!(!buffer.is_full());
+    }
+
+    #[test]
+    fn parts_of_a_log_are_joined_once_and_not_across_a_savepoint() {
+        let (id, mut buffer) = (kv::TxnId([1; 16]), WriteBuffer::default());
+        let push = |buffer: &mut WriteBuffer, sequence: u32| {
+            let key = kv::change_log::log_key(kv::DomicileId(16), 100, id, sequence);
+            let part = kv::change_log::encode(id, kv::Timestamp::ZERO, &[sequence as u8]);
+            buffer.push(BufferedWrite::new(key, WriteKind::Put(part), sequence, 0));
+        };
+        (1..=5).for_each(|sequence| push(&mut buffer, sequence));
+        buffer.mark_savepoint(2);
+        buffer.join_logs(4);
+        push(&mut buffer, 6);
+        buffer.join_logs(4);
+
+        let steps = |write: &BufferedWrite| write.kind.value().unwrap()[HEAD_BYTES..].to_vec();
+        let parts: Vec<Vec<u8>> = buffer.writes().iter().map(steps).collect();
+        assert_eq!(parts, [vec![1, 2], vec![3, 4], vec![5], vec![6]]);
     }
 
     #[test]

@@ -71,6 +71,7 @@ impl Coordinator {
     /// Moves short logs into writes of their tables, so that the commit needs no further range. Nothing may be written afterwards.
     pub fn find_carriers(&self) {
         let state = &mut *self.state.lock();
+        state.buffer.join_logs(state.statement_start.sequence);
         // A range that has got a write already would take its carrier for a repetition.
         if state.footprint.has_intents() {
             return;

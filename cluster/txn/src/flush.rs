@@ -287,6 +287,7 @@ impl State {
     /// Returns the sequence number up to which a flush has to send.
     fn begin_flush(&mut self) -> Result<u32, TxnError> {
         self.buffer.drop_overwritten(self.statement_start.sequence);
+        self.buffer.join_logs(self.statement_start.sequence);
         self.buffer.packed.flushed_bytes += std::mem::take(&mut self.buffer.packed.fresh_bytes);
         let last = self.buffer.writes().last().map_or(self.sequences.last(), |write| write.sequence);
         self.tasks.check_sequence(last)?;
