@@ -11,7 +11,7 @@ use catalog::{Descriptor, reserved};
 use futures::FutureExt;
 use futures::stream::{self, BoxStream, StreamExt};
 use kv::changes::Version;
-use kv::{DomicileId, Timestamp, key, large};
+use kv::{DomicileId, Span, Timestamp, key, large};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -136,7 +136,11 @@ impl Fetcher {
             ReadKind::NewRows | ReadKind::RowsAfter => (Timestamp::ZERO, to, Some(to)),
         };
         let span = |read: &Read| match kind {
-            ReadKind::Logs => key::table_span(domicile, read.shape.table_id()),
+            ReadKind::Logs => {
+                // A cell refuses another region's read unless its start has the whole prefix of an index.
+                let table = read.shape.table_id();
+                Span::new(key::index_prefix(domicile, table, 0), key::table_span(domicile, table).end)
+            }
             _ => read.shape.span(domicile),
         };
         let spans = indexes.iter().map(|index| span(&plan.reads[*index])).collect();
