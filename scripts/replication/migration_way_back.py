@@ -122,6 +122,7 @@ def a_regional_database_goes_out(scene: Scene) -> None:
     for statement in (ROWS + "update tickets set subject = 'c'; update people set country = 'US';").split(";")[:-1]:
         target.run(statement)
 
+    move.fails("cutover", "--back", "--way-back", says="hidden columns.*public.tickets")
     move.run("cutover", "--back", "--verify", says="All 6 tables are equal")
     equal("the view", source.run("table near"), [("Ada",)] * 2)
     equal("a hidden column", source.run("select distinct secret from products"), [("unseen",)])

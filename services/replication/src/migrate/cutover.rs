@@ -15,7 +15,7 @@ use super::inventory::{self, Inventory};
 use super::server::{Migration, Output, Side};
 use super::state::{self, Role, State, States};
 use super::stream::Stream;
-use super::{cron, fence, sequences, verify, way_back};
+use super::{cron, fence, plain, sequences, verify, way_back};
 use crate::client::Config;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -146,6 +146,13 @@ async fn compare(
             &mut findings,
         )
         .await?;
+    } else if options.way_back.is_some() {
+        findings.add(
+            Severity::Blocker,
+            "the target could not follow the source, because a subscription cannot write the hidden columns of these tables",
+            plain::tables_with_hidden_columns(stream.publisher, inventory).await?,
+            "Go back without --way-back.",
+        );
     }
     differences::refuse(migration, stream, &options.accepted, findings).await
 }

@@ -4,6 +4,7 @@
 //! for the built-ins that definitions and applications use.
 
 use super::error::Result;
+use super::inventory::Inventory;
 use super::server::{Server, Side};
 use crate::client::{Config, literal};
 use planner::parse::lexer::{Tok, tokenize};
@@ -87,6 +88,27 @@ pub(super) async fn resume(server: &mut Server) -> Result<()> {
 
 pub(super) async fn is_on(target: &mut Server) -> Result<bool> {
     target.is_true(&format!("SELECT current_setting('{}', true) = 'on'", SETTINGS[1])).await
+}
+
+/// Names the tables for which the presentation has added columns to the target's inventory.
+pub(super) async fn tables_with_hidden_columns(
+    target: &mut Server,
+    shown: &Inventory,
+) -> Result<Vec<String>> {
+    if !is_on(target).await? {
+        return Ok(Vec::new());
+    }
+    target.run(&SETTINGS.map(|name| format!("SET {name} = off;")).concat()).await?;
+    let visible = Inventory::read(target, &shown.skipped).await?;
+    turn_on(target).await?;
+
+    let mut names = Vec::new();
+    for (name, table) in &shown.tables {
+        if visible.tables.get(name).is_some_and(|own| own.columns.len() < table.columns.len()) {
+            names.push(name.to_string());
+        }
+    }
+    Ok(names)
 }
 
 #[cfg(test)]
