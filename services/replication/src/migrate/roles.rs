@@ -5,6 +5,7 @@
 use super::error::Result;
 use super::findings::{Findings, Severity};
 use super::server::Server;
+use super::users;
 use crate::client::{Row, identifier, literal};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,6 +35,7 @@ pub(super) struct NewRoles {
 impl NewRoles {
     pub async fn read(source: &mut Server, target: &mut Server, findings: &mut Findings) -> Result<NewRoles> {
         let existing = read_roles(target).await?;
+        let verifiers = users::read_verifiers(target).await?;
         let all = read_roles(source).await?;
         let administrators = source.texts(ADMINISTRATORS).await?;
         let chosen = target.texts(CHOSEN).await?;
@@ -50,8 +52,9 @@ impl NewRoles {
             };
             let verifier = row.get(1).filter(|verifier| verifier.starts_with("SCRAM-SHA-256$"));
             if let Some(other) = existing.get(name) {
-                let has_other_password =
-                    verifier.is_some() && verifier != other.get(1) && !chosen.contains(name);
+                let has_other_password = verifier.is_some()
+                    && verifier != verifiers.get(name).map(String::as_str)
+                    && !chosen.contains(name);
                 // A superuser needs no other attribute.
                 let are_superusers = row.is_true(8) && other.is_true(8);
                 if has_other_password

@@ -81,15 +81,9 @@ impl Users {
             }
         }
 
-        let sql = if server.side == Side::Source { SOURCE_VERIFIERS } else { TARGET_VERIFIERS };
-        let verifiers = match server.run(sql).await {
-            // A hosted service, or a router of an earlier release.
-            Err(error) if error.has_code(&["42501", "42883"]) => Vec::new(),
-            result => result?,
-        };
-        for row in verifiers {
-            if let Some(user) = all.get_mut(row.text(0)?) {
-                user.verifier = Some(row.get(1).unwrap_or_default().to_owned());
+        for (name, verifier) in read_verifiers(server).await? {
+            if let Some(user) = all.get_mut(&name) {
+                user.verifier = Some(verifier);
             }
         }
 
@@ -176,6 +170,17 @@ impl Users {
         }
         Ok(())
     }
+}
+
+/// Returns the verifiers that the server gives out, by role. That of a role without a password is empty.
+pub(super) async fn read_verifiers(server: &mut Server) -> Result<BTreeMap<String, String>> {
+    let sql = if server.side == Side::Source { SOURCE_VERIFIERS } else { TARGET_VERIFIERS };
+    let rows = match server.run(sql).await {
+        // A hosted service, or a router of an earlier release.
+        Err(error) if error.has_code(&["42501", "42883"]) => Vec::new(),
+        result => result?,
+    };
+    rows.iter().map(|row| Ok((row.text(0)?.to_owned(), row.get(1).unwrap_or_default().to_owned()))).collect()
 }
 
 /// Adds the members of the mentioned roles, and then the groups of all these.
