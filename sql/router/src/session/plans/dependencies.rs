@@ -115,6 +115,10 @@ impl CatalogView for Recorder<'_> {
         self.ask(("search_path", None, ""), |c, _, _| c.search_path(), PartialEq::eq)
     }
 
+    fn creates_temporary_objects(&self) -> bool {
+        self.ask(("creates_temporary_objects", None, ""), |c, _, _| c.creates_temporary_objects(), PartialEq::eq)
+    }
+
     fn methods(&self) -> planner::Methods {
         self.ask(("methods", None, ""), |c, _, _| c.methods, PartialEq::eq)
     }
