@@ -238,13 +238,19 @@ impl Printer<'_> {
         Ok(self.clause("  ORDER BY ") + &keys.join(", "))
     }
 
+    /// PostgreSQL hides the cast to `bigint`, but keeps the parentheses around its operand.
+    fn row_count(&mut self, count: &Expr) -> Result<String> {
+        let text = self.expr(count)?;
+        Ok(if self.binder.expr(count)?.ty().id == TypeId::INT8 { text.sql } else { text.operand() })
+    }
+
     fn limit(&mut self, query: &Query) -> Result<String> {
         let mut sql = String::new();
         if let Some(offset) = &query.offset {
-            sql += &(self.clause(" OFFSET ") + &self.expr(offset)?.sql);
+            sql += &(self.clause(" OFFSET ") + &self.row_count(offset)?);
         }
         if let Some(limit) = &query.limit {
-            let count = self.expr(limit)?.sql;
+            let count = self.row_count(limit)?;
             sql += &self.clause(&match query.with_ties {
                 true => format!(" FETCH FIRST ({count}) ROWS WITH TIES"),
                 false => format!(" LIMIT {count}"),
