@@ -24,6 +24,8 @@ pub struct SelectState {
     pub windows: Vec<(usize, WindowCall, Vec<Scalar>, Vec<SortKey>)>,
     pub sets: Vec<(usize, SetCall)>,
     pub groupings: Vec<(usize, Vec<Scalar>, usize)>,
+    /// Each aggregate that needs the session: its id, its collected rows, and its value (`routines::folds`).
+    pub folds: Vec<(u32, Scalar, Scalar)>,
     pub named_windows: Vec<(String, WindowSpec)>,
     /// Where aggregates, windows and sets are refused, and what to call that place; empty: allowed.
     pub no_aggregates: Option<&'static str>,

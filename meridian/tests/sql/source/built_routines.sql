@@ -154,3 +154,6 @@ CREATE FUNCTION br_priced(text, int, int[]) RETURNS text LANGUAGE sql STABLE AS 
 SELECT br_prices(k, array_fill(0, ARRAY[k]) ORDER BY k DESC), br_prices(k, NULL) FILTER (WHERE false) FROM br_rates HAVING br_noting(k) > 0
 SELECT (SELECT br_noting(r.k)) FROM br_rates r
 SELECT sum(br_noting(k)) FROM br_rates
+TRUNCATE br_calls
+SELECT DISTINCT br_noting(rate), br_noting(rate) + 1 FROM br_rates GROUP BY k ORDER BY br_noting(rate)
+SELECT count(*) FROM br_calls

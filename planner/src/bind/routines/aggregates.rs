@@ -4,6 +4,7 @@ use super::folds::Fold;
 use super::polymorphism::Implied;
 use super::support::{listed_type, parameters};
 use crate::bind::direct_arguments::placeholders;
+use crate::bind::same::same;
 use crate::bind::{Binder, error};
 use crate::callee::Callee;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -91,12 +92,21 @@ impl Binder<'_> {
     ) -> Result<Scalar> {
         let (steps, state) = self.steps_and_state(callee)?;
         let rows = self.collected_rows(call, args, at)?;
-        let fold = Fold::new(self, rows, state, at)?;
+        let id = callee.routine.id;
+        if let Some((_, _, value)) =
+            self.state().folds.iter().find(|(own, of, _)| *own == id && same(of, &rows))
+        {
+            return Ok(value.clone());
+        }
 
+        let fold = Fold::new(self, rows.clone(), state, at)?;
         let values = std::iter::once(fold.state_before_row()).chain(fold.arguments(callee)).collect();
         let bound = self.steps_of(steps, callee, values, fold.last_state())?;
         let is_strict = self.is_strict(&steps.transition);
-        fold.into_subquery(self, callee, bound, is_strict)
+        let value = fold.into_subquery(self, callee, bound, is_strict)?;
+
+        self.state().folds.push((id, rows, value.clone()));
+        Ok(value)
     }
 
     /// The functions of an aggregate, and the type of its state in this call.

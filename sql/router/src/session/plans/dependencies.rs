@@ -116,7 +116,11 @@ impl CatalogView for Recorder<'_> {
     }
 
     fn creates_temporary_objects(&self) -> bool {
-        self.ask(("creates_temporary_objects", None, ""), |c, _, _| c.creates_temporary_objects(), PartialEq::eq)
+        self.ask(
+            ("creates_temporary_objects", None, ""),
+            |c, _, _| c.creates_temporary_objects(),
+            PartialEq::eq,
+        )
     }
 
     fn methods(&self) -> planner::Methods {
