@@ -96,7 +96,7 @@ pub struct Update {
     pub generated: Vec<Generated>,
     /// Over the new row.
     pub checks: Vec<Check>,
-    /// It fills a new column for ALTER TABLE, so a row may go on violating a constraint that is NOT VALID.
+    /// It fills a new column for ALTER TABLE, so a row may go on violating a NOT VALID check, and no change stream gets it.
     pub fills_column: bool,
     /// As `Insert::view_checks`.
     pub view_checks: Option<Vec<ViewCheck>>,

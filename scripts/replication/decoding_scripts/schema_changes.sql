@@ -44,3 +44,12 @@ begin; update w set code = 9 where id = 2; update w set code = 2 where id = 1; a
 begin; insert into w values (5); alter table w alter code type text; update w set code = 'e' where id = 5; alter table w drop y; commit
 begin; insert into w values (6); drop table w; commit
 select data from pg_logical_slot_get_changes('s', null, null, :plain)
+
+create table coded (code text)
+insert into coded values ('1')
+create function code_number(text) returns int language plpgsql as $$ begin return $1::int + (select count(*) from filled); end $$
+create publication of_coded for table coded
+alter table coded alter code type int using code_number(code), add other int default code_number('5')
+insert into coded select * from coded
+select data from pg_logical_slot_get_changes('s', null, null, :plain)
+drop publication of_coded

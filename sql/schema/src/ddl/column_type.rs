@@ -217,8 +217,7 @@ fn check_no_name_is_printed(value: &Scalar, column: &ColumnDescriptor) -> SqlRes
     }
 
     let text = format!("cannot alter type of column \"{}\" by a cast from regclass to text", column.name);
-    let hint = "Write the cast in USING. In a published table, add a new column, and fill it by UPDATE.";
-    Err(SqlError::unsupported(text).with_hint(hint))
+    Err(SqlError::unsupported(text).with_hint("Write the cast in USING."))
 }
 
 /// A rewrite leaves every row in its region.

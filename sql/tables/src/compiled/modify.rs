@@ -301,7 +301,10 @@ impl Write {
     /// # Errors
     /// As `insert`.
     pub fn update(plan: &Update, tables: &mut Tables) -> SqlResult<Write> {
-        let codec = tables.codec(&plan.table)?;
+        let codec = match plan.fills_column {
+            true => Arc::new(TableCodec::new(&plan.table)?.without_log()),
+            false => tables.codec(&plan.table)?,
+        };
         Ok(Write {
             positions: codec.positions(&plan.columns)?,
             generated: plan.generated.clone(),

@@ -43,7 +43,8 @@ impl CatalogSnapshot {
 
     /// Applies `check_replica_identity` to all updates and deletions of a plan.
     pub(crate) fn check_published_writes(&self, plan: &Plan) -> SqlResult<()> {
-        for (table, operations) in plan.parts().filter_map(PlanKind::operations) {
+        let is_logged = |part: &&PlanKind| !matches!(part, PlanKind::Update(update) if update.fills_column);
+        for (table, operations) in plan.parts().filter(is_logged).filter_map(PlanKind::operations) {
             let Some(&operation) = operations.iter().find(|own| **own != Operation::Insert) else { continue };
             if self.publications(table.descriptor.database_id).is_empty() {
                 break;

@@ -69,16 +69,9 @@ fn is_hosted(catalog: &SessionCatalog, table: &TableRef, action: &AlterTable) ->
     assigned_value(catalog, &own.name, &columns, &assignment).is_ok_and(|value| match action {
         // The editor numbers the rows of a new column by itself.
         AlterTable::AddColumn { .. } => Calls::of(&value) > Calls::Sequence,
-        // A subscriber would stop at the temporary column.
-        AlterTable::AlterColumnType { .. } => {
-            (needs_session(&value) || value.reads_any(&[tableoid])) && !has_published_rows(catalog, table)
-        }
+        AlterTable::AlterColumnType { .. } => needs_session(&value) || value.reads_any(&[tableoid]),
         _ => needs_session(&value),
     })
-}
-
-fn has_published_rows(catalog: &SessionCatalog, table: &TableRef) -> bool {
-    holders(table, catalog).iter().any(|own| catalog.snapshot.is_published(own))
 }
 
 fn find_table(catalog: &SessionCatalog, name: &ObjectName) -> Option<TableRef> {
