@@ -79,7 +79,9 @@ def a_statement_that_passes_through_duplicates_can_be_applied(scene: Scene) -> N
     """PostgreSQL refuses these updates as a publisher, and as a subscriber checks each row."""
     source, target = scene.meridian(), scene.postgres()
     for database in source, target:
-        database.run("create table t (id int primary key, code int unique, during int4range, exclude using gist (during with &&))")
+        database.run(
+            "create table t (id int primary key, code int unique, during int4range, exclude using gist (during with &&))"
+        )
     source.run("create publication p for table t")
     target.run(f"create subscription sub connection '{source.conninfo}' publication p with (copy_data = false)")
     source.run("insert into t select g, g, int4range(g, g + 1) from generate_series(1, 4) g")
