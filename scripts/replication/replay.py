@@ -104,7 +104,8 @@ def keys_and_types_change(scene: Scene) -> None:
         "alter table t add mood mood",
         "alter type mood add value 'glad'",
         "update t set mood = 'glad' where id = 1",
-        "begin; delete from t where id = 2; alter table t add token uuid unique default gen_random_uuid(); commit",
+        """begin; delete from t where id = 2; alter table t add token uuid unique default gen_random_uuid();
+           alter table t replica identity default; update t set token = token; commit""",
         "alter table t add number serial",
         "begin; insert into t (id, code) values (50, 50); alter table t alter n type bigint; truncate t; commit",
         ROWS,
@@ -131,7 +132,7 @@ def partitions_filters_and_column_lists(scene: Scene) -> None:
         publication="for table t (id, n) where (id % 2 = 0) with (publish_via_partition_root)",
         query="select id, n from {} where id % 2 = 0",
     )
-    equal("the changes", changes(replica), {"I": 10, "U": 14, "D": 1, "T": 1})
+    equal("the changes", changes(replica), {"I": 10, "U": 21, "D": 1, "T": 1})
 
 
 @case()

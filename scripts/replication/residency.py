@@ -243,7 +243,6 @@ def a_publication_follows_the_members_of_a_super_region(scene: Scene) -> None:
     leave = "alter database world alter super region eu values paris, dublin"
     paris.refuses(leave, "2BP01", "publication")
     paris.run("alter publication eu set (may_export)")
-    names(replica, paris)
     paris.run(leave)
     equal("the rows after it has left", names(replica, paris), european)
 

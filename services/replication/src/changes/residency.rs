@@ -108,7 +108,11 @@ impl Borders {
     /// Every publication that covers the rows must allow their export. A permission that was given later applies only to the rows and
     /// columns that are published now, because the superuser has approved no others.
     fn may_export(&self, shape: &Shape, database: &DatabaseDescriptor, domicile: DomicileId) -> bool {
-        let verdict = |rules: &[Rule], database: &DatabaseDescriptor| {
+        // A region may have left the publication's super region since. The permission covers the deletions that follow from that.
+        let is_member = shape.rules().iter().any(|rule| rule.takes_domicile(database, domicile));
+        let database = if is_member { database } else { &*shape.definition.database };
+
+        let verdict = |rules: &[Rule]| {
             rules
                 .iter()
                 .filter(|rule| rule.takes_domicile(database, domicile))
@@ -117,10 +121,9 @@ impl Borders {
         };
         let then = &shape.definition.published;
         let present = self.tables.get(&then.table_id).and_then(|now| {
-            verdict(&now.rules, database)
-                .filter(|is_allowed| !is_allowed || includes(now, then, database, domicile))
+            verdict(&now.rules).filter(|is_allowed| !is_allowed || includes(now, then, database, domicile))
         });
-        present.or_else(|| verdict(&then.rules, &shape.definition.database)).unwrap_or(false)
+        present.or_else(|| verdict(&then.rules)).unwrap_or(false)
     }
 
     /// Even an exporting publication gets only the columns that a query from this region would get.
