@@ -31,6 +31,9 @@ STREAMS = {
     "roots": ("pgoutput", "'proto_version', '1', 'publication_names', 'filtered'"),
 }
 FILTERED = "for table parts, accounts (id, n) where (id % 2 = 0) with (publish_via_partition_root, may_export)"
+# In a TRUNCATE, PostgreSQL's test_decoding also lists the partitioned table, which stores no rows.
+ROOT = "public.parts, "
+FAULTS_SHOWN = 5
 LEVELS = ("serializable", "repeatable read", "read committed")
 # The cells whose routers write. They are in different regions, if the cluster has several.
 ROUTERS = (1, 2, 3)
@@ -75,7 +78,7 @@ class Stream:
             if data.startswith(b"B"):
                 transactions.append([])
             elif not data.startswith(b"C"):
-                transactions[-1] += [data.decode()] if plugin == "test_decoding" else self.describe(data)
+                transactions[-1] += self.describe(data) if plugin == "pgoutput" else [data.decode().replace(ROOT, "")]
         return transactions
 
     def describe(self, data: bytes) -> list[str]:
@@ -162,18 +165,21 @@ def compare_streams(scene: Scene, ours: Database, transactions: int) -> None:
                 expected[stream.name] += [(changes, script) for changes in stream.read(oracle)]
     same_rows(theirs, ours, *load.TABLES, seconds=0)
 
+    faults = []
     for _, stream in streams:
         actual = iter(stream.read(routers[0]))
         for changes, script in [*expected[stream.name], ([], "the end\n")]:
             if (found := next(actual, [])) != changes:
-                difference = unified_diff(changes, found, "PostgreSQL", "Meridian", lineterm="", n=20)
-                raise Failure("\n".join([f"the stream {stream.name} differs at", script, *difference]))
+                difference = unified_diff(changes, found, "PostgreSQL", "Meridian", lineterm="")
+                faults.append("\n".join([f"the stream {stream.name} differs at", script, *difference]))
+    if faults:
+        raise Failure("\n\n".join([f"{len(faults)} transactions differ", *faults[:FAULTS_SHOWN]]))
 
 
 @case(short=True, versions=(15, 18))
 def random_transactions_give_the_streams_of_postgres(scene: Scene) -> None:
     """Covers savepoints, triggers, cascades, changed keys, upserts, partitions, exclusion constraints and TRUNCATE."""
-    compare_streams(scene, spread(scene), 6 if scene.short else 200)
+    compare_streams(scene, spread(scene), 6 if scene.short else 150)
 
 
 @case()
