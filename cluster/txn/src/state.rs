@@ -4,7 +4,7 @@
 
 use crate::{
     CommitInfo, TxnError,
-    buffer::{BufferedWrite, WriteBuffer},
+    buffer::{BufferedWrite, WriteBuffer, WriteKind},
     deadline::Deadline,
     footprint::Footprint,
     given_up::GivenUp,
@@ -17,7 +17,7 @@ use crate::{
     weak::WeakState,
 };
 use kv::{
-    BatchReply, Bytes, Key, KvError, Timestamp, Txn, TxnId,
+    BatchReply, Bytes, Key, KvError, Timestamp, Txn, TxnId, change_log,
     mvcc::LockStrength,
     request::{ColumnIds, Refresh},
 };
@@ -345,8 +345,12 @@ impl State {
 
     /// Turns the open change logs into buffered writes. That must precede every point to which a rollback can return.
     pub fn seal_logs(&mut self, id: TxnId, clock: &runtime::Clock) {
-        if !self.logs.is_empty() {
-            self.logs.seal(id, clock.now().to_timestamp(), &mut self.sequences, &mut self.buffer);
+        self.logs.bytes = 0;
+        while let Some(((domicile, table), steps)) = self.logs.steps.pop_first() {
+            let (sequence, part) =
+                (self.sequences.next(), change_log::encode(id, clock.now().to_timestamp(), &steps));
+            let key = change_log::log_key(domicile, table, id, sequence);
+            self.buffer.push(BufferedWrite::new(key, WriteKind::Put(part), sequence, 0));
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! A step of the kind `DESCRIPTOR` is no change: its row is the descriptor by which the following steps were written.
 
+use crate::storage::ReplicaIdentity;
 use crate::{CatalogError, TableDescriptor, row};
 use kv::change_log::{ChangeLog, HEAD_BYTES, RawStep};
 use kv::large::RowView;
@@ -74,6 +75,31 @@ impl Step {
     pub fn argument(&self) -> Option<u32> {
         self.key[..].try_into().ok().map(u32::from_be_bytes)
     }
+}
+
+/// The columns that the log keeps of an old row, besides its key.
+pub enum OldColumns {
+    All,
+    /// The positions of the replica identity.
+    Identity(Vec<usize>),
+}
+
+impl OldColumns {
+    /// `None`: the table logs nothing.
+    pub fn of(table: &TableDescriptor) -> Option<OldColumns> {
+        let position = |id: u32| table.columns.iter().position(|column| column.id == id);
+        table.logs_changes.then(|| match table.replica_identity() {
+            ReplicaIdentity::Full => OldColumns::All,
+            _ => OldColumns::Identity(table.identity_columns().filter_map(|key| position(key.id)).collect()),
+        })
+    }
+}
+
+/// Identifies a change in the change log of its table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LoggedChange {
+    pub domicile: DomicileId,
+    pub number: u32,
 }
 
 /// Iterates over the steps of a log.

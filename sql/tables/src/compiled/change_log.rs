@@ -3,38 +3,11 @@
 use super::rewrite::draft::is_same;
 use super::row_entries::RowEntries;
 use super::table::TableCodec;
-use catalog::TableDescriptor;
-use catalog::change_log::{StepKind, put_descriptor, put_step};
-use catalog::storage::ReplicaIdentity;
+use catalog::change_log::{OldColumns, StepKind, put_descriptor, put_step};
 use datum::Datum;
 use kv::{DomicileId, key};
 use planner::TableRef;
 use txn::Transaction;
-
-/// The columns that the log keeps of an old row, besides its key.
-pub(super) enum OldColumns {
-    All,
-    /// The positions of the replica identity.
-    Identity(Vec<usize>),
-}
-
-impl OldColumns {
-    /// `None`: the table logs nothing.
-    pub fn of(table: &TableDescriptor) -> Option<OldColumns> {
-        let position = |id: u32| table.columns.iter().position(|column| column.id == id);
-        table.logs_changes.then(|| match table.replica_identity() {
-            ReplicaIdentity::Full => OldColumns::All,
-            _ => OldColumns::Identity(table.identity_columns().filter_map(|key| position(key.id)).collect()),
-        })
-    }
-}
-
-/// Identifies a change in the change log of its table.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LoggedChange {
-    pub domicile: DomicileId,
-    pub number: u32,
-}
 
 impl TableCodec {
     /// For writes that change no row of the table as its users see it.

@@ -1,6 +1,5 @@
 //! A table at one version, ready to read and write: the codecs of its indexes, and its constraints' errors.
 
-use super::change_log::OldColumns;
 use super::eval::{Env, eval};
 use super::rewrite::mirror::Mirror;
 use super::rewrite::resharding::OtherShape;
@@ -9,6 +8,7 @@ use super::stored::OneTable;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::KeyPolicy;
 use crate::policy::{WRITTEN, Watch};
+use catalog::change_log::OldColumns;
 use catalog::descriptor::ElementState;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
