@@ -137,6 +137,14 @@ impl ChangesReader {
         to: Timestamp,
         mut options: ReaderOptions,
     ) -> ChangesReader {
+        // Joining spans and routing across a border both need a start that names an index. No key of a table is shorter.
+        for span in
+            spans.iter_mut().filter(|span| options.logs_only && span.start.len() < key::INDEX_PREFIX_LEN)
+        {
+            let mut start = span.start.to_vec();
+            start.resize(key::INDEX_PREFIX_LEN, 0);
+            span.start = start.into();
+        }
         spans.retain(|span| from < to && span.start < span.end);
         spans.sort();
         assert!(spans.windows(2).all(|pair| pair[0].end <= pair[1].start), "spans of changes overlap");
