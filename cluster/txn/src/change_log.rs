@@ -3,7 +3,7 @@
 //! ```text
 //! open      steps are appended in memory, to one log for each domicile and table
 //! sealed    a statement, a savepoint, a flush or their size turns the open logs into ordinary writes of log keys
-//! carried   a commit without intents joins the sealed parts of a short log, and attaches them to one of the table's writes
+//! carried   a commit without intents joins the sealed parts of a short log, and attaches them to a write of the primary index
 //! ```
 //! Rollbacks, flushes, remote tasks and prepared transactions thus treat a log like any other write.
 
@@ -11,7 +11,7 @@ use crate::{Transaction, buffer::BufferedWrite, coordinator::Coordinator};
 use kv::{
     Bytes, DomicileId,
     change_log::{self, ChangeLog, HEAD_BYTES, RawStep, is_log_key},
-    key::TableId,
+    key::{self, INDEX_PREFIX_LEN, TableId},
 };
 use std::collections::BTreeMap;
 
@@ -79,10 +79,14 @@ impl Coordinator {
 
         let writes = state.buffer.writes();
         let mut parts = BTreeMap::<&[u8], Vec<&Bytes>>::new();
-        for write in writes.iter().filter(|write| is_log_key(&write.key)) {
+        // A reader across a border asks only for the primary indexes that were committed, and an altered table may have had others.
+        let is_altered = |key: &[u8]| {
+            key::split_prefix(key).is_ok_and(|(_, table, ..)| state.logs.altered.contains(&table))
+        };
+        for write in writes.iter().filter(|write| is_log_key(&write.key) && !is_altered(&write.key)) {
             parts.entry(&write.key[..TABLE_PREFIX_LEN]).or_default().extend(write.kind.value());
         }
-        let carried: Vec<_> = parts.iter().filter_map(|(table, parts)| carry(writes, table, parts)).collect();
+        let carried: Vec<_> = parts.values().filter_map(|parts| carry(writes, parts)).collect();
 
         let tables: Vec<Bytes> =
             carried.iter().map(|(at, _)| writes[*at].key.slice(..TABLE_PREFIX_LEN)).collect();
@@ -97,16 +101,16 @@ impl Coordinator {
 }
 
 /// Joins the parts of a table's log, and returns it with the position of its carrier, which is the last write of its key.
-/// `None`: the log is too long, or the table has no other write.
-fn carry(writes: &[BufferedWrite], table: &[u8], parts: &[&Bytes]) -> Option<(usize, Bytes)> {
+/// `None`: the log is too long, or the primary index has no write.
+fn carry(writes: &[BufferedWrite], parts: &[&Bytes]) -> Option<(usize, Bytes)> {
     let (newest, earlier) = parts.split_last()?;
     let log = ChangeLog::parse(newest)?;
     let (before_last, last) = RawStep::split_last(&log.steps)?;
 
     let of_last = writes.iter().rposition(|write| write.key[..] == *last.key);
-    let of_table =
-        || writes.iter().rposition(|write| write.key.starts_with(table) && !is_log_key(&write.key));
-    let carrier = of_last.or_else(of_table)?;
+    let primary = last.key.get(..INDEX_PREFIX_LEN)?;
+    let of_primary = || writes.iter().rposition(|write| write.key.starts_with(primary));
+    let carrier = of_last.or_else(of_primary)?;
     let has_row = of_last.is_some() && writes[carrier].kind.value().is_some_and(|row| row[..] == *last.row);
 
     let bytes = parts.iter().map(|part| part.len()).sum::<usize>() - if has_row { last.row.len() } else { 0 };

@@ -98,7 +98,7 @@ pub struct ReaderOptions {
     pub newest_only: bool,
     /// See `Changes::keeps_references`.
     pub keeps_references: bool,
-    /// See `Changes::logs_only`. The spans are whole tables.
+    /// See `Changes::logs_only`. Logs are in the primary index and in `change_log::INDEX`.
     pub logs_only: bool,
     /// A copy also asks for the tables of a domicile in shared requests. Each gap between its spans then costs up to one page.
     pub joins_spans: bool,

@@ -109,13 +109,27 @@ impl Fetcher {
 
         let mut readers = Vec::new();
         for ((domicile, ..), indexes) in groups {
+            let whole = |read: &Read| match read.kind {
+                ReadKind::Logs => key::table_span(domicile, read.shape.table_id()),
+                _ => read.shape.span(domicile),
+            };
             if borders.is_open(domicile) && indexes.len() > SEPARATE_TABLES_MAX {
-                readers.push(self.row_reader(plan, &indexes, domicile, StreamOptions::default()));
+                readers.push(self.row_reader(plan, &indexes, StreamOptions::default(), whole));
                 continue;
             }
             for index in indexes {
                 let options = stream_options(&plan.reads[index], domicile, borders);
-                readers.push(self.row_reader(plan, &[index], domicile, options));
+                if borders.is_open(domicile) || plan.reads[index].kind != ReadKind::Logs {
+                    readers.push(self.row_reader(plan, &[index], options, whole));
+                    continue;
+                }
+
+                // A reply names keys of the span that it covers, and those of a secondary index may hold protected values.
+                let carriers = |read: &Read| read.shape.span(domicile);
+                let parts =
+                    |read: &Read| key::index_span(domicile, read.shape.table_id(), kv::change_log::INDEX);
+                readers.push(self.row_reader(plan, &[index], options.clone(), carriers));
+                readers.push(self.row_reader(plan, &[index], options, parts));
             }
         }
         stream::iter(readers).map(RowReader::into_pages).flatten_unordered(READERS_MAX).boxed()
@@ -126,22 +140,14 @@ impl Fetcher {
         &self,
         plan: &Plan,
         indexes: &[usize],
-        domicile: DomicileId,
         options: StreamOptions,
+        span: impl Fn(&Read) -> kv::Span,
     ) -> RowReader {
         let Read { kind, from, to, .. } = plan.reads[indexes[0]];
         let (from, to, copied_for) = match kind {
             ReadKind::Logs | ReadKind::Versions { .. } => (from, to, None),
             ReadKind::RowsBefore => (Timestamp::ZERO, from, Some(to)),
             ReadKind::NewRows | ReadKind::RowsAfter => (Timestamp::ZERO, to, Some(to)),
-        };
-        let span = |read: &Read| match kind {
-            ReadKind::Logs => {
-                // A cell refuses another region's read unless its start has the whole prefix of an index.
-                let table = read.shape.table_id();
-                Span::new(key::index_prefix(domicile, table, 0), key::table_span(domicile, table).end)
-            }
-            _ => read.shape.span(domicile),
         };
         let spans = indexes.iter().map(|index| span(&plan.reads[*index])).collect();
         let by_table = indexes.iter().map(|index| (plan.reads[*index].shape.table_id(), *index)).collect();
