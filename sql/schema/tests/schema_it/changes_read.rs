@@ -79,7 +79,6 @@ async fn replay(
         keeps_references: false,
         logs_only: false,
         passed: Vec::new(),
-        logs_only: false,
     }];
     while let Some(ask) = unread.pop() {
         let options = ChangesOptions {
