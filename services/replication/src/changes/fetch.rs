@@ -11,7 +11,7 @@ use catalog::{Descriptor, reserved};
 use futures::FutureExt;
 use futures::stream::{self, BoxStream, StreamExt};
 use kv::changes::Version;
-use kv::{DomicileId, Span, Timestamp, key, large};
+use kv::{DomicileId, Timestamp, key, large};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
