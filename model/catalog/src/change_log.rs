@@ -95,13 +95,6 @@ impl OldColumns {
     }
 }
 
-/// Identifies a change in the change log of its table.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LoggedChange {
-    pub domicile: DomicileId,
-    pub number: u32,
-}
-
 /// Iterates over the steps of a log.
 pub struct Steps {
     table_id: u32,

@@ -9,6 +9,13 @@ use kv::{DomicileId, key};
 use planner::TableRef;
 use txn::Transaction;
 
+/// Identifies a change in the change log of its table.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LoggedChange {
+    pub domicile: DomicileId,
+    pub number: u32,
+}
+
 impl TableCodec {
     /// For writes that change no row of the table as its users see it.
     pub fn without_log(mut self) -> TableCodec {
