@@ -193,7 +193,8 @@ def the_jobs_of_other_databases_are_a_blocker(scene: Scene) -> None:
     install_extensions()
     other = scene.postgres(*EXTENSIONS)
     move = Move(scene, replace(other, name="postgres"), scene.meridian())
-    move.source.run(f"create extension pg_cron; select cron.schedule_in_database('j', '0 3 * * *', 'select 1', '{other.name}')")
+    move.source.run("create extension pg_cron schema pg_catalog")
+    move.source.run(f"select cron.schedule_in_database('j', '0 3 * * *', 'select 1', '{other.name}')")
     equal("the blockers", blockers(move.fails("assess", says="blockers: 1")), {"cron-other-databases": other.name})
 
 
