@@ -259,8 +259,10 @@ impl<'a> Pass<'a> {
 
     async fn write_waiting(&mut self) -> SqlResult<()> {
         let mut waiting = std::mem::take(&mut self.waiting);
-        // Clients match the rows of RETURNING with those of VALUES by their order.
-        if !self.named.returns_rows() {
+        // Clients match the rows of RETURNING with those of VALUES by their order, and a change stream has that order too.
+        let is_logged = matches!(self.routes.statement, PlanKind::Insert(_))
+            && waiting.iter().any(|(at, _)| self.routes.tree.leaves[*at].table.descriptor.logs_changes);
+        if !self.named.returns_rows() && !is_logged {
             waiting.sort_by_key(|(leaf, _)| *leaf);
         }
 
