@@ -176,10 +176,10 @@ def compare_streams(scene: Scene, ours: Database, transactions: int) -> None:
         raise Failure("\n\n".join([f"{len(faults)} transactions differ", *faults[:FAULTS_SHOWN]]))
 
 
-@case(short=True, versions=(15, 18))
+@case(versions=(15, 18))
 def random_transactions_give_the_streams_of_postgres(scene: Scene) -> None:
     """Covers savepoints, triggers, cascades, changed keys, upserts, partitions, exclusion constraints and TRUNCATE."""
-    compare_streams(scene, spread(scene), 6 if scene.short else 150)
+    compare_streams(scene, spread(scene), 150)
 
 
 @case()
