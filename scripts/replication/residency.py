@@ -286,3 +286,19 @@ def a_new_locality_moves_rows_between_regional_streams(scene: Scene) -> None:
     equal("under the policy", (names(french, paris), names(american, ohio)), (["FR"], ["US"]))
     with refusal("residency policy"):
         whole.catch_up(paris)
+
+
+@case()
+def a_cascade_abroad_is_decoded_by_the_altered_table(scene: Scene) -> None:
+    """A remote task logs the descriptor that its transaction has changed."""
+    world = start(scene, "placement restricted")
+    paris, ohio = world.paris, world.ohio
+    paris.run("create table parents (id int primary key) locality global; insert into parents values (1)")
+    paris.run("""create table children (id uuid primary key default gen_random_uuid(),
+        parent int references parents on update cascade, v int) locality regional by row""")
+    american = subscribe(ohio, "american", "for table children with (region = 'ohio')")
+    ohio.run("insert into children (parent, v) values (1, 1)")
+
+    paris.run("begin; alter table children alter v type text, add w int default 7; update parents set id = 2; commit")
+    american.catch_up(ohio)
+    equal("the row", [american.column("children", name) for name in ("parent", "w")], [[b"2"], [b"7"]])

@@ -53,6 +53,9 @@ pub struct RunTask {
     /// The store that is asked first for a `Read`, and alone for a `Run` or a `Fetch`; 0: any.
     #[prost(uint64, tag = "300")]
     pub store_id: u64,
+    /// The tables that the transaction has altered, whose change logs must therefore include their descriptors.
+    #[prost(uint32, repeated, tag = "600")]
+    pub altered_table_ids: Vec<u32>,
 }
 
 /// Proves that what some tasks have read is the same at the transaction's read timestamp.

@@ -178,6 +178,7 @@ impl TaskHost {
         let mut state = State::new(read_ts, txn.uncertainty_limit.max(read_ts), &options);
         state.sequences = Sequences::after(txn, run.read_sequence);
         state.has_weak_locks = true; // they are as old as tasks
+        state.logs.altered = run.altered_table_ids.iter().copied().collect();
         state.tasks.leaf_of = Some(run);
         state.heartbeats = true; // the coordinator sends them
         Coordinator::with_state(self.db.services.clone(), options, id, txn.start_ts, state)

@@ -268,6 +268,7 @@ impl Coordinator {
                 sequence_max: state.sequences.last(),
                 written_domicile_ids,
                 store_id: 0,
+                altered_table_ids: state.logs.altered.iter().copied().collect(),
             },
         ))
     }
