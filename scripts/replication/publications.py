@@ -189,3 +189,30 @@ def the_filters_of_regional_publications_divide_all_rows(scene: Scene) -> None:
     owner = scene.name("owner")
     database.run(f"create role {owner}; alter publication a owner to {owner}; alter table spread owner to {owner}")
     database.refuses(f"set role {owner}; alter publication a set table spread", "42501", "may_export")
+
+
+def peek(database: Database, publication: str) -> list[bytes]:
+    """Returns the messages about rows that the slot `s` has, without their relations."""
+    sql = "select data from pg_logical_slot_peek_binary_changes('s', null, null, 'proto_version', '1', 'publication_names', %s)"
+    return [data[:1] + data[5:] for (data,) in database.run(sql, publication) if data[:1] in b"IUD"]
+
+
+@case()
+def a_transaction_may_change_the_surroundings_of_its_rows(scene: Scene) -> None:
+    """Rows arrive although their transaction renames a column of their root, drops their schema, or adds a filter."""
+    database = scene.meridian()
+    database.run("""create table m (id int primary key, v int) partition by range (id); create table m1 partition of m default;
+        insert into m values (1, 5); create publication root for table m with (publish_via_partition_root);
+        create publication everything for all tables; create publication filtered""")
+    database.run("select pg_create_logical_replication_slot('s', 'pgoutput')")
+
+    database.run("begin; alter table m add w int; update m set w = 500; alter table m drop v; alter table m rename w to v; commit")
+    equal("the new value", [message.endswith(b"500") for message in peek(database, "root")], [True])
+
+    database.run("""begin; create schema stage; create table stage.t (id int primary key); insert into stage.t values (1);
+        alter table stage.t set schema public; drop schema stage; commit""")
+    equal("the changes of all tables", [message[:1] for message in peek(database, "everything")], [b"U", b"I"])
+
+    database.run("""begin; create table f (id int primary key); insert into f values (1); alter table f add c int;
+        alter publication filtered add table f where (c > 0); insert into f values (2, 2); commit""")
+    equal("the filtered rows", [message[-1:] for message in peek(database, "filtered")], [b"2"])

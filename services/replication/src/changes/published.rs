@@ -50,19 +50,14 @@ impl Published {
         let (mut shapes, mut by_root) = (BTreeMap::new(), BTreeMap::<u32, Arc<Shape>>::new());
         for published in self.tables_in(&catalog)? {
             let (table_id, root_id) = (published.table_id, published.root_id);
-            let definition = self.definition(&catalog, published);
-            let definition =
-                definition.ok_or_else(|| SqlError::internal(format!("table {table_id} is gone")))?;
+            let definition = self.definition(&catalog, published).ok_or_else(|| gone(table_id))?;
             if let Some(known) = self.shapes.get(&table_id).filter(|known| known.is_valid_for(&definition)) {
                 by_root.insert(root_id, known.clone());
                 shapes.insert(table_id, known.clone());
                 continue;
             }
 
-            let mut shape = Shape::new(definition, &catalog)?;
-            if matches!(self.selection, Selection::Publications(_)) {
-                shape.identify_all_rows();
-            }
+            let mut shape = self.new_shape(definition, &catalog)?;
             if let Some(sibling) = by_root.get(&root_id) {
                 shape.share_relation(sibling);
             }
@@ -81,23 +76,68 @@ impl Published {
         id: u32,
         table: Option<TableDescriptor>,
     ) -> SqlResult<Option<Arc<Shape>>> {
-        let shape_in = |version: &Published, changed_id: u32, kind: DescriptorKind| -> SqlResult<_> {
-            Ok(version.after(vec![(changed_id, Some(Descriptor::new(changed_id, kind)))])?.shapes.remove(&id))
-        };
         let Some(table) = table else {
-            let database = DescriptorKind::Database((**next.database_in(&next.catalog)?).clone());
-            let shape = shape_in(self, self.database_id, database).unwrap_or_default();
+            let version = self.after(vec![(self.database_id, Some(next.database_descriptor()?))]);
+            let shape = version.ok().and_then(|version| version.shapes.get(&id).cloned());
             return Ok(shape.or_else(|| self.shapes.get(&id).cloned()));
         };
 
-        if let Some(shape) = next.shapes.get(&id).filter(|shape| *shape.descriptor() == table) {
+        let last = next.shapes.get(&id);
+        if let Some(shape) = last.filter(|shape| *shape.descriptor() == table) {
             return Ok(Some(shape.clone()));
         }
-        let kind = DescriptorKind::Table(table);
-        match shape_in(next, id, kind.clone()) {
-            Ok(None) | Err(_) if self.shapes.contains_key(&id) => shape_in(self, id, kind),
-            found => found,
+
+        // The transaction may have moved the table out of a schema, and dropped that. Consumers then get the final name.
+        let was_published = self.shapes.contains_key(&id);
+        let has_schema = |version: &Published| version.catalog.schema_name(table.schema_id).is_some();
+        let is_schema_known = has_schema(next) || (was_published && has_schema(self));
+        let final_schema_id = last.filter(|_| !is_schema_known).map(|shape| shape.descriptor().schema_id);
+
+        match (next.shape_with(id, &table, None), final_schema_id) {
+            (Err(_), Some(schema_id)) if schema_id != table.schema_id => {
+                self.shape_within_commit(next, id, Some(TableDescriptor { schema_id, ..table.clone() }))
+            }
+            (Ok(None) | Err(_), _) if was_published => self.shape_with(id, &table, None),
+            (Err(_), _) => next.shape_with(id, &table, Some(self.database_descriptor()?)),
+            (found, _) => found,
         }
+    }
+
+    /// Returns the shape that a table would have in this version with another descriptor, and optionally another `database`.
+    fn shape_with(
+        &self,
+        id: u32,
+        table: &TableDescriptor,
+        database: Option<Descriptor>,
+    ) -> SqlResult<Option<Arc<Shape>>> {
+        let mut catalog = (*self.catalog).clone();
+        catalog.put(Descriptor::new(id, DescriptorKind::Table(table.clone())));
+        if let Some(partition) = self.shapes.get(&id).filter(|shape| shape.relation.id != id) {
+            let root = root_for(&partition.definition.root, partition.descriptor(), table);
+            catalog.put(Descriptor::new(partition.relation.id, DescriptorKind::Table(root)));
+        }
+        if let Some(database) = database {
+            catalog.put(database);
+        }
+
+        let catalog = Arc::new(catalog);
+        let published = self.tables_in(&catalog)?.into_iter().find(|own| own.table_id == id);
+        let Some(published) = published else { return Ok(None) };
+        let definition = self.definition(&catalog, published).ok_or_else(|| gone(id))?;
+        Ok(Some(Arc::new(self.new_shape(definition, &catalog)?)))
+    }
+
+    fn new_shape(&self, definition: Definition, catalog: &Arc<CatalogSnapshot>) -> SqlResult<Shape> {
+        let mut shape = Shape::new(definition, catalog)?;
+        if matches!(self.selection, Selection::Publications(_)) {
+            shape.identify_all_rows();
+        }
+        Ok(shape)
+    }
+
+    fn database_descriptor(&self) -> SqlResult<Descriptor> {
+        let database = DescriptorKind::Database((**self.database_in(&self.catalog)?).clone());
+        Ok(Descriptor::new(self.database_id, database))
     }
 
     /// # Errors
@@ -158,6 +198,24 @@ impl Published {
             published,
         })
     }
+}
+
+fn gone(table_id: u32) -> SqlError {
+    SqlError::internal(format!("table {table_id} is gone"))
+}
+
+/// Renames the columns of a root to fit `seen`, another version of its `partition`, because the two share their columns by name.
+fn root_for(root: &TableDescriptor, partition: &TableDescriptor, seen: &TableDescriptor) -> TableDescriptor {
+    let mut renamed = root.clone();
+    for (column, original) in renamed.columns.iter_mut().zip(&root.columns) {
+        if let Some(own) = partition.shared_column(original).and_then(|own| seen.column(own.id)) {
+            column.name.clone_from(&own.name);
+        } else if let Some(namesake) = seen.column_by_name(&original.name) {
+            // This name belongs to another column there, which must not be published twice.
+            column.hidden |= partition.column(namesake.id).is_some_and(|own| own.is_public());
+        }
+    }
+    renamed
 }
 
 fn with_generated_columns(published: &PublishedTable, table: &TableDescriptor) -> Vec<PublishedColumn> {
