@@ -216,3 +216,15 @@ def a_transaction_may_change_the_surroundings_of_its_rows(scene: Scene) -> None:
     database.run("""begin; create table f (id int primary key); insert into f values (1); alter table f add c int;
         alter publication filtered add table f where (c > 0); insert into f values (2, 2); commit""")
     equal("the filtered rows", [message[-1:] for message in peek(database, "filtered")], [b"2"])
+
+
+@case()
+def a_transaction_cannot_suspend_a_publication(scene: Scene) -> None:
+    """A stream would send the deletion that the transaction withholds."""
+    database = scene.meridian()
+    database.run("create table t (id int primary key); insert into t values (1), (2); create publication p for table t")
+    database.refuses(
+        "alter publication p set (publish = 'insert'); delete from t; alter publication p set (publish = 'insert, delete')",
+        "0A000",
+    )
+    database.run("delete from t where id = 1; alter publication p drop table t; alter publication p add table t (id)")

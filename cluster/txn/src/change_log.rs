@@ -39,6 +39,7 @@ impl Transaction {
     pub fn log_change(&self, domicile: DomicileId, table: TableId, put: impl FnOnce(&mut Vec<u8>, bool)) {
         let state = &mut *self.inner.state.lock();
         let logs = &mut state.logs;
+        logs.count += 1;
         let steps = logs.steps.entry((domicile, table)).or_default();
         let before = steps.len();
         put(steps, before == 0 && logs.altered.contains(&table));
@@ -47,6 +48,11 @@ impl Transaction {
         if logs.bytes >= OPEN_BYTES_MAX {
             state.seal_logs(self.inner.id, &self.inner.services.clock);
         }
+    }
+
+    /// Grows with every logged step, and with every remote task that may have logged one. A rollback does not lower it.
+    pub fn logged_count(&self) -> u64 {
+        self.inner.state.lock().logs.count
     }
 
     /// Logs changes that have no write of their own. `log` gets their number, and calls `log_change`.

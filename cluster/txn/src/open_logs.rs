@@ -9,6 +9,8 @@ pub(crate) struct OpenLogs {
     pub steps: BTreeMap<(DomicileId, TableId), Vec<u8>>,
     pub bytes: usize,
     pub last_number: u32,
+    /// See `Transaction::logged_count`.
+    pub count: u64,
     /// The tables whose descriptors the transaction has changed.
     pub altered: BTreeSet<TableId>,
 }

@@ -253,6 +253,7 @@ impl Coordinator {
             let limit = state.tasks.leaf_of.as_ref().map_or(SEQUENCE_MAX, |own| own.sequence_max);
             state.sequences.reserve_to(last.saturating_add(TASK_WRITES_MAX).min(limit));
             state.footprint.lock(span, true);
+            state.logs.count += 1;
         }
 
         let mut written_domicile_ids: Vec<u32> = state.domiciles_with_intents().map(|d| d.0).collect();
