@@ -33,6 +33,8 @@ const DATABASE: &str = "app";
 const USER: &str = "root";
 /// Length of the generated password: 24 letters and digits, 142 bits.
 const PASSWORD_CHARS: usize = 24;
+/// A slower upgrade continues while the routers serve.
+const UPGRADE_WAIT_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Args)]
 pub struct Options {
@@ -190,6 +192,18 @@ struct Running {
     _closing: DropGuard,
 }
 
+/// All cells and routers are in this process, so none of an older release is left. The upgrade may wait for a prepared transaction,
+/// which only a client can end.
+async fn finish_upgrade(cluster: &LocalCluster) -> anyhow::Result<()> {
+    let db = cluster.home();
+    let upgrade = tokio::spawn(async move { crate::upgrade::open_catalog(&db).await });
+    let Ok(joined) = tokio::time::timeout(UPGRADE_WAIT_MAX, upgrade).await else {
+        println!("the upgrade continues in the background; end any transactions in pg_prepared_xacts");
+        return Ok(());
+    };
+    joined?.context("the upgrade was not finished")
+}
+
 async fn start(
     options: &Options,
     layout: &'static Layout,
@@ -226,8 +240,7 @@ async fn start(
     };
     remember(&path, &remembered)?;
     make_database(&cluster, &remembered.password, options.postgres_version).await?;
-    // All cells and routers are in this process, so none of an older release is left.
-    crate::upgrade::open_catalog(&cluster.home()).await.context("the upgrade was not finished")?;
+    finish_upgrade(&cluster).await?;
 
     let tls = sql::self_signed_tls()?;
     let reports = DemoReports::open(&cluster, &options.data_dir)?;
