@@ -126,8 +126,9 @@ impl Binder<'_> {
     pub(super) fn stored_sql(&mut self, sql: &str, place: &'static str) -> Result<Scalar> {
         let expr = crate::parse::parse_expr(sql)?;
         let before = std::mem::replace(&mut self.lowering.is_strict, catalog::strict::is_strict(sql));
+        let was_of_18 = std::mem::replace(&mut self.lowering.is_of_18, catalog::strict::is_of_18(sql));
         let out = self.stored_expr(&expr, place);
-        self.lowering.is_strict = before;
+        (self.lowering.is_strict, self.lowering.is_of_18) = (before, was_of_18);
         out
     }
 

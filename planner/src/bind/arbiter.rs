@@ -47,6 +47,7 @@ impl Binder<'_> {
                     *key = value.clone();
                 }
             }
+            bound.keys.iter_mut().chain(&mut bound.predicate).for_each(super::of_18::as_written);
             let is_implied =
                 bound.predicate.is_none_or(|predicate| implies(condition.as_slice(), &predicate));
             let has_key = |(key, (_, class)): (&Scalar, &(Expr, Option<&OperatorClass>))| {

@@ -193,7 +193,7 @@ impl Binder<'_> {
                     Some(operator) => Scalar::Operator { operator, args, ty },
                     None => Scalar::Call { function: self.form_of(function, &args), args, spread, ty },
                 };
-                let value = self.collated(value, at)?;
+                let value = self.in_own_version(self.collated(value, at)?);
                 self.in_domain_of_operands(value)
             }
             Err(ambiguous) => {

@@ -27,6 +27,7 @@ impl Style {
 /// `columns`: the quoted names of the row's columns. `None`: the expression has a form that this does not print.
 pub(super) fn deparse(expr: &Scalar, columns: &[String], style: Style) -> Option<String> {
     let mut expr = expr.clone();
+    super::of_18::as_written(&mut expr);
     expr.transform(&mut |part| {
         if let Some((value, _)) = keyed_value(part) {
             *part = value.clone();

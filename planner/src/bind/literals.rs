@@ -232,6 +232,7 @@ impl Binder<'_> {
         self.admit_system_columns(&mut scope, &expr)?;
         self.scopes.push(scope);
         (self.is_stored, self.lowering.is_strict) = (true, strict::is_strict(sql));
+        self.lowering.is_of_18 = strict::is_of_18(sql);
 
         let bound = self.plain_expr(&expr, "stored expressions")?;
         let bound = match ty {
@@ -293,6 +294,14 @@ fn needs_strict_rules(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool
     takes_collation(sql)
         || datum::functions::superseded::may_be_called_by(sql)
         || matches!(Binder::keeping_calls(view).bind_at(sql, site), Ok(Some((bound, _))) if differs(&bound))
+}
+
+/// Whether a new expression of a database of version 18 would give other results in one of 15.
+fn needs_forms_of_18(view: &dyn CatalogView, sql: &str, site: Site<'_>) -> bool {
+    let differs = |bound: &Scalar| bound.any(&mut |part| super::of_18::form_of(part).is_some());
+    view.postgres_version().is_18()
+        && datum::functions::of_18::may_be_called_by(sql)
+        && matches!(Binder::keeping_calls(view).bind_at(sql, site), Ok(Some((bound, _))) if differs(&bound))
 }
 
 /// Whether a literal holds a date or time that is invalid under the default settings.
@@ -360,7 +369,13 @@ impl<'a> Settler<'a> {
     /// As `settle`, for a text on which no stored value depends yet. An expression gets the mark of `catalog::strict` if it needs it.
     pub(super) fn settle_new(&mut self, sql: &mut String, site: Site<'_>) -> Result<()> {
         self.settle(sql, site)?;
-        if self.may_be_strict && site.is_expression() && needs_strict_rules(self.view, sql, site) {
+        if !self.may_be_strict || !site.is_expression() {
+            return Ok(());
+        }
+
+        if strict::is_of_18(sql) || needs_forms_of_18(self.view, sql, site) {
+            *sql = strict::with_mark_of_18(sql);
+        } else if needs_strict_rules(self.view, sql, site) {
             *sql = strict::with_mark(sql);
         }
         Ok(())
@@ -376,7 +391,7 @@ impl<'a> Settler<'a> {
             // The expression may be printed anew, which keeps no comment.
             let mut plain = strict::without_marks(sql);
             Binder::keeping_calls(self.view).mark_calls(&mut plain, site)?;
-            *sql = if strict::is_strict(sql) { strict::with_mark(&plain) } else { plain };
+            *sql = strict::marked_like(plain, sql);
         }
         Ok(())
     }

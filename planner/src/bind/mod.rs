@@ -31,6 +31,7 @@ mod reg_names;
 pub mod locale;
 pub mod lowering;
 mod merge;
+mod of_18;
 mod parts;
 pub mod partitions;
 pub mod kept;

@@ -158,6 +158,15 @@ pub fn extract(unit: &str, v: &Datum, zone: &Zone) -> Result<Datum, DatumError> 
     }
 }
 
+/// The fields of an interval that only PostgreSQL 18 has, or that it computes differently. `None` for any other unit.
+pub fn interval_field_of_18(unit: &str, interval: &Interval) -> Option<i32> {
+    match unit_by_name(unit)? {
+        Unit::Quarter => Some(interval.months % 12 / 3 + if interval.months < 0 { -1 } else { 1 }),
+        Unit::Week => Some(interval.days / 7),
+        _ => None,
+    }
+}
+
 fn time_field(kind: Unit, micros: i64, offset: Option<i32>) -> Option<Numeric> {
     Some(match kind {
         Unit::Microsecond | Unit::Millisecond | Unit::Second | Unit::Minute => {

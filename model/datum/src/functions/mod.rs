@@ -29,6 +29,7 @@ pub mod math_numeric;
 pub mod money;
 pub mod network;
 pub mod normalize;
+pub mod of_18;
 pub mod of_operators;
 pub(crate) mod output;
 pub mod partitions;
@@ -194,11 +195,12 @@ pub fn by_name(name: &str) -> &'static [&'static Function] {
     names.get(name).map_or(&[], Vec::as_slice)
 }
 
-/// A function that stands for syntax or for an earlier form, which programs and fragments may call and SQL cannot.
+/// A function that stands for syntax or for another version's form, which programs and fragments may call and SQL cannot.
 pub fn unlisted(name: &str) -> Option<&'static Function> {
     array_syntax::by_name(name)
         .or_else(|| sql_json::by_name(name))
         .or_else(|| superseded::by_name(name))
+        .or_else(|| of_18::by_name(name))
         .or_else(|| {
             [&sample::FRACTION, &sample::SEED, &sample::IS_TAKEN, &ctid::OF_KEY, &ctid::KEY_COLUMN]
                 .into_iter()

@@ -1,4 +1,4 @@
-//! Roots, exponentials and logarithms, at the result scales that PostgreSQL 15 chooses.
+//! Roots, exponentials and logarithms, at the result scales that PostgreSQL chooses.
 //!
 //! All work on integers scaled by a power of ten, with guard digits, and round once at the end.
 
@@ -7,7 +7,7 @@ use super::text::overflow;
 use super::{
     DIGITS_BEFORE_POINT_MAX, DISPLAY_SCALE_MAX, Numeric, RESULT_SCALE_MAX, SIGNIFICANT_DIGITS_MIN, pow10,
 };
-use crate::DatumError;
+use crate::{DatumError, PostgresVersion};
 use num_bigint::{BigInt, Sign};
 use num_traits::{One, Signed, ToPrimitive, Zero};
 
@@ -281,6 +281,14 @@ impl Numeric {
     /// `InvalidArgumentForPowerFunction` for zero to a negative power and negative values to a fraction;
     /// `NumericValueOutOfRange`.
     pub fn power(&self, exponent: &Numeric) -> Result<Numeric, DatumError> {
+        self.power_in(PostgresVersion::V15, exponent)
+    }
+
+    /// As `power`. For an integral exponent, version 15 gives 16 decimal places, and version 18 as many significant digits.
+    ///
+    /// # Errors
+    /// As `power`.
+    pub fn power_in(&self, version: PostgresVersion, exponent: &Numeric) -> Result<Numeric, DatumError> {
         let one = Numeric::one;
         if self.is_nan() {
             return Ok(if exponent.is_zero() { one() } else { Numeric::NaN });
@@ -302,7 +310,13 @@ impl Numeric {
         if exponent.is_integral()
             && let Ok(integer) = exponent.to_i32()
         {
-            return self.power_integer(integer);
+            let scale = if version.is_18() {
+                let weight = (f64::from(integer) * self.rough_log10()) as i32;
+                clamp_scale(SIGNIFICANT_DIGITS_MIN.saturating_sub(weight), &[self, exponent])
+            } else {
+                clamp_scale(SIGNIFICANT_DIGITS_MIN, &[self])
+            };
+            return self.power_integer(integer, scale);
         }
         if self.is_zero() {
             return finite(BigInt::ZERO, SIGNIFICANT_DIGITS_MIN);
@@ -350,9 +364,22 @@ impl Numeric {
         if self.signum() < 0 && odd { Numeric::NegInfinity } else { Numeric::Infinity }
     }
 
-    fn power_integer(&self, exponent: i32) -> Result<Numeric, DatumError> {
+    /// The logarithm of the magnitude, from the first four groups of four digits, as PostgreSQL estimates it. It is 0 for zero.
+    fn rough_log10(&self) -> f64 {
+        let Numeric::Finite { digits, scale } = self else { return 0.0 };
+        if digits.is_zero() {
+            return 0.0;
+        }
+
+        let count = super::decimal_digits(digits) as i32;
+        let kept = (count - i32::from(*scale) - 1).rem_euclid(4) + 13;
+        let dropped = (count - kept).max(0);
+        let lead = (digits.abs() / pow10(dropped as u32)).to_f64().unwrap_or(1.0);
+        lead.log10() + f64::from(dropped - i32::from(*scale))
+    }
+
+    fn power_integer(&self, exponent: i32, scale: i32) -> Result<Numeric, DatumError> {
         let Numeric::Finite { digits, scale: own } = self else { return Ok(self.clone()) };
-        let scale = clamp_scale(SIGNIFICANT_DIGITS_MIN, &[self]);
         match exponent {
             0 => return finite(pow10(scale as u32), scale),
             1 => return Ok(self.round_exactly(scale)),

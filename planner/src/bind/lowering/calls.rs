@@ -45,6 +45,8 @@ pub struct Lowering {
     known: Vec<(Callee, Arc<Lowered>)>,
     /// The stored expression at hand has the mark of `catalog::strict`.
     pub is_strict: bool,
+    /// That mark asks for the results of version 18.
+    pub is_of_18: bool,
     /// The statement names a table with an index that ignores collations.
     pub has_ignoring_index: bool,
     /// The expression at hand computes a generated column, which must not take `'today'` for a fixed day.
@@ -125,6 +127,7 @@ impl<'a> Binder<'a> {
     /// A binder for one stored text, by the rules that its mark asks for.
     pub(in crate::bind) fn for_text(mut self, sql: &str) -> Binder<'a> {
         self.lowering.is_strict = catalog::strict::is_strict(sql);
+        self.lowering.is_of_18 = catalog::strict::is_of_18(sql);
         self
     }
 

@@ -35,6 +35,15 @@ impl<'a> Binder<'a> {
         let columns: Vec<ColumnDescriptor> = table.columns.iter().map(named).collect();
 
         let mut copier = Copier::new(view, table, key.routines.as_deref(), ctx);
+
+        // The entries of the index may rest on the results of another version than the database has now.
+        let may_differ = |earlier: &&RoutineCopies| {
+            earlier.routines.iter().any(|copy| datum::functions::of_18::may_be_called_by(&copy.routine.body))
+        };
+        if let Some(earlier) = key.routines.as_deref().filter(may_differ) {
+            copier.copies.stored_version = earlier.stored_version;
+        }
+
         copier.add_computed(&key.sql, Site::Row { table: &table.name, columns: &columns, ty: None });
         copier
     }

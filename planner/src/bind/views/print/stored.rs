@@ -78,8 +78,7 @@ pub fn with_old_casts(
 ) -> Option<String> {
     let (StoredIn::Table(table) | StoredIn::Check(table)) = old else { return None };
     let printed = print_stored(view, sql, StoredIn::Check(table), Style::Plain)?;
-    let printed =
-        if catalog::strict::is_strict(sql) { catalog::strict::with_mark(&printed) } else { printed };
+    let printed = catalog::strict::marked_like(printed, sql);
 
     let bound = |sql: &str, site: Site<'_>| Some(Binder::keeping_calls(view).bind_at(sql, site).ok()??.0);
     let kept = bound(&printed, site)?;
