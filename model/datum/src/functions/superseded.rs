@@ -26,7 +26,10 @@ static ENCODE: Function = f(
 static PARSE_IDENT: Function =
     f(1268, "parse_ident_of_0_10", &[T::TEXT, T::BOOL], T::TEXT_ARRAY, parse_ident);
 
-static ALL: [&Function; 2] = [&ENCODE, &PARSE_IDENT];
+/// Some runs of consonants have other codes, or the same in another order.
+static DAITCH_MOKOTOFF: Function = f(15_410, "daitch_mokotoff_of_0_10", &[T::TEXT], T::TEXT_ARRAY, daitch_mokotoff);
+
+static ALL: [&Function; 3] = [&ENCODE, &PARSE_IDENT, &DAITCH_MOKOTOFF];
 
 fn is_base64(format: &str) -> bool {
     format.eq_ignore_ascii_case("base64")
@@ -34,6 +37,13 @@ fn is_base64(format: &str) -> bool {
 
 fn parse_ident(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     string::parse_ident(get(args, 0)?, args.len() < 2 || get(args, 1)?, text::lower)
+}
+
+/// The extension has both forms, and takes a second argument for the earlier one.
+fn daitch_mokotoff(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let missing = || DatumError::Internal("the extension fuzzystrmatch is missing".to_owned());
+    let current = current_form(&DAITCH_MOKOTOFF).ok_or_else(missing)?;
+    (current.eval)(ctx, &[get::<&Datum>(args, 0)?.clone(), Datum::Bool(true)])
 }
 
 pub(super) fn by_name(name: &str) -> Option<&'static Function> {
@@ -49,11 +59,12 @@ pub fn earlier_form(function: &Function, last: Option<&Datum>) -> Option<&'stati
 
 /// The function that an earlier form stands for.
 pub fn current_form(function: &Function) -> Option<&'static Function> {
-    by_name(function.name).and_then(|earlier| by_oid(earlier.oid))
+    let earlier = by_name(function.name)?;
+    by_oid(earlier.oid).or_else(|| crate::extensions::functions(earlier.name.trim_end_matches("_of_0_10")).next())
 }
 
 /// Whether SQL text may call a function that has an earlier form.
 pub fn may_be_called_by(sql: &str) -> bool {
     let sql = sql.to_ascii_lowercase();
-    sql.contains("parse_ident") || sql.contains("encode") && sql.contains("base64")
+    sql.contains("parse_ident") || sql.contains("daitch_mokotoff") || sql.contains("encode") && sql.contains("base64")
 }

@@ -3,6 +3,7 @@
 //! Source: Gary Mokotoff, "Soundexing and Genealogy", 1997, with its coding chart.
 
 use datum::{DatumError, budget};
+use std::collections::BTreeMap;
 
 const CODE_DIGITS: usize = 6;
 
@@ -72,6 +73,128 @@ fn is_vowel(sound: &Sound) -> bool {
     matches!(sound[0], "0" | "1")
 }
 
+/// How the sounds of one group of letters have led to a code.
+#[derive(Clone, Default)]
+struct Arrivals {
+    /// The last digit of the first such sound, and of the latest that differs from it. A silent sound has none.
+    digits: Vec<Option<char>>,
+    /// Whether they were coded as sounds before a vowel. Empty at the start of a name.
+    precede_vowel: Vec<bool>,
+}
+
+/// An incomplete code, as of the last group of letters that has touched it.
+#[derive(Default)]
+struct Prefix {
+    group: usize,
+    before: Arrivals,
+    now: Arrivals,
+}
+
+/// One sound of the group of letters at hand.
+#[derive(Clone, Copy)]
+struct Step {
+    is_vowel: bool,
+    /// `None` at the start of a name.
+    precedes_vowel: Option<bool>,
+}
+
+/// The codes of a name so far. As in PostgreSQL, all pronunciations with the same digits go on as one.
+#[derive(Default)]
+struct Codes {
+    /// The number of the group of letters at hand.
+    group: usize,
+    prefixes: BTreeMap<String, Prefix>,
+    /// The prefixes at which this group has ended.
+    open: Vec<String>,
+    complete: Vec<String>,
+}
+
+impl Codes {
+    fn prefix(&mut self, code: &str) -> &mut Prefix {
+        let prefix = self.prefixes.entry(code.to_owned()).or_default();
+        if prefix.group < self.group {
+            prefix.before = std::mem::take(&mut prefix.now);
+            prefix.group = self.group;
+        }
+        prefix
+    }
+
+    /// Appends the digits of a sound from the position `at` on. Its first digit does not repeat the last one of the previous sound.
+    fn append(&mut self, code: &str, digits: &str, at: usize, step: Step) {
+        let before = self.prefix(code).before.clone();
+        // J is a vowel or a consonant, and the previous sound has chosen.
+        if !before.precede_vowel.is_empty() && !before.precede_vowel.contains(&step.is_vowel) {
+            return;
+        }
+
+        let digit = digits.chars().nth(at);
+        let mut reached = Vec::new();
+        if digit.is_none() || at == 0 && before.digits.contains(&digit) {
+            reached.push(code.to_owned());
+        }
+        if let Some(added) = digit.filter(|_| at > 0 || before.digits != [digit]) {
+            let longer = format!("{code}{added}");
+            add_once(if longer.len() == CODE_DIGITS { &mut self.complete } else { &mut reached }, longer);
+        }
+
+        for (number, own) in reached.into_iter().enumerate() {
+            let now = &mut self.prefix(&own).now;
+            if let Some(precedes_vowel) = step.precedes_vowel {
+                add_once(&mut now.precede_vowel, precedes_vowel);
+            }
+            if now.digits.first() != Some(&digit) {
+                now.digits.truncate(1);
+                now.digits.push(digit);
+            }
+
+            // PostgreSQL gives a second digit only to the first of two ways.
+            if number == 0 && at + 1 < digits.len() {
+                self.append(&own, digits, at + 1, step);
+            } else {
+                add_once(&mut self.open, own);
+            }
+        }
+    }
+}
+
+/// The codes of a name, of which there are none if it has no letter.
+pub(super) fn daitch_mokotoff(name: &str) -> Result<Vec<String>, DatumError> {
+    budget::reserve(name.len())?;
+    let letters: String = name.chars().filter_map(letter).collect();
+    let mut rest = letters.as_str();
+    let mut next = take_sounds(&mut rest);
+
+    let mut codes = Codes { open: Vec::from_iter(next.map(|_| String::new())), ..Codes::default() };
+    while let Some(sounds) = next.filter(|_| !codes.open.is_empty()) {
+        budget::spend(CHART_STEPS + codes.open.len() * codes.open.len())?;
+        next = take_sounds(&mut rest);
+        let vowels: Vec<bool> = next.map_or(vec![false], |sounds| sounds.iter().map(is_vowel).collect());
+
+        for code in std::mem::take(&mut codes.open) {
+            for sound in sounds {
+                for vowel in &vowels {
+                    let precedes_vowel = (codes.group > 0).then_some(*vowel);
+                    let step = Step { is_vowel: is_vowel(sound), precedes_vowel };
+                    codes.append(&code, digits_of(sound, precedes_vowel), 0, step);
+                }
+            }
+        }
+        codes.group += 1;
+    }
+
+    let padded = codes.open.iter().map(|code| format!("{code:0<CODE_DIGITS$}"));
+    Ok(codes.complete.into_iter().chain(padded).collect())
+}
+
+/// `precedes_vowel` is `None` at the start of a name.
+fn digits_of(sound: &Sound, precedes_vowel: Option<bool>) -> &'static str {
+    match precedes_vowel {
+        None => sound[0],
+        Some(true) => sound[1],
+        Some(false) => sound[2],
+    }
+}
+
 /// One way to pronounce the letters so far.
 #[derive(Default, PartialEq)]
 struct Reading {
@@ -84,11 +207,7 @@ struct Reading {
 
 impl Reading {
     fn followed_by(&self, sound: &Sound, precedes_vowel: bool) -> Reading {
-        let digits = match (self.precedes_vowel, precedes_vowel) {
-            (None, _) => sound[0],
-            (_, true) => sound[1],
-            (_, false) => sound[2],
-        };
+        let digits = digits_of(sound, self.precedes_vowel.map(|_| precedes_vowel));
         let added = self.last.and_then(|last| digits.strip_prefix(last)).unwrap_or(digits);
         Reading {
             code: self.code.chars().chain(added.chars()).take(CODE_DIGITS).collect(),
@@ -104,8 +223,8 @@ fn add_once<V: PartialEq>(list: &mut Vec<V>, item: V) {
     }
 }
 
-/// The codes of a name, of which there are none if it has no letter.
-pub(super) fn daitch_mokotoff(name: &str) -> Result<Vec<String>, DatumError> {
+/// The codes that release 0.10 gave, which kept all pronunciations apart. Older indexes hold them.
+pub(super) fn codes_of_0_10(name: &str) -> Result<Vec<String>, DatumError> {
     budget::reserve(name.len())?;
     let letters: String = name.chars().filter_map(letter).collect();
     let mut rest = letters.as_str();

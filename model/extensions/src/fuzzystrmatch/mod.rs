@@ -9,11 +9,11 @@ mod levenshtein;
 #[cfg(test)]
 mod tests;
 
-use daitch_mokotoff::daitch_mokotoff;
+use daitch_mokotoff::{codes_of_0_10, daitch_mokotoff};
 use datum::extensions::Extension;
-use datum::functions::args::{eval, pure};
+use datum::functions::args::{eval, get, pure};
 use datum::functions::f;
-use datum::{Datum, DatumError, Function, TypeId as T};
+use datum::{Datum, DatumError, EvalContext, Function, TypeId as T};
 use double_metaphone::double_metaphone;
 use levenshtein::{Costs, levenshtein};
 use soundex::{difference, soundex};
@@ -37,10 +37,12 @@ fn checked_metaphone(text: &str, length_max: i32) -> Result<String, DatumError> 
     }
 }
 
-/// NULL if the name has no code.
-fn daitch_mokotoff_codes(name: &str) -> Result<Option<Datum>, DatumError> {
-    let codes: Vec<Datum> = daitch_mokotoff(name)?.into_iter().map(Datum::text).collect();
-    Ok((!codes.is_empty()).then(|| Datum::array(T::TEXT, codes)))
+/// NULL if the name has no code. `datum::functions::superseded` adds a second argument to get the codes of release 0.10.
+fn daitch_mokotoff_codes(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let name: &str = get(args, 0)?;
+    let codes = if args.len() > 1 { codes_of_0_10(name)? } else { daitch_mokotoff(name)? };
+    let codes: Vec<Datum> = codes.into_iter().map(Datum::text).collect();
+    Ok(if codes.is_empty() { Datum::Null } else { Datum::array(T::TEXT, codes) })
 }
 
 const FUNCTIONS: &[Function] = &[
@@ -88,7 +90,7 @@ const FUNCTIONS: &[Function] = &[
             levenshtein(a, b, Costs::new(insertion, deletion, substitution), Some(bound))
         }),
     ),
-    f(15_410, "daitch_mokotoff", &[T::TEXT], T::TEXT_ARRAY, eval!(|name: &str| daitch_mokotoff_codes(name))),
+    f(15_410, "daitch_mokotoff", &[T::TEXT], T::TEXT_ARRAY, daitch_mokotoff_codes),
 ];
 
 pub const EXTENSION: Extension = Extension {

@@ -21,6 +21,12 @@ fn a_distance_beyond_the_integers_is_an_error() {
     assert_eq!(levenshtein("aa", "bb", costs, None), Err(DatumError::out_of_range("levenshtein distance")));
 }
 
+#[test]
+fn older_indexes_keep_the_order_of_their_codes() {
+    assert_eq!(daitch_mokotoff("szjc").unwrap(), ["450000", "400000", "440000"]);
+    assert_eq!(super::codes_of_0_10("szjc").unwrap(), ["450000", "440000", "400000"]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, rng_seed: RngSeed::Fixed(1), ..Default::default() })]
 
