@@ -22,3 +22,11 @@ SELECT pg_get_indexdef('powers'::regclass)
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adnum = 3
 ALTER TABLE t ALTER d TYPE numeric USING y ^ 4
 SELECT d FROM t ORDER BY y
+
+-- A stored row may go on violating a NOT NULL that is NOT VALID, also if only the session can compute a column.
+CREATE TABLE gaps (id int PRIMARY KEY, a int, b int); INSERT INTO gaps VALUES (1, NULL, 1); ALTER TABLE gaps ADD NOT NULL a NOT VALID
+CREATE FUNCTION counted() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT count(*) FROM t); END $$
+ALTER TABLE gaps ADD c int DEFAULT counted()
+ALTER TABLE gaps ALTER b TYPE bigint USING b + counted()
+SELECT * FROM gaps
+UPDATE gaps SET b = 0

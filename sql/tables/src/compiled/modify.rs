@@ -302,7 +302,7 @@ impl Write {
     /// As `insert`.
     pub fn update(plan: &Update, tables: &mut Tables) -> SqlResult<Write> {
         let codec = match plan.fills_column {
-            true => Arc::new(TableCodec::new(&plan.table)?.without_log()),
+            true => Arc::new(TableCodec::for_stored_rows(&plan.table)?),
             false => tables.codec(&plan.table)?,
         };
         Ok(Write {

@@ -293,6 +293,17 @@ impl TableCodec {
             resharded: OtherShape::of(table)?.map(Box::new),
         })
     }
+
+    /// For writes that only change the form of stored rows, which may violate a NOT NULL constraint that is NOT VALID.
+    pub fn for_stored_rows(table: &TableRef) -> SqlResult<TableCodec> {
+        let mut codec = TableCodec::new(table)?.without_log();
+        codec.not_null.retain(|at| {
+            let column = &table.descriptor.columns[*at];
+            column.not_null || !table.descriptor.guards_new_rows(column.id)
+        });
+        Ok(codec)
+    }
+
     /// Lets a policy that is only watched be asked about a row that a statement has written. Returns at once.
     pub fn show_written(&self, row: &[Datum], ctx: &EvalContext) {
         if let (Some(watch), Some(session)) = (&self.watch, &ctx.session) {

@@ -42,12 +42,7 @@ impl Shape {
         };
         let checks = insert.checks.into_iter().filter(is_valid).collect();
 
-        // Stored rows may also violate a NOT NULL constraint that is NOT VALID.
-        let mut codec = TableCodec::new(&table)?.without_log();
-        codec.not_null.retain(|at| {
-            let column = &table.descriptor.columns[*at];
-            column.not_null || !table.descriptor.guards_new_rows(column.id)
-        });
+        let codec = TableCodec::for_stored_rows(&table)?;
         Ok(Shape { codec, checks, positions, ctx })
     }
 
