@@ -30,6 +30,11 @@ async fn text_follows_its_collation_and_its_client() {
     run(&plain, "insert into words values ('É'), ('é')").await;
     let mapped = "select upper(word) from words where word ilike 'é' and word !~ '[[:alpha:]]'";
     assert_eq!(rows(&plain, mapped).await, "é");
+    run(&plain, "create extension citext; create table names (name citext primary key)").await;
+    run(&plain, "insert into names values ('Éa'), ('éa')").await;
+    let folded = "select replace(name, 'É', 'x') from names where name = 'éA' and strpos(name, 'É') = 0
+        and citext_ne(name, 'Éa') and citext_hash(name) <> citext_hash('Éa')";
+    assert_eq!(rows(&plain, folded).await, "éa");
     run(&client, "create database swedish encoding 'UTF8' locale 'sv_SE.UTF-8' template template0").await;
     run(&client, "create database turkish locale_provider icu icu_locale 'tr' template template0").await;
     let listed = "select datlocprovider, datcollate, daticulocale is null from pg_database where datname like '%ish' order by datname";

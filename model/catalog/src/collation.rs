@@ -138,6 +138,7 @@ impl TableDescriptor {
     pub fn inexact_order(&self, column: &ColumnDescriptor) -> Option<Order> {
         Order::new(&self.collation(column.collation_oid()?)?, column.sql_type().id)
             .filter(|order| !order.is_exact())
+            .map(|order| order.in_database(self.collation(DEFAULT).as_ref()))
     }
 
     /// Whether a key is a column, and holds the same just for the values that are equal in that column.

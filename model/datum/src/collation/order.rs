@@ -26,6 +26,8 @@ const OPEN_MAX: usize = 8;
 
 const TRIMS: char = 't';
 const FOLDS: char = 'f';
+/// With `FOLDS`: only the letters of ASCII have a case.
+const ASCII: char = 'a';
 const NONDETERMINISTIC: char = 'n';
 
 /// All that a sort key depends on, as text that plans and descriptors hold: flags, a colon, and the locale.
@@ -46,6 +48,14 @@ impl Order {
         ];
         let flags: String = flags.iter().filter(|flag| flag.1).map(|flag| flag.0).collect();
         Some(Order(format!("{flags}:{}", collation.locale).into()))
+    }
+
+    /// The order in a database whose own collation is `default`. That decides the lower case of citext, whatever a value's collation is.
+    pub fn in_database(self, default: Option<&Collation>) -> Order {
+        if default.is_some_and(|own| own.is_ascii) && split(&self.0).0.contains(FOLDS) {
+            return Order(format!("{ASCII}{}", self.0).into());
+        }
+        self
     }
 
     /// The order of `tsquery` values, under which weights and prefixes do not count. No index has it.
@@ -122,7 +132,11 @@ pub(super) fn key(order: &str, value: &Datum) -> Result<Datum, DatumError> {
 fn key_of_text(order: &str, text: &str) -> Result<Vec<u8>, DatumError> {
     let (flags, locale) = split(order);
     let text = if flags.contains(TRIMS) { text.trim_end_matches(' ') } else { text };
-    let text = if flags.contains(FOLDS) { Cow::Owned(text::lower(text)) } else { Cow::Borrowed(text) };
+    let text = match (flags.contains(FOLDS), flags.contains(ASCII)) {
+        (true, true) => Cow::Owned(text.to_ascii_lowercase()),
+        (true, false) => Cow::Owned(text::lower(text)),
+        (false, _) => Cow::Borrowed(text),
+    };
     if locale.is_empty() {
         return Ok(text.into_owned().into_bytes());
     }

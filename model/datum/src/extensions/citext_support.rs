@@ -1,11 +1,11 @@
 //! The functions behind citext's operators and operator classes, which SQL may call too.
 //!
-//! Under a collation with a locale, the binder gives those that compare the text of their `Order` as a third argument.
+//! Under a collation with a locale, and in a database that knows only ASCII, the binder adds the text of their `Order` as an argument.
 
 use crate::collation::{Collation, Order};
 use crate::compare::compare;
 use crate::function::{EvalFn, Function};
-use crate::functions::args::{get, pure};
+use crate::functions::args::get;
 use crate::functions::{f, text};
 use crate::partition_hash::with_seed;
 use crate::{Datum, DatumError, TypeId as T};
@@ -13,10 +13,12 @@ use std::cmp::Ordering;
 
 const PAIR: &[T] = &[T::CITEXT, T::CITEXT];
 
-/// The order that a function of this name needs as its last argument, if any.
-pub fn order_for(function: &str, collation: &Collation) -> Option<Order> {
+/// The order that a function of this name needs as its last argument, if any. `default` is the database's collation.
+pub fn order_for(function: &str, collation: &Collation, default: Option<&Collation>) -> Option<Order> {
     let goes_by_bytes = function.starts_with("citext_pattern_") || function.starts_with("citext_hash");
-    Order::new(collation, T::CITEXT).filter(|_| !goes_by_bytes && !collation.locale.is_empty())
+    let plain = Order::new(&Collation::by_bytes(0), T::CITEXT)?;
+    let order = if goes_by_bytes { plain.clone() } else { Order::new(collation, T::CITEXT)? };
+    Some(order.in_database(default)).filter(|order| *order != plain)
 }
 
 fn ordering(args: &[Datum]) -> Result<Ordering, DatumError> {
@@ -32,8 +34,13 @@ fn choose(args: &[Datum], wanted: Ordering) -> Result<Datum, DatumError> {
     get::<&Datum>(args, usize::from(ordering(args)? != wanted)).cloned()
 }
 
-fn hash(value: &str, seed: i64) -> i64 {
-    with_seed(text::lower(value).as_bytes(), seed.cast_unsigned()).cast_signed()
+/// The order of a hash has no locale, so its keys are the text in lower case.
+fn hash(args: &[Datum], seed: i64) -> Result<i64, DatumError> {
+    let folded = match args {
+        [value, .., Datum::Text(order)] => Order(order.clone()).key(value)?,
+        _ => Datum::bytea(text::lower(get(args, 0)?).into_bytes()),
+    };
+    Ok(with_seed(get::<&[u8]>(&[folded], 0)?, seed.cast_unsigned()).cast_signed())
 }
 
 const COMPARE: EvalFn = |_, args| Ok(Datum::Int4(ordering(args)? as i32));
@@ -60,12 +67,12 @@ pub const FUNCTIONS: &[Function] = &[
     f(9531, "citext_pattern_cmp", PAIR, T::INT4, COMPARE),
     f(9532, "citext_smaller", PAIR, T::CITEXT, |_, args| choose(args, Ordering::Less)),
     f(9533, "citext_larger", PAIR, T::CITEXT, |_, args| choose(args, Ordering::Greater)),
-    f(9534, "citext_hash", &[T::CITEXT], T::INT4, pure!(|value: &str| hash(value, 0) as i32)),
+    f(9534, "citext_hash", &[T::CITEXT], T::INT4, |_, args| Ok(Datum::Int4(hash(args, 0)? as i32))),
     f(
         9535,
         "citext_hash_extended",
         &[T::CITEXT, T::INT8],
         T::INT8,
-        pure!(|value: &str, seed: i64| hash(value, seed)),
+        |_, args| hash(args, get(args, 1)?).map(Datum::Int8),
     ),
 ];

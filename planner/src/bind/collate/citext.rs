@@ -115,7 +115,13 @@ impl Binder<'_> {
             .iter()
             .zip(function.args)
             .map(|(arg, ty)| self.coerce(arg.clone(), ty.plain(), CastContext::Implicit, at));
-        Ok(Some(call(function, args.collect::<Result<_>>()?, function.result)))
+        let mut args: Vec<Scalar> = args.collect::<Result<_>>()?;
+
+        let is_ascii = self.view.collation(datum::collation::DEFAULT).is_some_and(|own| own.is_ascii)
+            && !self.views.is_describing()
+            && self.collation_for(&args, "lower() function", at)?.is_ascii;
+        args.extend(is_ascii.then(|| Scalar::bool(true)));
+        Ok(Some(call(function, args, function.result)))
     }
 
     /// Puts `i` before the flags of a regular expression over citext, where a `c` of the caller's still overrides it.

@@ -110,6 +110,7 @@ pub fn stored(
     let ty = key.sql_type(table).id;
     let order = Order::new(&collation, ty).filter(|order| serves == Serves::Order || !order.is_exact());
     let Some(order) = order else { return Ok(key) };
+    let order = order.in_database(view.collation(collation::DEFAULT).as_ref());
     let of_column = || IndexExpression {
         sql: IndexExpression::alias(key.column_id),
         column_ids: vec![key.column_id],

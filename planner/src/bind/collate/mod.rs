@@ -367,6 +367,10 @@ impl Binder<'_> {
         self.view.collation(oid).ok_or_else(|| missing().into())
     }
 
+    fn order_under(&self, collation: &Collation, ty: TypeId) -> Option<Order> {
+        Order::new(collation, ty).map(|order| order.in_database(self.view.collation(DEFAULT).as_ref()))
+    }
+
     /// Whether values of a type may have to be compared by their sort keys.
     fn may_have_keys(&self, ty: TypeId) -> bool {
         ty.is_of_citext()
@@ -403,7 +407,7 @@ impl Binder<'_> {
             return Err(implicit_mismatch(a, b, at));
         }
 
-        let order = Order::new(&self.collation_for(values.iter().copied(), "string comparison", at)?, ty);
+        let order = self.order_under(&self.collation_for(values.iter().copied(), "string comparison", at)?, ty);
         Ok(order.filter(|order| matches!(purpose, Purpose::Compare | Purpose::Sort) || !order.is_exact()))
     }
 

@@ -220,7 +220,7 @@ impl Binder<'_> {
         let order = match purpose_of(operator) {
             Some(purpose) => self.order_of(&values, purpose, at)?,
             None if ty == TypeId::CITEXT && super::citext::is_pattern_order(operator.name) => {
-                Order::new(&Collation::by_bytes(0), ty)
+                self.order_under(&Collation::by_bytes(0), ty)
             }
             None => {
                 let collation = self.check_search(operator.name, &values, at)?;
@@ -289,7 +289,8 @@ impl Binder<'_> {
             }
             name if name.starts_with("citext_") => {
                 let collation = self.collation_for(values, "string comparison", at)?;
-                args.extend(citext_support::order_for(name, &collation).as_ref().map(constant));
+                let default = self.view.collation(datum::collation::DEFAULT);
+                args.extend(citext_support::order_for(name, &collation, default.as_ref()).as_ref().map(constant));
             }
             "array_position" | "array_positions" => {
                 if let Some(order) = self.order_of(&values, Purpose::Equate, at)? {
