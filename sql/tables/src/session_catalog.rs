@@ -251,7 +251,11 @@ impl SessionCatalog {
     fn enum_in(&self, schema: &str, name: &str) -> Option<TypeId> {
         let (schema_id, _) = self.snapshot.schema(self.database_id, self.real_schema(schema))?;
         let id = |name: &str| self.snapshot.enum_named(schema_id, name).map(TypeId);
-        id(name).or_else(|| datum::array_names::array_named(name, id, |own| id(own).is_some()))
+        let is_table = |name: &str| {
+            let found = self.snapshot.relation(self.database_id, schema_id, name);
+            found.is_some_and(|entry| matches!(entry.object, Object::Table(_)))
+        };
+        id(name).or_else(|| datum::array_names::array_named(name, id, |own| id(own).is_some() || is_table(own)))
     }
     fn relation_in(&self, schema: &str, name: &str) -> Option<planner::Relation> {
         let schema = self.real_schema(schema);

@@ -33,6 +33,13 @@ impl Selection {
             && self.names.as_ref().is_none_or(|names| names.contains(name))
     }
 
+    /// Whether the row of the array type of an element may be wanted. Its name is the element's behind underscores.
+    pub fn has_array_row(&self, element_oid: u32, element: &str) -> bool {
+        let may_name = |name: &Arc<str>| datum::array_names::stems(name).skip(1).any(|stem| stem == element);
+        self.oids.as_ref().is_none_or(|oids| oids.contains(&(element_oid + 1)))
+            && self.names.as_ref().is_none_or(|names| names.iter().any(may_name))
+    }
+
     /// Lets the snapshot note what it lacks of them.
     pub fn need(&self, catalog: &SessionCatalog) {
         match &self.holders {

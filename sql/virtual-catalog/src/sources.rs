@@ -2,7 +2,7 @@
 
 use super::{definition, search, types};
 use datum::table_functions::layout;
-use datum::{Datum, TypeKind};
+use datum::Datum;
 use planner::VirtualTable;
 use planner::plan::Search;
 use planner::rules::catalog_keys::early_pins;
@@ -55,8 +55,12 @@ pub fn need_searched(catalog: &SessionCatalog, name: &str, searches: &[Search], 
         selected.need(catalog);
 
         // The name of an array type depends on which other names are taken.
-        for (id, table) in selected.holders.iter().flat_map(|_| selected.tables_and_views(catalog)) {
-            types::array_name(catalog, TypeKind::TableRow.type_id(id), &table.name, table.schema_id);
+        for (_, table) in selected.holders.iter().flat_map(|_| selected.tables_and_views(catalog)) {
+            types::array_name(catalog, &table.name, table.schema_id);
+        }
+        let own_types = catalog.snapshot.enum_descriptors(catalog.database_id);
+        for (_, ty) in own_types.filter(|(id, ty)| selected.has_array_row(*id, &ty.name)) {
+            types::array_name(catalog, &ty.name, ty.schema_id);
         }
     }
 }

@@ -223,20 +223,23 @@ pub fn array_row(
     schema: u32,
     owner: u32,
 ) {
-    let name = &array_name(catalog, element, name, schema);
+    if !rows.selected.has_array_row(element.0, name) {
+        return;
+    }
+    let name = &array_name(catalog, name, schema);
     type_row(rows, T(element.0 + 1), &Named { name, schema, owner, kind: b'b' });
 }
 
-/// Only the array types of tables avoid the names of tables, so that a query about other types need not load any.
-pub fn array_name(catalog: &SessionCatalog, element: T, name: &str, schema: u32) -> String {
+/// It avoids the names of other types and of tables. The snapshot notes the names that it has not looked up yet.
+pub fn array_name(catalog: &SessionCatalog, name: &str, schema: u32) -> String {
     let snapshot = &catalog.snapshot;
-    let is_of_table = element.table_id().is_some() && snapshot.schema_by_id(schema).is_some();
+    let has_tables = snapshot.schema_by_id(schema).is_some();
     let is_table = |name: &str| {
         let found = snapshot.relation(catalog.database_id, schema, name);
         found.is_some_and(|entry| matches!(entry.object, tables::snapshot::Object::Table(_)))
     };
     datum::array_names::array_name(name, |own| {
-        snapshot.enum_named(schema, own).is_some() || is_of_table && is_table(own)
+        snapshot.enum_named(schema, own).is_some() || has_tables && is_table(own)
     })
 }
 

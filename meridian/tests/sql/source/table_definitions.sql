@@ -72,3 +72,13 @@ SELECT conname FROM pg_constraint WHERE contype = 'c' AND conname ~ '^td_(made|j
 DROP TABLE td_tree, td_made, td_joined, td_pair, _td_pair
 -- New objects are temporary if pg_temp leads the search path.
 DO $$ BEGIN SET LOCAL search_path = pg_temp, public; ASSERT current_schema() ~ '^pg_temp_'; CREATE TABLE td_brief (a int); DROP TABLE pg_temp.td_brief; END $$
+
+-- An array type leaves its name to a table.
+CREATE TYPE tint AS ENUM ('red'); CREATE TABLE _tint (n int); CREATE TABLE tinted (a tint[], b _tint, c __tint)
+SELECT typname, typtype, typelem::regtype FROM pg_type WHERE typname IN ('tint', '_tint', '__tint', '___tint')
+SELECT typname FROM pg_type WHERE oid = 'tint[]'::regtype
+SELECT column_name, udt_name FROM information_schema.columns WHERE table_name = 'tinted'
+
+-- A REVOKE that changes nothing still writes the access list, unless it names only columns.
+REVOKE ALL ON tinted FROM PUBLIC; REVOKE SELECT (n) ON _tint FROM PUBLIC
+SELECT relname, cardinality(relacl) FROM pg_class WHERE relname IN ('tinted', '_tint')

@@ -224,6 +224,12 @@ impl Acl {
         Acl { is_explicit: self.is_explicit, ..Acl::merged(owner, self.withheld, entries) }
     }
 
+    /// The list after a GRANT or a REVOKE on the whole object. The catalog shows it from then on, even if nothing has changed.
+    pub fn named(self) -> Acl {
+        let old = Acl { is_explicit: true, ..self.clone() };
+        self.replacing(&old)
+    }
+
     /// The list as GRANT or REVOKE stores it in the place of `old`.
     pub fn replacing(self, old: &Acl) -> Acl {
         let on_whole = |acl: &Acl| Acl { is_explicit: false, ..acl.clone().without_columns(|_| true) };

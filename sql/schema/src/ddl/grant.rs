@@ -285,7 +285,8 @@ pub async fn change_one(
     let Some(object) = edit.catalog.snapshot.guarded(id) else { return Ok(()) };
     let (new, warnings) = changed(edit, (id, object), privileges, grantees, change)?;
     let old = Acl::of(object);
-    let new = new.replacing(&old);
+    let names_whole = privileges.iter().any(|own| own.columns.is_empty());
+    let new = if names_whole { new.named() } else { new.replacing(&old) };
     let is_same = new == old;
     edit.outcome.notices.extend(warnings);
     if is_same { Ok(()) } else { put_acl(edit, id, new).await }
