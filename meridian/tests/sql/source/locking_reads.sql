@@ -30,6 +30,12 @@ UPDATE parts p SET v = p.v + 10 FROM t WHERE t.code = p.v AND t.id <> 2 RETURNIN
 SELECT p.id, tag FROM parts p, unnest(p.tags) tag WHERE tag = 4 FOR UPDATE OF p
 MERGE INTO parts p USING (VALUES (1), (3), (4), (7)) s (id) ON s.id = p.id WHEN MATCHED AND p.v > 11 THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (s.id, 0)
 SELECT id, v FROM parts ORDER BY v DESC LIMIT 3 FOR UPDATE
+CREATE TYPE size AS ENUM ('small', 'large'); CREATE TABLE typed (v int, n numeric, f float8, m money, i interval, o time, a inet, c cidr, h macaddr, l pg_lsn, w name, b "char", s size) PARTITION BY LIST (v)
+CREATE TABLE typed_1 PARTITION OF typed (PRIMARY KEY (n, f, m, i, o, a, c, h, l, w, b, s)) FOR VALUES IN (1, 2, 3); CREATE TABLE typed_2 PARTITION OF typed (PRIMARY KEY (s, n)) DEFAULT
+INSERT INTO typed SELECT v, n, f, v, v * interval '1 month -1 day 25:00', '24:00', '10.0.0.1/8', '::/0', '01:02:03:04:05:06', '1/2', 'name', 'c', (enum_range(NULL::size))[1 + v % 2] FROM unnest('{1.500,NaN,-1e30,0.00,-Infinity}'::numeric[], '{-0,NaN,0.1,1,2}'::float8[]) WITH ORDINALITY u (n, f, v)
+SELECT v, n, s FROM typed ORDER BY v LIMIT 9 FOR UPDATE
+UPDATE typed p SET w = 'other' FROM t WHERE t.code = p.v RETURNING p.v, p.n, p.i, p.s
+SELECT v FROM typed_2 WHERE ctid = ANY (ARRAY(SELECT ctid FROM typed_2))
 
 -- Cursors and prepared statements keep the values of their literals, and cursors their objects.
 CREATE TYPE mood AS ENUM ('low', 'high'); CREATE TABLE moods (m mood); INSERT INTO moods VALUES ('low'), ('high'), ('high')

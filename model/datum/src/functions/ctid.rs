@@ -14,11 +14,14 @@ pub static OF_VERSION: Function = ns(0, "ctid_version", &[T::TID, T::INT8], T::T
 /// Of an array it gives the array of what it finds.
 pub static KEY_COLUMN: Function = variadic(f(0, "ctid_key", &[T::ANY, T::OID], T::ANYELEMENT, key_column));
 
-/// Whether `KEY_COLUMN` reads columns of the type. Their keys hold all of a value, and decoding what a client made up is cheap.
+/// Whether `KEY_COLUMN` reads columns of the type. Their keys decode to an equal value, and decoding what a client made up is cheap.
 pub fn is_recoverable(ty: T) -> bool {
     let is_integer = matches!(ty, T::INT2 | T::INT4 | T::INT8 | T::OID | T::BOOL);
-    let is_string = matches!(ty, T::TEXT | T::VARCHAR | T::BPCHAR | T::BYTEA | T::UUID);
-    is_integer || is_string || matches!(ty, T::DATE | T::TIMESTAMP | T::TIMESTAMPTZ)
+    let is_string = matches!(ty, T::TEXT | T::VARCHAR | T::BPCHAR | T::NAME | T::CHAR | T::BYTEA | T::UUID);
+    let is_number = matches!(ty, T::NUMERIC | T::FLOAT4 | T::FLOAT8 | T::MONEY | T::PG_LSN);
+    let is_time = matches!(ty, T::DATE | T::TIMESTAMP | T::TIMESTAMPTZ | T::TIME | T::INTERVAL);
+    let is_address = matches!(ty, T::INET | T::CIDR | T::MACADDR | T::MACADDR8);
+    is_integer || is_string || is_number || is_time || is_address || ty.is_enum()
 }
 
 /// Whether a value is or contains a `tid` in the long form, which release 0.7 cannot read.
@@ -88,12 +91,22 @@ fn last_column(ctid: &Datum, types: &[T], ctx: &EvalContext) -> Option<Datum> {
     for ty in before {
         key::decode(*ty, &mut rest).ok()?;
     }
-    let value = key::decode(*last, &mut rest).ok().filter(|value| !value.is_null())?;
 
-    // The bytes come from a client, and the decoder of keys does not ask whether a date is in range.
-    let mut sent = Vec::new();
-    binary_format::output_into(&mut sent, &value, *last);
-    binary_format::input(last.plain(), &sent, ctx).ok()
+    // The bytes come from a client, and the decoder of keys does not ask whether a value is in range.
+    match key::decode(*last, &mut rest).ok()? {
+        Datum::Null => None,
+        Datum::Numeric(number) => number.checked().ok().map(Datum::Numeric),
+        // A key has no label. Without its type, the value still compares by its place.
+        mut value @ Datum::Enum(_) => {
+            ctx.enums.get(*last).map_or(Ok(()), |ty| ty.name(&mut value)).ok()?;
+            Some(value)
+        }
+        value => {
+            let mut sent = Vec::new();
+            binary_format::output_into(&mut sent, &value, *last);
+            binary_format::input(last.plain(), &sent, ctx).ok()
+        }
+    }
 }
 
 #[cfg(test)]
