@@ -689,6 +689,7 @@ pub struct OpenLiteral {
 pub struct FixedLiteral {
     pub text: Arc<str>,
     pub ty: SqlType,
+    /// For rows and their arrays, this is the text of the value.
     pub value: datum::Datum,
 }
 

@@ -76,26 +76,37 @@ impl Notes {
 }
 
 impl FixedLiteral {
-    /// Reads the literals of a plan whose values depend on settings or on the labels of an enum. Names of objects, rows and words
-    /// such as `'today'` stay open. PostgreSQL reads these again whenever it plans anew, so they must not last for a whole session.
+    /// Reads the literals of a plan whose values depend on settings, on the clock or on the labels of an enum. Names of objects stay
+    /// open, because PostgreSQL reads them again when their objects change.
     pub fn all_of(plan: &Plan, ctx: &EvalContext) -> Vec<FixedLiteral> {
-        let lasts = |literal: &&OpenLiteral| {
-            let ty = literal.ty.id.innermost();
-            !(ty.is_reg() || ty.is_row() || datum::datetime::has_clock_word(&literal.text))
-        };
-        let read = |OpenLiteral { text, ty, .. }: &OpenLiteral| {
-            Some(FixedLiteral { text: text.clone(), ty: *ty, value: input(*ty, text, ctx).ok()? })
-        };
-        let mut all: Vec<FixedLiteral> =
-            plan.open_literals.iter().filter(lasts).chain(&plan.labels).filter_map(read).collect();
+        let lasting = plan.open_literals.iter().filter(|literal| !literal.ty.id.innermost().is_reg());
+        let read = |literal: &OpenLiteral| FixedLiteral::read(&literal.text, literal.ty, ctx);
+        let mut all: Vec<FixedLiteral> = lasting.chain(&plan.labels).filter_map(read).collect();
         all.sort_by(|a, b| a.text.cmp(&b.text));
         all.dedup_by(|a, b| a.text == b.text && a.ty == b.ty);
         all
     }
 
+    /// `None`: the text is no value of the type.
+    pub fn read(text: &Arc<str>, ty: SqlType, ctx: &EvalContext) -> Option<FixedLiteral> {
+        let mut value = input(ty, text, ctx).ok()?;
+
+        // A row must still fit its type when it is used. It is therefore kept as a text that means the same under any settings.
+        if ty.id.innermost().is_row() {
+            let plain = EvalContext { enums: ctx.enums.clone(), session: ctx.session.clone(), ..EvalContext::default() };
+            value = Datum::text(output(&value, ty.id, &plain));
+        }
+        Some(FixedLiteral { text: text.clone(), ty, value })
+    }
+
+    /// Whether it has a word such as `'today'`.
+    pub fn reads_clock(&self) -> bool {
+        datum::datetime::has_clock_word(&self.text) && !self.ty.id.innermost().is_enum()
+    }
+
     /// Whether its text still has its value.
     pub fn holds_in(&self, ctx: &EvalContext) -> bool {
-        input(self.ty, &self.text, ctx).is_ok_and(|value| super::same::identical(&value, &self.value))
+        FixedLiteral::read(&self.text, self.ty, ctx).is_some_and(|now| super::same::identical(&now.value, &self.value))
     }
 }
 
@@ -109,9 +120,11 @@ impl Binder<'_> {
 
     /// A literal whose value depends on the session.
     pub(super) fn session_literal(&mut self, text: Arc<str>, ty: SqlType, at: usize) -> Scalar {
-        if let Some(value) = self.fixed_literal(&text, ty) {
-            return Scalar::Const { value, ty };
-        }
+        let text = match self.fixed_literal(&text, ty) {
+            Some(Datum::Text(row)) if ty.id.innermost().is_row() => row,
+            Some(value) => return Scalar::Const { value, ty },
+            None => text,
+        };
         self.check_before_execution(&text, ty, at);
         self.open_literal(text, ty)
     }

@@ -43,6 +43,11 @@ SET LOCAL DateStyle = 'ISO, DMY'; DECLARE c CURSOR FOR SELECT date '04/03/2024',
 SET LOCAL TimeZone = 'Asia/Tokyo'; DECLARE c CURSOR FOR SELECT timestamptz '2024-03-04 10:00'; SET LOCAL TimeZone = 'UTC'; FETCH c
 SET LOCAL DateStyle = 'ISO, DMY'; PREPARE days AS SELECT date '04/03/2024', date '13/03/2024'; SET LOCAL DateStyle = 'ISO, MDY'; EXECUTE days
 SET LOCAL TimeZone = 'Asia/Tokyo'; PREPARE zones AS SELECT timestamptz '2024-03-04 10:00'; SET LOCAL TimeZone = 'UTC'; EXECUTE zones
+SET LOCAL TimeZone = 'Etc/GMT-14'; PREPARE early AS SELECT 'today'::date > current_date; SET LOCAL TimeZone = 'Etc/GMT+12'; EXECUTE early
+SET LOCAL TimeZone = 'Etc/GMT-14'; DECLARE c CURSOR FOR SELECT 'today'::date > current_date; SET LOCAL TimeZone = 'Etc/GMT+12'; FETCH c
+CREATE TYPE dated AS (day date, at timestamptz); CREATE TABLE once AS SELECT 1 AS n
+SET LOCAL TimeZone = 'Etc/GMT-14'; PREPARE again AS SELECT 'today'::date > current_date FROM once; SET LOCAL TimeZone = 'Etc/GMT+12'; ALTER TABLE once ADD m int; EXECUTE again
+SET LOCAL DateStyle = 'ISO, DMY'; SET LOCAL TimeZone = 'Asia/Tokyo'; PREPARE whole AS SELECT '(04/03/2024,13/03/2024)'::dated, '{"(13/03/2024,)"}'::dated[]; SET LOCAL DateStyle = 'ISO, MDY'; SET LOCAL TimeZone = 'UTC'; EXECUTE whole
 PREPARE labels AS SELECT m, count(*) FROM moods WHERE m = 'low' AND m = ANY ('{low}') GROUP BY m; ALTER TYPE mood RENAME VALUE 'low' TO 'calm'; ALTER TYPE mood RENAME VALUE 'high' TO 'low'; EXECUTE labels
 DECLARE c CURSOR FOR SELECT m FROM moods WHERE m = 'calm'; ALTER TYPE mood RENAME VALUE 'calm' TO 'quiet'; FETCH ALL c
 DECLARE c CURSOR FOR SELECT count(m) FROM moods; ALTER TABLE moods RENAME TO earlier; CREATE TABLE moods (m mood); FETCH c

@@ -5,7 +5,7 @@ use crate::session::Session;
 use crate::session::admin::{check, split};
 use crate::session::config::identity;
 use crate::session::config::parameter;
-use crate::session::plans::prepared::{Named, Prepared, Verb};
+use crate::session::plans::prepared::{KeptLiterals, Named, Prepared, Verb};
 use crate::session::transactions::isolation;
 use crate::session::transactions::read_only;
 use crate::session::transactions::transaction::Block;
@@ -554,8 +554,8 @@ impl Session {
         let has_literals =
             |plan: &Arc<planner::Plan>| !(plan.open_literals.is_empty() && plan.labels.is_empty());
         let plan = listed.as_ref().and_then(|_| prepared.generic_plan()).filter(has_literals);
-        let literals = plan
-            .map_or_else(Vec::new, |plan| planner::plan::FixedLiteral::all_of(&plan, &self.eval_context()));
+        let literals =
+            plan.map(|plan| KeptLiterals::of(&plan, &self.eval_context(), &self.shared.catalog())).unwrap_or_default();
         self.prepared.insert(name, Named::new(prepared, literals, listed, self.traces.caller()));
         Ok(())
     }
@@ -573,8 +573,8 @@ impl Session {
     /// As `find_prepared`, with the values that its literals had at first. The session's catalog must be up to date.
     pub(crate) fn prepared_to_plan(&mut self, name: &str) -> SqlResult<Arc<Prepared>> {
         if self.prepared.get(name).is_some_and(Named::has_open_literals) {
-            let ctx = self.eval_context();
-            self.prepared.get_mut(name).into_iter().for_each(|named| named.keep_literals(&ctx));
+            let (ctx, catalog) = (self.eval_context(), self.shared.catalog());
+            self.prepared.get_mut(name).into_iter().for_each(|named| named.keep_literals(&ctx, &catalog));
         }
         self.find_prepared(name)
     }

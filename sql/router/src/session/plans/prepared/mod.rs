@@ -4,8 +4,10 @@ mod planned;
 mod plans;
 mod statement;
 mod cache;
+mod literals;
 
 pub use cache::PlanCache;
+pub use literals::KeptLiterals;
 pub use planned::{MadeFor, Planned};
 pub use statement::{Choice, Choosing, PlanCacheMode, Prepared};
 
@@ -18,7 +20,6 @@ use crate::wire::backend::RESULT_TYPE_CHANGED;
 use crate::wire::row::RowWriter;
 use datum::{Datum, EvalContext, SqlType};
 use planner::parse::ast::StatementKind;
-use planner::plan::FixedLiteral;
 use runtime::trace::Caller;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -32,8 +33,7 @@ use tokio_util::sync::DropGuard;
 /// A statement that the client prepared under a name.
 pub struct Named {
     pub prepared: Arc<Prepared>,
-    /// The values that its literals had at first. While their texts still mean these, it shares its plans with the session's cache.
-    literals: Vec<FixedLiteral>,
+    literals: KeptLiterals,
     /// The columns that it had first: the client may read rows by them for as long as the name stands.
     shape: Option<Vec<(String, SqlType)>>,
     /// The unnamed statement is not listed.
@@ -45,22 +45,22 @@ pub struct Named {
 impl Named {
     pub fn new(
         prepared: Arc<Prepared>,
-        literals: Vec<FixedLiteral>,
+        literals: KeptLiterals,
         listed: Option<Listed<StatementRow>>,
         caller: Option<Caller>,
     ) -> Named {
         Named { prepared, literals, shape: None, listed: listed.map(Arc::new), caller }
     }
 
-    /// Whether a change of settings or labels could give its plans other values.
+    /// Whether the time, or a change of settings or labels, could give its plans other values.
     pub fn has_open_literals(&self) -> bool {
-        !self.literals.is_empty()
+        self.literals.may_change()
     }
 
     /// Makes constants of its literals if one of them would get another value in `ctx`.
-    pub fn keep_literals(&mut self, ctx: &EvalContext) {
-        if !self.literals.iter().all(|literal| literal.holds_in(ctx)) {
-            self.prepared = self.prepared.with_literals(std::mem::take(&mut self.literals));
+    pub fn keep_literals(&mut self, ctx: &EvalContext, catalog: &SessionCatalog) {
+        if let Some(literals) = self.literals.changed(ctx, catalog) {
+            self.prepared = self.prepared.with_literals(literals);
         }
     }
 
