@@ -93,7 +93,11 @@ impl FixedLiteral {
 
         // A row must still fit its type when it is used. It is therefore kept as a text that means the same under any settings.
         if ty.id.innermost().is_row() {
-            let plain = EvalContext { enums: ctx.enums.clone(), session: ctx.session.clone(), ..EvalContext::default() };
+            let plain = EvalContext {
+                enums: ctx.enums.clone(),
+                session: ctx.session.clone(),
+                ..EvalContext::default()
+            };
             value = Datum::text(output(&value, ty.id, &plain));
         }
         Some(FixedLiteral { text: text.clone(), ty, value })
@@ -106,7 +110,8 @@ impl FixedLiteral {
 
     /// Whether its text still has its value.
     pub fn holds_in(&self, ctx: &EvalContext) -> bool {
-        FixedLiteral::read(&self.text, self.ty, ctx).is_some_and(|now| super::same::identical(&now.value, &self.value))
+        FixedLiteral::read(&self.text, self.ty, ctx)
+            .is_some_and(|now| super::same::identical(&now.value, &self.value))
     }
 }
 

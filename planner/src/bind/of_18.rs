@@ -15,7 +15,9 @@ pub(super) fn form_of(node: &Scalar) -> Option<&'static Function> {
         Scalar::Operator { operator, .. } if operator.oid == POWER_OPERATOR_OID => {
             of_18::form_of(POWER_OPERATOR_OID, None)
         }
-        Scalar::Call { function, args, .. } => of_18::form_of(function.oid, args.first().and_then(Scalar::as_const)),
+        Scalar::Call { function, args, .. } => {
+            of_18::form_of(function.oid, args.first().and_then(Scalar::as_const))
+        }
         _ => None,
     }
 }

@@ -267,7 +267,7 @@ impl Rules<'_, '_> {
     }
 
     /// Applies rules to a subquery that may never run, so that none of its own subqueries has an effect before it does.
-    fn deferring(&mut self, rel: Rel, rules: fn(&mut Self, Rel) -> Result<Rel>) -> Result<Rel> {
+    pub(super) fn deferring(&mut self, rel: Rel, rules: fn(&mut Self, Rel) -> Result<Rel>) -> Result<Rel> {
         let was_deferred = std::mem::replace(&mut self.is_deferred, true);
         let result = rules(self, rel);
         self.is_deferred = was_deferred;

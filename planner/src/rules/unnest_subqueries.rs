@@ -138,6 +138,12 @@ fn tested_rows(conjunct: &mut Scalar) -> Option<&mut Rel> {
 impl Rules<'_, '_> {
     /// Takes the subqueries out of a whole tree.
     pub fn unnest(&mut self, mut rel: Rel) -> Result<Rel> {
+        if let RelKind::Limit { input, limit: Some(limit), .. } = &mut rel.kind {
+            match limit.as_const().and_then(datum::Datum::as_i64) {
+                Some(0) => self.unnest_deferred(input)?,
+                _ => self.unnest_later_branches(input)?,
+            }
+        }
         for input in rel.inputs_mut() {
             let inner = std::mem::replace(input, Rel::one_row());
             *input = self.unnest(inner)?;
@@ -186,6 +192,27 @@ impl Rules<'_, '_> {
             return self.arguments_first(rel);
         }
         self.over_input(rel)
+    }
+
+    /// Takes the subqueries out of a tree that may never start, so that none of them has an effect before it does.
+    fn unnest_deferred(&mut self, rel: &mut Rel) -> Result<()> {
+        let own = std::mem::replace(rel, Rel::one_row());
+        *rel = self.deferring(own, Self::unnest)?;
+        Ok(())
+    }
+
+    /// Takes the input of a limit, which may have all its rows before the later branches of a UNION ALL start.
+    fn unnest_later_branches(&mut self, rel: &mut Rel) -> Result<()> {
+        match &mut rel.kind {
+            RelKind::Project { input, .. } | RelKind::Filter { input, .. } => {
+                self.unnest_later_branches(input)
+            }
+            RelKind::SetOp { op: SetOpKind::Union, all: true, left, right } => {
+                self.unnest_later_branches(left)?;
+                self.unnest_deferred(right)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The rows of `input` that pass conditions with subqueries.

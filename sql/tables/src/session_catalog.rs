@@ -255,7 +255,8 @@ impl SessionCatalog {
             let found = self.snapshot.relation(self.database_id, schema_id, name);
             found.is_some_and(|entry| matches!(entry.object, Object::Table(_)))
         };
-        id(name).or_else(|| datum::array_names::array_named(name, id, |own| id(own).is_some() || is_table(own)))
+        id(name)
+            .or_else(|| datum::array_names::array_named(name, id, |own| id(own).is_some() || is_table(own)))
     }
     fn relation_in(&self, schema: &str, name: &str) -> Option<planner::Relation> {
         let schema = self.real_schema(schema);

@@ -151,11 +151,7 @@ pub fn udt(catalog: &SessionCatalog, ty: T) -> (Option<String>, Option<String>) 
     };
     (
         catalog.snapshot.schema_name(schema_id),
-        Some(
-            ty.element()
-                .map(|_| super::types::array_name(catalog, &name, schema_id))
-                .unwrap_or(name),
-        ),
+        Some(ty.element().map(|_| super::types::array_name(catalog, &name, schema_id)).unwrap_or(name)),
     )
 }
 

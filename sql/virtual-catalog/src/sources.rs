@@ -1,8 +1,8 @@
 //! Which descriptors each computed table is made from. A session loads them before its statement sends the first row.
 
 use super::{definition, search, types};
-use datum::table_functions::layout;
 use datum::Datum;
+use datum::table_functions::layout;
 use planner::VirtualTable;
 use planner::plan::Search;
 use planner::rules::catalog_keys::early_pins;

@@ -93,3 +93,15 @@ SELECT count(*) FROM charges
 SELECT id, n IN (SELECT id FROM bills WHERE id < 3 AND charge() > 0), id NOT IN (SELECT n FROM bills WHERE id < 5 AND charge() > 0) FROM bills
 SELECT id, (n, id) IN (SELECT nullif(id, 1), nullif(id, 5) FROM bills WHERE id <> 4 AND charge() > 0), n IN (SELECT charge() WHERE false) FROM bills
 DROP TABLE chores, tried; DROP SEQUENCE tickets
+
+-- A subquery does not run for a scan that a limit keeps from starting.
+CREATE TABLE fees (n serial); CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1), (2)
+CREATE FUNCTION fee() RETURNS int LANGUAGE sql AS 'INSERT INTO fees DEFAULT VALUES RETURNING 2'
+SELECT id FROM orders WHERE id = (SELECT fee()) LIMIT 0
+SELECT count(*) FROM fees
+SELECT id FROM orders WHERE id = 1 UNION ALL SELECT id FROM orders WHERE id = (SELECT fee()) LIMIT 1
+SELECT count(*) FROM fees
+SELECT id FROM orders WHERE id = 1 UNION ALL SELECT (SELECT fee()) UNION ALL SELECT 3 LIMIT 1
+SELECT count(*) FROM fees
+SELECT id FROM orders WHERE id = 9 UNION ALL SELECT id FROM orders WHERE id = (SELECT fee()) LIMIT 1
+SELECT count(*) FROM fees

@@ -46,7 +46,12 @@ impl Letters {
 }
 
 /// The bytes of each match of `sought`. Lower case has as many characters as its text, but not as many bytes.
-fn matches(text: &str, sought: &str, count_max: usize, letters: Letters) -> Result<Vec<std::ops::Range<usize>>, DatumError> {
+fn matches(
+    text: &str,
+    sought: &str,
+    count_max: usize,
+    letters: Letters,
+) -> Result<Vec<std::ops::Range<usize>>, DatumError> {
     crate::budget::reserve(text.len() + sought.len())?;
     let (folded, sought) = (letters.lower(text), letters.lower(sought));
     let mut places =
@@ -63,7 +68,8 @@ fn matches(text: &str, sought: &str, count_max: usize, letters: Letters) -> Resu
 
 fn pieces<'t>(text: &'t str, separator: &str, letters: Letters) -> Result<Vec<&'t str>, DatumError> {
     let (mut pieces, mut start) = (Vec::new(), 0);
-    for found in matches(text, separator, usize::MAX, letters)?.into_iter().filter(|found| !found.is_empty()) {
+    for found in matches(text, separator, usize::MAX, letters)?.into_iter().filter(|found| !found.is_empty())
+    {
         pieces.push(&text[start..found.start]);
         start = found.end;
     }

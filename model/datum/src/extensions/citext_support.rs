@@ -68,11 +68,7 @@ pub const FUNCTIONS: &[Function] = &[
     f(9532, "citext_smaller", PAIR, T::CITEXT, |_, args| choose(args, Ordering::Less)),
     f(9533, "citext_larger", PAIR, T::CITEXT, |_, args| choose(args, Ordering::Greater)),
     f(9534, "citext_hash", &[T::CITEXT], T::INT4, |_, args| Ok(Datum::Int4(hash(args, 0)? as i32))),
-    f(
-        9535,
-        "citext_hash_extended",
-        &[T::CITEXT, T::INT8],
-        T::INT8,
-        |_, args| hash(args, get(args, 1)?).map(Datum::Int8),
-    ),
+    f(9535, "citext_hash_extended", &[T::CITEXT, T::INT8], T::INT8, |_, args| {
+        hash(args, get(args, 1)?).map(Datum::Int8)
+    }),
 ];

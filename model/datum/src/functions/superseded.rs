@@ -27,7 +27,8 @@ static PARSE_IDENT: Function =
     f(1268, "parse_ident_of_0_10", &[T::TEXT, T::BOOL], T::TEXT_ARRAY, parse_ident);
 
 /// Some runs of consonants have other codes, or the same in another order.
-static DAITCH_MOKOTOFF: Function = f(15_410, "daitch_mokotoff_of_0_10", &[T::TEXT], T::TEXT_ARRAY, daitch_mokotoff);
+static DAITCH_MOKOTOFF: Function =
+    f(15_410, "daitch_mokotoff_of_0_10", &[T::TEXT], T::TEXT_ARRAY, daitch_mokotoff);
 
 static ALL: [&Function; 3] = [&ENCODE, &PARSE_IDENT, &DAITCH_MOKOTOFF];
 
@@ -60,11 +61,14 @@ pub fn earlier_form(function: &Function, last: Option<&Datum>) -> Option<&'stati
 /// The function that an earlier form stands for.
 pub fn current_form(function: &Function) -> Option<&'static Function> {
     let earlier = by_name(function.name)?;
-    by_oid(earlier.oid).or_else(|| crate::extensions::functions(earlier.name.trim_end_matches("_of_0_10")).next())
+    by_oid(earlier.oid)
+        .or_else(|| crate::extensions::functions(earlier.name.trim_end_matches("_of_0_10")).next())
 }
 
 /// Whether SQL text may call a function that has an earlier form.
 pub fn may_be_called_by(sql: &str) -> bool {
     let sql = sql.to_ascii_lowercase();
-    sql.contains("parse_ident") || sql.contains("daitch_mokotoff") || sql.contains("encode") && sql.contains("base64")
+    sql.contains("parse_ident")
+        || sql.contains("daitch_mokotoff")
+        || sql.contains("encode") && sql.contains("base64")
 }

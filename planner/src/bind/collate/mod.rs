@@ -407,7 +407,8 @@ impl Binder<'_> {
             return Err(implicit_mismatch(a, b, at));
         }
 
-        let order = self.order_under(&self.collation_for(values.iter().copied(), "string comparison", at)?, ty);
+        let order =
+            self.order_under(&self.collation_for(values.iter().copied(), "string comparison", at)?, ty);
         Ok(order.filter(|order| matches!(purpose, Purpose::Compare | Purpose::Sort) || !order.is_exact()))
     }
 

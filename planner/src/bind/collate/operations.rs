@@ -290,7 +290,9 @@ impl Binder<'_> {
             name if name.starts_with("citext_") => {
                 let collation = self.collation_for(values, "string comparison", at)?;
                 let default = self.view.collation(datum::collation::DEFAULT);
-                args.extend(citext_support::order_for(name, &collation, default.as_ref()).as_ref().map(constant));
+                args.extend(
+                    citext_support::order_for(name, &collation, default.as_ref()).as_ref().map(constant),
+                );
             }
             "array_position" | "array_positions" => {
                 if let Some(order) = self.order_of(&values, Purpose::Equate, at)? {

@@ -554,8 +554,9 @@ impl Session {
         let has_literals =
             |plan: &Arc<planner::Plan>| !(plan.open_literals.is_empty() && plan.labels.is_empty());
         let plan = listed.as_ref().and_then(|_| prepared.generic_plan()).filter(has_literals);
-        let literals =
-            plan.map(|plan| KeptLiterals::of(&plan, &self.eval_context(), &self.shared.catalog())).unwrap_or_default();
+        let literals = plan
+            .map(|plan| KeptLiterals::of(&plan, &self.eval_context(), &self.shared.catalog()))
+            .unwrap_or_default();
         self.prepared.insert(name, Named::new(prepared, literals, listed, self.traces.caller()));
         Ok(())
     }

@@ -51,7 +51,8 @@ impl KeptLiterals {
 
     /// The constants for new plans, if the present plans would give a literal another value than it must have.
     pub fn changed(&mut self, ctx: &EvalContext, catalog: &SessionCatalog) -> Option<Vec<FixedLiteral>> {
-        let basis = self.basis.as_ref().map(|old| Basis::of(old.objects.iter().map(|object| object.0), catalog));
+        let basis =
+            self.basis.as_ref().map(|old| Basis::of(old.objects.iter().map(|object| object.0), catalog));
         let is_read_again = basis != self.basis;
         if is_read_again {
             let renewed = |old: FixedLiteral| {
@@ -61,8 +62,11 @@ impl KeptLiterals {
             self.basis = basis;
         }
 
-        let is_changed =
-            if self.are_constants { is_read_again } else { !self.all.iter().all(|literal| literal.holds_in(ctx)) };
+        let is_changed = if self.are_constants {
+            is_read_again
+        } else {
+            !self.all.iter().all(|literal| literal.holds_in(ctx))
+        };
         self.are_constants |= is_changed;
         is_changed.then(|| self.all.clone())
     }
