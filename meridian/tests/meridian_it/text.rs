@@ -35,6 +35,16 @@ async fn text_follows_its_collation_and_its_client() {
     let folded = "select replace(name, 'É', 'x') from names where name = 'éA' and strpos(name, 'É') = 0
         and citext_ne(name, 'Éa') and citext_hash(name) <> citext_hash('Éa')";
     assert_eq!(rows(&plain, folded).await, "éa");
+    let indexed = "create table notes (body text, words tsvector);
+        create index on notes using gin (to_tsvector('simple', body));
+        create trigger split before insert on notes for each row
+            execute function tsvector_update_trigger(words, 'pg_catalog.simple', body);
+        insert into notes values ('ÉCOLE a—b'), ('école')";
+    run(&plain, indexed).await;
+    let searched =
+        "select words from notes where to_tsvector('simple', body) @@ to_tsquery('simple', 'École')
+        and not body @@ 'école'::text";
+    assert_eq!(rows(&plain, searched).await, "'a—b':2 'École':1");
     run(&client, "create database swedish encoding 'UTF8' locale 'sv_SE.UTF-8' template template0").await;
     run(&client, "create database turkish locale_provider icu icu_locale 'tr' template template0").await;
     let listed = "select datlocprovider, datcollate, daticulocale is null from pg_database where datname like '%ish' order by datname";

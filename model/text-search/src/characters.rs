@@ -1,6 +1,36 @@
 //! Classes of characters. They come from lists in `data/`, because those of the standard library change with the compiler.
 
+use std::borrow::Cow;
 use std::sync::LazyLock;
+
+/// The characters that a database's `LC_CTYPE` knows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Letters {
+    #[default]
+    Unicode,
+    /// Any other character counts as a letter without a case.
+    Ascii,
+}
+
+impl Letters {
+    pub(crate) fn lower(self, text: &str) -> String {
+        if self == Letters::Ascii || text.is_ascii() {
+            return text.to_ascii_lowercase();
+        }
+        text.chars().map(lower_char).collect()
+    }
+
+    /// A text with the same byte positions, whose characters have in Unicode the classes that those of `text` have here.
+    pub(crate) fn classified(self, text: &str) -> Cow<'_, str> {
+        const LETTER_OF_LENGTH: [char; 3] = ['é', '\u{4E00}', '\u{20000}'];
+        if self == Letters::Unicode || text.is_ascii() {
+            return Cow::Borrowed(text);
+        }
+        Cow::Owned(
+            text.chars().map(|c| if c.is_ascii() { c } else { LETTER_OF_LENGTH[c.len_utf8() - 2] }).collect(),
+        )
+    }
+}
 
 /// The first and the last code point of each run, ascending.
 struct Class(Vec<(u32, u32)>);
@@ -43,8 +73,4 @@ pub(crate) fn is_space(c: char) -> bool {
 /// One character for one, whatever surrounds it.
 pub(crate) fn lower_char(c: char) -> char {
     c.to_lowercase().next().unwrap_or(c)
-}
-
-pub(crate) fn lower(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(lower_char).collect() }
 }

@@ -1,8 +1,9 @@
 //! A configuration says which dictionaries get the tokens of each type, and so turns a text into lexemes.
 
+use crate::characters::Letters;
 use crate::dictionary::{Dictionary, Outcome};
 use crate::error::{Host, Notice, Result};
-use crate::parser::{Kind, Token, tokens};
+use crate::parser::{Kind, Token, tokens_with};
 use crate::vector::{Builder, LEXEME_BYTES_MAX, Position, Weight};
 use std::borrow::Cow;
 
@@ -13,6 +14,7 @@ const TOKEN_STEPS: usize = 32;
 pub struct Configuration {
     /// By the number of the tokens' type, from 1.
     dictionaries: [Vec<Dictionary>; Kind::ALL.len()],
+    letters: Letters,
 }
 
 /// A token, and what a configuration makes of it.
@@ -29,6 +31,15 @@ impl Configuration {
         self.dictionaries[kind as usize - 1].push(dictionary);
     }
 
+    /// The same configuration in a database with these letters.
+    pub fn with(&self, letters: Letters) -> Cow<'_, Configuration> {
+        if letters == self.letters {
+            Cow::Borrowed(self)
+        } else {
+            Cow::Owned(Configuration { letters, ..self.clone() })
+        }
+    }
+
     /// Calls `each` for the tokens of a text, except for those that are too long.
     pub(crate) fn read<'a>(
         &self,
@@ -36,7 +47,7 @@ impl Configuration {
         host: &dyn Host,
         mut each: impl FnMut(Reading<'a>) -> Result<()>,
     ) -> Result<()> {
-        for token in tokens(text, host) {
+        for token in tokens_with(self.letters, text, host) {
             let token = token?;
             host.spend(TOKEN_STEPS + token.text.len())?;
             if token.text.len() > LEXEME_BYTES_MAX {
@@ -57,7 +68,7 @@ impl Configuration {
     fn lexize(&self, token: Token<'_>) -> Outcome {
         let mut text = Cow::Borrowed(token.text);
         for dictionary in &self.dictionaries[token.kind as usize - 1] {
-            match dictionary.lexize(&text) {
+            match dictionary.lexize_with(self.letters, &text) {
                 Outcome::Unknown => {}
                 Outcome::Filtered(other) => text = Cow::Owned(other),
                 known => return known,

@@ -1,6 +1,6 @@
 //! Dictionaries, which turn a token into a lexeme. Those of PostgreSQL's templates that read files of the server are absent.
 
-use crate::characters::lower;
+use crate::characters::Letters;
 use crate::error::{Error, Result};
 use crate::language::{LANGUAGES, Language};
 use crate::unaccent::unaccent;
@@ -100,6 +100,10 @@ impl Dictionary {
     }
 
     pub fn lexize(&self, token: &str) -> Outcome {
+        self.lexize_with(Letters::Unicode, token)
+    }
+
+    pub fn lexize_with(&self, letters: Letters, token: &str) -> Outcome {
         let stop_words = match self {
             Dictionary::Simple { stop_words, .. } | Dictionary::Snowball { stop_words, .. } => stop_words,
             Dictionary::Unaccent => {
@@ -110,7 +114,7 @@ impl Dictionary {
             }
         };
 
-        let word = lower(token);
+        let word = letters.lower(token);
         match self {
             _ if stop_words.contain(&word) => Outcome::StopWord,
             Dictionary::Simple { accepts: false, .. } => Outcome::Unknown,

@@ -25,6 +25,7 @@ pub mod rank;
 pub mod headline;
 pub mod trigram;
 
+pub use characters::Letters;
 pub use configuration::{Configuration, Document};
 pub use dictionary::{Dictionary, Outcome, StopWords};
 pub use error::{Error, Host, Notice, Result, Unlimited};

@@ -193,7 +193,7 @@ impl Binder<'_> {
                     Some(operator) => Scalar::Operator { operator, args, ty },
                     None => Scalar::Call { function: self.form_of(function, &args), args, spread, ty },
                 };
-                let value = self.in_own_version(self.collated(value, at)?);
+                let value = self.with_own_letters(self.in_own_version(self.collated(value, at)?));
                 self.in_domain_of_operands(value)
             }
             Err(ambiguous) => {
@@ -277,6 +277,9 @@ impl Binder<'_> {
             .collect::<Result<Vec<_>>>()?;
         self.open_query_argument(function.oid, &mut args, at)?;
         self.collate_search(name, &mut args, at)?;
+        if matches!(name, "ts_parse" | "ts_debug") && self.knows_only_ascii() {
+            args.push(Scalar::bool(true));
+        }
         let types = if function.columns.is_empty() {
             vec![signature.result.plain()]
         } else {

@@ -33,7 +33,13 @@ pub(super) fn deparse(expr: &Scalar, columns: &[String], style: Style) -> Option
             *part = value.clone();
         } else if let Some([pattern]) = arguments_of(&functions::ASCII_PATTERN, part) {
             *part = pattern.clone();
-        } else if let Scalar::Call { function, .. } = part {
+        } else if let Scalar::Call { function, args, .. } = part {
+            // No text names the argument for the letters of ASCII.
+            let is_of_citext =
+                datum::extensions::citext::SEARCHES.iter().any(|own| std::ptr::eq(own, *function));
+            if is_of_citext || datum::search::takes_letters(function) {
+                args.truncate(function.args.len());
+            }
             *function = datum::functions::superseded::current_form(function).unwrap_or(*function);
         }
     });

@@ -781,7 +781,7 @@ impl Binder<'_> {
         }
         super::reg_names::for_operator(operator, &mut args);
         let value = self.collated(Scalar::Operator { operator, args, ty: signature.result.plain() }, at)?;
-        let value = self.in_own_version(value);
+        let value = self.with_own_letters(self.in_own_version(value));
         self.in_domain_of_operands(value)
     }
     /// The operator `name` of one type with itself, and the type its operands must be cast to (varchar compares as text).

@@ -14,6 +14,28 @@ const REWRITE: u32 = 3685;
 const STATISTICS: [u32; 2] = [3689, 3690];
 
 impl Binder<'_> {
+    /// Whether calls must be told that the database's `LC_CTYPE` is C. A view is printed with the arguments that it names.
+    pub(super) fn knows_only_ascii(&self) -> bool {
+        self.view.collation(datum::collation::DEFAULT).is_some_and(|own| own.is_ascii)
+            && !self.views.is_describing()
+    }
+
+    /// Gives a call or an operator of text search the argument that makes it know only ASCII, if the database does.
+    pub(super) fn with_own_letters(&self, node: Scalar) -> Scalar {
+        let function = match &node {
+            Scalar::Call { function, .. } if datum::search::takes_letters(function) => Some(*function),
+            Scalar::Operator { operator, .. } => datum::search::function_with_letters(operator),
+            _ => None,
+        };
+        match (function.filter(|_| self.knows_only_ascii()), node) {
+            (Some(function), Scalar::Operator { mut args, ty, .. } | Scalar::Call { mut args, ty, .. }) => {
+                args.push(Scalar::bool(true));
+                Scalar::Call { function, args, spread: false, ty }
+            }
+            (_, node) => node,
+        }
+    }
+
     /// A literal of `regconfig` or `regdictionary` is a constant. So a call with it can be folded, match an index and run in a cell.
     pub(super) fn search_object(&mut self, name: Arc<str>, ty: SqlType, at: usize) -> Result<Scalar> {
         let is_number = name.bytes().all(|byte| byte.is_ascii_digit());

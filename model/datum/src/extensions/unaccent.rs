@@ -6,12 +6,12 @@ use crate::functions::search::UNACCENT_DICTIONARY;
 use crate::functions::search::rows::fs;
 use crate::functions::search::texts::apply_dictionary;
 use crate::{DatumError, EvalContext, TypeId as T};
-use text_search::Outcome;
+use text_search::{Letters, Outcome};
 
 pub const NAME: &str = "unaccent";
 
 fn unaccent(ctx: &EvalContext, dictionary: u32, text: &str) -> Result<String, DatumError> {
-    match apply_dictionary(ctx.enums.dictionary(dictionary)?, text)? {
+    match apply_dictionary(ctx.enums.dictionary(dictionary)?, Letters::Unicode, text)? {
         Outcome::Filtered(plain) | Outcome::Lexeme(plain) => Ok(plain),
         Outcome::Unknown | Outcome::StopWord => Ok(text.to_owned()),
     }

@@ -3,13 +3,13 @@
 use super::{OpenFn, Rows, TableFunction, stable, t};
 use crate::function::Volatility;
 use crate::functions::args::get;
-use crate::functions::search::texts::{lexize, split_configuration};
+use crate::functions::search::texts::{lexize, split_configuration, split_letters};
 use crate::functions::search::values::rows_of_statement;
 use crate::functions::search::{PARSER, TokenType};
 use crate::packed::search::Caller;
 use crate::{Datum, DatumError, EvalContext, Release, TypeId as T, budget};
 use text_search::Vector;
-use text_search::parser::{Token, tokens};
+use text_search::parser::{Token, tokens_with};
 use text_search::vector::{Entry, Position};
 
 type Opened = Result<Box<dyn Rows>, DatumError>;
@@ -57,18 +57,19 @@ fn token_types(_: &EvalContext, args: &[Datum]) -> Opened {
 fn parse(_: &EvalContext, args: &[Datum]) -> Opened {
     check_parser(get(args, 0)?)?;
     let row = |token: Token<'_>| vec![Datum::Int4(token.kind as i32), Datum::text(token.text)];
-    rows(tokens(get(args, 1)?, &Caller(None)).map(|token| Ok(row(token?))))
+    rows(tokens_with(split_letters(args).0, get(args, 1)?, &Caller(None)).map(|token| Ok(row(token?))))
 }
 
 /// As in PostgreSQL it shows the first dictionary that answers, also if that is a filter.
 fn debug(ctx: &EvalContext, args: &[Datum]) -> Opened {
+    let (letters, args) = split_letters(args);
     let (oid, args) = split_configuration(ctx, args)?;
     let mappings = &ctx.enums.configuration(oid)?.mappings;
     let row = |Token { kind, text }: Token<'_>| -> Result<Vec<Datum>, DatumError> {
         let oids = || mappings.iter().filter(|(own, _)| *own == kind).map(|(_, oid)| *oid);
         let (mut answering, mut lexemes) = (Datum::Null, Datum::Null);
         for oid in oids() {
-            lexemes = lexize(ctx.enums.dictionary(oid)?, text)?;
+            lexemes = lexize(ctx.enums.dictionary(oid)?, letters, text)?;
             if !lexemes.is_null() {
                 answering = Datum::Oid(oid);
                 break;
@@ -83,7 +84,7 @@ fn debug(ctx: &EvalContext, args: &[Datum]) -> Opened {
             lexemes,
         ])
     };
-    rows(tokens(get(args, 0)?, &Caller(None)).map(|token| row(token?)))
+    rows(tokens_with(letters, get(args, 0)?, &Caller(None)).map(|token| row(token?)))
 }
 
 /// The binder has put a query that counts in the place of the text. Each of its rows has a lexeme and two numbers, all as text.

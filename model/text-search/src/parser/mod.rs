@@ -10,7 +10,7 @@ mod addresses;
 
 pub use kind::Kind;
 
-use crate::characters::is_alphanumeric;
+use crate::characters::{Letters, is_alphanumeric};
 use crate::error::{Error, Host, Result};
 use addresses::{Addresses, Path};
 use markup::Markup;
@@ -49,10 +49,20 @@ struct Parser {
 
 /// The tokens of a text. If the host interrupts the work, the last item is `Interrupted`.
 pub fn tokens<'a>(text: &'a str, host: &dyn Host) -> impl Iterator<Item = Result<Token<'a>>> {
+    tokens_with(Letters::Unicode, text, host)
+}
+
+/// As `tokens`, for any `LC_CTYPE`.
+pub fn tokens_with<'a>(
+    letters: Letters,
+    text: &'a str,
+    host: &dyn Host,
+) -> impl Iterator<Item = Result<Token<'a>>> {
+    let classified = letters.classified(text);
     let (mut parser, meter) = (Parser::default(), Meter { host, is_interrupted: Cell::new(false) });
     std::iter::from_fn(move || {
         let start = parser.at;
-        let (kind, end) = parser.token(Text(text, &meter))?;
+        let (kind, end) = parser.token(Text(&classified, &meter))?;
         if meter.is_interrupted.get() {
             parser.at = text.len();
             return Some(Err(Error::Interrupted));

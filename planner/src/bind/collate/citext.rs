@@ -117,9 +117,7 @@ impl Binder<'_> {
             .map(|(arg, ty)| self.coerce(arg.clone(), ty.plain(), CastContext::Implicit, at));
         let mut args: Vec<Scalar> = args.collect::<Result<_>>()?;
 
-        let is_ascii = self.view.collation(datum::collation::DEFAULT).is_some_and(|own| own.is_ascii)
-            && !self.views.is_describing()
-            && self.collation_for(&args, "lower() function", at)?.is_ascii;
+        let is_ascii = self.knows_only_ascii() && self.collation_for(&args, "lower() function", at)?.is_ascii;
         args.extend(is_ascii.then(|| Scalar::bool(true)));
         Ok(Some(call(function, args, function.result)))
     }

@@ -12,6 +12,7 @@ pub use crate::catalog_types::search_objects::{
     Definition, Objects, PARSER, Predefined, Template, UNACCENT_DICTIONARY, predefined,
 };
 pub use names::{default_configuration, kind_name, predefined_named, undefined};
+pub use text_search::Letters;
 pub use text_search::parser::Kind as TokenType;
 
 use crate::function::Volatility;
@@ -26,6 +27,19 @@ pub(super) fn reads_setting(function: &Function) -> bool {
 /// Whether it is a function of text search that reads `default_text_search_config`.
 pub fn reads_default_configuration(function: &Function) -> bool {
     function.volatility == Volatility::Stable && texts::FUNCTIONS.iter().any(|own| own.oid == function.oid)
+}
+
+/// Whether the result of a function depends on the database's letters, so that it takes a further argument for those of ASCII.
+pub fn takes_letters(function: &Function) -> bool {
+    !function.args.is_empty() && texts::FUNCTIONS.iter().any(|own| own.oid == function.oid)
+}
+
+/// The function behind an operator whose result depends on the database's letters.
+pub fn function_with_letters(operator: &Operator) -> Option<&'static Function> {
+    let own = texts::OPERATORS.iter().find(|own| own.oid == operator.oid)?;
+    texts::FUNCTIONS
+        .iter()
+        .find(|function| function.result == T::BOOL && function.args.last() == Some(&own.right))
 }
 
 /// As `reads_setting`, for an operator.

@@ -1,4 +1,6 @@
 //! The functions that read texts by a configuration: the one that a call names first, else that of the session.
+//!
+//! In a database that knows only the letters of ASCII, the binder adds `true` as their last argument.
 
 use super::json_texts::{self, Parts};
 use super::names::default_configuration;
@@ -8,13 +10,22 @@ use crate::function::{Function, Operator};
 use crate::functions::args::{IntoDatum, Oid, eval, get};
 use crate::packed::search::{Caller, vector_of};
 use crate::{Datum, DatumError, EvalContext, TypeId as T, budget};
+use std::borrow::Cow;
 use text_search::headline::{self, Options};
 use text_search::query::Operator as Joint;
-use text_search::{Configuration, Dictionary, Document, Outcome, Query};
+use text_search::{Configuration, Dictionary, Document, Letters, Outcome, Query};
 
 const C: T = T::REGCONFIG;
 const V: T = T::TSVECTOR;
 const Q: T = T::TSQUERY;
+
+/// The letters that a call knows, and its other arguments.
+pub(crate) fn split_letters(args: &[Datum]) -> (Letters, &[Datum]) {
+    match args {
+        [rest @ .., Datum::Bool(true)] => (Letters::Ascii, rest),
+        _ => (Letters::Unicode, args),
+    }
+}
 
 /// The OID of a call's configuration, and its other arguments.
 pub(crate) fn split_configuration<'a>(
@@ -30,15 +41,16 @@ pub(crate) fn split_configuration<'a>(
 fn configured<'a>(
     ctx: &'a EvalContext,
     args: &'a [Datum],
-) -> Result<(&'a Configuration, &'a [Datum]), DatumError> {
+) -> Result<(Cow<'a, Configuration>, &'a [Datum]), DatumError> {
+    let (letters, args) = split_letters(args);
     let (oid, rest) = split_configuration(ctx, args)?;
-    Ok((&ctx.enums.configuration(oid)?.configuration, rest))
+    Ok((ctx.enums.configuration(oid)?.configuration.with(letters), rest))
 }
 
 /// `[configuration,] document [, parts of JSON]`
 fn to_vector(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let (configuration, args) = configured(ctx, args)?;
-    let (mut document, caller) = (Document::new(configuration), Caller(Some(ctx)));
+    let (mut document, caller) = (Document::new(&configuration), Caller(Some(ctx)));
     match args {
         [Datum::Text(text)] => document.add(text, &caller)?,
         _ => {
@@ -56,7 +68,7 @@ fn query_by(
     read: impl FnOnce(&Configuration, &str, &Caller<'_>) -> text_search::Result<Query>,
 ) -> Result<Datum, DatumError> {
     let (configuration, args) = configured(ctx, args)?;
-    Ok(read(configuration, get(args, 0)?, &Caller(Some(ctx)))?.into_datum())
+    Ok(read(&*configuration, get(args, 0)?, &Caller(Some(ctx)))?.into_datum())
 }
 
 fn to_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
@@ -81,7 +93,7 @@ fn headline(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let query: Query = get(args, 1)?;
     let options = Options::parse(args.get(2).and_then(Datum::as_str).unwrap_or_default())?;
     let of_text = |text: &str| {
-        let headline = headline::headline(configuration, text, &query, &options, &Caller(Some(ctx)))?;
+        let headline = headline::headline(&configuration, text, &query, &options, &Caller(Some(ctx)))?;
         budget::reserve_value(headline.len()).map(|()| headline)
     };
     match get::<&Datum>(args, 0)? {
@@ -92,24 +104,30 @@ fn headline(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
 
 /// `text @@ query`, where the query may be plain words.
 fn text_matches(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let (document, sought) = args.split_at(args.len().min(1));
-    let query = if let [Datum::Text(_)] = sought {
-        plain_query(ctx, sought)?
-    } else {
-        get::<&Datum>(sought, 0)?.clone()
+    let (configuration, args) = configured(ctx, args)?;
+    let (mut document, caller) = (Document::new(&configuration), Caller(Some(ctx)));
+    let query = match get::<&Datum>(args, 1)? {
+        Datum::Text(words) => Query::of_words(&configuration, words, Joint::And, &caller)?.into_datum(),
+        query => query.clone(),
     };
-    let both = [to_vector(ctx, document)?, query];
+
+    document.add(get(args, 0)?, &caller)?;
+    let both = [vector_of(document.finish())?, query];
     matches(get(&both, 0)?, &get(&both, 1)?).map(Datum::Bool)
 }
 
 /// Applies a dictionary to a text of any length, within the statement's budget.
 ///
 /// A long text is neither stemmed nor a stop word, so every dictionary maps it character by character, and can do so in pieces.
-pub(crate) fn apply_dictionary(dictionary: &Dictionary, text: &str) -> Result<Outcome, DatumError> {
+pub(crate) fn apply_dictionary(
+    dictionary: &Dictionary,
+    letters: Letters,
+    text: &str,
+) -> Result<Outcome, DatumError> {
     const PIECE_BYTES: usize = 1 << 14;
     budget::reserve_value(text.len())?;
     if text.len() < 2 * PIECE_BYTES {
-        return Ok(dictionary.lexize(text));
+        return Ok(dictionary.lexize_with(letters, text));
     }
 
     let (mut rest, mut mapped, mut is_known) = (text, String::with_capacity(text.len()), false);
@@ -117,7 +135,7 @@ pub(crate) fn apply_dictionary(dictionary: &Dictionary, text: &str) -> Result<Ou
         // The last piece must be long too.
         let mut ends = PIECE_BYTES..rest.len().saturating_sub(PIECE_BYTES);
         let (piece, after) = ends.find_map(|end| rest.split_at_checked(end)).unwrap_or((rest, ""));
-        match dictionary.lexize(piece) {
+        match dictionary.lexize_with(letters, piece) {
             Outcome::Lexeme(own) | Outcome::Filtered(own) => {
                 is_known = true;
                 mapped.push_str(&own);
@@ -132,8 +150,8 @@ pub(crate) fn apply_dictionary(dictionary: &Dictionary, text: &str) -> Result<Ou
 }
 
 /// NULL if the dictionary does not know the token, and an empty array for a stop word.
-pub(crate) fn lexize(dictionary: &Dictionary, token: &str) -> Result<Datum, DatumError> {
-    Ok(match apply_dictionary(dictionary, token)? {
+pub(crate) fn lexize(dictionary: &Dictionary, letters: Letters, token: &str) -> Result<Datum, DatumError> {
+    Ok(match apply_dictionary(dictionary, letters, token)? {
         Outcome::Unknown => Datum::Null,
         Outcome::StopWord => Datum::array(T::TEXT, Vec::new()),
         Outcome::Lexeme(lexeme) | Outcome::Filtered(lexeme) => {
@@ -142,15 +160,14 @@ pub(crate) fn lexize(dictionary: &Dictionary, token: &str) -> Result<Datum, Datu
     })
 }
 
+fn lexize_token(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let dictionary: Oid = get(args, 0)?;
+    lexize(ctx.enums.dictionary(dictionary.0)?, split_letters(args).0, get(args, 1)?)
+}
+
 pub(crate) static FUNCTIONS: &[Function] = &[
     fs(3759, "get_current_ts_config", &[], C, eval!(ctx, || default_configuration(ctx).map(Oid))),
-    f(
-        3723,
-        "ts_lexize",
-        &[T::REGDICTIONARY, T::TEXT],
-        T::TEXT_ARRAY,
-        eval!(ctx, |dictionary: Oid, token: &str| lexize(ctx.enums.dictionary(dictionary.0)?, token)),
-    ),
+    f(3723, "ts_lexize", &[T::REGDICTIONARY, T::TEXT], T::TEXT_ARRAY, lexize_token),
     f(3745, "to_tsvector", &[C, T::TEXT], V, to_vector),
     f(4211, "to_tsvector", &[C, T::JSONB], V, to_vector),
     f(4212, "to_tsvector", &[C, T::JSON], V, to_vector),

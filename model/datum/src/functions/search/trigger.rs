@@ -5,7 +5,7 @@ use crate::function::Function;
 use crate::functions::nv;
 use crate::packed::search::{Caller, vector_of};
 use crate::{Datum, DatumError, EvalContext, Release, TypeId as T};
-use text_search::Document;
+use text_search::{Document, Letters};
 
 /// Its second argument is the name of a configuration.
 const BY_NAME: u32 = 3752;
@@ -27,6 +27,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
 /// For the client: the arguments do not suit the row.
 pub fn update(
     ctx: &EvalContext,
+    letters: Letters,
     function_oid: u32,
     arguments: &[String],
     columns: &[(&str, T)],
@@ -60,7 +61,8 @@ pub fn update(
         return Err(DatumError::InvalidParameterValue(text));
     };
 
-    let mut document = Document::new(&ctx.enums.configuration(oid)?.configuration);
+    let configuration = ctx.enums.configuration(oid)?.configuration.with(letters);
+    let mut document = Document::new(&configuration);
     for source in sources {
         let at = place(source, "", &[T::TEXT, T::VARCHAR, T::CITEXT], "a character")?;
         document.add(new[at].as_str().unwrap_or_default(), &Caller(Some(ctx)))?;

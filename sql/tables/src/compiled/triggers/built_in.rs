@@ -4,6 +4,7 @@ use super::prepared::TableTriggers;
 use crate::compiled::rewrite::draft::is_same;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::trigger::{BuiltIn, Level, Moment, Operation, Trigger};
+use datum::search::Letters;
 use datum::{Datum, EvalContext};
 
 /// Why a function cannot serve this trigger and operation.
@@ -53,7 +54,17 @@ pub(super) fn update_tsvector(
         row_type.names.iter().zip(&row_type.types).map(|(name, ty)| (&**name, ty.id)).collect();
     let mut fields: Vec<Datum> = table.positions.iter().map(|at| new[*at].clone()).collect();
 
-    datum::search::trigger::update(eval, trigger.routine_id, &trigger.arguments, &columns, &mut fields)?;
+    let is_ascii =
+        table.table.descriptor.collation(datum::collation::DEFAULT).is_some_and(|own| own.is_ascii);
+    let letters = if is_ascii { Letters::Ascii } else { Letters::Unicode };
+    datum::search::trigger::update(
+        eval,
+        letters,
+        trigger.routine_id,
+        &trigger.arguments,
+        &columns,
+        &mut fields,
+    )?;
     table.positions.iter().zip(fields).for_each(|(at, value)| new[*at] = value);
     Ok(())
 }
