@@ -30,6 +30,15 @@ auth_query = SELECT * FROM meridian_auth_query($1)
 def check_function(scene: Scene) -> None:
     for role in "bob", "watcher":
         refused(f"{role} asks", partial(scene.value_as, role, ASK.format("ana")), "needs the role pg_read_verifiers")
+    with scene.log_in("clerk") as client:
+        for statement in (
+            "grant pg_read_verifiers to clerk",
+            "create role helper in role pg_read_verifiers",
+            "grant pgbouncer to clerk",
+            "alter group pgbouncer add user clerk",
+            "alter role pgbouncer password 'known'",
+        ):
+            refused(statement, partial(client.execute, statement), "must be superuser")
     with scene.log_in("pgbouncer") as client:
         names = ("ana", "expired", "barred", "no_password", "chief", "root", "nobody")
         expect("the roles with a verifier", [name for name in names if client.execute(ASK.format(name)).fetchall()], ["ana"])
@@ -51,6 +60,7 @@ def pooler(scene: Scene) -> None:
         create user expired password '{PASSWORD}' valid until '2020-01-01';
         create role barred password '{PASSWORD}';
         create user no_password;
+        create user clerk password '{PASSWORD}' createrole;
         create user pooled password '{PASSWORD}'""")
     check_function(scene)
 

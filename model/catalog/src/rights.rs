@@ -210,6 +210,8 @@ pub enum Denied {
     NoAdminOption(String),
     #[error("must be superuser to alter superusers")]
     TargetIsSuperuser,
+    #[error("must be superuser to alter or grant pg_read_verifiers and its members")]
+    TargetReadsVerifiers,
     #[error("permission denied to create {0}")]
     CannotCreate(&'static str),
     #[error("permission denied")]
@@ -247,6 +249,9 @@ pub fn may(roles: &impl Roles, who: u32, need: Need<'_>) -> Result<(), Denied> {
         | Need::Observe(role) => Denied::NotMember(name(role)),
         Need::Monitor => Denied::NotMember(name(predefined::MONITOR)),
         Need::Manage(role) | Need::GrantRole(role) if is_superuser(roles, role) => Denied::TargetIsSuperuser,
+        Need::Manage(role) | Need::GrantRole(role) if reads_verifiers(roles, role) => {
+            Denied::TargetReadsVerifiers
+        }
         Need::AdminOption(role) | Need::GrantRole(role) => Denied::NoAdminOption(name(role)),
         Need::CreateRole => Denied::CannotCreate("role"),
         Need::CreateDatabase => Denied::CannotCreate("database"),
@@ -268,13 +273,15 @@ fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
         Need::Member(role) => memberships(roles, who).contains(&role),
         Need::Become(role) => closure(roles, who, RoleDescriptor::may_set_role).contains(&role),
         Need::Inherit(role) => inherited(roles, who).contains(&role),
-        Need::Manage(role) => !is_superuser(roles, role) && has(Need::CreateRole),
+        Need::Manage(role) => {
+            !is_superuser(roles, role) && has(Need::CreateRole) && !reads_verifiers(roles, role)
+        }
         Need::AdminOption(role) => {
             let mut reached = memberships(roles, who).into_iter().filter_map(|id| roles.find_role(id));
             reached.any(|member| member.admin_of.contains(&role))
         }
         Need::GrantRole(role) => {
-            !is_superuser(roles, role) && (has(Need::CreateRole) || has(Need::AdminOption(role)))
+            !is_superuser(roles, role) && (has(Need::Manage(role)) || has(Need::AdminOption(role)))
         }
         Need::Signal(role) => {
             !is_superuser(roles, role)
@@ -312,6 +319,11 @@ pub(crate) fn is_fine_grained(kind: &DescriptorKind) -> bool {
         }
         _ => false,
     }
+}
+
+/// CREATEROLE gives no power over such a role: by joining it or setting its password, the holder would get everybody's verifiers.
+fn reads_verifiers(roles: &impl Roles, id: u32) -> bool {
+    memberships(roles, id).contains(&predefined::READ_VERIFIERS)
 }
 
 fn is_superuser(roles: &impl Roles, id: u32) -> bool {
