@@ -97,6 +97,28 @@ def an_accepted_difference_hides_no_later_one(scene: Scene) -> None:
     move.run("cutover", "--accept", "definitions:view public.v")
 
 
+@case(versions=(15, 18))
+def texts_are_parsed_as_their_owner(scene: Scene) -> None:
+    """Parsing a constant of a domain's array runs the domain's CHECK. A sequence shows that despite the rollback."""
+    role = scene.name("owner")
+    move = move_of(
+        scene,
+        f"""create role {role}; grant create on schema public to {role}; set role {role};
+        create sequence plain; create sequence super;
+        create function note() returns bool language sql as $$
+            select nextval(case when rolsuper then 'public.super' else 'public.plain' end::regclass) > 0
+            from pg_roles where rolname = current_user $$;
+        create domain noted as int check (note()); create view v as select null::noted[] as list; reset role""",
+    )
+    move.source.run(f"revoke temp on database {move.source.name} from public")
+    move.run("start")
+    move.source.run(f"set role {role}; create or replace view v as select '{{1}}'::noted[] as list; reset role")
+    before = move.source.value("select nextval('plain')")
+    equal("the blockers", blockers(move.fails("verify", says="")), {"definitions": "view public.v"})
+    equal("runs as a superuser", move.source.value("select is_called from super"), False)
+    equal("runs as the owner", move.source.value("select last_value from plain") > before, True)
+
+
 @case()
 def a_change_just_before_the_fence_is_noticed(scene: Scene) -> None:
     """It comes after the comparison, at either server."""

@@ -97,6 +97,13 @@ impl Definitions {
         !self.objects.contains_key(name) && other.objects.contains_key(name)
     }
 
+    /// The owner of an object, or of the table or type to which it belongs.
+    fn owner<'a>(&'a self, object: &'a Object) -> &'a str {
+        let owner = |object: &'a Object| object.properties.get("owner");
+        let value = owner(object).or_else(|| self.objects.get(&object.parent).and_then(owner));
+        value.map_or("", |value| value.text.as_str())
+    }
+
     /// Lists the differences between the source and the target. The parts of a missing object are not listed again.
     pub async fn compare(sides: [&Definitions; 2], source: &mut Server) -> Result<Vec<Difference>> {
         let [one, other] = sides;
@@ -107,7 +114,7 @@ impl Definitions {
         for name in names {
             let (object, detail) = match (one.objects.get(name), other.objects.get(name)) {
                 (Some(object), Some(twin)) => {
-                    (object, first_difference([object, twin], knows_maintain, source).await?)
+                    (object, first_difference([object, twin], one.owner(object), knows_maintain, source).await?)
                 }
                 (Some(object), None) if !other.lacks(&object.parent, one) => {
                     (object, Some(Detail::OnlyAt(Side::Source)))
@@ -129,6 +136,7 @@ impl Definitions {
 
 async fn first_difference(
     objects: [&Object; 2],
+    owner: &str,
     knows_maintain: bool,
     source: &mut Server,
 ) -> Result<Option<Detail>> {
@@ -138,7 +146,7 @@ async fn first_difference(
         let is_equal = match values {
             [Some(one), Some(other)] => {
                 one.text == other.text
-                    || reprint::are_equal(source, &one.form, &one.context, [&one.text, &other.text]).await?
+                    || reprint::are_equal(source, &one.form, &one.context, owner, [&one.text, &other.text]).await?
             }
             _ => name == MAINTAIN && !knows_maintain,
         };

@@ -2,12 +2,17 @@
 //!
 //! The servers print some definitions differently, for example with other casts or parentheses. PostgreSQL prints a text back from a
 //! temporary object, in a transaction that is rolled back. Its own output can change when it is parsed again, so this is repeated.
+//!
+//! The object's owner has written the text, and even parsing it can run that role's code, such as the CHECK of a domain. So the
+//! statements run in a SECURITY DEFINER function of the owner, which unlike SET ROLE they cannot leave.
 
 use super::error::Result;
 use super::server::{Server, rejection};
-use crate::client::literal;
+use crate::client::{identifier, literal};
 
 const ROUNDS_MAX: usize = 3;
+const RUNNER: &str = "CREATE FUNCTION pg_temp.meridian_run(sql text, OUT printed text) LANGUAGE plpgsql SECURITY DEFINER
+    AS 'BEGIN EXECUTE sql INTO printed; END'";
 
 /// A part of a definition that a temporary object can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,11 +70,8 @@ impl Probe {
     }
 
     /// The statements that create the temporary object, and print it.
-    fn statements(&self, context: &str, owner: &str) -> String {
-        // Building an index can run functions of its expressions, as the table's owner.
-        let table = format!(
-            "CREATE TEMP TABLE meridian_probe (LIKE {context}); ALTER TABLE pg_temp.meridian_probe OWNER TO {owner}"
-        );
+    fn statements(&self, context: &str) -> String {
+        let table = format!("CREATE TEMP TABLE meridian_probe (LIKE {context})");
         let text = &self.text;
         match self.kind {
             Kind::Query => format!(
@@ -85,15 +87,16 @@ impl Probe {
             ),
             Kind::Function => format!(
                 "SET LOCAL check_function_bodies = off; {text}\n;
-                SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = pg_my_temp_schema()"
+                SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = pg_my_temp_schema() AND proname <> 'meridian_run'"
             ),
         }
     }
 
     /// Replaces the text by PostgreSQL's, and returns false if that rejects it.
-    async fn reprint(&mut self, source: &mut Server, context: &str, owner: &str) -> Result<bool> {
+    async fn reprint(&mut self, source: &mut Server, context: &str, prelude: &str) -> Result<bool> {
+        let sql = format!("{prelude}; SELECT pg_temp.meridian_run({})", literal(&self.statements(context)));
         source.run("BEGIN").await?;
-        let printed = source.text(&self.statements(context, owner)).await;
+        let printed = source.text(&sql).await;
         source.run("ROLLBACK").await?;
         match printed {
             Ok(text) if !text.is_empty() => {
@@ -111,6 +114,7 @@ pub(super) async fn are_equal(
     source: &mut Server,
     form: &str,
     context: &str,
+    owner: &str,
     values: [&str; 2],
 ) -> Result<bool> {
     let [Some(mut one), Some(mut other)] = values.map(|value| Probe::new(form, context, value)) else {
@@ -119,16 +123,15 @@ pub(super) async fn are_equal(
     if one.rest != other.rest {
         return Ok(false);
     }
-    let mut owner = String::new();
-    if matches!(one.kind, Kind::Index | Kind::Exclusion) {
-        let relation = literal(context);
-        owner = source
-            .text(&format!("SELECT relowner::regrole FROM pg_class WHERE oid = to_regclass({relation})"))
-            .await?;
+    let role = identifier(owner);
+    let mut prelude = format!("{RUNNER}; ALTER FUNCTION pg_temp.meridian_run(text) OWNER TO {role}");
+    let has_temp = format!("SELECT has_database_privilege({}, current_database(), 'TEMP')", literal(owner));
+    if !source.is_true(&has_temp).await? {
+        prelude = format!("GRANT TEMP ON DATABASE {} TO {role}; {prelude}", identifier(&source.database));
     }
 
     for _ in 0..ROUNDS_MAX {
-        if !one.reprint(source, context, &owner).await? || !other.reprint(source, context, &owner).await? {
+        if !one.reprint(source, context, &prelude).await? || !other.reprint(source, context, &prelude).await? {
             return Ok(false);
         }
         if one.text == other.text {
