@@ -97,6 +97,23 @@ def an_accepted_difference_hides_no_later_one(scene: Scene) -> None:
     move.run("cutover", "--accept", "definitions:view public.v")
 
 
+@case()
+def an_accepted_subject_is_refused_when_it_changes(scene: Scene) -> None:
+    """A policy differs on purpose, and is then tightened. A membership is granted as `start` advises, and then revoked."""
+    role = scene.name("reader")
+    schema = f"""create role {role} in role pg_read_all_data; create table t (id int primary key);
+        create policy own on t using (id > 0)"""
+    move = move_of(scene, schema)
+    move.run("start", "--accept=role-memberships")
+    change(move.target, f"alter policy own on t using (id >= 1); grant pg_read_all_data to {role}")
+    move.run("verify", "--accept=policies")
+    move.run("verify")
+
+    move.source.run(f"alter policy own on t using (id > 9); revoke pg_read_all_data from {role}")
+    expected = {"policies": "policy own on public.t", "role-memberships": f"{role} in pg_read_all_data at the target"}
+    equal("the blockers", blockers(move.fails("cutover", says="")), expected)
+
+
 @case(versions=(15, 18))
 def texts_are_parsed_as_their_owner(scene: Scene) -> None:
     """Parsing a constant of a domain's array runs the domain's CHECK. A sequence shows that despite the rollback."""

@@ -43,14 +43,13 @@ pub(super) struct Definitions {
 pub(super) struct Difference {
     pub kind: String,
     pub object: String,
-    pub detail: Detail,
+    /// Set if the other side lacks the object, so that all properties differ.
+    pub only_at: Option<Side>,
+    pub properties: Vec<Property>,
 }
 
-pub(super) enum Detail {
-    OnlyAt(Side),
-    /// The first property that differs, with its values at the source and the target.
-    Property(String, [Option<String>; 2]),
-}
+/// A property that differs, with its values at the source and the target.
+pub(super) type Property = (String, [Option<String>; 2]);
 
 impl Definitions {
     pub async fn read(server: &mut Server) -> Result<Definitions> {
@@ -110,37 +109,36 @@ impl Definitions {
         let names: BTreeSet<&String> = one.objects.keys().chain(other.objects.keys()).collect();
         let knows_maintain = one.has_maintain && other.has_maintain;
 
-        let mut differences = Vec::new();
+        let (mut differences, missing) = (Vec::new(), Object::default());
         for name in names {
-            let (object, detail) = match (one.objects.get(name), other.objects.get(name)) {
-                (Some(object), Some(twin)) => {
-                    (object, first_difference([object, twin], one.owner(object), knows_maintain, source).await?)
-                }
+            let (object, twins, only_at) = match (one.objects.get(name), other.objects.get(name)) {
+                (Some(object), Some(twin)) => (object, [object, twin], None),
                 (Some(object), None) if !other.lacks(&object.parent, one) => {
-                    (object, Some(Detail::OnlyAt(Side::Source)))
+                    (object, [object, &missing], Some(Side::Source))
                 }
                 (None, Some(object)) if !one.lacks(&object.parent, other) => {
-                    (object, Some(Detail::OnlyAt(Side::Target)))
+                    (object, [&missing, object], Some(Side::Target))
                 }
                 _ => continue,
             };
-            differences.extend(detail.map(|detail| Difference {
-                kind: object.kind.clone(),
-                object: name.clone(),
-                detail,
-            }));
+            let properties = differing_properties(twins, one.owner(object), knows_maintain, source).await?;
+            if !properties.is_empty() {
+                differences.push(Difference { kind: object.kind.clone(), object: name.clone(), only_at, properties });
+            }
         }
         Ok(differences)
     }
 }
 
-async fn first_difference(
+/// `owner` owns the object at the source.
+async fn differing_properties(
     objects: [&Object; 2],
     owner: &str,
     knows_maintain: bool,
     source: &mut Server,
-) -> Result<Option<Detail>> {
+) -> Result<Vec<Property>> {
     let names: BTreeSet<&String> = objects[0].properties.keys().chain(objects[1].properties.keys()).collect();
+    let mut differing = Vec::new();
     for name in names {
         let values = objects.map(|object| object.properties.get(name));
         let is_equal = match values {
@@ -151,11 +149,8 @@ async fn first_difference(
             _ => name == MAINTAIN && !knows_maintain,
         };
         if !is_equal {
-            return Ok(Some(Detail::Property(
-                name.clone(),
-                values.map(|value| value.map(|value| value.text.clone())),
-            )));
+            differing.push((name.clone(), values.map(|value| value.map(|value| value.text.clone()))));
         }
     }
-    Ok(None)
+    Ok(differing)
 }

@@ -2,9 +2,9 @@
 //!
 //! None of these is replicated. A privilege that was revoked at the primary would otherwise come back with the cut-over.
 
-use super::definitions::{Definitions, Detail, Difference};
+use super::definitions::{Definitions, Difference};
 use super::error::Result;
-use super::findings::{Accepted, Findings, Severity};
+use super::findings::{Accepted, Findings};
 use super::server::{Migration, Server, Side};
 use super::stream::Stream;
 use super::users::Users;
@@ -60,17 +60,20 @@ pub(super) async fn refuse(
     let mut details = 0;
     for difference in Box::pin(Definitions::compare([one, other], source)).await? {
         let (name, problem) = classify(&difference);
-        if let Detail::Property(property, values) = &difference.detail
-            && !accepted.covers(name, &difference.object)
+        let state = format!("{:?}", difference.properties);
+        if difference.only_at.is_none()
+            && !accepted.covers_difference(name, &difference.object, &state)
             && details < DETAILS_MAX
         {
-            let [one, other] = excerpts(values);
-            migration
-                .output
-                .line(&format!("{}: {property}\n  source: {one}\n  target: {other}", difference.object));
+            for (property, values) in &difference.properties {
+                let [one, other] = excerpts(values);
+                migration
+                    .output
+                    .line(&format!("{}: {property}\n  source: {one}\n  target: {other}", difference.object));
+            }
             details += 1;
         }
-        findings.add(Severity::Acceptable(name), &problem, vec![difference.object], REMEDY);
+        findings.add_difference(name, &problem, &difference.object, &state, REMEDY);
     }
 
     let (one, other) = ((&one.users, Side::Source), (&other.users, Side::Target));
@@ -93,9 +96,9 @@ fn classify(difference: &Difference) -> (&'static str, String) {
         "policy" | "row-level security of" => "policies",
         _ => "definitions",
     };
-    let problem = match &difference.detail {
-        Detail::OnlyAt(side) => format!("only the {} has these {name}", side.name()),
-        Detail::Property(..) => format!("these {name} differ"),
+    let problem = match difference.only_at {
+        Some(side) => format!("only the {} has these {name}", side.name()),
+        None => format!("these {name} differ"),
     };
     (name, problem)
 }

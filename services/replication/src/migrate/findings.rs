@@ -2,12 +2,14 @@
 //!
 //! Whatever would change an answer or a privilege, or lose data, is a blocker. If the move can go on despite it, it has a stable name.
 //! `--accept NAME` accepts all its subjects, and `--accept NAME:SUBJECT` one. The target remembers the subjects that were accepted, and
-//! not the bare name, so a later command still refuses a subject that the user has not seen.
+//! not the bare name, so a later command still refuses a subject that the user has not seen. A difference between the two databases is
+//! remembered with a digest, and refused again once it has changed.
 
 use super::error::{Error, Result, list};
 use super::server::{Output, Server};
 use crate::client::literal;
-use std::collections::BTreeSet;
+use sha2::{Digest, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The values of `--accept`.
 #[derive(Clone, Default)]
@@ -22,6 +24,10 @@ impl FromIterator<String> for Accepted {
 impl Accepted {
     pub(super) fn covers(&self, name: &str, subject: &str) -> bool {
         self.0.contains(name) || self.0.contains(&format!("{name}:{subject}"))
+    }
+
+    pub(super) fn covers_difference(&self, name: &str, subject: &str, state: &str) -> bool {
+        self.covers(name, subject) || self.0.contains(&entry(name, subject, Some(state)))
     }
 
     /// Adds the subjects that earlier commands of this migration have accepted.
@@ -48,6 +54,16 @@ impl Accepted {
     }
 }
 
+/// The text by which the target remembers an accepted subject.
+fn entry(name: &str, subject: &str, state: Option<&str>) -> String {
+    let mut text = format!("{name}:{subject}");
+    if let Some(state) = state {
+        text += " #";
+        text.extend(Sha256::digest(state).iter().take(16).map(|byte| format!("{byte:02x}")));
+    }
+    text
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
     Warning,
@@ -61,6 +77,8 @@ struct Finding {
     severity: Severity,
     problem: String,
     subjects: Vec<String>,
+    /// What each subject of a difference is like at the two databases. It must not be printed.
+    states: BTreeMap<String, String>,
     remedy: String,
 }
 
@@ -81,8 +99,18 @@ impl Findings {
                 severity,
                 problem: problem.to_owned(),
                 subjects,
+                states: BTreeMap::new(),
                 remedy: remedy.to_owned(),
             });
+        }
+    }
+
+    /// Adds a blocker whose acceptance lasts while the subject keeps this state.
+    pub fn add_difference(&mut self, name: &'static str, problem: &str, subject: &str, state: &str, remedy: &str) {
+        let severity = Severity::Acceptable(name);
+        self.add(severity, problem, vec![subject.to_owned()], remedy);
+        if let Some(own) = self.0.iter_mut().find(|own| own.severity == severity && own.problem == problem) {
+            own.states.insert(subject.to_owned(), state.to_owned());
         }
     }
 
@@ -90,17 +118,19 @@ impl Findings {
     pub fn report(mut self, accepted: &Accepted, output: &dyn Output) -> Result<Accepted> {
         self.0.sort_by_key(|finding| finding.severity);
         let (mut used, mut names, mut blockers) = (BTreeSet::new(), BTreeSet::new(), 0);
-        for Finding { severity, problem, mut subjects, remedy } in self.0 {
+        for Finding { severity, problem, mut subjects, states, remedy } in self.0 {
             let label = match severity {
                 Severity::Warning => "warning".to_owned(),
                 Severity::Blocker => "blocker".to_owned(),
                 Severity::Acceptable(name) => {
                     let covered: Vec<String>;
-                    (covered, subjects) =
-                        subjects.into_iter().partition(|subject| accepted.covers(name, subject));
+                    let entry_of = |subject: &str| entry(name, subject, states.get(subject).map(String::as_str));
+                    (covered, subjects) = subjects
+                        .into_iter()
+                        .partition(|subject| accepted.covers(name, subject) || accepted.0.contains(&entry_of(subject)));
                     if !covered.is_empty() {
                         output.line(&format!("accepted ({name}): {problem}\n  found:  {}", list(&covered)));
-                        used.extend(covered.iter().map(|subject| format!("{name}:{subject}")));
+                        used.extend(covered.iter().map(|subject| entry_of(subject)));
                     }
                     if subjects.is_empty() {
                         continue;

@@ -29,8 +29,9 @@ const TARGET_VERIFIERS: &str =
     WHERE rolcanlogin AND coalesce(rolvaliduntil > now(), true)
         AND NOT EXISTS (SELECT FROM pg_roles s WHERE s.rolsuper AND pg_has_role(r.oid, s.oid, 'MEMBER'))";
 const SOURCE_VERIFIERS: &str = "SELECT rolname, rolpassword FROM pg_authid WHERE rolcanlogin";
+const SUPERUSER: &str = "SUPERUSER";
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Membership {
     admin: bool,
     inherit: bool,
@@ -111,7 +112,7 @@ impl Users {
                 continue;
             }
             match (one, other) {
-                (Some(one), Some(other)) => compare_user(name, one, other, findings),
+                (Some(one), Some(other)) => compare_user(name, one, other, old.1, findings),
                 (None, None) => {}
                 _ => findings.add(
                     Severity::Acceptable("roles"),
@@ -215,20 +216,24 @@ fn connected(all: &BTreeMap<String, User>, mut used: BTreeSet<String>) -> BTreeS
     used
 }
 
-fn compare_user(name: &str, old: &User, new: &User, findings: &mut Findings) {
-    let mut block = |blocker, problem: &str, subject: String, remedy: &str| {
-        findings.add(Severity::Acceptable(blocker), problem, vec![subject], remedy);
-    };
+/// `start` has the user accept that the target lacks a power or a membership. The opposite difference gets another subject.
+fn compare_user(name: &str, old: &User, new: &User, old_side: Side, findings: &mut Findings) {
+    let (source, target) = if old_side == Side::Source { (old, new) } else { (new, old) };
+    let suffix = |is_opposite: bool| if is_opposite { " at the target" } else { "" };
+
     let alter = "Run the same ALTER ROLE on both servers.";
     if old.attributes != new.attributes {
         let problem = format!("roles have {}, and would then have {}", old.attributes, new.attributes);
-        block("roles", &problem, name.to_owned(), alter);
+        let state = format!("{:?}", [&source.attributes, &target.attributes]);
+        findings.add_difference("roles", &problem, name, &state, alter);
     }
     if old.powers != new.powers {
-        block(
+        let has_more = source.powers != SUPERUSER && !source.powers.contains(target.powers.as_str());
+        findings.add_difference(
             "role-attributes",
             "these roles differ in SUPERUSER, CREATEROLE or REPLICATION",
-            name.to_owned(),
+            &format!("{name}{}", suffix(has_more)),
+            &format!("{:?}", [&source.powers, &target.powers]),
             alter,
         );
     }
@@ -239,12 +244,21 @@ fn compare_user(name: &str, old: &User, new: &User, findings: &mut Findings) {
         && !is_supplied
     {
         let remedy = "Set the same SCRAM verifier on both servers. One password gets another verifier each time that it is set, so accept this if you have done that.";
-        block("role-passwords", "the passwords of these roles differ", name.to_owned(), remedy);
+        let state = format!("{:?}", [&source.verifier, &target.verifier]);
+        findings.add_difference("role-passwords", "the passwords of these roles differ", name, &state, remedy);
     }
 
     let groups: BTreeSet<&String> = old.groups.keys().chain(new.groups.keys()).collect();
-    for group in groups.into_iter().filter(|group| old.groups.get(*group) != new.groups.get(*group)) {
-        let remedy = "Run the same GRANT or REVOKE on both servers.";
-        block("role-memberships", "these memberships differ", format!("{name} in {group}"), remedy);
+    for group in groups {
+        let memberships = [source, target].map(|user| user.groups.get(group));
+        if memberships[0] != memberships[1] {
+            findings.add_difference(
+                "role-memberships",
+                "these memberships differ",
+                &format!("{name} in {group}{}", suffix(memberships[0].is_none())),
+                &format!("{memberships:?}"),
+                "Run the same GRANT or REVOKE on both servers.",
+            );
+        }
     }
 }
