@@ -150,3 +150,16 @@ def out_survives_kills(scene: Scene) -> None:
         Move(scene, scene.postgres(), move.target).fails("out", says="an earlier migration still replicates")
         move.run("cutover", "--back")
     ledger.check(move.source)
+
+
+@case()
+def out_makes_no_owner_a_superuser(scene: Scene) -> None:
+    """An ordinary role of Meridian has the name of the role that `out` uses at PostgreSQL."""
+    move, role = move_of(scene, ""), scene.name("admin")
+    move.source.run(f"create role {role} superuser login password 'secret'")
+    move.target.run(f"""create role {role}; create function f() returns int security definer language sql as 'select 1';
+        alter function f owner to {role}""")
+    url = f"postgresql://{role}:secret@{move.source.url.partition('@')[2]}"
+    move.fails("out", "--to", url, says=f"existing-roles.: these roles are superusers on the other server.*found:  {role}")
+    equal("the function at the source", move.source.value("select to_regproc('f')"), None)
+    move.source.run(f"drop role {role}")

@@ -216,6 +216,10 @@ pub(super) async fn check(
             let remedy = "Schedule them as the owner of their tables, or grant their role what they need.";
             block("cron-superuser", "cron jobs would no longer run as a superuser", remedy);
         }
+        if !job.runs_as_superuser && superusers.contains(&job.role) {
+            let problem = "cron jobs would run as a superuser, since the other server has one of that name";
+            block("cron-superuser", problem, "Schedule them as another role, or check their commands.");
+        }
     }
     Ok(())
 }

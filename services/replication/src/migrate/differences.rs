@@ -79,7 +79,12 @@ pub(super) async fn refuse(
     let (one, other) = ((&one.users, Side::Source), (&other.users, Side::Target));
     let (old, new) = if primary == Side::Source { (one, other) } else { (other, one) };
     Users::compare(old, new, &accepted, &mut findings);
-    if plain::is_on(target).await? {
+    let is_plain = plain::is_on(target).await?;
+    // A role that returns to the server from which it was copied only gets its own powers back.
+    if is_plain == (primary == Side::Target) {
+        old.0.check_promotions(new.0, &mut findings);
+    }
+    if is_plain {
         Box::pin(settings::compare_out(source, target, &mut findings)).await?;
     } else {
         Box::pin(settings::compare(migration, source, target, &mut findings)).await?;

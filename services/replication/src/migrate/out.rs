@@ -233,6 +233,7 @@ async fn create_source(
     users.create_at(source, &mut findings).await?;
     let created = Users::read(source, BTreeSet::new()).await?;
     Users::compare((&users, Side::Target), (&created, Side::Source), &options.tables.accepted, &mut findings);
+    users.check_promotions(&created, &mut findings);
     roles::copy_privileges(target, source).await?;
     settings::copy_out(target, source, &mut findings).await?;
 

@@ -127,6 +127,24 @@ impl Users {
         }
     }
 
+    /// Names the ordinary roles that have the name of the `copy`'s administrator, but not its password. `compare` skips them.
+    pub fn check_promotions(&self, copy: &Users, findings: &mut Findings) {
+        let is_promoted = |name: &&String| {
+            self.all.get(*name).zip(copy.all.get(*name)).is_some_and(|(own, other)| {
+                let has_password = own.verifier.as_deref().is_some_and(|verifier| !verifier.is_empty());
+                let is_same = has_password && own.verifier == other.verifier;
+                let is_ordinary = own.powers != SUPERUSER && !own.is_administrator;
+                is_ordinary && other.is_administrator && other.powers == SUPERUSER && !is_same
+            })
+        };
+        findings.add(
+            Severity::Acceptable("existing-roles"),
+            "these roles are superusers on the other server, where their functions and views would run with that power",
+            self.used.iter().filter(is_promoted).cloned().collect(),
+            "Rename them, or check that they are the same users.",
+        );
+    }
+
     /// Creates the roles that count and that the source lacks, and names the properties that they do not get.
     pub async fn create_at(&self, source: &mut Server, findings: &mut Findings) -> Result<()> {
         let present = source.texts("SELECT rolname FROM pg_roles").await?;
