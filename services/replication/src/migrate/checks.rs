@@ -34,6 +34,19 @@ struct Check {
     remedy: &'static str,
 }
 
+impl Check {
+    async fn run(&self, source: &mut Server, severity: Severity, findings: &mut Findings) -> Result<()> {
+        let sql = match self.subjects {
+            Subjects::Query(sql) => sql.to_owned(),
+            Subjects::Relations(condition) => {
+                format!("SELECT n.nspname || '.' || c.relname FROM {RELATIONS} AND {condition} ORDER BY 1")
+            }
+        };
+        findings.add(severity, self.problem, source.texts(&sql).await?, self.remedy);
+        Ok(())
+    }
+}
+
 const BLOCKERS: &[Check] = &[
     Check {
         problem: "the source does not log enough for logical replication",
@@ -158,18 +171,12 @@ pub(super) async fn check_source(
 ) -> Result<Findings> {
     let mut findings = Findings::default();
     let blockers = BLOCKERS.iter().map(|check| (Severity::Blocker, check));
-    let losses = LOSSES.iter().map(|(name, check)| (Severity::Acceptable(name), check));
     let warnings = WARNINGS.iter().map(|check| (Severity::Warning, check));
-    let checks: Vec<(Severity, &Check)> = blockers.chain(losses).chain(warnings).collect();
+    let checks: Vec<(Severity, &Check)> = blockers.chain(warnings).collect();
     for (severity, check) in checks {
-        let sql = match check.subjects {
-            Subjects::Query(sql) => sql.to_owned(),
-            Subjects::Relations(condition) => {
-                format!("SELECT n.nspname || '.' || c.relname FROM {RELATIONS} AND {condition} ORDER BY 1")
-            }
-        };
-        findings.add(severity, check.problem, source.texts(&sql).await?, check.remedy);
+        check.run(source, severity, &mut findings).await?;
     }
+    check_losses(source, &mut findings).await?;
 
     // Hosted services grant replication in ways of their own, so only an attempt can tell.
     match Connection::connect(&migration.source.clone().for_replication()).await {
@@ -186,6 +193,14 @@ pub(super) async fn check_source(
     }
     check_tables(source, options, &mut findings).await?;
     Ok(findings)
+}
+
+/// Names the parts of the source that stay behind.
+pub(super) async fn check_losses(source: &mut Server, findings: &mut Findings) -> Result<()> {
+    for (name, check) in LOSSES {
+        check.run(source, Severity::Acceptable(name), findings).await?;
+    }
+    Ok(())
 }
 
 pub(super) fn check_schema(objects: &[Object], findings: &mut Findings) {

@@ -5,10 +5,11 @@
 use super::definitions::{Definitions, Difference};
 use super::error::Result;
 use super::findings::{Accepted, Findings};
+use super::properties::Properties;
 use super::server::{Migration, Server, Side};
 use super::stream::Stream;
 use super::users::Users;
-use super::{plain, settings};
+use super::{checks, plain, settings};
 
 /// The differences whose two values are printed, and the length of each value.
 const DETAILS_MAX: usize = 20;
@@ -88,6 +89,16 @@ pub(super) async fn refuse(
         Box::pin(settings::compare_out(source, target, &mut findings)).await?;
     } else {
         Box::pin(settings::compare(migration, source, target, &mut findings)).await?;
+    }
+
+    // The source may have changed since `start`, and the `start` of release 0.10 refused none of these.
+    if primary == Side::Source {
+        Box::pin(checks::check_losses(source, &mut findings)).await?;
+    }
+    if primary == Side::Source && !is_plain {
+        let properties = Properties::read(source).await?;
+        properties.check(&mut findings);
+        Box::pin(properties.compare(target, &accepted, &mut findings)).await?;
     }
 
     findings.report(&accepted, &*migration.output)?.remember(target).await?;
