@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from cluster import BINARY
 
-from .harness import Scene, case, equal, same_rows
+from .harness import Database, Process, Scene, case, equal, same_rows
 from .migration import DRAINED, WRITE, move_of
 from .migration_tools import LEDGER, Ledger, Move, running
 
@@ -102,6 +102,23 @@ def a_paused_target_is_not_reopened_after_force(scene: Scene) -> None:
     move.run("cleanup", says="target stays closed")
     move.target.refuses(WRITE, "25006")
     move.source.run(WRITE)
+
+
+@case()
+def force_follows_an_unfinished_cut_over(scene: Scene) -> None:
+    """The target was opened, and still subscribes to the source. Its writes arrive once."""
+    move = move_of(scene, "create table notes (text text); alter table notes replica identity full")
+    move.run("start")
+
+    def kill(process: Process, _: Database, query: bytes) -> None:
+        if b"meridian_migrate.jobs" in query and move.target.value("select role from meridian_migrate.state") == "primary":
+            process.kill()
+
+    move.intercept(["cutover", "--way-back"], kill)
+    move.target.run("insert into notes values ('late')")
+    move.run("cutover", "--back", "--force", says="has every change")
+    equal("the rows", [database.run("table notes") for database in (move.source, move.target)], [[("late",)]] * 2)
+    move.run("cleanup")
 
 
 @case(versions=(15, 18))

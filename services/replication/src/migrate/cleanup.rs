@@ -35,6 +35,8 @@ pub async fn cleanup(migration: &Migration) -> Result<()> {
                 cron::resume(migration, server).await?;
                 fence::open(server).await?;
             }
+            // An interrupted `retire` may not have added the triggers.
+            Some(Role::Retired) => fence::install(server).await?,
             Some(Role::Loading | Role::Standby) => server.change(&Role::Retired.update()).await?,
             _ => {}
         }

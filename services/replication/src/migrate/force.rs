@@ -39,11 +39,14 @@ pub async fn force_back(mut migration: Migration, options: &CutoverOptions) -> R
         State::read(&mut source).await?.filter(|state| state.role != Role::Loading).ok_or_else(|| {
             Error::Refused("the source has no complete copy from a migration; check --from".to_owned())
         })?;
+    // An interrupted cut-over may have opened the target before it retired the source.
+    let has_stopped = state.role == Role::Retired
+        || state.role == Role::HandingOver && !source.is_true(&format!("SELECT EXISTS {SUBSCRIPTION}")).await?;
     let mut findings = Findings::default();
     findings.add(
         Severity::Acceptable("retired"),
         "the source has stopped following the target, and lacks all later writes",
-        Vec::from_iter((state.role == Role::Retired).then(|| source.database.clone())),
+        Vec::from_iter(has_stopped.then(|| source.database.clone())),
         "Check --from. A backup of the target may be more recent.",
     );
     findings.report(&options.accepted, &*migration.output)?;
@@ -128,7 +131,7 @@ async fn close_target(
     let steps = async {
         fence::retire(target).await?;
         outcome = Target::Closed;
-        if state.role == Role::Standby {
+        if matches!(state.role, Role::Standby | Role::HandingOver) {
             drain(migration, &mut Stream::new(target, source, &state.id)).await?;
             outcome = Target::Drained;
         }
@@ -146,6 +149,8 @@ async fn drain(migration: &Migration, stream: &mut Stream<'_>) -> Result<()> {
     if !stream.exists().await? {
         return Err(Error::Refused("the source has no subscription".to_owned()));
     }
+    // After an interrupted cut-over, the target still follows the source, and would get its own changes back.
+    stream::unsubscribe(stream.publisher).await?;
     stream.enable().await?;
     stream.catch_up().await?;
     Box::pin(cron::hand_over(migration, stream.publisher, stream.subscriber)).await?;
