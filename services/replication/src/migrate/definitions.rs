@@ -123,7 +123,12 @@ impl Definitions {
             };
             let properties = differing_properties(twins, one.owner(object), knows_maintain, source).await?;
             if !properties.is_empty() {
-                differences.push(Difference { kind: object.kind.clone(), object: name.clone(), only_at, properties });
+                differences.push(Difference {
+                    kind: object.kind.clone(),
+                    object: name.clone(),
+                    only_at,
+                    properties,
+                });
             }
         }
         Ok(differences)
@@ -144,7 +149,8 @@ async fn differing_properties(
         let is_equal = match values {
             [Some(one), Some(other)] => {
                 one.text == other.text
-                    || reprint::are_equal(source, &one.form, &one.context, owner, [&one.text, &other.text]).await?
+                    || reprint::are_equal(source, &one.form, &one.context, owner, [&one.text, &other.text])
+                        .await?
             }
             _ => name == MAINTAIN && !knows_maintain,
         };

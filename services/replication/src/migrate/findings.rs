@@ -106,7 +106,14 @@ impl Findings {
     }
 
     /// Adds a blocker whose acceptance lasts while the subject keeps this state.
-    pub fn add_difference(&mut self, name: &'static str, problem: &str, subject: &str, state: &str, remedy: &str) {
+    pub fn add_difference(
+        &mut self,
+        name: &'static str,
+        problem: &str,
+        subject: &str,
+        state: &str,
+        remedy: &str,
+    ) {
         let severity = Severity::Acceptable(name);
         self.add(severity, problem, vec![subject.to_owned()], remedy);
         if let Some(own) = self.0.iter_mut().find(|own| own.severity == severity && own.problem == problem) {
@@ -124,10 +131,11 @@ impl Findings {
                 Severity::Blocker => "blocker".to_owned(),
                 Severity::Acceptable(name) => {
                     let covered: Vec<String>;
-                    let entry_of = |subject: &str| entry(name, subject, states.get(subject).map(String::as_str));
-                    (covered, subjects) = subjects
-                        .into_iter()
-                        .partition(|subject| accepted.covers(name, subject) || accepted.0.contains(&entry_of(subject)));
+                    let entry_of =
+                        |subject: &str| entry(name, subject, states.get(subject).map(String::as_str));
+                    (covered, subjects) = subjects.into_iter().partition(|subject| {
+                        accepted.covers(name, subject) || accepted.0.contains(&entry_of(subject))
+                    });
                     if !covered.is_empty() {
                         output.line(&format!("accepted ({name}): {problem}\n  found:  {}", list(&covered)));
                         used.extend(covered.iter().map(|subject| entry_of(subject)));

@@ -41,7 +41,8 @@ pub async fn force_back(mut migration: Migration, options: &CutoverOptions) -> R
         })?;
     // An interrupted cut-over may have opened the target before it retired the source.
     let has_stopped = state.role == Role::Retired
-        || state.role == Role::HandingOver && !source.is_true(&format!("SELECT EXISTS {SUBSCRIPTION}")).await?;
+        || state.role == Role::HandingOver
+            && !source.is_true(&format!("SELECT EXISTS {SUBSCRIPTION}")).await?;
     let mut findings = Findings::default();
     findings.add(
         Severity::Acceptable("retired"),

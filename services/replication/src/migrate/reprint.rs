@@ -11,7 +11,8 @@ use super::server::{Server, rejection};
 use crate::client::{identifier, literal};
 
 const ROUNDS_MAX: usize = 3;
-const RUNNER: &str = "CREATE FUNCTION pg_temp.meridian_run(sql text, OUT printed text) LANGUAGE plpgsql SECURITY DEFINER
+const RUNNER: &str =
+    "CREATE FUNCTION pg_temp.meridian_run(sql text, OUT printed text) LANGUAGE plpgsql SECURITY DEFINER
     AS 'BEGIN EXECUTE sql INTO printed; END'";
 
 /// A part of a definition that a temporary object can hold.
@@ -131,7 +132,8 @@ pub(super) async fn are_equal(
     }
 
     for _ in 0..ROUNDS_MAX {
-        if !one.reprint(source, context, &prelude).await? || !other.reprint(source, context, &prelude).await? {
+        if !one.reprint(source, context, &prelude).await? || !other.reprint(source, context, &prelude).await?
+        {
             return Ok(false);
         }
         if one.text == other.text {

@@ -40,7 +40,7 @@ pub(super) async fn advance(source: &mut Server) -> Result<()> {
                 FROM defaults JOIN pg_depend ON classid = class AND objid = id WHERE refclassid = 'pg_class'::regclass
         ), sequences AS (SELECT c.oid, n.nspname, c.relname FROM {RELATIONS} AND c.relkind = 'S')
         SELECT s.nspname, s.relname, relation::regclass::text, attname, bool_and(is_plain AND typcategory = 'N'),
-            seqincrement > 0, seqmin, seqmax
+            seqincrement, seqmin, seqmax
         FROM sequences s JOIN pg_sequence ON seqrelid = s.oid JOIN uses ON sequence = s.oid
             JOIN pg_class r ON r.oid = relation AND r.relkind IN ('r', 'p')
             JOIN pg_attribute ON attrelid = relation AND attnum = number JOIN pg_type t ON t.oid = atttypid
@@ -59,12 +59,14 @@ pub(super) async fn advance(source: &mut Server) -> Result<()> {
             continue;
         }
         let (table, column) = (row.text(2)?, identifier(row.text(3)?));
-        let (low, high) = (row.parse::<i64>(6)?, row.parse::<i64>(7)?);
-        let (extreme, beyond) = if row.is_true(5) { ("max", ">=") } else { ("min", "<=") };
-        // A value outside the sequence's bounds has not come from it.
+        let (step, low, high) = (row.parse::<i64>(5)?, row.parse::<i64>(6)?, row.parse::<i64>(7)?);
+        let (extreme, beyond) = if step > 0 { ("max", ">=") } else { ("min", "<=") };
+        // A value outside the sequence's bounds has not come from it. The sequence moves by whole steps, since the values between
+        // may be another writer's.
         let sql = format!(
-            "SELECT setval({}, value) FROM (SELECT {extreme}({column})::bigint FROM {table} WHERE {column} BETWEEN {low} AND {high}) own (value)
-            WHERE value {beyond} (SELECT last_value FROM {})",
+            "SELECT setval({}, greatest({low}, least({high}, value + mod({step} - mod(value - last_value, {step}), {step})))::bigint)
+            FROM (SELECT round({extreme}({column})::numeric) FROM {table} WHERE {column} BETWEEN {low} AND {high}) own (value), {} s
+            WHERE value {beyond} last_value",
             literal(&name.sql()),
             name.sql()
         );

@@ -263,7 +263,13 @@ fn compare_user(name: &str, old: &User, new: &User, old_side: Side, findings: &m
     {
         let remedy = "Set the same SCRAM verifier on both servers. One password gets another verifier each time that it is set, so accept this if you have done that.";
         let state = format!("{:?}", [&source.verifier, &target.verifier]);
-        findings.add_difference("role-passwords", "the passwords of these roles differ", name, &state, remedy);
+        findings.add_difference(
+            "role-passwords",
+            "the passwords of these roles differ",
+            name,
+            &state,
+            remedy,
+        );
     }
 
     let groups: BTreeSet<&String> = old.groups.keys().chain(new.groups.keys()).collect();
