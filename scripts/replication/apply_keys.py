@@ -1,7 +1,7 @@
 """A subscription finds rows by the keys of partitions, and sets identity columns, as PostgreSQL's apply worker does."""
 
 from .apply import Pair
-from .harness import Scene, case
+from .harness import Scene, case, equal
 
 # The keys of the two partitions, and the replica identity that they have at the source.
 KEYS = (
@@ -44,6 +44,25 @@ def a_keyless_root_has_partitions_with_keys(scene: Scene) -> None:
         update t3_b set label = 'one' where ctid = (select min(ctid) from t3_b where id = 4);
         delete from t3_b where ctid = (select min(ctid) from t3_b where id = 4 and label is null)""")
     pair.agree(*tables)
+
+
+@case()
+def an_equal_row_leaves_its_keyless_partition(scene: Scene) -> None:
+    """Only the subscriber has partitions, so it gets an update. The row keeps the column that the source lacks."""
+    pair = Pair(source := scene.postgres(), scene.meridian(), "select")
+    source.run("create table t (id int, kind int); alter table t replica identity full")
+    pair.target.run("""create table t (id int, kind int, own text) partition by list (kind);
+        create table t_a partition of t (primary key (id)) for values in (1); create table t_b partition of t for values in (2)""")
+    source.run("insert into t values (1, 2), (1, 2), (1, 2)")
+    for database in source, pair.target:
+        database.run("create view shared as select id, kind from t")
+    pair.subscribe()
+    pair.agree("shared")
+    pair.target.run("update t set own = 'kept'")
+    for change in "kind = 1", "id = 2":
+        source.run(f"update t set {change} where ctid = (select min(ctid) from t where (id, kind) = (1, 2))")
+        pair.agree("shared")
+    equal("the own column", pair.target.run("select own from t"), [("kept",)] * 3)
 
 
 @case()

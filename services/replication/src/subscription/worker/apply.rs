@@ -361,7 +361,14 @@ async fn write_step(target: &mut Target, step: &Step) -> SqlResult<()> {
     for partition in table.keyless_partitions.iter().flatten() {
         if found == 0 && table.lookup == Lookup::WholeRow {
             let (sql, parameters) = statement::modify(step, joins, Some(partition.as_str()));
-            found = target.write(&sql, &parameters).await?;
+            found = match target.try_write(&sql, &parameters).await? {
+                Some(count) => count,
+                None if kind == Kind::Delete => target.write(&sql, &parameters).await?,
+                None => {
+                    let (sql, parameters) = statement::relocate(step, partition);
+                    target.write(&sql, &parameters).await?
+                }
+            };
         }
     }
 

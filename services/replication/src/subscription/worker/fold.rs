@@ -142,7 +142,7 @@ impl TableFold {
         let has_source_key = self.table.lookup == Lookup::SourceKey;
         if change.kind == Kind::Move
             && has_source_key
-            && !self.table.has_own_columns
+            && self.table.own_columns.is_empty()
             && !change.row.contains(&Value::Unchanged)
         {
             self.push(Change::deletion(change.key));

@@ -95,6 +95,31 @@ pub fn modify(step: &Step, joins: Joins, partition: Option<&str>) -> (String, Ve
     (format!("{head} WHERE {}", conditions.join(" AND ")), parameters.values)
 }
 
+/// Like `modify`, for one update by `Lookup::WholeRow` that takes its row out of `partition`.
+pub fn relocate(step: &Step, partition: &str) -> (String, Vec<Option<Bytes>>) {
+    let table = &*step.table;
+    let mut parameters = Parameters { changes: &step.changes, values: Vec::new() };
+    let conditions = row_conditions(step, Joins::Any, Some(partition), &mut parameters).join(" AND ");
+
+    let (mut names, mut values) = (Vec::new(), Vec::new());
+    for (at, column) in table.columns.iter().enumerate() {
+        names.push(identifier(&column.name));
+        values.push(format!("{}::{}", parameters.add(|change| &change.row[at]), column.base_type));
+    }
+    for name in &table.own_columns {
+        names.push(identifier(name));
+        values.push(format!("gone.{}", identifier(name)));
+    }
+    let sql = format!(
+        "WITH gone AS (DELETE FROM {partition} t WHERE {conditions} RETURNING t.*)
+        INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE SELECT {} FROM gone",
+        table.name,
+        names.join(", "),
+        values.join(", ")
+    );
+    (sql, parameters.values)
+}
+
 fn row_conditions(
     step: &Step,
     joins: Joins,

@@ -267,8 +267,8 @@ pub struct Mapping {
     pub key: Vec<usize>,
     pub lookup: Lookup,
     pub order: Order,
-    /// The table has columns whose values a deletion and an insertion would reset.
-    pub has_own_columns: bool,
+    /// The columns that the source lacks, whose values a deletion and an insertion would reset.
+    pub own_columns: Vec<String>,
     /// See `Table::keyless_partitions`.
     pub keyless_partitions: Option<Vec<String>>,
 }
@@ -296,8 +296,9 @@ impl Mapping {
             Lookup::SourceKey if may_lack_key => Order::WithinTable,
             Lookup::SourceKey | Lookup::LocalKey => order,
         };
-        let has_own_columns =
-            table.columns.iter().filter(|column| !column.is_generated).count() > columns.len();
+        let is_own =
+            |column: &&Column| !column.is_generated && columns.iter().all(|sent| sent.name != column.name);
+        let own_columns = table.columns.iter().filter(is_own).map(|column| column.name.clone()).collect();
         Ok(Mapping {
             table_id: table.id,
             name: table.qualified(),
@@ -306,7 +307,7 @@ impl Mapping {
             key,
             lookup,
             order,
-            has_own_columns,
+            own_columns,
             keyless_partitions: table.keyless_partitions.clone(),
         })
     }

@@ -138,6 +138,19 @@ impl Target {
         Ok(outcomes.first().map_or(0, |outcome| outcome.count))
     }
 
+    /// Like `write`, but returns `None` and changes nothing if a row violates a CHECK or its partition's bounds.
+    pub async fn try_write(&mut self, sql: &str, parameters: &[Option<Bytes>]) -> SqlResult<Option<u64>> {
+        self.begin().await?;
+        self.run("SAVEPOINT writing").await?;
+        match self.write(sql, parameters).await {
+            Ok(count) => self.run("RELEASE writing").await.map(|()| Some(count)),
+            Err(error) if error.code() == SqlState::CHECK_VIOLATION => {
+                self.run("ROLLBACK TO writing; RELEASE writing").await.map(|()| None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
     /// Runs TRUNCATE in the transaction block. Returns false if a foreign key or a pending check forbids it, which would not stop a DELETE.
     pub async fn try_truncate(&mut self, sql: &str) -> SqlResult<bool> {
         const REFUSALS: [SqlState; 2] = [SqlState::FEATURE_NOT_SUPPORTED, SqlState::OBJECT_IN_USE];

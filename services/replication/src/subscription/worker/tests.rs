@@ -21,7 +21,7 @@ fn mapping(table_id: u32, lookup: Lookup, order: Order) -> Arc<Mapping> {
         key: vec![0],
         lookup,
         order,
-        has_own_columns: false,
+        own_columns: Vec::new(),
         keyless_partitions: None,
     })
 }
