@@ -4,8 +4,7 @@ from collections.abc import Callable
 from random import Random
 
 KEYS = 8
-# A parent has at most one child in each table, because SQL leaves the order of a cascade's rows open. No AFTER trigger has two
-# levels of cascades below it: Meridian runs all of them first, and PostgreSQL only one.
+# A parent has at most one child in each table, because SQL leaves the order of a cascade's rows open.
 SCHEMA = """
 create table accounts (id int primary key, code int unique, n int not null default 0);
 create table cards (id int primary key, account int unique references accounts on update cascade on delete cascade, n int);
@@ -36,8 +35,9 @@ create function announce() returns trigger language plpgsql as $$ begin
     return null;
 end $$;
 create trigger early before insert or update or delete on seats for each row execute function log();
-create trigger late after insert or update on accounts for each row execute function log();
-create trigger late after delete on cards for each row execute function log();
+create trigger "Ahead" after delete on accounts for each row execute function log();
+create trigger late after insert or update or delete on accounts for each row execute function log();
+create trigger late after update or delete on cards for each row execute function log();
 create constraint trigger at_commit after update on notes deferrable initially deferred for each row execute function log();
 create trigger counts after insert or delete on parts for each statement execute function count_up();
 create trigger announces after update on bookings for each row execute function announce()

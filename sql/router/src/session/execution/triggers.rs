@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::exclusion::Commit;
-use tables::compiled::foreign_key::{self, Changes, Due, Scope};
+use tables::compiled::foreign_key::{self, Actions, Changes, Due, Scope};
 use tables::compiled::modify::{self, Write};
 use tables::compiled::triggers::{Firing, Target, Triggers};
 use tables::error::{Retry, SqlResult};
@@ -24,6 +24,9 @@ use tables::origin::{Origin, declares_export};
 
 /// Statements that have loaded different parts of one catalog go by different snapshots.
 const SNAPSHOTS_MAX: usize = 4;
+
+/// The turn after all actions of foreign keys.
+const LAST_TURN: u64 = u64::MAX;
 
 const FIRE_DEFERRED: &str = "fire deferred trigger";
 
@@ -154,8 +157,13 @@ impl Session {
         }
         if let Some(scope) = scope {
             let scope = Scope { eval: ctx.clone(), ..scope };
-            let acting = foreign_key::run_actions(&scope, changes, Commit::Later);
-            let acted = self.serving(Host::of(&ctx), acting).await?;
+            let mut actions = Actions::new(&scope, changes, Commit::Later)?;
+            while let Some(turn) = self.serving(Host::of(&ctx), actions.run_until_triggers(&scope)).await? {
+                // A trigger must not see a duplicate key, or catch its error.
+                scope.txn.end_statement().await?;
+                self.fire_queued(&firing, &ctx, turn).await?;
+            }
+            let acted = actions.finish(&scope)?;
             foreign_key::check_statement(&scope, acted, &mut self.txn.deferred).await?;
         } else if mode.autocommit {
             // The commit checks the unique keys.
@@ -164,21 +172,22 @@ impl Session {
             self.transaction().end_statement().await?;
         }
 
-        self.fire_queued(&firing, &ctx).await?;
+        self.fire_queued(&firing, &ctx, LAST_TURN).await?;
         if mode.autocommit { self.commit().await } else { Ok(()) }
     }
 
-    /// Fires a statement's AFTER triggers, or leaves them to the transaction if they are deferred.
-    async fn fire_queued(&mut self, firing: &Firing, ctx: &EvalContext) -> SqlResult<()> {
+    /// Fires the AFTER triggers that precede the actions of a turn, or leaves them to the transaction if they are deferred.
+    async fn fire_queued(&mut self, firing: &Firing, ctx: &EvalContext, turn: u64) -> SqlResult<()> {
         let (mut queue, bytes_max) = (firing.take_queue(), self.query_memory_bytes());
         let (catalog, queued) = (self.shared.catalog(), queue.len());
         self.txn.deferred.take_events(&mut queue, catalog.user_id, bytes_max)?;
         if queue.len() < queued {
             catalog.check_unrestricted(FIRE_DEFERRED)?;
         }
-        while let Some(call) = queue.next_call()? {
+        while let Some(call) = queue.next_call(turn)? {
             self.fire(call, Host::of(ctx)).await?;
         }
+        firing.put_back(queue);
         Ok(())
     }
 
@@ -284,6 +293,6 @@ impl Session {
         for table in tables {
             self.serving(Host::of(ctx), firing.end(Target::of(table, Operation::Truncate), ctx)).await?;
         }
-        self.fire_queued(firing, ctx).await
+        self.fire_queued(firing, ctx, LAST_TURN).await
     }
 }

@@ -49,11 +49,29 @@ pub struct Removals {
     pub link: Arc<Link>,
     pub event: Event,
     pub keys: KeyList,
+    pub(super) turns: TurnStarts,
 }
 
 impl Removals {
-    fn new(link: Arc<Link>, event: Event) -> Removals {
-        Removals { keys: KeyList::new(event.width(&link)), link, event }
+    pub(super) fn new(link: Arc<Link>, event: Event) -> Removals {
+        Removals { keys: KeyList::new(event.width(&link)), link, event, turns: TurnStarts::default() }
+    }
+
+    /// Whether its action writes children.
+    pub(super) fn acts(&self) -> bool {
+        !matches!(self.event.action(&self.link), Action::NoAction | Action::Restrict)
+    }
+}
+
+/// The turns of a statement's triggers (`triggers::queue`), each with the position in a list at which its keys begin.
+#[derive(Default)]
+pub(super) struct TurnStarts(pub Vec<(u64, usize)>);
+
+impl TurnStarts {
+    /// Call it before a key is added.
+    fn note(&mut self, firing: Option<&Firing>, keys: &KeyList) {
+        let last = self.0.last().map_or(0, |(turn, _)| *turn);
+        self.0.extend(firing.map(Firing::turn).filter(|turn| *turn != last).map(|turn| (turn, keys.end())));
     }
 }
 
@@ -99,7 +117,7 @@ pub struct Changes {
     partitions: Option<Box<Partitions>>,
     /// How many rows of each partition were written, by its id.
     pub partition_rows: BTreeMap<u32, u64>,
-    /// Present in a client's statement that may fire triggers.
+    /// Present in a client's statement that may fire triggers, and in its actions.
     pub firing: Option<Arc<Firing>>,
 }
 
@@ -233,8 +251,9 @@ impl Changes {
     /// # Errors
     /// As `inserted`.
     pub fn deleted(&mut self, row: &[Datum]) -> SqlResult<()> {
-        for Removals { link, event, keys } in &mut self.removed {
+        for Removals { link, event, keys, turns } in &mut self.removed {
             if *event == Event::Delete && !link.parent.key_of(row).any(Datum::is_null) {
+                turns.note(self.firing.as_deref(), keys);
                 keys.push(link.parent.key_of(row))?;
             }
         }
@@ -254,11 +273,12 @@ impl Changes {
     ) -> SqlResult<()> {
         let all =
             self.partitions.as_mut().ok_or_else(|| SqlError::internal("a row moves within no table"))?;
-        for Removals { link, event, keys } in &mut self.removed {
+        for Removals { link, event, keys, turns } in &mut self.removed {
             if *event == Event::Update || link.parent.key_of(old).any(Datum::is_null) {
                 continue;
             }
             if link.key.parent_id == link.parent_id() {
+                turns.note(self.firing.as_deref(), keys);
                 keys.push(link.parent.key_of(old))?;
                 continue;
             }
@@ -267,6 +287,7 @@ impl Changes {
             let moved = all.moved_within(link, named_id)?;
             let arrived = links.through(link, to.id)?;
             let handed_down = arrived.parent.key_of(new).filter(|_| Event::Update.hands_down(link));
+            moved.turns.note(self.firing.as_deref(), &moved.keys);
             moved.keys.push(link.parent.key_of(old).chain(handed_down))?;
         }
         Ok(())
@@ -275,11 +296,12 @@ impl Changes {
     /// # Errors
     /// As `inserted`.
     pub fn updated(&mut self, old: &[Datum], new: &[Datum]) -> SqlResult<()> {
-        for Removals { link, event, keys } in &mut self.removed {
+        for Removals { link, event, keys, turns } in &mut self.removed {
             let parent = &link.parent;
             if *event == Event::Update && !parent.key_of(old).any(Datum::is_null) && differs(parent, old, new)
             {
                 let handed_down = parent.key_of(new).filter(|_| event.hands_down(link));
+                turns.note(self.firing.as_deref(), keys);
                 keys.push(parent.key_of(old).chain(handed_down))?;
             }
         }
@@ -382,9 +404,7 @@ impl Changes {
     /// Whether an action that follows from them may reach a table with triggers.
     pub fn may_act_on_triggers(&self, links: &Links) -> bool {
         let acts = |list: &Removals| {
-            !list.keys.is_empty()
-                && !matches!(list.event.action(&list.link), Action::NoAction | Action::Restrict)
-                && links.reaches_triggers(&list.link.child.codec.table)
+            !list.keys.is_empty() && list.acts() && links.reaches_triggers(&list.link.child.codec.table)
         };
         self.removed.iter().any(acts)
             || self.partitions.as_ref().is_some_and(|all| {

@@ -3,6 +3,7 @@
 use crate::error::{SqlError, SqlResult, SqlState};
 use datum::{Datum, value_format};
 use kv::DomicileId;
+use std::ops::Range;
 use txn::{Ticket, Transaction};
 
 /// The values of a foreign key's columns in one row, in the constraint's order.
@@ -107,6 +108,11 @@ impl KeyList {
     /// A copy of the keys from a position on.
     pub fn since(&self, position: usize) -> KeyList {
         KeyList { width: self.width, bytes: self.bytes[position..].to_vec() }
+    }
+
+    /// A copy of the keys between two positions.
+    pub fn part(&self, positions: Range<usize>) -> KeyList {
+        KeyList { width: self.width, bytes: self.bytes[positions].to_vec() }
     }
 
     pub fn truncate(&mut self, position: usize) {

@@ -9,6 +9,7 @@
 //! periods     which parts of their periods the keys of a temporal foreign key find no parent for
 //! parents     which keys have no parent
 //! changes     what a pass over one table has done to keys
+//! turns       which actions run between which AFTER triggers
 //! fired       the triggers of a child table during an action
 //! rules       what a table asks of a row that an action writes
 //! updates     the rows that actions make of children, and their moves to other partitions
@@ -34,6 +35,7 @@ mod task;
 mod periods;
 mod parents;
 mod changes;
+mod turns;
 mod fired;
 mod rules;
 mod updates;
@@ -53,6 +55,6 @@ pub use detach::verify_detach;
 pub use link::{Link, Links, Scope};
 pub use serve::ForeignKeyTasks;
 pub use statement::{
-    Acted, Checks, REQUIRED_TAG_FIRST, Required, check_statement, end_statement, end_transaction, run_actions,
+    Acted, Actions, Checks, REQUIRED_TAG_FIRST, Required, check_statement, end_statement, end_transaction, run_actions,
 };
 pub use verify::{count_orphans, verify_rows, verify_table};

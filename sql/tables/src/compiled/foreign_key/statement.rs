@@ -13,6 +13,7 @@ use super::periods::HeldParents;
 use super::recheck;
 use super::regions;
 use super::task::{self, Work};
+use super::turns;
 use super::updates::{Arrivals, Effects};
 use super::verify::{Written, refuse_children, verify};
 use crate::compiled::exclusion::Commit;
@@ -152,20 +153,73 @@ pub struct Acted {
     written: Written,
 }
 
-/// Runs all actions that follow from the changes.
+/// Runs all actions that follow from the changes. It leaves their AFTER triggers in the queue.
 ///
 /// # Errors
 /// As `end_statement`; what a trigger raises.
-pub async fn run_actions(scope: &Scope, mut changes: Changes, commit: Commit) -> SqlResult<Acted> {
-    let firing = changes.firing.take();
-    let (mut suspects, removals) = changes.into_work();
-    let mut queue = VecDeque::from(passes(scope, removals));
-    let mut written = Written::StillThere;
+pub async fn run_actions(scope: &Scope, changes: Changes, commit: Commit) -> SqlResult<Acted> {
+    let mut actions = Actions::new(scope, changes, commit)?;
+    while let Some((_, pass)) = actions.queue.pop_front() {
+        actions.run_pass(scope, pass).await?;
+    }
+    actions.finish(scope)
+}
 
-    while let Some(pass) = queue.pop_front() {
+/// The actions of a statement that have yet to run, and the keys that are left to check.
+pub struct Actions {
+    firing: Option<Arc<Firing>>,
+    commit: Commit,
+    /// The passes, each with its turn.
+    queue: VecDeque<(u64, Vec<Removals>)>,
+    suspects: Vec<Suspects>,
+    written: Written,
+}
+
+impl Actions {
+    /// # Errors
+    /// A list of keys is corrupt: a bug.
+    pub fn new(scope: &Scope, mut changes: Changes, commit: Commit) -> SqlResult<Actions> {
+        let firing = changes.firing.take();
+        let (suspects, removals) = changes.into_work();
+        let mut actions =
+            Actions { firing, commit, queue: VecDeque::new(), suspects, written: Written::StillThere };
+        actions.add(scope, removals, 0)?;
+        Ok(actions)
+    }
+
+    fn add(&mut self, scope: &Scope, removals: Vec<Removals>, first_turn: u64) -> SqlResult<()> {
+        if removals.is_empty() {
+            return Ok(());
+        }
+        for (turn, lists) in turns::divide(removals, first_turn)? {
+            self.queue.extend(passes(scope, lists).into_iter().map(|pass| (turn, pass)));
+        }
+        Ok(())
+    }
+
+    /// Runs passes until AFTER triggers are due, and returns the turn before which these fire. `None`: no pass is left.
+    /// Once no pass would write, the triggers wait for the checks.
+    ///
+    /// # Errors
+    /// As `run_actions`.
+    pub async fn run_until_triggers(&mut self, scope: &Scope) -> SqlResult<Option<u64>> {
+        while let Some((turn, pass)) = self.queue.pop_front() {
+            if self.firing.as_ref().is_some_and(|firing| firing.is_due_before(turn))
+                && (pass[0].acts() || self.queue.iter().any(|(_, later)| later[0].acts()))
+            {
+                self.queue.push_front((turn, pass));
+                scope.txn.see_own_writes();
+                return Ok(Some(turn));
+            }
+            self.run_pass(scope, pass).await?;
+        }
+        Ok(None)
+    }
+
+    async fn run_pass(&mut self, scope: &Scope, pass: Vec<Removals>) -> SqlResult<()> {
         for removals in &pass {
             removals.link.check_time_zone(&scope.eval)?;
-            if commit == Commit::Later && scope.txn.is_weak() {
+            if self.commit == Commit::Later && scope.txn.is_weak() {
                 recheck::prepare(scope, removals).await?;
             }
             wait_for_new_children(scope, removals).await?;
@@ -174,36 +228,44 @@ pub async fn run_actions(scope: &Scope, mut changes: Changes, commit: Commit) ->
         scope.txn.see_own_writes();
 
         let (event, action) = (pass[0].event, pass[0].event.action(&pass[0].link));
+        let turn = self.firing.as_deref().map_or(0, Firing::begin_turn);
         let (mut more_suspects, mut more_removals) = (Vec::new(), Vec::new());
         match action {
             Action::NoAction => {}
             Action::Restrict => restrict(scope, &pass).await?,
             Action::Cascade | Action::SetNull | Action::SetDefault => {
-                written = Written::MayHaveGone;
+                self.written = Written::MayHaveGone;
                 (more_suspects, more_removals) =
-                    Box::pin(act(scope, event, &pass, firing.as_ref())).await?.into_work();
+                    Box::pin(act(scope, event, &pass, self.firing.as_ref())).await?.into_work();
             }
         }
 
         // A default may be the very key that has gone.
         if matches!(action, Action::NoAction | Action::SetDefault) {
-            pass.into_iter().try_for_each(|removals| gather(&mut suspects, old_keys(removals)))?;
+            pass.into_iter().try_for_each(|removals| gather(&mut self.suspects, old_keys(removals)))?;
         }
-        more_suspects.into_iter().try_for_each(|more| gather(&mut suspects, more))?;
-        queue.extend(passes(scope, more_removals));
+        more_suspects.into_iter().try_for_each(|more| gather(&mut self.suspects, more))?;
+        self.add(scope, more_removals, turn)
     }
 
-    suspects.iter().try_for_each(|list| list.link.check_time_zone(&scope.eval))?;
+    /// Call it when no pass is left.
+    ///
+    /// # Errors
+    /// As `Link::check_time_zone`.
+    pub fn finish(self, scope: &Scope) -> SqlResult<Acted> {
+        let Actions { commit, mut suspects, written, .. } = self;
+        suspects.iter().try_for_each(|list| list.link.check_time_zone(&scope.eval))?;
 
-    // Without a recheck, any other writer of the same parents would fail the commit.
-    let has_new_periods = suspects.iter().any(|list| list.link.key.has_period && list.side == Side::Child);
-    if has_new_periods && commit == Commit::Later && scope.txn.is_weak() {
-        scope.txn.add_recheck(Arc::new(HeldParents), size_of::<Arc<HeldParents>>());
+        // Without a recheck, any other writer of the same parents would fail the commit.
+        let has_new_periods = suspects.iter().any(|list| list.link.key.has_period && list.side == Side::Child);
+        if has_new_periods && commit == Commit::Later && scope.txn.is_weak() {
+            scope.txn.add_recheck(Arc::new(HeldParents), size_of::<Arc<HeldParents>>());
+        }
+
+        scope.txn.see_own_writes();
+        suspects.sort_by_key(|list| list.side);
+        Ok(Acted { suspects, written })
     }
-
-    scope.txn.see_own_writes();
-    suspects.sort_by_key(|list| list.side);
-    Ok(Acted { suspects, written })
 }
 
 /// Groups the lists by their declared constraint and their event. No group is empty.
@@ -273,7 +335,8 @@ async fn act(
             pass.iter().map(|list| &list.link.child.codec).map(|codec| (codec.table.id, codec.indexes[0].id));
         (firing, Arc::new(scope.txn.watch_nested(rows.collect())))
     });
-    let changes = Changes::of_partitions(&scope.links);
+    let mut changes = Changes::of_partitions(&scope.links);
+    changes.firing = firing.as_ref().map(|(firing, _)| Arc::clone(*firing));
     let mut effects = Effects { changes, arrivals: Some(Arrivals::default()), fired: None };
     for lists in children.into_values() {
         let (link, keys) = (&lists[0].link, joined(&lists)?);

@@ -119,6 +119,26 @@ impl Firing {
         std::mem::take(&mut *self.queue.lock())
     }
 
+    /// Returns what is left of `take_queue`, so that further actions can add to it.
+    pub fn put_back(&self, queue: Queue) {
+        *self.queue.lock() = queue;
+    }
+
+    /// See `queue`.
+    pub(crate) fn turn(&self) -> u64 {
+        self.queue.lock().turn
+    }
+
+    /// As `Queue::begin_turn`.
+    pub(crate) fn begin_turn(&self) -> u64 {
+        self.queue.lock().begin_turn()
+    }
+
+    /// As `Queue::is_due_before`.
+    pub(crate) fn is_due_before(&self, turn: u64) -> bool {
+        self.queue.lock().is_due_before(turn)
+    }
+
     fn is_enabled(&self, trigger: &Trigger) -> bool {
         match trigger.enabled() {
             Enabled::Origin => !self.is_replica,
@@ -199,7 +219,8 @@ impl Firing {
             let all = || table.all.iter().map(|own| &own.stored).filter(|own| self.concerns(own, target));
             let is_wanted =
                 [all().any(|own| own.old_table.is_some()), all().any(|own| own.new_table.is_some())];
-            queue.passes.push(Pass::new(table.clone(), target.operation, is_wanted));
+            let pass = Pass::new(table.clone(), target.operation, is_wanted, queue.turn);
+            queue.passes.push(pass);
         }
 
         for trigger in self.candidates(&table, (Moment::Before, Level::Statement), target) {
@@ -210,6 +231,7 @@ impl Firing {
                     operation: target.operation,
                     rows: 0..0,
                     origin: None,
+                    turn: 0,
                 };
                 call(&event, [Datum::Null, Datum::Null], None, ctx).await?;
             }
@@ -225,21 +247,25 @@ impl Firing {
         let Some(table) = self.triggers.of(target.table)? else { return Ok(()) };
         for trigger in self.candidates(&table, (Moment::After, Level::Statement), target) {
             if self.holds((&table, &table.all[trigger]), [None, None], ctx).await? {
+                let queue = &mut *self.queue.lock();
                 let event = Event {
                     table: table.clone(),
                     trigger,
                     operation: target.operation,
                     rows: 0..0,
                     origin: None,
+                    turn: queue.turn,
                 };
-                let is_same =
-                    |old: &Event| old.stored().oid == event.stored().oid && old.operation == event.operation;
+                let begun = queue.pass_of(target.table.id, target.operation).map_or(0, |pass| pass.turns.start);
+                let is_same = |old: &Event| {
+                    old.stored().oid == event.stored().oid && old.operation == event.operation && old.turn >= begun
+                };
 
-                let events = &mut self.queue.lock().events;
-                if let Some(at) = events.iter().rposition(is_same) {
-                    events.remove(at);
+                if let Some(at) = queue.events.iter().rposition(is_same) {
+                    queue.events.remove(at);
                 }
-                events.push_back(event);
+                queue.events.push_back(event);
+                queue.begin_turn();
             }
         }
         Ok(())
@@ -313,13 +339,16 @@ impl Firing {
         let start = queue.packed.len();
         rows.into_iter().flatten().for_each(|row| table.pack(row, &mut queue.packed));
         let (origin, end) = (table.origin_after(rows), queue.packed.len());
+        let (turn, count) = (queue.turn, due.len());
         queue.events.extend(due.into_iter().map(|trigger| Event {
             table: table.clone(),
             trigger,
             operation: target.operation,
             rows: start..end,
             origin: origin.clone(),
+            turn,
         }));
+        queue.end_row(count);
         queue.check_memory(self.memory_bytes)
     }
 
@@ -406,7 +435,7 @@ async fn run_routine(
     });
     let origin = row.placed.or(row.old).or(row.new.as_deref()).and_then(|row| table.origin_of(row)).cloned();
 
-    let event = Event { table: table.clone(), trigger, operation, rows: 0..0, origin };
+    let event = Event { table: table.clone(), trigger, operation, rows: 0..0, origin, turn: 0 };
     let Datum::Record(returned) = call(&event, [old, new], row.sources.clone(), ctx).await? else {
         return Ok(false);
     };

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! A row goes through defaults, BEFORE triggers, generated columns, policies and checks, and is written. Its AFTER events are queued.
-//! The statement then runs the actions of foreign keys, checks its constraints, and fires the queue in order.
+//! The statement then fires the queue in order. The actions of foreign keys take turns with it, and the checks follow the last action.
 //!
 //! Rows are laid out as their table's descriptor here. A function sees only the visible columns.
 

@@ -1,6 +1,9 @@
 //! The AFTER events of one statement, and its transition tables.
 //!
 //! Rows wait in memory, packed, and count against the statement's memory. PostgreSQL keeps only their addresses.
+//!
+//! PostgreSQL queues the actions of foreign keys as row triggers too. Here they wait in lists of keys, and *turns* relate both orders:
+//! a key and an event get the current turn, and the actions of a turn run before its events. A row that queues an event ends the turn.
 
 use super::built_in;
 use super::prepared::{Function, TableTriggers};
@@ -16,6 +19,11 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
+/// Each turn costs round trips for every foreign key, so the further rows of a statement share theirs.
+const ROW_TURNS_MAX: usize = 100;
+/// PostgreSQL fires triggers in the order of their names, and those of its actions begin so.
+const ACTION_NAME: &str = "RI_ConstraintTrigger_a";
+
 /// One trigger that is to fire once.
 #[derive(Clone)]
 pub(super) struct Event {
@@ -26,9 +34,11 @@ pub(super) struct Event {
     /// Where its rows lie in `Queue::packed`.
     pub rows: Range<usize>,
     pub origin: Option<Arc<Origin>>,
+    pub turn: u64,
 }
 
-/// One operation on one table with triggers. The steps of a statement and the actions of its foreign keys share it.
+/// One operation on one table with triggers. The steps of a statement and the actions of its foreign keys share it. As in PostgreSQL,
+/// it ends when a trigger gets its transition tables, and later actions begin another.
 pub(super) struct Pass {
     pub table: Arc<TableTriggers>,
     pub operation: Operation,
@@ -38,6 +48,8 @@ pub(super) struct Pass {
     pub origin: Option<Arc<Origin>>,
     /// The same rows as arrays, once a trigger has fired.
     arrays: [Option<Datum>; 2],
+    /// Of its events.
+    pub turns: Range<u64>,
 }
 
 /// See the module.
@@ -47,11 +59,21 @@ pub struct Queue {
     pub(super) packed: Vec<u8>,
     pub(super) passes: Vec<Pass>,
     captured_bytes: usize,
+    pub(super) turn: u64,
+    /// How many turns rows have ended.
+    row_turns: usize,
+    /// The deferred events of earlier turns have left the queue.
+    pub(super) sifted_turn: u64,
 }
 
 impl Event {
     pub fn stored(&self) -> &Trigger {
         &self.table.all[self.trigger].stored
+    }
+
+    /// Whether it fires before the actions of its own row.
+    fn precedes_actions(&self) -> bool {
+        self.stored().level() == Level::Row && self.stored().name.as_str() < ACTION_NAME
     }
 
     /// # Errors
@@ -73,9 +95,9 @@ impl Event {
 }
 
 impl Pass {
-    pub fn new(table: Arc<TableTriggers>, operation: Operation, is_wanted: [bool; 2]) -> Pass {
+    pub fn new(table: Arc<TableTriggers>, operation: Operation, is_wanted: [bool; 2], turn: u64) -> Pass {
         let captured = is_wanted.map(|is_wanted| is_wanted.then(Vec::new));
-        Pass { table, operation, captured, origin: None, arrays: [None, None] }
+        Pass { table, operation, captured, origin: None, arrays: [None, None], turns: turn..u64::MAX }
     }
 
     fn array(&mut self, side: usize) -> Datum {
@@ -97,7 +119,32 @@ impl Queue {
     }
 
     pub(super) fn pass_of(&mut self, table_id: u32, operation: Operation) -> Option<&mut Pass> {
-        self.passes.iter_mut().find(|pass| pass.table.table.id == table_id && pass.operation == operation)
+        self.pass_in(self.turn, table_id, operation)
+    }
+
+    fn pass_in(&mut self, turn: u64, table_id: u32, operation: Operation) -> Option<&mut Pass> {
+        self.passes.iter_mut().find(|pass| {
+            pass.table.table.id == table_id && pass.operation == operation && turn < pass.turns.end
+        })
+    }
+
+    /// Returns the new turn.
+    pub(super) fn begin_turn(&mut self) -> u64 {
+        self.turn += 1;
+        self.turn
+    }
+
+    /// Follows the `count` events of one row.
+    pub(super) fn end_row(&mut self, count: usize) {
+        if self.row_turns < ROW_TURNS_MAX || self.events.iter().rev().take(count).any(Event::precedes_actions) {
+            self.row_turns += 1;
+            self.begin_turn();
+        }
+    }
+
+    /// Whether the next event fires before the actions of a turn.
+    pub(super) fn is_due_before(&self, turn: u64) -> bool {
+        self.events.front().is_some_and(|next| next.turn < turn || (next.turn == turn && next.precedes_actions()))
     }
 
     /// Counts a row that a pass has captured.
@@ -113,11 +160,14 @@ impl Queue {
         if bytes <= bytes_max { Ok(()) } else { Err(out_of_memory("AFTER triggers", bytes_max)) }
     }
 
-    /// Takes the next event.
+    /// Takes the next event, if it fires before the actions of a turn.
     ///
     /// # Errors
     /// As `Event::call`.
-    pub fn next_call(&mut self) -> SqlResult<Option<TriggerCall>> {
+    pub fn next_call(&mut self, turn: u64) -> SqlResult<Option<TriggerCall>> {
+        if !self.is_due_before(turn) {
+            return Ok(None);
+        }
         let Some(mut event) = self.events.pop_front() else { return Ok(None) };
         let rows = match event.stored().level() {
             Level::Row => event.table.unpack(event.operation, &self.packed[event.rows.clone()])?,
@@ -127,11 +177,13 @@ impl Queue {
         let mut tables = Vec::new();
         if event.stored().has_transition_tables() {
             let is_named = [event.stored().old_table.is_some(), event.stored().new_table.is_some()];
-            let pass = self.pass_of(event.table.table.id, event.operation);
+            let end = self.begin_turn();
+            let pass = self.pass_in(event.turn, event.table.table.id, event.operation);
             let pass =
                 pass.ok_or_else(|| DatumError::Internal("a transition table was not filled".into()))?;
             tables.extend((0..2).filter(|side| is_named[*side]).map(|side| pass.array(side)));
             event.origin.clone_from(&pass.origin);
+            pass.turns.end = pass.turns.end.min(end);
         }
         event.call(rows, tables).map(Some)
     }

@@ -60,7 +60,9 @@ impl Waiting {
         role_id: u32,
         bytes_max: usize,
     ) -> SqlResult<()> {
-        queue.events.retain(|event| {
+        let sifted = queue.events.partition_point(|event| event.turn < queue.sifted_turn);
+        let mut newer = queue.events.split_off(sifted);
+        newer.retain(|event| {
             let waits = event.stored().constraint.as_ref().is_some_and(&is_deferred);
             if waits {
                 let packed: Box<[u8]> = queue.packed[event.rows.clone()].into();
@@ -69,6 +71,9 @@ impl Waiting {
             }
             !waits
         });
+        queue.events.append(&mut newer);
+        queue.sifted_turn = queue.begin_turn();
+
         if self.bytes <= bytes_max { Ok(()) } else { Err(out_of_memory("deferred triggers", bytes_max)) }
     }
 
