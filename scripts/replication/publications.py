@@ -218,13 +218,30 @@ def a_transaction_may_change_the_surroundings_of_its_rows(scene: Scene) -> None:
     equal("the filtered rows", [message[-1:] for message in peek(database, "filtered")], [b"2"])
 
 
+# Each line is a transaction. The second publication keeps the tables logged.
+ALTERING = """
+alter publication p drop table t; delete from t where id = 1
+insert into t values (4, 4); alter publication p add table t (id); insert into t values (5, 5)
+insert into t values (6, 6); alter publication p set table t; insert into t values (7, 7)
+alter publication p set (publish = 'insert'); delete from t where id = 2; alter publication p set (publish = 'insert, delete')
+delete from t where id = 3; alter publication p set table t where (id > 8); insert into t values (8, 8), (9, 9)
+alter publication p add table u; insert into u values (1); alter publication p drop table u; insert into u values (2)
+savepoint s; delete from t where id = 9; alter publication p drop table t; rollback to s; insert into t values (10, 10)
+alter table t add c int; insert into t values (11); alter publication p set table t (id, c); insert into t values (12)
+insert into t values (13); alter table t drop c cascade; insert into t values (14)
+alter publication p add table u; insert into u values (3); drop table u
+"""
+
+
 @case()
-def a_transaction_cannot_suspend_a_publication(scene: Scene) -> None:
-    """A stream would send the deletion that the transaction withholds."""
-    database = scene.meridian()
-    database.run("create table t (id int primary key); insert into t values (1), (2); create publication p for table t")
-    database.refuses(
-        "alter publication p set (publish = 'insert'); delete from t; alter publication p set (publish = 'insert, delete')",
-        "0A000",
-    )
-    database.run("delete from t where id = 1; alter publication p drop table t; alter publication p add table t (id)")
+def a_change_follows_the_publication_that_its_statement_saw(scene: Scene) -> None:
+    """Transactions that alternate between rows and publications give the stream of PostgreSQL."""
+    streams = []
+    for database in (scene.postgres(), scene.meridian()):
+        database.run("""create table t (id int primary key, n int); create table u (id int primary key);
+            insert into t values (1), (2), (3); create publication p for table t; create publication other for all tables""")
+        database.run("select pg_create_logical_replication_slot('s', 'pgoutput')")
+        for transaction in ALTERING.strip().splitlines():
+            database.run(f"begin; {transaction}; commit")
+        streams.append(peek(database, "p"))
+    equal("the changes", streams[1], streams[0])

@@ -209,6 +209,9 @@ pub struct DatabaseDescriptor {
     pub stores_advisory_locks: bool,
     #[prost(message, repeated, tag = "1100")]
     pub publications: Vec<crate::stored_publication::Publication>,
+    /// Those of the last transaction that has changed `publications`, oldest first.
+    #[prost(message, repeated, tag = "1211")]
+    pub earlier_publications: Vec<crate::stored_publication::EarlierPublications>,
     /// A slot needs the change logs of all tables, whether they are published or not.
     #[prost(bool, tag = "1210")]
     pub logs_all_changes: bool,

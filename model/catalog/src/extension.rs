@@ -44,6 +44,7 @@ impl DatabaseDescriptor {
             collations: Vec::new(),
             search_objects: Vec::new(),
             publications: Vec::new(),
+            earlier_publications: Vec::new(),
             logs_all_changes: false,
             subscriptions: Vec::new(),
             default_privileges: Vec::new(),

@@ -8,7 +8,7 @@ mod identity;
 #[cfg(test)]
 mod tests;
 
-pub use crate::stored_publication::{ListedTable, Publication};
+pub use crate::stored_publication::{EarlierPublications, ListedTable, Publication};
 pub use identity::{IdentityFault, identity_fault};
 pub use routing::{
     DifferentColumns, PublishedColumn, PublishedTable, Rule, is_publishable_hidden, published_table,

@@ -56,6 +56,18 @@ pub struct ListedTable {
     pub filter_column_ids: Vec<u32>,
 }
 
+/// The publications under which a transaction had logged changes when it altered them.
+#[derive(Clone, PartialEq, Message)]
+pub struct EarlierPublications {
+    #[prost(bytes = "vec", tag = "1")]
+    pub txn_id: Vec<u8>,
+    /// They apply to the transaction's steps up to this number (`change_log::Step`) that no earlier entry covers.
+    #[prost(uint32, tag = "2")]
+    pub last_number: u32,
+    #[prost(message, repeated, tag = "3")]
+    pub publications: Vec<Publication>,
+}
+
 impl Publication {
     pub const ALL_OPERATIONS: u32 = Operation::Insert as u32
         | Operation::Update as u32

@@ -336,6 +336,7 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend((!database.super_regions.is_empty()).then_some(Feature::SUPER_REGIONS));
         used.extend((!database.publications.is_empty()).then_some(Feature::Of0_10("publications")));
         used.extend(database.logs_all_changes.then_some(Feature::ChangeLogs));
+        used.extend((!database.earlier_publications.is_empty()).then_some(Feature::ChangeLogs));
         used.extend(database.connection_limit.map(|_| Feature::DatabaseConnectionLimit));
         used.extend(database.refuses_connections.then_some(Feature::AllowConnections));
         let mut named =

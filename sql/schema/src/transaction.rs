@@ -43,8 +43,8 @@ pub struct SchemaTransaction {
     pub(crate) sequence_moves: OrdMap<u32, u32>,
     /// Where ranges of the changed tables are to begin after the commit.
     pub cuts: OrdSet<kv::Key>,
-    /// `Transaction::logged_count` when it first narrowed a publication.
-    pub(crate) logged_before_narrowing: Option<u64>,
+    /// `Transaction::logged_count` when it last changed the publications.
+    pub(crate) logged_before_publications: u64,
 }
 
 /// A committed catalog, and the same with the edits.

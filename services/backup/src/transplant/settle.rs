@@ -240,6 +240,7 @@ pub fn loose_ends(objects: &mut Objects, notes: &mut Vec<String>) {
                 let is_there =
                     |schema_id: u32| schema_id < catalog::reserved::FIRST_USER_ID || ids.contains(&schema_id);
                 database.logs_all_changes = false; // slots are not restored
+                database.earlier_publications.clear();
                 database.extensions.retain(|own| is_there(own.schema_id));
                 database.collations.retain(|own| is_there(own.schema_id));
                 database.search_objects.retain(|own| is_there(own.schema_id));

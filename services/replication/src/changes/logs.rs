@@ -12,6 +12,7 @@ use super::record::{Kind, Record, TXN_KEY_BYTES, Window, txn_key};
 use super::shape::Shape;
 use super::sorter::Sorter;
 use catalog::change_log::{StepKind, Steps, decode_descriptor};
+use catalog::publication::EarlierPublications;
 use kv::change_log::ChangeLog;
 use kv::changes::Version;
 use kv::reply::Row;
@@ -41,8 +42,9 @@ struct Part {
 pub struct Logs {
     plan: Arc<Plan>,
     parts: Sorter,
-    /// The shapes of steps that a transaction has written beside a schema change, by read and descriptor. `None`: not published.
-    seen: BTreeMap<(usize, Option<Bytes>), Option<Arc<Shape>>>,
+    /// The shapes of steps that a transaction has written beside a schema change, by read, descriptor and index of the earlier
+    /// publications. `None`: not published.
+    seen: BTreeMap<(usize, Option<Bytes>, Option<usize>), Option<Arc<Shape>>>,
 }
 
 impl Logs {
@@ -63,11 +65,16 @@ impl Logs {
             txn_key(version.at, log.clock, log.txn_id),
         )?;
 
+        let plan = self.plan.clone();
+        let (before, after) = plan.around(version.at);
+        let earlier = before.earlier_publications(after)?;
         for step in Steps::of(table_id, &log) {
             let step = step?;
             let has_argument = matches!(step.kind, StepKind::Postponed | StepKind::Truncate { .. });
             let argument = step.argument().filter(|_| has_argument);
-            let Some(shape) = self.shape_of(read, step.descriptor)? else { continue };
+            let applies = |own: &EarlierPublications| own.txn_id == log.txn_id.0 && step.number <= own.last_number;
+            let publications = earlier.iter().position(applies);
+            let Some(shape) = self.shape_of(read, step.descriptor, publications)? else { continue };
             let mut record = Record {
                 at: version.at,
                 read: read as u32,
@@ -94,19 +101,21 @@ impl Logs {
         Ok(())
     }
 
-    fn shape_of(&mut self, index: usize, descriptor: Option<Bytes>) -> SqlResult<Option<Arc<Shape>>> {
+    fn shape_of(&mut self, index: usize, descriptor: Option<Bytes>, publications: Option<usize>) -> SqlResult<Option<Arc<Shape>>> {
         let read = &self.plan.reads[index];
         if !read.is_schema_change {
             return Ok(Some(read.shape.clone()));
         }
 
-        Ok(match self.seen.entry((index, descriptor)) {
+        Ok(match self.seen.entry((index, descriptor, publications)) {
             Entry::Occupied(known) => known.get().clone(),
             Entry::Vacant(unknown) => {
                 let id = read.shape.table_id();
                 let table = unknown.key().1.as_ref().map(|bytes| decode_descriptor(id, bytes)).transpose()?;
                 let (before, after) = self.plan.around(read.to);
-                unknown.insert(before.shape_within_commit(after, id, table)?).clone()
+                let all = before.earlier_publications(after)?;
+                let earlier = publications.and_then(|at| all.get(at));
+                unknown.insert(before.shape_within_commit(after, earlier, id, table)?).clone()
             }
         })
     }

@@ -54,14 +54,14 @@ pub struct Read {
     pub bound: Option<Scalar>,
     /// It reads the logs of a commit that changes the table's shape, so each step may have another.
     pub is_schema_change: bool,
-    /// The shape before that commit, if the table is published both before and after it.
-    earlier: Option<Arc<Shape>>,
+    /// The other shapes in which the table is published before or within that commit.
+    earlier: Vec<Arc<Shape>>,
 }
 
 impl Read {
     fn new(shape: &Arc<Shape>, kind: ReadKind, from: Timestamp, to: Timestamp) -> Read {
         let (shape, domiciles) = (shape.clone(), shape.domiciles.clone());
-        Read { shape, kind, domiciles, from, to, bound: None, is_schema_change: false, earlier: None }
+        Read { shape, kind, domiciles, from, to, bound: None, is_schema_change: false, earlier: Vec::new() }
     }
 
     /// The shapes on whose behalf it reads a domicile.
@@ -99,7 +99,12 @@ impl Plan {
             Plan { reads: Vec::new(), truncations: BTreeMap::new(), replaced: BTreeMap::new(), last: first };
         let mut planned_up_to = BTreeMap::<u32, Timestamp>::new();
         for (at, commit) in commits {
-            let (before, after) = (plan.last.clone(), Arc::new(plan.last.after(commit)?));
+            let (before, mut after) = (plan.last.clone(), plan.last.after(commit)?);
+            if !before.earlier_publications(&after)?.is_empty() {
+                after = after.with_new_shapes()?;
+            }
+
+            let (after, first_read) = (Arc::new(after), plan.reads.len());
             for shape in shapes_not_in(&before, &after) {
                 plan.follow(shape, planned_up_to.remove(&shape.table_id()).unwrap_or(from), at.prev());
                 if shape.descriptor().logs_changes && !after.shapes.contains_key(&shape.table_id()) {
@@ -123,6 +128,10 @@ impl Plan {
                     }
                 }
                 planned_up_to.insert(shape.table_id(), begun);
+            }
+
+            for shape in passed_shapes(&before, &after)? {
+                plan.add_passed_shape(first_read, shape, at);
             }
 
             let truncated = truncated_without_logs(&before, &after);
@@ -162,7 +171,7 @@ impl Plan {
     fn begin_logged_shape(&mut self, before: &Published, new: &Arc<Shape>, at: Timestamp) {
         let read = |shape: &Arc<Shape>, kind| Read::new(shape, kind, at.prev(), at);
         let old = before.shapes.get(&new.table_id());
-        let mut logs = Read { is_schema_change: true, earlier: old.cloned(), ..read(new, ReadKind::Logs) };
+        let mut logs = Read { is_schema_change: true, earlier: Vec::from_iter(old.cloned()), ..read(new, ReadKind::Logs) };
         logs.domiciles
             .extend(old.iter().flat_map(|old| &old.domiciles).filter(|id| !new.domiciles.contains(id)));
 
@@ -183,6 +192,24 @@ impl Plan {
             }
         }
         self.reads.push(logs);
+    }
+
+    /// Extends the reads of the commit at `at`, which begin at the index `first_read`, to one of its `passed_shapes`.
+    fn add_passed_shape(&mut self, first_read: usize, shape: Arc<Shape>, at: Timestamp) {
+        let is_own = |read: &&mut Read| read.is_schema_change && read.shape.table_id() == shape.table_id();
+        let Some(read) = self.reads[first_read..].iter_mut().find(is_own) else {
+            let read = Read::new(&shape, ReadKind::Logs, at.prev(), at);
+            self.reads.push(Read { is_schema_change: true, ..read });
+            return;
+        };
+
+        let published = &shape.definition.published;
+        if read.earlier.iter().chain([&read.shape]).all(|known| known.definition.published != *published) {
+            let mut domiciles = shape.domiciles.clone();
+            domiciles.retain(|id| read.shapes_in(*id).next().is_none());
+            read.domiciles.extend(domiciles);
+            read.earlier.push(shape);
+        }
     }
 
     /// Plans the commit that gives a table without logs the shape `new`. Returns the time above which its versions are its changes.
@@ -227,6 +254,21 @@ fn shapes_not_in<'p>(own: &'p Published, other: &'p Published) -> impl Iterator<
     own.shapes
         .values()
         .filter(|shape| other.shapes.get(&shape.table_id()).is_none_or(|other| !Arc::ptr_eq(shape, other)))
+}
+
+/// Returns the shapes that tables have had only under the publications that a commit has passed through.
+fn passed_shapes(before: &Published, after: &Published) -> SqlResult<Vec<Arc<Shape>>> {
+    let mut shapes = Vec::new();
+    for earlier in before.earlier_publications(after)? {
+        let database = after.database_under(Some(earlier))?;
+        for version in [before, after] {
+            // A filter may name a column that only the other version has.
+            if let Ok(passed) = version.after(vec![(version.database_id, Some(database.clone()))]) {
+                shapes.extend(shapes_not_in(&passed, version).cloned());
+            }
+        }
+    }
+    Ok(shapes)
 }
 
 /// Whether the commit that gives a table the shape `new` has logged its published changes.

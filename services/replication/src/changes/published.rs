@@ -1,7 +1,7 @@
 //! The tables that a stream covers at one version of the catalog.
 
 use super::shape::{Definition, Shape};
-use catalog::publication::{Publication, PublishedColumn, PublishedTable, published_tables};
+use catalog::publication::{EarlierPublications, Publication, PublishedColumn, PublishedTable, published_tables};
 use catalog::storage::ReplicaIdentity;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
 use std::collections::BTreeMap;
@@ -68,22 +68,45 @@ impl Published {
         Ok(Published { database_id: self.database_id, selection: self.selection.clone(), catalog, shapes })
     }
 
+    /// Returns the same version with other shapes, so that no table counts as unchanged.
+    pub fn with_new_shapes(self) -> SqlResult<Published> {
+        Published { shapes: BTreeMap::new(), ..self }.after(Vec::new())
+    }
+
+    /// Returns the publications that the commit from this version to `next` has replaced after it had changed rows.
+    pub fn earlier_publications<'n>(&self, next: &'n Published) -> SqlResult<&'n [EarlierPublications]> {
+        let (old, new) = (self.database_in(&self.catalog)?, next.database_in(&next.catalog)?);
+        let is_new = !Arc::ptr_eq(old, new) && old.earlier_publications != new.earlier_publications;
+        Ok(if is_new { new.earlier_publications.as_slice() } else { &[] })
+    }
+
+    /// Returns the descriptor of the database, optionally with other publications.
+    pub fn database_under(&self, earlier: Option<&EarlierPublications>) -> SqlResult<Descriptor> {
+        let mut database = (**self.database_in(&self.catalog)?).clone();
+        database.earlier_publications.clear();
+        if let Some(earlier) = earlier {
+            database.publications.clone_from(&earlier.publications);
+        }
+        Ok(Descriptor::new(self.database_id, DescriptorKind::Database(database)))
+    }
+
     /// Returns the shape in which a statement saw a table, in the commit that leads from this version to `next`. `table` is absent if
-    /// the transaction had not changed it yet. The publications after the commit apply, unless they omit that shape or do not fit it.
+    /// the transaction had not changed it yet, and `earlier` if it has not changed the publications afterwards.
     pub fn shape_within_commit(
         &self,
         next: &Published,
+        earlier: Option<&EarlierPublications>,
         id: u32,
         table: Option<TableDescriptor>,
     ) -> SqlResult<Option<Arc<Shape>>> {
+        let database = next.database_under(earlier)?;
         let Some(table) = table else {
-            let version = self.after(vec![(self.database_id, Some(next.database_descriptor()?))]);
-            let shape = version.ok().and_then(|version| version.shapes.get(&id).cloned());
-            return Ok(shape.or_else(|| self.shapes.get(&id).cloned()));
+            let version = self.after(vec![(self.database_id, Some(database))]).ok();
+            return Ok(version.as_ref().unwrap_or(self).shapes.get(&id).cloned());
         };
 
         let last = next.shapes.get(&id);
-        if let Some(shape) = last.filter(|shape| *shape.descriptor() == table) {
+        if let Some(shape) = last.filter(|shape| earlier.is_none() && *shape.descriptor() == table) {
             return Ok(Some(shape.clone()));
         }
 
@@ -93,32 +116,28 @@ impl Published {
         let is_schema_known = has_schema(next) || (was_published && has_schema(self));
         let final_schema_id = last.filter(|_| !is_schema_known).map(|shape| shape.descriptor().schema_id);
 
-        match (next.shape_with(id, &table, None), final_schema_id) {
+        // The root or the schema of that time may exist only before the commit. If nothing fits, the publications from before apply.
+        match (next.shape_with(id, &table, database.clone()), final_schema_id) {
             (Err(_), Some(schema_id)) if schema_id != table.schema_id => {
-                self.shape_within_commit(next, id, Some(TableDescriptor { schema_id, ..table.clone() }))
+                self.shape_within_commit(next, earlier, id, Some(TableDescriptor { schema_id, ..table.clone() }))
             }
-            (Ok(None) | Err(_), _) if was_published => self.shape_with(id, &table, None),
-            (Err(_), _) => next.shape_with(id, &table, Some(self.database_descriptor()?)),
+            (Ok(None) | Err(_), _) if was_published => self
+                .shape_with(id, &table, database)
+                .or_else(|_| self.shape_with(id, &table, self.database_under(None)?)),
+            (Err(_), _) => next.shape_with(id, &table, self.database_under(None)?),
             (found, _) => found,
         }
     }
 
-    /// Returns the shape that a table would have in this version with another descriptor, and optionally another `database`.
-    fn shape_with(
-        &self,
-        id: u32,
-        table: &TableDescriptor,
-        database: Option<Descriptor>,
-    ) -> SqlResult<Option<Arc<Shape>>> {
+    /// Returns the shape that a table would have in this version with other descriptors of itself and of the database.
+    fn shape_with(&self, id: u32, table: &TableDescriptor, database: Descriptor) -> SqlResult<Option<Arc<Shape>>> {
         let mut catalog = (*self.catalog).clone();
         catalog.put(Descriptor::new(id, DescriptorKind::Table(table.clone())));
         if let Some(partition) = self.shapes.get(&id).filter(|shape| shape.relation.id != id) {
             let root = root_for(&partition.definition.root, partition.descriptor(), table);
             catalog.put(Descriptor::new(partition.relation.id, DescriptorKind::Table(root)));
         }
-        if let Some(database) = database {
-            catalog.put(database);
-        }
+        catalog.put(database);
 
         let catalog = Arc::new(catalog);
         let published = self.tables_in(&catalog)?.into_iter().find(|own| own.table_id == id);
@@ -133,11 +152,6 @@ impl Published {
             shape.identify_all_rows();
         }
         Ok(shape)
-    }
-
-    fn database_descriptor(&self) -> SqlResult<Descriptor> {
-        let database = DescriptorKind::Database((**self.database_in(&self.catalog)?).clone());
-        Ok(Descriptor::new(self.database_id, database))
     }
 
     /// # Errors

@@ -12,9 +12,13 @@ pub use dependents::{
 pub use statement::execute;
 
 use crate::editor::Editor;
-use catalog::publication::Publication;
-use catalog::{DatabaseDescriptor, DescriptorKind};
-use tables::error::{SqlError, SqlResult};
+use catalog::publication::{EarlierPublications, Publication};
+use catalog::{DatabaseDescriptor, DescriptorKind, Feature};
+use prost::Message;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Of the earlier publications that one transaction stores in the database's descriptor.
+const EARLIER_BYTES_MAX: usize = 1 << 20;
 
 fn all<'e>(edit: &'e Editor<'_>) -> &'e [Publication] {
     edit.snapshot().publications(edit.session.database_id)
@@ -27,64 +31,30 @@ async fn edit_all(edit: &mut Editor<'_>, change: impl FnOnce(&mut Vec<Publicatio
         return Ok(());
     }
 
-    check_suspensions(edit, &publications)?;
-    let database = DatabaseDescriptor { publications, ..(*edit.database()?).clone() };
+    let earlier_publications = keep_earlier(edit)?;
+    let database = DatabaseDescriptor { publications, earlier_publications, ..(*edit.database()?).clone() };
     edit.put(edit.session.database_id, DescriptorKind::Database(database)).await
 }
 
-/// Refuses to undo the narrowing of a publication after writes. Streams apply a publication as of the commit, so they would send the
-/// changes that the transaction meant to withhold.
-fn check_suspensions(edit: &mut Editor<'_>, new: &[Publication]) -> SqlResult<()> {
-    let (catalog, logged) = (edit.run.committed.clone(), edit.txn.logged_count());
-    let committed = catalog.publications(edit.session.database_id);
-    let Some(before) = edit.schema.logged_before_narrowing else {
-        let narrows = suspended(edit, committed, new, committed).is_some();
-        edit.schema.logged_before_narrowing = narrows.then_some(logged);
-        return Ok(());
-    };
-    if logged == before {
-        return Ok(());
+/// Returns the publications under which the transaction has logged changes so far. As in PostgreSQL, streams apply them to these changes.
+///
+/// # Errors
+/// 54000: they are too large.
+fn keep_earlier(edit: &mut Editor<'_>) -> SqlResult<Vec<EarlierPublications>> {
+    let (txn_id, logged) = (edit.txn.id().0.to_vec(), edit.txn.logged_count());
+    let mut earlier = edit.database()?.earlier_publications.clone();
+    earlier.retain(|own| own.txn_id == txn_id);
+
+    let before = std::mem::replace(&mut edit.schema.logged_before_publications, logged);
+    if logged != before && edit.snapshot().cluster_version.allows(Feature::ChangeLogs) {
+        let (last_number, publications) = (edit.txn.number_change(), all(edit).to_vec());
+        earlier.push(EarlierPublications { txn_id, last_number, publications });
     }
 
-    let Some(name) = suspended(edit, committed, all(edit), new) else { return Ok(()) };
-    let message = format!(
-        "cannot widen publication \"{name}\" in a transaction that has narrowed it and then changed rows"
-    );
-    Err(SqlError::unsupported(message)
-        .with_detail("The publication as of the commit applies to the whole transaction.")
-        .with_hint("Commit first, and widen the publication in another transaction."))
-}
-
-/// Names a publication whose version in `between` may withhold logged changes that its `first` and `last` versions send.
-fn suspended(
-    edit: &Editor<'_>,
-    first: &[Publication],
-    between: &[Publication],
-    last: &[Publication],
-) -> Option<String> {
-    let is_logged = |id: u32| edit.snapshot().subtree(id).iter().any(|table| table.descriptor.logs_changes);
-    for first in first {
-        let Some(between) = between.iter().find(|own| own.oid == first.oid) else { continue };
-        let Some(last) = last.iter().find(|own| own.oid == first.oid) else { continue };
-
-        let lacks_operation = (first.operations & last.operations & !between.operations) != 0;
-        let lacks_schema =
-            first.schemas.keys().any(|id| last.schemas.contains_key(id) && !between.schemas.contains_key(id));
-        let lacks_rows = first.tables.keys().copied().any(|id| {
-            let [first, between, last] = [first, between, last].map(|own| restriction(own, id));
-            last.is_some() && between != first && between != last && is_logged(id)
-        });
-        if lacks_operation || lacks_schema || lacks_rows {
-            return Some(first.name.clone());
-        }
+    if earlier.iter().map(|own| own.encoded_len()).sum::<usize>() > EARLIER_BYTES_MAX {
+        let text = "the transaction alternates too often between changing rows and changing publications";
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
+            .with_hint("Change the publications before all rows or after them, or use several transactions."));
     }
-    None
-}
-
-/// The column list and row filter of a listed table.
-fn restriction(publication: &Publication, table_id: u32) -> Option<(&[u32], Option<&str>)> {
-    publication
-        .tables
-        .get(&table_id)
-        .map(|listed| (listed.column_ids.as_slice(), listed.filter_sql.as_deref()))
+    Ok(earlier)
 }
