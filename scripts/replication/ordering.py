@@ -31,8 +31,6 @@ STREAMS = {
     "roots": ("pgoutput", "'proto_version', '1', 'publication_names', 'filtered'"),
 }
 FILTERED = "for table parts, accounts (id, n) where (id % 2 = 0) with (publish_via_partition_root, may_export)"
-# In a TRUNCATE, PostgreSQL's test_decoding also lists the partitioned table, which stores no rows.
-ROOT = "public.parts, "
 FAULTS_SHOWN = 5
 LEVELS = ("serializable", "repeatable read", "read committed")
 # The cells whose routers write. They are in different regions, if the cluster has several.
@@ -78,7 +76,7 @@ class Stream:
             if data.startswith(b"B"):
                 transactions.append([])
             elif not data.startswith(b"C"):
-                transactions[-1] += self.describe(data) if plugin == "pgoutput" else [data.decode().replace(ROOT, "")]
+                transactions[-1] += self.describe(data) if plugin == "pgoutput" else [data.decode()]
         return transactions
 
     def describe(self, data: bytes) -> list[str]:

@@ -60,7 +60,7 @@ pub struct Step {
     pub kind: StepKind,
     /// Ascends with the changes of a transaction, over all tables and domiciles.
     pub number: u32,
-    /// The key in the primary index. For a truncation, the table's position in the statement.
+    /// The key in the primary index. For a truncation, the table's position in the statement, and `truncated_ancestors`.
     pub key: Key,
     /// The value in the primary index. An old row has only the columns of the replica identity. A new row may have
     /// references (`kv::large`).
@@ -73,7 +73,13 @@ pub struct Step {
 impl Step {
     /// The number that `Postponed` and `Truncate` have in place of a key.
     pub fn argument(&self) -> Option<u32> {
-        self.key[..].try_into().ok().map(u32::from_be_bytes)
+        self.key.first_chunk::<4>().copied().map(u32::from_be_bytes)
+    }
+
+    /// For a truncation, the position and id of each partitioned table above this one that the statement has also truncated.
+    pub fn truncated_ancestors(&self) -> Vec<(u32, u32)> {
+        let (numbers, _) = self.key.get(4..).unwrap_or_default().as_chunks::<4>();
+        numbers.chunks_exact(2).map(|pair| (u32::from_be_bytes(pair[0]), u32::from_be_bytes(pair[1]))).collect()
     }
 }
 

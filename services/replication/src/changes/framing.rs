@@ -1,12 +1,13 @@
 //! Decodes the sorted records of a window, gives them positions, and groups them into transactions.
 
-use super::event::Event;
+use super::event::{Event, Relation};
 use super::plan::Plan;
 use super::record::{Kind, Record, TXN_KEY_BYTES, Window};
 use super::sorter::Sorted;
 use super::tick::{Commit, Tick};
 use crate::pgoutput::Lsn;
 use catalog::trigger::Operation;
+use kv::Timestamp;
 use kv::large::RowView;
 use std::ops::Range;
 use std::sync::Arc;
@@ -106,13 +107,30 @@ impl Framer {
         events.extend(self.open.take().filter(|open| self.wanted.contains(&open.lsn())).map(Event::Commit));
     }
 
+    /// Names a partitioned table that the commit at `at` has truncated together with `leaf`.
+    fn partitioned(&self, id: u32, at: Timestamp, leaf: &Relation) -> Option<Relation> {
+        let (before, after) = self.plan.around(at);
+        [after, before].into_iter().find_map(|version| {
+            let table = version.catalog.table(id)?.descriptor;
+            let schema = version.catalog.schema_name(table.schema_id)?;
+            Some(Relation { id, schema, name: table.name.clone(), columns: Vec::new(), ..leaf.clone() })
+        })
+    }
+
     /// Returns a change that has no position yet, if it is published.
     fn event_of(&self, record: &Record) -> SqlResult<Option<Event>> {
         let mut shapes = record.shapes.iter().map(|index| &self.window.shapes[*index as usize]);
         if record.kind() == Kind::Truncate {
             let published =
                 shapes.filter(|shape| shape.rules().iter().any(|rule| rule.takes(Operation::Truncate)));
-            let relations: Vec<_> = published.map(|shape| shape.relation.clone()).collect();
+            let mut relations: Vec<_> = published.map(|shape| shape.relation.clone()).collect();
+            for (position, id) in &record.partitioned_ids {
+                let relation = relations.first().and_then(|leaf| self.partitioned(*id, record.at, leaf));
+                if let Some(relation) = relation {
+                    relations.insert(relations.len().min(*position as usize), Arc::new(relation));
+                }
+            }
+
             let Record { cascades, restarts_identity, .. } = *record;
             let lsn = Lsn::ZERO;
             return Ok((!relations.is_empty()).then_some(Event::Truncate {

@@ -8,6 +8,7 @@
 //! ```
 
 use super::plan::Plan;
+use super::published::Selection;
 use super::record::{Kind, Record, TXN_KEY_BYTES, Window, txn_key};
 use super::shape::Shape;
 use super::sorter::Sorter;
@@ -72,6 +73,10 @@ impl Logs {
             let step = step?;
             let has_argument = matches!(step.kind, StepKind::Postponed | StepKind::Truncate { .. });
             let argument = step.argument().filter(|_| has_argument);
+            let mut partitioned_ids = BTreeMap::new();
+            if matches!((step.kind, &after.selection), (StepKind::Truncate { .. }, Selection::AllTables)) {
+                partitioned_ids.extend(step.truncated_ancestors());
+            }
             let applies = |own: &EarlierPublications| own.txn_id == log.txn_id.0 && step.number <= own.last_number;
             let publications = earlier.iter().position(applies);
             let Some(shape) = self.shape_of(read, step.descriptor, publications)? else { continue };
@@ -80,6 +85,7 @@ impl Logs {
                 read: read as u32,
                 shapes: vec![window.index_of(&shape)],
                 is_logged: true,
+                partitioned_ids,
                 ..Default::default()
             };
             let (row, mut group_id) = (Some(Row { key: step.key, value: step.row }), table_id);
@@ -175,6 +181,15 @@ impl Logs {
         let shape = |index: u32| &window.shapes[index as usize];
         let table_ids: BTreeSet<u32> = shapes.iter().map(|index| shape(*index).table_id()).collect();
 
+        // The statement's positions also count tables without a log.
+        let partitioned: BTreeMap<u32, u32> =
+            group.iter().flat_map(|part| part.record.partitioned_ids.clone()).collect();
+        let positions: BTreeSet<u32> =
+            group.iter().filter_map(|part| part.argument).chain(partitioned.keys().copied()).collect();
+        let ranks = positions.iter().zip(0u32..);
+        let partitioned_ids: BTreeMap<u32, u32> =
+            ranks.filter_map(|(position, rank)| Some((rank, *partitioned.get(position)?))).collect();
+
         let record = group.swap_remove(0).record;
         let (before, after) = self.plan.around(record.at);
         let is_whole = |root_id: u32| {
@@ -188,7 +203,7 @@ impl Logs {
             let root_id = shape(*index).relation.id;
             root_ids.insert(root_id) && (table_ids.contains(&root_id) || is_whole(root_id))
         });
-        Record { shapes, ..record }
+        Record { shapes, partitioned_ids, ..record }
     }
 }
 

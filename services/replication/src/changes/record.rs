@@ -51,6 +51,9 @@ pub struct Record {
     /// The deletion or insertion is half of an update, whose rows it has.
     #[prost(bool, tag = "10")]
     pub is_split: bool,
+    /// The ids of the partitioned tables that a truncation lists too, by their positions among all its tables.
+    #[prost(btree_map = "uint32, uint32", tag = "11")]
+    pub partitioned_ids: BTreeMap<u32, u32>,
 }
 
 impl Record {

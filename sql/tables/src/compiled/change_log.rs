@@ -3,10 +3,13 @@
 use super::rewrite::draft::is_same;
 use super::row_entries::RowEntries;
 use super::table::TableCodec;
+use catalog::TableDescriptor;
 use catalog::change_log::{OldColumns, StepKind, put_descriptor, put_step};
+use catalog::publication::lineage;
 use datum::Datum;
 use kv::{DomicileId, key};
 use planner::TableRef;
+use std::collections::BTreeMap;
 use txn::Transaction;
 
 /// Identifies a change in the change log of its table.
@@ -79,15 +82,21 @@ impl TableCodec {
 
 /// Logs that one statement has emptied these tables. `kind` is a truncation.
 pub fn log_truncation(txn: &Transaction, tables: &[TableRef], kind: StepKind) {
-    let logging = || tables.iter().filter(|table| table.descriptor.logs_changes);
-    if logging().next().is_none() {
+    if tables.iter().all(|table| !table.descriptor.logs_changes) {
         return;
     }
 
+    let by_id: BTreeMap<u32, (u32, &TableDescriptor)> =
+        tables.iter().zip(0u32..).map(|(table, position)| (table.id, (position, &*table.descriptor))).collect();
     txn.log_without_writes(|number| {
-        for (table, position) in logging().zip((0..).map(u32::to_be_bytes)) {
+        for table in tables.iter().filter(|table| table.descriptor.logs_changes) {
+            let mut key = by_id[&table.id].0.to_be_bytes().to_vec();
+            for (id, _) in lineage(table.id, |id| by_id.get(&id).map(|(_, own)| *own)).into_iter().skip(1) {
+                key.extend(by_id[&id].0.to_be_bytes());
+                key.extend(id.to_be_bytes());
+            }
             for domicile in table.descriptor.primary.domiciles() {
-                log_step(txn, table, domicile, |out| put_step(out, kind, number, &position, &[]));
+                log_step(txn, table, domicile, |out| put_step(out, kind, number, &key, &[]));
             }
         }
     });
