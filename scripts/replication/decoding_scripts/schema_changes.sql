@@ -32,7 +32,7 @@ create table computed (id int primary key, twice int generated always as (id * 2
 insert into computed values (1)
 truncate filled
 create table middle partition of parts for values from (-10) to (0) partition by hash (id); create table deep partition of middle for values with (modulus 1, remainder 0)
-truncate copied, parts
+truncate parts, copied
 truncate low, middle
 insert into filled values (3)
 select data from pg_logical_slot_get_changes('s', null, null, :plain)

@@ -53,14 +53,19 @@ pub fn tables_of(
 /// The tables with their partitions, and under CASCADE all that refer to them.
 fn with_children(
     session: &DdlSession,
-    mut tables: Vec<TableRef>,
+    named: Vec<TableRef>,
     children: Dependents,
     notices: &mut Vec<SqlError>,
 ) -> SqlResult<Vec<TableRef>> {
-    let partitions: Vec<TableRef> =
-        tables.iter().flat_map(|table| planner::partitions::below(table, &*session.catalog)).collect();
-    let mut seen: std::collections::BTreeSet<u32> = tables.iter().map(|table| table.id).collect();
-    tables.extend(partitions.into_iter().filter(|partition| seen.insert(partition.id)));
+    let (mut tables, mut seen) = (Vec::<TableRef>::new(), std::collections::BTreeSet::new());
+    for table in named {
+        // As in PostgreSQL, partitions follow their table, and siblings come in the order of their creation.
+        let mut partitions = planner::partitions::below(&table, &*session.catalog);
+        for siblings in partitions.chunk_by_mut(|a, b| a.descriptor.parent_id() == b.descriptor.parent_id()) {
+            siblings.sort_by_key(|partition| partition.id);
+        }
+        tables.extend(std::iter::once(table).chain(partitions).filter(|own| seen.insert(own.id)));
+    }
 
     let mut next = 0;
     while let Some(parent) = tables.get(next).cloned() {
