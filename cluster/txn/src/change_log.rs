@@ -26,12 +26,30 @@ impl Transaction {
     /// The number of a change whose first write has just been made. It exceeds those of all earlier changes, in remote tasks too.
     pub fn number_change(&self) -> u32 {
         let state = &mut *self.inner.state.lock();
+        if let Some(reserved) = state.logs.next_number.take() {
+            return reserved;
+        }
+
         // Most changes share the number of their write, so that a statement's writes can still be counted by sequence numbers.
         if state.sequences.last() <= state.logs.last_number {
             state.sequences.next();
         }
         state.logs.last_number = state.sequences.last();
         state.logs.last_number
+    }
+
+    /// Reserves consecutive numbers for changes that will be written in another order, and returns the first.
+    pub fn reserve_change_numbers(&self, count: u32) -> u32 {
+        let state = &mut *self.inner.state.lock();
+        let first = state.sequences.last() + 1;
+        state.sequences.reserve_to(first - 1 + count);
+        state.logs.last_number = state.sequences.last();
+        first
+    }
+
+    /// Makes the next `number_change` return a reserved number. The caller withdraws that if no change follows.
+    pub fn number_next_change(&self, reserved: Option<u32>) {
+        self.inner.state.lock().logs.next_number = reserved;
     }
 
     /// Appends to the change log of a table. `put` is told whether the table's descriptor must come first: the transaction has changed

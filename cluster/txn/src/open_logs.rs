@@ -9,6 +9,8 @@ pub(crate) struct OpenLogs {
     pub steps: BTreeMap<(DomicileId, TableId), Vec<u8>>,
     pub bytes: usize,
     pub last_number: u32,
+    /// See `Transaction::number_next_change`.
+    pub next_number: Option<u32>,
     /// See `Transaction::logged_count`.
     pub count: u64,
     /// The tables whose descriptors the transaction has changed.
@@ -23,5 +25,6 @@ impl OpenLogs {
     pub fn clear(&mut self) {
         self.steps.clear();
         self.bytes = 0;
+        self.next_number = None;
     }
 }

@@ -235,6 +235,8 @@ pub struct Progress {
     freed: HashSet<Key>,
     /// For how many new rows an upsert reads the conflicting ones at once.
     upserted_rows: PageKeys,
+    /// The numbers of the next batch's changes, if an upsert has grouped its rows by partition.
+    change_numbers: Vec<u32>,
 }
 
 impl Progress {
@@ -247,6 +249,7 @@ impl Progress {
             seen: HashSet::new(),
             freed: HashSet::new(),
             upserted_rows: PageKeys::default(),
+            change_numbers: Vec::new(),
         }
     }
 }
@@ -700,6 +703,9 @@ impl Write {
                 found.clear();
                 page_end +=
                     self.lock_page(cx, &keys[n..], conflict, &mut progress.upserted_rows, &mut found).await?;
+            }
+            if let Some(number) = progress.change_numbers.get(n) {
+                cx.txn.number_next_change(Some(*number));
             }
             let mine = &keys[n].all;
             let is_taken = |k: &&(usize, Key)| {

@@ -259,24 +259,47 @@ impl<'a> Pass<'a> {
 
     async fn write_waiting(&mut self) -> SqlResult<()> {
         let mut waiting = std::mem::take(&mut self.waiting);
-        // Clients match the rows of RETURNING with those of VALUES by their order, and a change stream has that order too.
-        let is_logged = matches!(self.routes.statement, PlanKind::Insert(_))
-            && waiting.iter().any(|(at, _)| self.routes.tree.leaves[*at].table.descriptor.logs_changes);
-        if !self.named.returns_rows() && !is_logged {
-            waiting.sort_by_key(|(leaf, _)| *leaf);
-        }
+        let mut numbers = self.group(&mut waiting).into_iter();
 
         let mut waiting = waiting.into_iter().peekable();
         while let Some(&(at, _)) = waiting.peek() {
-            let rows =
+            let rows: RowBatch =
                 std::iter::from_fn(|| waiting.next_if(|(leaf, _)| *leaf == at)).map(|(_, row)| row).collect();
             let (write, before) = (&self.leaf(at)?.write, self.progress.count);
             self.progress.changes.turn_to(&write.codec.table)?;
+            self.progress.change_numbers.extend(numbers.by_ref().take(rows.len()));
+
             let written = write.write_batch(self.cx, rows, self.progress, self.returned).await;
+            if !std::mem::take(&mut self.progress.change_numbers).is_empty() {
+                self.cx.txn.number_next_change(None);
+            }
             written.map_err(|error| of_conflict(&self.routes.statement, error))?;
             self.progress.changes.count_rows(self.progress.count - before);
         }
         Ok(())
+    }
+
+    /// Groups rows by their leaves, unless their order shows. Returns the numbers that keep that order in the change logs, if any.
+    fn group(&self, rows: &mut [(usize, Vec<Datum>)]) -> Vec<u32> {
+        // Clients match the rows of RETURNING with those of VALUES by their order.
+        if self.named.returns_rows() || rows.is_sorted_by_key(|(leaf, _)| *leaf) {
+            return Vec::new();
+        }
+
+        let mut numbers = Vec::new();
+        if let PlanKind::Insert(insert) = &self.routes.statement
+            && rows.iter().any(|(at, _)| self.routes.tree.leaves[*at].table.descriptor.logs_changes)
+        {
+            // Only an upsert takes a round trip for each group. Triggers must fire in the order of the stream.
+            if insert.on_conflict.is_none() || self.progress.changes.firing.is_some() {
+                return numbers;
+            }
+            let first = self.cx.txn.reserve_change_numbers(rows.len() as u32);
+            numbers.extend(first..first + rows.len() as u32);
+            numbers.sort_by_key(|number| rows[(*number - first) as usize].0);
+        }
+        rows.sort_by_key(|(leaf, _)| *leaf);
+        numbers
     }
 
     async fn assign(&self, old: &[Datum]) -> SqlResult<Vec<Datum>> {
