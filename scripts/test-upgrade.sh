@@ -64,6 +64,40 @@ all_serve() { # CHANGER NAME
   is "$2; all processes serve, and the accounts balance" "4|2000" \
     "$(on "$1" "select count(*), (select sum(balance) from accounts) from $table where note = 'kept'")"
   large_statements "$1" "$2"
+  ! has_streams || follow_stream "$1" "$2"
+}
+
+# Two slots are made on the old release. "eager" is read in every round, and "idle" only at the end.
+has_streams() { [ "$from" = 0.10 ]; }
+start_stream() {
+  local slot
+  on router "create table events (id int primary key); create publication events for table events"
+  for slot in eager idle; do
+    on router "select from pg_create_logical_replication_slot('$slot', 'pgoutput')" >/dev/null
+  done
+  events=0
+  add_events
+}
+
+add_events() {
+  local name
+  for name in "${processes[@]}"; do
+    on "$name" "insert into events values ($((++events)))" || fail "$name writes an event"
+  done
+}
+
+# Prints the ids of the inserted rows. In an insertion of one column, its text begins at the 14th byte.
+read_events() { # NAME SLOT
+  on "$1" "select convert_from(substr(data, 14), 'utf8')
+    from pg_logical_slot_get_binary_changes('$2', null, null, 'proto_version', '1', 'publication_names', 'events')
+    where get_byte(data, 0) = ascii('I')" >>"$work/$2.events" || fail "$1 reads the slot $2"
+}
+
+# Leaves unread changes for the next step. Without change logs, the commits of 8 ms come in the order of their keys, which is the same.
+follow_stream() { # READER NAME
+  read_events "$1" eager
+  is "$2; a slot of $from has given each event once, in order" "$(seq "$events")" "$(cat "$work/eager.events")"
+  add_events
 }
 
 # These go as blocks once the upgrade is finished. Until then every release must be able to apply and read them.
@@ -211,6 +245,7 @@ on router "insert into parents values (1, 'one', 1); insert into accounts select
 [ "$from" != 0.8 ] || on router "create table queue (id int primary key deferrable, n int); insert into queue values (1, 0)"
 [ "$from" != 0.8 ] || on router "insert into queue select n, n from generate_series(1, 400) n"
 [ "$from" = 0.1 ] || on router "select create_distributed_table('tenants', 'id', shard_count => 2)" >/dev/null
+! has_streams || start_stream
 "$new" workload ledger --url "$(url_of cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &
 ledger=$!
 transfer "$(url_of router)" &
@@ -334,6 +369,10 @@ refuses "a certificate without the cluster's name opens nothing" "names no clust
 roll "$new" cell3 router
 
 # --- nothing is lost
+if has_streams; then
+  read_events router idle
+  is "a slot that was never read since $from has each event once, in order" "$(seq "$events")" "$(cat "$work/idle.events")"
+fi
 touch "$work/enough"
 kill -TERM $ledger
 wait $ledger || fail "the ledger has every acknowledged row"

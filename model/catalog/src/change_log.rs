@@ -79,7 +79,10 @@ impl Step {
     /// For a truncation, the position and id of each partitioned table above this one that the statement has also truncated.
     pub fn truncated_ancestors(&self) -> Vec<(u32, u32)> {
         let (numbers, _) = self.key.get(4..).unwrap_or_default().as_chunks::<4>();
-        numbers.chunks_exact(2).map(|pair| (u32::from_be_bytes(pair[0]), u32::from_be_bytes(pair[1]))).collect()
+        numbers
+            .chunks_exact(2)
+            .map(|pair| (u32::from_be_bytes(pair[0]), u32::from_be_bytes(pair[1])))
+            .collect()
     }
 }
 

@@ -77,7 +77,8 @@ impl Logs {
             if matches!((step.kind, &after.selection), (StepKind::Truncate { .. }, Selection::AllTables)) {
                 partitioned_ids.extend(step.truncated_ancestors());
             }
-            let applies = |own: &EarlierPublications| own.txn_id == log.txn_id.0 && step.number <= own.last_number;
+            let applies =
+                |own: &EarlierPublications| own.txn_id == log.txn_id.0 && step.number <= own.last_number;
             let publications = earlier.iter().position(applies);
             let Some(shape) = self.shape_of(read, step.descriptor, publications)? else { continue };
             let mut record = Record {
@@ -107,7 +108,12 @@ impl Logs {
         Ok(())
     }
 
-    fn shape_of(&mut self, index: usize, descriptor: Option<Bytes>, publications: Option<usize>) -> SqlResult<Option<Arc<Shape>>> {
+    fn shape_of(
+        &mut self,
+        index: usize,
+        descriptor: Option<Bytes>,
+        publications: Option<usize>,
+    ) -> SqlResult<Option<Arc<Shape>>> {
         let read = &self.plan.reads[index];
         if !read.is_schema_change {
             return Ok(Some(read.shape.clone()));

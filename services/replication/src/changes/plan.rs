@@ -171,7 +171,11 @@ impl Plan {
     fn begin_logged_shape(&mut self, before: &Published, new: &Arc<Shape>, at: Timestamp) {
         let read = |shape: &Arc<Shape>, kind| Read::new(shape, kind, at.prev(), at);
         let old = before.shapes.get(&new.table_id());
-        let mut logs = Read { is_schema_change: true, earlier: Vec::from_iter(old.cloned()), ..read(new, ReadKind::Logs) };
+        let mut logs = Read {
+            is_schema_change: true,
+            earlier: Vec::from_iter(old.cloned()),
+            ..read(new, ReadKind::Logs)
+        };
         logs.domiciles
             .extend(old.iter().flat_map(|old| &old.domiciles).filter(|id| !new.domiciles.contains(id)));
 

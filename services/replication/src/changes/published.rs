@@ -1,7 +1,9 @@
 //! The tables that a stream covers at one version of the catalog.
 
 use super::shape::{Definition, Shape};
-use catalog::publication::{EarlierPublications, Publication, PublishedColumn, PublishedTable, published_tables};
+use catalog::publication::{
+    EarlierPublications, Publication, PublishedColumn, PublishedTable, published_tables,
+};
 use catalog::storage::ReplicaIdentity;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
 use std::collections::BTreeMap;
@@ -118,9 +120,12 @@ impl Published {
 
         // The root or the schema of that time may exist only before the commit. If nothing fits, the publications from before apply.
         match (next.shape_with(id, &table, database.clone()), final_schema_id) {
-            (Err(_), Some(schema_id)) if schema_id != table.schema_id => {
-                self.shape_within_commit(next, earlier, id, Some(TableDescriptor { schema_id, ..table.clone() }))
-            }
+            (Err(_), Some(schema_id)) if schema_id != table.schema_id => self.shape_within_commit(
+                next,
+                earlier,
+                id,
+                Some(TableDescriptor { schema_id, ..table.clone() }),
+            ),
             (Ok(None) | Err(_), _) if was_published => self
                 .shape_with(id, &table, database)
                 .or_else(|_| self.shape_with(id, &table, self.database_under(None)?)),
@@ -130,7 +135,12 @@ impl Published {
     }
 
     /// Returns the shape that a table would have in this version with other descriptors of itself and of the database.
-    fn shape_with(&self, id: u32, table: &TableDescriptor, database: Descriptor) -> SqlResult<Option<Arc<Shape>>> {
+    fn shape_with(
+        &self,
+        id: u32,
+        table: &TableDescriptor,
+        database: Descriptor,
+    ) -> SqlResult<Option<Arc<Shape>>> {
         let mut catalog = (*self.catalog).clone();
         catalog.put(Descriptor::new(id, DescriptorKind::Table(table.clone())));
         if let Some(partition) = self.shapes.get(&id).filter(|shape| shape.relation.id != id) {

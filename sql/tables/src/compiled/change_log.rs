@@ -86,8 +86,11 @@ pub fn log_truncation(txn: &Transaction, tables: &[TableRef], kind: StepKind) {
         return;
     }
 
-    let by_id: BTreeMap<u32, (u32, &TableDescriptor)> =
-        tables.iter().zip(0u32..).map(|(table, position)| (table.id, (position, &*table.descriptor))).collect();
+    let by_id: BTreeMap<u32, (u32, &TableDescriptor)> = tables
+        .iter()
+        .zip(0u32..)
+        .map(|(table, position)| (table.id, (position, &*table.descriptor)))
+        .collect();
     txn.log_without_writes(|number| {
         for table in tables.iter().filter(|table| table.descriptor.logs_changes) {
             let mut key = by_id[&table.id].0.to_be_bytes().to_vec();

@@ -53,8 +53,9 @@ fn keep_earlier(edit: &mut Editor<'_>) -> SqlResult<Vec<EarlierPublications>> {
 
     if earlier.iter().map(|own| own.encoded_len()).sum::<usize>() > EARLIER_BYTES_MAX {
         let text = "the transaction alternates too often between changing rows and changing publications";
-        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
-            .with_hint("Change the publications before all rows or after them, or use several transactions."));
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text).with_hint(
+            "Change the publications before all rows or after them, or use several transactions.",
+        ));
     }
     Ok(earlier)
 }

@@ -55,6 +55,7 @@ pub use detach::verify_detach;
 pub use link::{Link, Links, Scope};
 pub use serve::ForeignKeyTasks;
 pub use statement::{
-    Acted, Actions, Checks, REQUIRED_TAG_FIRST, Required, check_statement, end_statement, end_transaction, run_actions,
+    Acted, Actions, Checks, REQUIRED_TAG_FIRST, Required, check_statement, end_statement, end_transaction,
+    run_actions,
 };
 pub use verify::{count_orphans, verify_rows, verify_table};

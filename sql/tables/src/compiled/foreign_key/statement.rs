@@ -257,7 +257,8 @@ impl Actions {
         suspects.iter().try_for_each(|list| list.link.check_time_zone(&scope.eval))?;
 
         // Without a recheck, any other writer of the same parents would fail the commit.
-        let has_new_periods = suspects.iter().any(|list| list.link.key.has_period && list.side == Side::Child);
+        let has_new_periods =
+            suspects.iter().any(|list| list.link.key.has_period && list.side == Side::Child);
         if has_new_periods && commit == Commit::Later && scope.txn.is_weak() {
             scope.txn.add_recheck(Arc::new(HeldParents), size_of::<Arc<HeldParents>>());
         }

@@ -256,9 +256,12 @@ impl Firing {
                     origin: None,
                     turn: queue.turn,
                 };
-                let begun = queue.pass_of(target.table.id, target.operation).map_or(0, |pass| pass.turns.start);
+                let begun =
+                    queue.pass_of(target.table.id, target.operation).map_or(0, |pass| pass.turns.start);
                 let is_same = |old: &Event| {
-                    old.stored().oid == event.stored().oid && old.operation == event.operation && old.turn >= begun
+                    old.stored().oid == event.stored().oid
+                        && old.operation == event.operation
+                        && old.turn >= begun
                 };
 
                 if let Some(at) = queue.events.iter().rposition(is_same) {

@@ -136,7 +136,8 @@ impl Queue {
 
     /// Follows the `count` events of one row.
     pub(super) fn end_row(&mut self, count: usize) {
-        if self.row_turns < ROW_TURNS_MAX || self.events.iter().rev().take(count).any(Event::precedes_actions) {
+        if self.row_turns < ROW_TURNS_MAX || self.events.iter().rev().take(count).any(Event::precedes_actions)
+        {
             self.row_turns += 1;
             self.begin_turn();
         }
@@ -144,7 +145,9 @@ impl Queue {
 
     /// Whether the next event fires before the actions of a turn.
     pub(super) fn is_due_before(&self, turn: u64) -> bool {
-        self.events.front().is_some_and(|next| next.turn < turn || (next.turn == turn && next.precedes_actions()))
+        self.events
+            .front()
+            .is_some_and(|next| next.turn < turn || (next.turn == turn && next.precedes_actions()))
     }
 
     /// Counts a row that a pass has captured.
