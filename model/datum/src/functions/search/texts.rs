@@ -68,7 +68,7 @@ fn query_by(
     read: impl FnOnce(&Configuration, &str, &Caller<'_>) -> text_search::Result<Query>,
 ) -> Result<Datum, DatumError> {
     let (configuration, args) = configured(ctx, args)?;
-    Ok(read(&*configuration, get(args, 0)?, &Caller(Some(ctx)))?.into_datum())
+    Ok(read(&configuration, get(args, 0)?, &Caller(Some(ctx)))?.into_datum())
 }
 
 fn to_query(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
