@@ -9,6 +9,7 @@ from .migration_database import blockers
 
 SCHEMA = """
     create role {role}; create role {role}s;
+    create extension pgcrypto;
     create type mood as enum ('sad', 'glad');
     create domain positive as int check (value > 0);
     create table salaries (name text primary key, cents int default 0 check (cents >= 0));
@@ -26,6 +27,8 @@ CHANGES = (
     ("grant update (owner) on notes to {role}", "privileges", "privileges on column public.notes.owner for {role}"),
     ("alter default privileges in schema public grant select on tables to {role}", "privileges", "new tables of root in public"),
     ("revoke execute on function stamp from public", "privileges", "privileges on function public.stamp() for PUBLIC"),
+    ("revoke execute on function gen_salt(text) from public", "privileges", "function public.gen_salt(text) without PUBLIC"),
+    ("revoke usage on language plpgsql from public", "privileges", "language plpgsql without PUBLIC"),
     ("alter policy own on notes using (owner = current_user)", "policies", "policy own on public.notes"),
     ("alter table notes force row level security", "policies", "row-level security of public.notes"),
     ("create unique index one_each on salaries (cents)", "definitions", "index one_each on public.salaries"),

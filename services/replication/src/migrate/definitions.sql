@@ -47,6 +47,12 @@ WITH members AS (
             WHEN 'n' THEN 'schemas' ELSE 'large objects' END || ' of ' || pg_get_userbyid(defaclrole) || coalesce(' in ' || s.name, ''),
             coalesce('schema ' || s.name, ''), defaclrole, defaclacl
         FROM pg_default_acl LEFT JOIN schemas s ON s.oid = defaclnamespace WHERE defaclnamespace = 0 OR s.oid IS NOT NULL
+), supplied (name, parent, owner, acl) AS (
+    SELECT 'function ' || pronamespace::regnamespace::text || '.' || proname || '(' || oidvectortypes(proargtypes) || ')', 'extension ' || extname, proowner, proacl
+        FROM pg_proc p JOIN pg_depend ON classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e' JOIN pg_extension e ON e.oid = refobjid
+        WHERE proacl IS NOT NULL AND extname NOT IN ('meridian', 'pg_stat_statements', 'pg_cron')
+            AND p.oid NOT IN (SELECT objoid FROM pg_init_privs WHERE classoid = 'pg_proc'::regclass AND initprivs::text = proacl::text)
+    UNION ALL SELECT 'language ' || lanname, '', lanowner, lanacl FROM pg_language WHERE lanacl IS NOT NULL
 ), properties (kind, name, parent, property, value, form, context) AS (
     -- Meridian names the role for which pg_database_owner stands.
     SELECT kind, name, parent, 'owner', pg_get_userbyid(CASE pg_get_userbyid(owner) WHEN 'pg_database_owner'
@@ -55,6 +61,11 @@ WITH members AS (
     UNION ALL SELECT 'privileges on', name || ' for ' || CASE a.grantee WHEN 0 THEN 'PUBLIC' WHEN owner THEN 'its owner' ELSE pg_get_userbyid(a.grantee)::text END,
         parent, a.privilege_type, CASE WHEN bool_or(a.is_grantable AND a.grantee <> owner) THEN 'with grant option' ELSE 'granted' END, '', ''
         FROM grants, aclexplode(acl) a GROUP BY 2, 3, 4
+
+    -- The servers have different helpers in an extension. So its functions, like languages, count only once PUBLIC has lost them.
+    UNION ALL SELECT 'privileges on', name || ' without PUBLIC', parent, 'grantees',
+            coalesce(string_agg(pg_get_userbyid(a.grantee)::text, ', ' ORDER BY pg_get_userbyid(a.grantee)) FILTER (WHERE a.grantee <> owner), 'none'), '', ''
+        FROM supplied LEFT JOIN LATERAL aclexplode(acl) a ON true GROUP BY 2, 3 HAVING NOT coalesce(bool_or(a.grantee = 0), false)
 
     -- These rows name the roles that the database mentions. The name is empty if every role may use a relation.
     UNION ALL SELECT 'user', CASE role WHEN 0 THEN '' ELSE pg_get_userbyid(role)::text END, '', '', '', '', '' FROM (
