@@ -163,9 +163,12 @@ def out_survives_kills(scene: Scene) -> None:
     first.run("cutover")
     first.fails("out", says="no way back to it")
 
-    move = Move(scene, scene.postgres(), first.target)
+    # One dump spares each of the many runs its own.
+    move, schema = Move(scene, scene.postgres(), first.target), scene.work / "schema.sql"
+    plain = {"PGOPTIONS": "-c meridian.plain_dump=on -c meridian.plain_dump_regions=on"}
+    scene.run("pg_dump", "--schema-only", "--file", schema, move.target.url, env=plain)
     with running(*ledger.writers(move.target.at(2))):
-        move.run_with_kills("out")
+        move.run_with_kills("out", "--schema", str(schema))
         ledger.await_writes(move.target)
         Move(scene, scene.postgres(), move.target).fails("out", says="an earlier migration still replicates")
         move.run("cutover", "--back")
