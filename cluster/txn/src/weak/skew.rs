@@ -11,13 +11,16 @@
 //! The snapshot ignores the values above the upper bound. For the others it moves up, unless rows that it has read have changed.
 //! If they have, the read fails on a value up to the lower bound, and otherwise the snapshot stays. Clocks that agree neither
 //! move nor fail a snapshot.
+//!
+//! Clients of READ COMMITTED do not expect such a failure. Its long reads therefore ask earlier, while their snapshot is still open.
 
-use super::{Basis, ClockBounds, SnapshotView};
+use super::{Basis, ClockBounds, Isolation, KeptSnapshot, SnapshotView};
 use crate::{Transaction, TxnError, coordinator::Coordinator};
 use futures::future::BoxFuture;
+use kv::error::{RetryCause, TxnRetry};
 use kv::{KvError, Timestamp};
 use std::sync::Arc;
-use tokio::time::Instant;
+use tokio::time::{Duration, Instant, timeout};
 
 /// Reaches all processes that acknowledge commits to clients.
 pub trait RouterClocks: Send + Sync {
@@ -31,6 +34,37 @@ impl Transaction {
             let _ = self.inner.router_clocks.set(clocks.clone());
             self.inner.state.lock().weak.iter_mut().for_each(|weak| weak.snapshots.keeps_uncertainty = true);
         }
+    }
+
+    /// Under READ COMMITTED, moves the open snapshot to the upper bound, so that no uncertain value fails it once it is fixed.
+    /// It waits for the routers no longer than the maximum offset.
+    ///
+    /// # Errors
+    /// `Restart`: rows that it has read have changed. The next attempt has no uncertainty.
+    pub async fn pass_faster_clocks(&self) -> Result<(), TxnError> {
+        let clocks = self.inner.router_clocks.get().filter(|_| self.isolation == Isolation::ReadCommitted);
+        let open = self.inner.state.lock().weak.as_ref().and_then(|weak| weak.snapshots.uncertain_open());
+        let (Some(clocks), Some(view)) = (clocks, open) else { return Ok(()) };
+        let _kept = KeptSnapshot::new(self.inner.clone(), view);
+
+        let clock = &self.inner.services.clock;
+        let taken = self.inner.state.lock().snapshot(view).taken;
+        let bounds = timeout(Duration::from_nanos(clock.max_offset_ns()), clocks.bounds_at(taken)).await;
+        let limit = {
+            let mut state = self.inner.state.lock();
+            let snapshot = state.snapshot(view);
+            let upper = bounds.map_or(Timestamp::MAX, |bounds| bounds.upper);
+            snapshot.uncertainty_limit = snapshot.uncertainty_limit.min(upper).max(snapshot.at);
+            if snapshot.uncertainty_limit == snapshot.at {
+                return Ok(());
+            }
+            snapshot.uncertainty_limit
+        };
+
+        clock.reach(limit).await;
+        let retry = TxnRetry::new(limit, "the clock of another router may be ahead");
+        let cause = KvError::TxnRetry(retry.with_cause(RetryCause::Uncertainty));
+        self.inner.move_past_uncertain(view, limit, cause).await
     }
 
     /// Moves this handle's fixed snapshot to the upper bound if it can. No uncertain value moves it afterwards.

@@ -109,6 +109,13 @@ impl Snapshots {
         is_behind.then_some(SnapshotView { number: self.newest, since: self.since, follows: false })
     }
 
+    /// The open snapshot, if it may still meet an uncertain value.
+    pub fn uncertain_open(&self) -> Option<SnapshotView> {
+        let newest = self.all.get(&self.newest)?;
+        let view = SnapshotView { number: self.newest, since: self.since, follows: false };
+        (!newest.is_fixed && newest.at < newest.uncertainty_limit).then_some(view)
+    }
+
     /// The number of the snapshot for a query that begins now.
     pub fn take(
         &mut self,

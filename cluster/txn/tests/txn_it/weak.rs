@@ -334,6 +334,33 @@ async fn read_committed_fails_instead_of_missing_a_commit_after_rows_were_sent()
 }
 
 #[tokio::test(start_paused = true)]
+async fn read_committed_passes_a_silent_router_before_rows_are_sent() {
+    let cells = Cells::start(&[16], 250_000_000).await;
+    let db = cells.db();
+    let set_both = async |value| {
+        for n in [1, 2] {
+            db.put(row(16, n), bytes(value)).await.unwrap();
+        }
+    };
+    set_both(0).await;
+    widen_uncertainty(&db, row(16, 3)).await;
+    let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
+    txn.keep_uncertainty(&Arc::new(GivenClocks(ClockBounds { lower: Timestamp::MAX, upper: Timestamp::MAX })));
+    let reading = statement(&txn);
+    reading.get(row(16, 1)).await.unwrap();
+
+    set_both(1).await;
+    let restart = txn.pass_faster_clocks().await.unwrap_err();
+    txn.restart_statement(restart).await.unwrap();
+    assert_eq!(reading.get(row(16, 1)).await.unwrap(), Some(bytes(1)));
+    txn.pass_faster_clocks().await.unwrap();
+    txn.show_snapshot().unwrap();
+
+    set_both(2).await;
+    assert_eq!(reading.get(row(16, 2)).await.unwrap(), Some(bytes(1)));
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_uncertain_value_moves_an_exported_snapshot() {
     let cells = Cells::start(&[16], 250_000_000).await;
     let db = cells.db();

@@ -24,6 +24,7 @@ use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tables::query::RowBatch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use txn::Isolation;
 
 pub(crate) fn no_cursor(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
@@ -82,8 +83,16 @@ impl Session {
         self.reads.has_computed_cursor |= self.frames.run_computed_text();
         let query = Bound { prepared: prepared.clone(), ..bound.clone() };
         let reads = self.inherited_reads(&query).in_rows_of(&compiled.plan);
+
+        // A locking cursor takes another snapshot at its first FETCH.
+        let view = self.portal_view(&compiled.plan);
+        if !self.frames.is_nested() && !compiled.plan.cursor_keys.is_locking {
+            let txn = self.transaction();
+            Box::pin(txn.pass_faster_clocks()).await?;
+        }
+
         let portal = Portal {
-            view: self.portal_view(&compiled.plan),
+            view,
             prepared,
             catalog: catalog.clone(),
             compiled,
@@ -285,12 +294,30 @@ impl Session {
             bytes += batch.iter().map(|row| size_of::<Vec<Datum>>() + row_bytes(row)).sum::<usize>();
             rows.extend(batch);
             if bytes > HELD_BYTES_MAX || !self.keeps_rows_back(bytes) {
+                if !is_lazy {
+                    rows.extend(Box::pin(self.prepare_long_result(source)).await?);
+                }
                 break;
             }
         }
 
         self.show_snapshot()?;
         Ok(rows)
+    }
+
+    /// Under READ COMMITTED, keeps clock skew from failing a query that reads on after its first rows have left. That costs a round
+    /// trip, which a few large rows must not pay, so it first reads one more batch and returns it.
+    async fn prepare_long_result(&mut self, source: &mut Source) -> SqlResult<RowBatch> {
+        let Some(txn) = self.txn.txn.clone().filter(|txn| txn.isolation() == Isolation::ReadCommitted) else {
+            return Ok(RowBatch::new());
+        };
+        let Some(batch) = self.next_rows(source).await? else {
+            *source = Source::Rows(None);
+            return Ok(RowBatch::new());
+        };
+
+        txn.pass_faster_clocks().await?;
+        Ok(batch)
     }
 
     /// CLOSE; without a name: all.
