@@ -78,6 +78,15 @@ pub(super) fn tree_has_effect(rel: &mut Rel) -> bool {
     found
 }
 
+pub(super) fn changes_settings(rel: &mut Rel) -> bool {
+    let mut found = false;
+    for_each_rel_mut(rel, &mut |rel| {
+        let sets = |function: &Function| function.name == "set_config";
+        found |= node_scalars_mut(rel).into_iter().any(|scalar| calls(scalar, sets))
+    });
+    found
+}
+
 /// Whether a tree has an effect or locks rows.
 pub(crate) fn tree_acts(rel: &mut Rel) -> bool {
     let mut locks = false;

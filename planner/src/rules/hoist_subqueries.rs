@@ -251,9 +251,9 @@ impl Rules<'_, '_> {
             input.columns.is_empty() && matches!(&input.kind, RelKind::Values(rows) if rows.len() == 1);
         if !state.guards.is_empty() {
             // A recursive routine would never end.
-            return tree_has_calls(rel) || self.acts(rel);
+            return self.changes_settings || tree_has_calls(rel) || self.acts(rel);
         }
-        (self.is_deferred || !has_one_row && !state.are_conditions) && self.acts(rel)
+        (self.is_deferred || !has_one_row && !state.are_conditions) && (self.changes_settings || self.acts(rel))
     }
 
     /// Plans a subquery as a common table expression, which its first reader computes once, and returns a scan of that.

@@ -410,6 +410,8 @@ pub(crate) struct Rules<'b, 'a> {
     subplans_left: usize,
     /// The tree at hand is a subquery that runs only if its value is needed.
     is_deferred: bool,
+    /// The statement calls `set_config`, so the value of any subquery may depend on when it runs.
+    changes_settings: bool,
     /// Absent unless the plan is a generic one whose values will be looked at.
     probes: Option<&'b mut Probes>,
 }
@@ -441,7 +443,7 @@ impl Rules<'_, '_> {
         if has_calls {
             self.settle_calls(&mut rel);
         }
-        if self.binder.has_policies {
+        if self.binder.has_policies && !(self.changes_settings && self.is_deferred) {
             self.settle_operands(&mut rel);
         }
         let has_summaries = self.fence_summaries(&mut rel);
@@ -600,6 +602,8 @@ pub(crate) fn finish(
     let methods = b.view.methods();
     let ctes = b.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut());
     let is_near = methods.fragments && estimate::joins_run_near_rows(&mut kind, ctes, b.view);
+    let ctes = b.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut());
+    let changes_settings = ctes.chain(kind.source_mut()).any(effects::changes_settings);
     let mut r = Rules {
         methods,
         round_trip_ms: (!is_near).then_some(methods.region_round_trip_ms),
@@ -614,6 +618,7 @@ pub(crate) fn finish(
         reorderings_left: REORDERINGS_MAX,
         subplans_left: SUBPLANS_MAX,
         is_deferred: false,
+        changes_settings,
         probes,
     };
     r.hold_steps();

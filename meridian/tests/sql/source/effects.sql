@@ -105,3 +105,8 @@ SELECT id FROM orders WHERE id = 1 UNION ALL SELECT (SELECT fee()) UNION ALL SEL
 SELECT count(*) FROM fees
 SELECT id FROM orders WHERE id = 9 UNION ALL SELECT id FROM orders WHERE id = (SELECT fee()) LIMIT 1
 SELECT count(*) FROM fees
+
+-- A subquery sees a setting that FROM has changed.
+CREATE TABLE ef_tenants (tenant text)
+INSERT INTO ef_tenants VALUES ('old'), ('new')
+WITH s AS (SELECT set_config('ef.tenant', 'new', true)) SELECT (SELECT tenant FROM ef_tenants WHERE tenant = current_setting('ef.tenant', true)) FROM s
