@@ -17,6 +17,17 @@ async fn text_follows_its_collation_and_its_client() {
     values_arrive_in_the_clients_encoding(&client).await;
     copy_converts_before_it_splits(&client).await;
 
+    run(&client, "create table searches (q text unique, a timestamp, b timestamp)").await;
+    run(&client, "create unique index on searches (age(a, b))").await;
+    refused(&client, "alter table searches alter q type tsquery using q::tsquery", "0A000", "tsquery").await;
+    refused(
+        &client,
+        "alter table searches alter a type timestamptz, alter b type timestamptz",
+        "0A000",
+        "age of",
+    )
+    .await;
+
     refused(&client, "create database d locale 'xx_YY'", "42809", "invalid locale name").await;
     refused(&client, "create database d locale_provider icu", "22023", "ICU locale must be specified").await;
     refused(&client, "create database d encoding 'LATIN1'", "0A000", "only UTF8").await;

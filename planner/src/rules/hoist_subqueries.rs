@@ -253,7 +253,8 @@ impl Rules<'_, '_> {
             // A recursive routine would never end.
             return self.changes_settings || tree_has_calls(rel) || self.acts(rel);
         }
-        (self.is_deferred || !has_one_row && !state.are_conditions) && (self.changes_settings || self.acts(rel))
+        (self.is_deferred || !has_one_row && !state.are_conditions)
+            && (self.changes_settings || self.acts(rel))
     }
 
     /// Plans a subquery as a common table expression, which its first reader computes once, and returns a scan of that.

@@ -345,7 +345,10 @@ async fn read_committed_passes_a_silent_router_before_rows_are_sent() {
     set_both(0).await;
     widen_uncertainty(&db, row(16, 3)).await;
     let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
-    txn.keep_uncertainty(&Arc::new(GivenClocks(ClockBounds { lower: Timestamp::MAX, upper: Timestamp::MAX })));
+    txn.keep_uncertainty(&Arc::new(GivenClocks(ClockBounds {
+        lower: Timestamp::MAX,
+        upper: Timestamp::MAX,
+    })));
     let reading = statement(&txn);
     reading.get(row(16, 1)).await.unwrap();
 

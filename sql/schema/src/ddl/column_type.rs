@@ -141,6 +141,13 @@ pub async fn change(
 
     super::types::literals::settle_readers(edit, &mut table, before, &assignments)?;
     super::index_keys::follow_types(edit, &mut table)?;
+    for index in table.all_indexes() {
+        if index.keeps_rows_apart() && assignments.iter().any(|own| index.holds_column(own.column.id)) {
+            super::index_keys::check_unique_keys(&table, &index.columns)?;
+            super::index_keys::check_time_zone(edit, &table, index)?;
+        }
+    }
+
     if !assignments.is_empty() {
         draft::add_step(edit, &mut table, before, assignments)?;
     }

@@ -70,10 +70,8 @@ async fn new_index(
             format!("cannot use more than {KEY_COLUMNS_MAX} columns in an index"),
         ));
     }
-    if unique && columns.iter().any(|key| key.sql_type(table).id.innermost() == datum::TypeId::TSQUERY) {
-        return Err(SqlError::unsupported("a unique index on values of type tsquery is not supported")
-            .with_detail("It would tell weights and prefixes apart, which equality ignores.")
-            .with_hint("Index the value cast to text."));
+    if unique {
+        index_keys::check_unique_keys(table, &columns)?;
     }
 
     let id = table.next_index_id;

@@ -196,6 +196,19 @@ fn check_method(create: &CreateIndex) -> SqlResult<()> {
     )))
 }
 
+/// Refuses the keys of a unique index if it would tell equal values apart.
+///
+/// # Errors
+/// 0A000.
+pub fn check_unique_keys(table: &TableDescriptor, keys: &[IndexColumn]) -> SqlResult<()> {
+    if keys.iter().any(|key| key.sql_type(table).id.innermost() == TypeId::TSQUERY) {
+        return Err(SqlError::unsupported("a unique index on values of type tsquery is not supported")
+            .with_detail("It would tell weights and prefixes apart, which equality ignores.")
+            .with_hint("Index the value cast to text."));
+    }
+    Ok(())
+}
+
 /// Refuses a new index that would enforce a constraint by results for UTC. No query uses such an index, so others do no harm.
 ///
 /// # Errors
