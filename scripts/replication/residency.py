@@ -14,6 +14,7 @@ from cluster import Failure, until
 
 from .consumer import Consumer
 from .harness import Database, Scene, case, equal
+from .publications import peek
 from .replica import Replica
 
 REGIONS = ("paris", "dublin", "ohio") * 3
@@ -155,6 +156,39 @@ def an_export_takes_only_what_is_published_and_may_travel(scene: Scene) -> None:
         paris.run(statement)
         with refusal("does not let rows travel.*iban"):
             whole.catch_up(ohio)
+    world.check_absent_from_ohio("QZXMarker")
+
+
+@case()
+def no_kind_of_change_log_takes_a_protected_column_abroad(scene: Scene) -> None:
+    """Covers old rows, overwritten rows, large values, long logs, updates in the cell, and logs beside a schema change."""
+    world = start(scene, "placement restricted")
+    paris, ohio = world.paris, world.ohio
+    paris.run("create policy module homes from builtin 'by-country' with (paris = 'FR', otherwise = 'ohio', stay = 'iban')")
+    paris.run("""create table people (id uuid primary key default gen_random_uuid(), name text, country text default 'FR',
+        iban text) residency homes(country); create index on people (iban)""")
+    paris.run("create publication listed for table people (id, name) with (may_export, publish = 'insert')")
+    ohio.run("select pg_create_logical_replication_slot('s', 'pgoutput')")
+
+    def insert(count: int, iban: str = "'QZXMarker'") -> str:
+        return f"insert into people (name, iban) select 'QZXName', {iban} from generate_series(1, {count})"
+
+    paris.run(insert(1))
+    at_home = "where meridian_region = 'paris'"
+    paris.run(f"update people set iban = iban || '!' {at_home} and id = %s", paris.value(f"select id from people {at_home}"))
+    paris.run("alter table people replica identity full")
+    large = "repeat('QZXMarker', 500)"
+    for transaction in (
+        f"{insert(1, large)}; update people set name = 'other' {at_home}",
+        f"{insert(1)}; update people set iban = null {at_home}; delete from people {at_home}",
+        f"{insert(1)}; alter table people add note text; {insert(1)}",
+        f"{insert(1)}; alter publication listed set (publish = 'insert, truncate'); {insert(1)}",
+        f"{insert(200, f'left({large}, 2000)')}; truncate people",
+    ):
+        paris.run(f"begin; {transaction}; commit")
+
+    equal("the inserted rows", sum(message.endswith(b"QZXName") for message in peek(ohio, "listed")), 207)
+    equal("the tap sees the logs", "ohio" in world.destinations("QZXName"), True)
     world.check_absent_from_ohio("QZXMarker")
 
 
