@@ -19,7 +19,7 @@ SELECT * FROM t ORDER BY y
 SELECT * FROM shown ORDER BY 1
 SET LOCAL enable_seqscan = off; SELECT y FROM t WHERE y ^ 20 = 0.02 ^ 20
 SELECT pg_get_indexdef('powers'::regclass)
-SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adnum = 3
+SELECT adnum, pg_get_expr(adbin, adrelid) ~ '^[(p]' FROM pg_attrdef WHERE adnum IN (3, 4)
 ALTER TABLE t ALTER d TYPE numeric USING y ^ 4
 SELECT d FROM t ORDER BY y
 
