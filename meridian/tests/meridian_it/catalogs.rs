@@ -57,6 +57,11 @@ async fn what_is_absent_is_refused_by_name(client: &Client) {
         ("select cmin from watched", "system column \"cmin\""),
         ("delete from watched w returning w.xmax", "system column \"xmax\""),
         ("with gone as (delete from watched where current of c) select 1", "WHERE CURRENT OF"),
+        ("select set_config('a.t', '2', true), (select current_setting('a.t') from watched)", "set_config"),
+        (
+            "select case when set_config('a.t', '2', true) > '' then (select current_user from watched) end",
+            "set_config",
+        ),
         ("select lo_create(0)", "large objects"),
         ("select pg_catalog.lo_get(1)", "large objects"),
         ("grant select on large object 1 to public", "LARGE OBJECT"),

@@ -71,19 +71,21 @@ pub fn has_effect(scalar: &Scalar) -> bool {
 }
 
 pub(super) fn tree_has_effect(rel: &mut Rel) -> bool {
-    let mut found = false;
-    for_each_rel_mut(rel, &mut |rel| {
-        found |= node_scalars_mut(rel).into_iter().any(|scalar| has_effect(scalar))
-    });
-    found
+    any_scalar(rel, has_effect)
+}
+
+pub(super) fn calls_set_config(scalar: &Scalar) -> bool {
+    calls(scalar, |function| function.name == "set_config")
 }
 
 pub(super) fn changes_settings(rel: &mut Rel) -> bool {
+    any_scalar(rel, calls_set_config)
+}
+
+/// Whether an expression of a tree passes the test, inside subqueries too.
+pub(super) fn any_scalar(rel: &mut Rel, test: impl Fn(&Scalar) -> bool) -> bool {
     let mut found = false;
-    for_each_rel_mut(rel, &mut |rel| {
-        let sets = |function: &Function| function.name == "set_config";
-        found |= node_scalars_mut(rel).into_iter().any(|scalar| calls(scalar, sets))
-    });
+    for_each_rel_mut(rel, &mut |rel| found |= node_scalars_mut(rel).into_iter().any(|scalar| test(scalar)));
     found
 }
 

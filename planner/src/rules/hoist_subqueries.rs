@@ -1,9 +1,10 @@
 //! Replaces the subqueries in the expressions of one operator by slots, and by columns that its input is made to yield.
 
+use super::effects::{any_scalar, calls_set_config};
 use super::goal::Wanted;
 use super::group_subqueries::Outer;
 use super::lift_calls::tree_has_calls;
-use super::{Rules, is_correlated, is_volatile, node_scalars_mut, used_by};
+use super::{Rules, is_correlated, is_immutable, is_volatile, node_scalars_mut, used_by};
 use crate::bind::same::same;
 use crate::error::{PlanError, Result};
 use crate::plan::*;
@@ -28,6 +29,8 @@ pub struct Hoisting {
     are_conditions: bool,
     /// The expressions have no operator below them.
     needs_slots: bool,
+    /// A `set_config` precedes the part at hand. A hoisted subquery would overtake it.
+    follows_set_config: bool,
 }
 
 impl Hoisting {
@@ -131,9 +134,14 @@ impl Rules<'_, '_> {
     }
 
     fn hoist_from(&mut self, input: &mut Rel, e: &mut Scalar, state: &mut Hoisting) -> Result<()> {
-        if !e.has_subquery() {
-            return Ok(());
+        if e.has_subquery() {
+            self.hoist_each(input, e, state)?;
         }
+        state.follows_set_config |= self.changes_settings && calls_set_config(e);
+        Ok(())
+    }
+
+    fn hoist_each(&mut self, input: &mut Rel, e: &mut Scalar, state: &mut Hoisting) -> Result<()> {
         let depth = state.guards.len();
         self.hoist_from_children(input, e, state)?;
         state.guards.truncate(depth);
@@ -142,6 +150,13 @@ impl Rules<'_, '_> {
         if let Some(value) = state.earlier(sub.id) {
             *e = value;
             return Ok(());
+        }
+
+        if state.follows_set_config && any_scalar(&mut sub.rel, |scalar| !is_immutable(scalar)) {
+            let what = "a subquery that may depend on a set_config in the same list or condition";
+            return Err(
+                PlanError::not_supported(what).with_hint("Call set_config in a statement of its own.")
+            );
         }
 
         let (id, guards) = (sub.id, state.usable_guards());
