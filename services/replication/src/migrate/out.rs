@@ -13,7 +13,7 @@ use super::server::{Migration, Server, Side, rejection};
 use super::state::{self, Role, State, States};
 use super::stream::{Export, Stream};
 use super::users::Users;
-use super::{cleanup, differences, fence, plain, roles, settings, start, way_back};
+use super::{cleanup, differences, fence, plain, roles, sequences, settings, start, way_back};
 use crate::client::Config;
 use std::collections::BTreeSet;
 
@@ -88,6 +88,8 @@ pub async fn out(migration: &Migration, options: &OutOptions) -> Result<()> {
         stream.publisher.run("ALTER PUBLICATION meridian_migrate SET (may_export)").await?;
     }
     stream.cover(&inventory).await?;
+    Box::pin(sequences::follow(stream.subscriber)).await?;
+    sequences::copy(stream.publisher, stream.subscriber, &inventory.sequences).await?;
     if let Some(objects) = &objects {
         stream.catch_up().await?;
         start::finish_target(&mut stream, objects).await?;
