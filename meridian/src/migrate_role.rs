@@ -102,6 +102,9 @@ struct Cutover {
     /// The connection string by which the old database's server reaches the new one, if it is not this command's
     #[arg(long, value_name = "URL", requires = "way_back")]
     way_back_connection: Option<String>,
+    /// Allows the way back to store rows that a border confines wherever PostgreSQL runs
+    #[arg(long, requires = "way_back")]
+    may_export: bool,
     /// Goes back from the target to the source
     #[arg(long)]
     back: bool,
@@ -235,7 +238,8 @@ impl Cutover {
         let address = address(self.way_back_connection, new).context("--way-back-connection")?;
         let (way_back, pause_max) = (self.way_back.then_some(address), Duration::from_secs(self.max_pause));
         let accepted = self.accept.into_iter().collect();
-        Ok((migration, CutoverOptions { direction, way_back, verify: self.verify, pause_max, accepted }))
+        let export = if self.may_export { Export::Allowed } else { Export::Forbidden };
+        Ok((migration, CutoverOptions { direction, way_back, export, verify: self.verify, pause_max, accepted }))
     }
 }
 

@@ -14,7 +14,7 @@ use super::findings::{Accepted, Findings, Severity};
 use super::inventory::{self, Inventory};
 use super::server::{Migration, Output, Side};
 use super::state::{self, Role, State, States};
-use super::stream::Stream;
+use super::stream::{Export, Stream};
 use super::{cron, fence, plain, sequences, verify, way_back};
 use crate::client::Config;
 use std::time::Duration;
@@ -46,6 +46,8 @@ pub struct CutoverOptions {
     pub direction: Direction,
     /// The address by which the old database follows the new one afterwards.
     pub way_back: Option<Config>,
+    /// Whether the way back to the source may cross a border.
+    pub export: Export,
     /// Compares all tables during the pause.
     pub verify: bool,
     /// Bounds the pause up to the decision.
@@ -83,7 +85,7 @@ async fn run(migration: &Migration, options: &CutoverOptions) -> Result<()> {
         Direction::BackToSource => (&mut target, &mut source),
     };
     let states = States::read(old, new).await?;
-    let mut stream = Stream::new(old, new, &states.id);
+    let mut stream = Stream::new(old, new, &states.id).with_export(options.export);
 
     match states.roles {
         (Some(Role::Primary | Role::Paused), Some(Role::Standby)) => {
@@ -139,6 +141,7 @@ async fn compare(
     let mut findings = Findings::default();
     Box::pin(cron::check(migration, stream.publisher, stream.subscriber, &mut findings)).await?;
     if options.way_back.is_some() && options.direction == Direction::ToTarget {
+        way_back::check_borders(stream.subscriber, options.export, &mut findings).await?;
         way_back::check(
             stream.publisher,
             &inventory.skipped,

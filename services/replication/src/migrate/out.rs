@@ -17,11 +17,6 @@ use super::{cleanup, differences, fence, plain, roles, sequences, settings, star
 use crate::client::Config;
 use std::collections::BTreeSet;
 
-/// The rules that keep rows from some regions. A residency policy counts, since it may protect columns.
-const BORDERS: &str = "SELECT 'PLACEMENT RESTRICTED' FROM meridian_catalog.databases WHERE name = current_database() AND placement = 'restricted'
-    UNION ALL SELECT 'super region ' || super_region_name FROM meridian_catalog.super_regions WHERE database_name = current_database()
-    UNION ALL SELECT 'the policy of ' || schema_name || '.' || table_name FROM meridian_catalog.tables
-        WHERE database = current_database() AND residency <> ''";
 const TABLES_WITH_POLICIES: &str = "(n.nspname::text, c.relname::text) IN (
     SELECT schema_name::text, table_name::text FROM meridian_catalog.tables WHERE database = current_database() AND residency <> '')";
 const REGION: &str =
@@ -64,7 +59,7 @@ pub async fn out(migration: &Migration, options: &OutOptions) -> Result<()> {
         id = Box::pin(create_source(&mut source, &mut target, objects, options)).await?;
     } else {
         let mut findings = Findings::default();
-        check_borders(&mut target, options, &mut findings).await?;
+        way_back::check_borders(&mut target, options.export, &mut findings).await?;
         findings.report(&options.tables.accepted, &*migration.output)?;
     }
     if State::read(&mut target).await?.is_none() {
@@ -128,19 +123,6 @@ async fn read_schema(
     Ok(objects)
 }
 
-/// The command cannot know where PostgreSQL stores its rows, so every border needs the user's consent.
-async fn check_borders(target: &mut Server, options: &OutOptions, findings: &mut Findings) -> Result<()> {
-    if options.export == Export::Forbidden {
-        findings.add(
-            Severity::Blocker,
-            "a border confines the database's rows, and PostgreSQL would store those of all regions",
-            target.texts(BORDERS).await?,
-            "If its server may store them all, pass --may-export.",
-        );
-    }
-    Ok(())
-}
-
 /// Checks both databases before anything is created.
 async fn check(
     source: &mut Server,
@@ -148,7 +130,7 @@ async fn check(
     options: &OutOptions,
     findings: &mut Findings,
 ) -> Result<()> {
-    check_borders(target, options, findings).await?;
+    way_back::check_borders(target, options.export, findings).await?;
     let properties = Properties::read(target).await?;
     properties.compare_out(source, findings).await?;
 

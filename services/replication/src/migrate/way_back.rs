@@ -1,11 +1,17 @@
-//! Finds out whether the source could follow the target after a cut-over. It only reads the source.
+//! Finds out whether the source could follow the target after a cut-over. It changes nothing.
 
 use super::error::Result;
 use super::findings::{Findings, Severity};
 use super::inventory::{self, RELATIONS, REPLICA_TRIGGERS};
 use super::server::{Server, rejection};
+use super::stream::Export;
 use std::collections::BTreeMap;
 
+/// The rules that keep rows from some regions. A residency policy counts, since it may protect columns.
+const BORDERS: &str = "SELECT 'PLACEMENT RESTRICTED' FROM meridian_catalog.databases WHERE name = current_database() AND placement = 'restricted'
+    UNION ALL SELECT 'super region ' || super_region_name FROM meridian_catalog.super_regions WHERE database_name = current_database()
+    UNION ALL SELECT 'the policy of ' || schema_name || '.' || table_name FROM meridian_catalog.tables
+        WHERE database = current_database() AND residency <> ''";
 /// The settings that leave no room for a subscription. PostgreSQL 18 has a setting of its own for origins.
 const EXHAUSTED_SETTINGS: &str = "SELECT name || ' = ' || setting FROM pg_settings
     WHERE name IN ('max_logical_replication_workers', 'max_worker_processes', 'max_active_replication_origins') AND setting = '0'";
@@ -48,6 +54,19 @@ pub(super) async fn check(
         findings.add(severity, problem, subjects, remedy);
     }
     Ok(is_clear)
+}
+
+/// The command cannot know where PostgreSQL stores its rows, so every border needs the user's consent.
+pub(super) async fn check_borders(target: &mut Server, export: Export, findings: &mut Findings) -> Result<()> {
+    if export == Export::Forbidden {
+        findings.add(
+            Severity::Blocker,
+            "a border confines the database's rows, and PostgreSQL would store those of all regions",
+            target.texts(BORDERS).await?,
+            "If its server may store them all, pass --may-export.",
+        );
+    }
+    Ok(())
 }
 
 /// Without a key, PostgreSQL compares whole rows by each type's default operator class. `DISTINCT` looks up the same one, also through
