@@ -239,7 +239,10 @@ impl Cutover {
         let (way_back, pause_max) = (self.way_back.then_some(address), Duration::from_secs(self.max_pause));
         let accepted = self.accept.into_iter().collect();
         let export = if self.may_export { Export::Allowed } else { Export::Forbidden };
-        Ok((migration, CutoverOptions { direction, way_back, export, verify: self.verify, pause_max, accepted }))
+        Ok((
+            migration,
+            CutoverOptions { direction, way_back, export, verify: self.verify, pause_max, accepted },
+        ))
     }
 }
 

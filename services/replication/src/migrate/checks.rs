@@ -248,7 +248,7 @@ pub(super) async fn check_regions(
             Severity::Blocker,
             "the target has no regions, so its rows would be stored in any region of the cluster",
             regions,
-            &format!("Run {statement} PLACEMENT RESTRICTED first, or pass --any-region."),
+            &format!("Run {statement} PLACEMENT RESTRICTED first, or put its regions into a super region instead of that placement. Or pass --any-region."),
         );
     }
     Ok(())

@@ -62,7 +62,7 @@ pub(super) async fn refuse(
     for difference in Box::pin(Definitions::compare([one, other], source)).await? {
         let (name, problem) = classify(&difference);
         let state = format!("{:?}", difference.properties);
-        if difference.only_at.is_none()
+        if (difference.only_at.is_none() || name == "privileges")
             && !accepted.covers_difference(name, &difference.object, &state)
             && details < DETAILS_MAX
         {

@@ -55,6 +55,7 @@ fn explain(error: &client::Error) -> String {
     let mut lines = vec![format!("{} ({})", report.message, report.code)];
     lines.extend(report.hint.iter().map(|hint| format!("HINT: {hint}")));
     lines.extend(report.detail.iter().map(|detail| format!("DETAIL: {detail}")));
+    lines.extend(error.is_transient().then(|| "Run the command again to continue.".to_owned()));
     lines.join("\n")
 }
 

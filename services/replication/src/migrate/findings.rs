@@ -154,7 +154,7 @@ impl Findings {
         if blockers == 0 {
             return Ok(Accepted(used));
         }
-        let mut text = format!("the database cannot be moved yet; blockers: {blockers}");
+        let mut text = format!("the migration cannot go on yet; blockers: {blockers}");
         if !names.is_empty() {
             let flags: Vec<String> = names.iter().map(|name| format!("--accept {name}")).collect();
             text += &format!("\nTo go on despite those that have a name, pass {}", flags.join(" "));

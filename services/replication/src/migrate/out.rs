@@ -33,13 +33,20 @@ pub struct OutOptions {
 
 /// Starts or continues the copy, and returns once `cutover --back` can follow.
 pub async fn out(migration: &Migration, options: &OutOptions) -> Result<()> {
-    let mut source = migration.lock(Side::Source).await?;
-    let mut target = migration.lock(Side::Target).await?;
-    let states = States::read(&mut source, &mut target).await?;
-    let is_subscribed = Stream::new(&mut target, &mut source, &states.id).exists().await?;
     migration
         .output
         .line("PostgreSQL is called the source, and Meridian the target, as in the other commands.");
+    let mut source = match migration.lock(Side::Source).await {
+        Err(error) if error.has_code(&["3D000"]) => {
+            return Err(Error::Refused(format!(
+                "{error}\nCreate an empty database in PostgreSQL, and name it with --to"
+            )));
+        }
+        result => result?,
+    };
+    let mut target = migration.lock(Side::Target).await?;
+    let states = States::read(&mut source, &mut target).await?;
+    let is_subscribed = Stream::new(&mut target, &mut source, &states.id).exists().await?;
 
     let objects = match states.roles {
         (Some(Role::Loading), None) if is_subscribed => {
@@ -123,7 +130,7 @@ async fn read_schema(
     Ok(objects)
 }
 
-/// Checks both databases before anything is created.
+/// Checks both databases before their schemas are changed.
 async fn check(
     source: &mut Server,
     target: &mut Server,
@@ -205,10 +212,8 @@ async fn create_source(
     let output = source.output.clone();
     let mut findings = Findings::default();
     Box::pin(check(source, target, options, &mut findings)).await?;
-    findings.report(&options.tables.accepted, &*output)?;
 
     let state = State::new(target, Role::Loading).await?;
-    let mut findings = Findings::default();
     source.run("BEGIN").await?;
     source
         .run(&format!("{}; {}; {}", state.definition(), state::TARGET_TABLES, fence::function(state.role)))
@@ -220,6 +225,7 @@ async fn create_source(
     users.check_promotions(&created, &mut findings);
     roles::copy_privileges(target, source).await?;
     settings::copy_out(target, source, &mut findings).await?;
+    findings.report(&options.tables.accepted, &*output)?.remember(source).await?;
 
     let early: Vec<&Object> = objects.iter().filter(|object| object.phase == Phase::BeforeCopy).collect();
     source.say(&format!("creating {} objects of the schema", early.len()));
@@ -232,7 +238,6 @@ async fn create_source(
         start::create(source, object, &object.statements.join(";\n")).await?;
     }
     source.run("SET search_path = ''").await?;
-    findings.report(&options.tables.accepted, &*output)?.remember(source).await?;
 
     fence::install(source).await?;
     let read_only = fence::read_only_default(source);

@@ -341,7 +341,7 @@ impl Watch {
                 let left =
                     time_left(copied.saturating_sub(first), since.elapsed(), total.saturating_sub(copied));
                 let text = format!("copied {copied} rows, {} tables to go{left}", row.text(2)?);
-                subscriber.output.progress(&text, Some((copied, total)));
+                subscriber.output.progress(&text, (copied < total).then_some((copied, total)));
             }
             "streaming" => {
                 let lag = row.get(5).map(|seconds| format!(", {seconds} s behind")).unwrap_or_default();

@@ -11,11 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The members of these predefined roles can use every database.
 const DATA_ROLES: [&str; 2] = ["pg_read_all_data", "pg_write_all_data"];
-/// Since PostgreSQL 16, a membership has the options INHERIT and SET, and a row for each grantor.
+/// Since PostgreSQL 16, a membership has the options INHERIT and SET, and a row for each grantor. PostgreSQL has no
+/// `pg_read_verifiers`.
 const MEMBERSHIPS: &str = "SELECT rolname, pg_get_userbyid(roleid), bool_or(admin_option),
         bool_or(coalesce((to_jsonb(m) ->> 'inherit_option')::bool, rolinherit)),
         bool_or(coalesce((to_jsonb(m) ->> 'set_option')::bool, true))
-    FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member WHERE rolname !~ '^pg_' GROUP BY 1, 2";
+    FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member WHERE rolname !~ '^pg_'
+        AND pg_get_userbyid(roleid) <> 'pg_read_verifiers' GROUP BY 1, 2";
 const ATTRIBUTES: &str = "SELECT rolname, concat_ws(' ', CASE WHEN rolcanlogin THEN 'LOGIN' END, CASE WHEN NOT rolinherit THEN 'NOINHERIT' END,
         CASE WHEN rolcreatedb AND NOT rolsuper THEN 'CREATEDB' END, CASE WHEN rolbypassrls AND NOT rolsuper THEN 'BYPASSRLS' END, 'CONNECTION LIMIT', rolconnlimit,
         'VALID UNTIL ' || quote_literal(nullif(rolvaliduntil, 'infinity')::text)),

@@ -57,7 +57,11 @@ pub(super) async fn check(
 }
 
 /// The command cannot know where PostgreSQL stores its rows, so every border needs the user's consent.
-pub(super) async fn check_borders(target: &mut Server, export: Export, findings: &mut Findings) -> Result<()> {
+pub(super) async fn check_borders(
+    target: &mut Server,
+    export: Export,
+    findings: &mut Findings,
+) -> Result<()> {
     if export == Export::Forbidden {
         findings.add(
             Severity::Blocker,
