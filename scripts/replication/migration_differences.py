@@ -115,6 +115,8 @@ def an_accepted_subject_is_refused_when_it_changes(scene: Scene) -> None:
     move.source.run(f"alter policy own on t using (id > 9); revoke pg_read_all_data from {role}")
     expected = {"policies": "policy own on public.t", "role-memberships": f"{role} in pg_read_all_data at the target"}
     equal("the blockers", blockers(move.fails("cutover", says="")), expected)
+    for database in (move.source, move.target):
+        change(database, f"drop role {role}")
 
 
 @case(versions=(15, 18))
