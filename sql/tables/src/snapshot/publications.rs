@@ -97,7 +97,7 @@ fn refusal(table: &TableDescriptor, operation: Operation, fault: IdentityFault) 
         ),
         IdentityFault::HiddenColumn => (
             "The replica identity includes a hidden column, which is not published.",
-            "Publish each region separately, or run ALTER TABLE ... REPLICA IDENTITY FULL.",
+            "Run ALTER PUBLICATION ... SET (publish_hidden_columns), or ALTER TABLE ... REPLICA IDENTITY FULL, or publish each region separately.",
         ),
     };
     SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, text).with_detail(detail).with_hint(hint)
