@@ -206,7 +206,9 @@ def a_transaction_may_change_the_surroundings_of_its_rows(scene: Scene) -> None:
         create publication everything for all tables; create publication filtered""")
     database.run("select pg_create_logical_replication_slot('s', 'pgoutput')")
 
-    database.run("begin; alter table m add w int; update m set w = 500; alter table m drop v; alter table m rename w to v; commit")
+    database.run(
+        "begin; alter table m add w int; update m set w = 500; alter table m drop v; alter table m rename w to v; commit"
+    )
     equal("the new value", [message.endswith(b"500") for message in peek(database, "root")], [True])
 
     database.run("""begin; create schema stage; create table stage.t (id int primary key); insert into stage.t values (1);
