@@ -59,11 +59,10 @@ def the_source_opens_without_the_target(scene: Scene) -> None:
     target.kill()
 
     move.fails("cutover", "--back", says="the target failed")
-    says = r"commits up to 20.*may be lost.*setval: public.invoice_numbers\n.*source accepts writes.*may accept writes"
+    says = r"commits up to 20.*may be lost.*setval: public.invoice_numbers, public.outbox_id_seq\n.*source accepts writes.*may accept writes"
     move.run("cutover", "--back", "--force", says=says)
     equal("the next entry", source.value(ENTRY), 4)
     equal("the next item", source.run("insert into items default values returning id, low"), [(4, -4)])
-    equal("the next event", source.value("insert into outbox default values returning id"), 3)
     equal("the next odd id", source.value("insert into odd default values returning id"), 11)
     equal("the view", source.run("table counted"), [(3,)])
     equal("subscriptions", source.run("select from pg_stat_subscription"), [])

@@ -169,9 +169,6 @@ async fn prepare(stream: &mut Stream<'_>, inventory: &Inventory, options: &Cutov
         None => stream.reverse().remove().await?,
     }
     fence::install(stream.publisher).await?;
-    if options.way_back.is_some() && options.direction == Direction::ToTarget {
-        Box::pin(sequences::follow(stream.publisher)).await?;
-    }
 
     let mut lag = Duration::ZERO;
     for _ in 0..CATCH_UP_ROUNDS_MAX {

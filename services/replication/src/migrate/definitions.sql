@@ -114,7 +114,7 @@ WITH members AS (
             ('definition', pg_get_triggerdef(t.oid), 'trigger'),
             ('state', CASE tgenabled WHEN 'O' THEN 'enabled' WHEN 'D' THEN 'disabled' WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END, '')
         ) p (property, value, form)
-        WHERE (NOT tgisinternal OR tgparentid <> 0 AND tgconstraint = 0) AND tgname !~ '^meridian_migrate(_[0-9a-f]{32})?$'
+        WHERE (NOT tgisinternal OR tgparentid <> 0 AND tgconstraint = 0) AND tgname <> 'meridian_migrate'
     UNION ALL SELECT 'rule', rulename || ' on ' || name, kind || ' ' || name, 'event', ev_type::text, '', ''
         FROM pg_rewrite JOIN relations r ON r.oid = ev_class WHERE rulename <> '_RETURN'
 

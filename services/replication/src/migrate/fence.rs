@@ -55,15 +55,7 @@ pub(super) async fn install(server: &mut Server) -> Result<()> {
     for_tables(server, "enabling the write fence of", disabled, enable).await
 }
 
-/// Also removes the triggers of `sequences::follow`.
 pub(super) async fn remove(server: &mut Server) -> Result<()> {
-    if server.side == Side::Source {
-        let drops = "SELECT format('DROP TRIGGER %I ON %s', tgname, tgrelid::regclass) FROM pg_trigger
-            WHERE tgname ~ '^meridian_migrate_' AND tgfoid = to_regproc('meridian_migrate.pass_row') AND tgparentid = 0";
-        for sql in server.texts(drops).await? {
-            alter(server, &sql, Blockers::Spare).await?;
-        }
-    }
     let statement = |table: &str| format!("DROP TRIGGER meridian_migrate ON {table}");
     for_tables(server, "removing the write fence from", &format!("c.oid IN {FENCED}"), statement).await
 }

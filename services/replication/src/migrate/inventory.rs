@@ -22,7 +22,8 @@ pub(super) const GENERATED_IDENTITY_PROBLEM: &str =
     "the replica identity of these tables would include a generated column, which is not replicated";
 
 /// A condition on `pg_class c`: a trigger fires for the rows that a subscription applies.
-pub(super) const REPLICA_TRIGGERS: &str = "c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R') AND tgname !~ '^meridian_migrate_')";
+pub(super) const REPLICA_TRIGGERS: &str =
+    "c.oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))";
 
 /// The name of a relation. It displays without quotes, as `--skip-table` takes it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

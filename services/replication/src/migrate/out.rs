@@ -90,7 +90,6 @@ pub async fn out(migration: &Migration, options: &OutOptions) -> Result<()> {
         stream.publisher.run("ALTER PUBLICATION meridian_migrate SET (may_export)").await?;
     }
     stream.cover(&inventory).await?;
-    Box::pin(sequences::follow(stream.subscriber)).await?;
     sequences::copy(stream.publisher, stream.subscriber, &inventory.sequences).await?;
     if let Some(objects) = &objects {
         stream.catch_up().await?;
