@@ -159,7 +159,7 @@ fn page_below(
     })
 }
 
-/// What a reply shows of a write that carries `log`, which may be empty. `None`: the request does not ask for it.
+/// Returns the version that a reply shows for a write that carries `log`, which may be empty. `None`: the request does not ask for it.
 fn shown(ask: &Changes, key: Key, at: Timestamp, value: Option<Bytes>, log: Bytes) -> Option<Version> {
     let value = match (ask.logs_only, change_log::is_log_key(&key)) {
         (false, false) => value,

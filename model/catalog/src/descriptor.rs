@@ -209,7 +209,7 @@ pub struct DatabaseDescriptor {
     pub stores_advisory_locks: bool,
     #[prost(message, repeated, tag = "1100")]
     pub publications: Vec<crate::stored_publication::Publication>,
-    /// Those of the last transaction that has changed `publications`, oldest first.
+    /// The intermediate values of `publications` within the last transaction that has changed it, oldest first.
     #[prost(message, repeated, tag = "1211")]
     pub earlier_publications: Vec<crate::stored_publication::EarlierPublications>,
     /// A slot needs the change logs of all tables, whether they are published or not.

@@ -105,7 +105,7 @@ fn translate(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     text::translate(&half, &letters.upper(from), to).map(Datum::text)
 }
 
-/// What calls of the functions of text with these names mean for citext. With a further argument, they know only the case of ASCII.
+/// The citext variants of the text functions with these names. With a further argument, they know only the case of ASCII.
 pub static SEARCHES: &[Function] = &[
     f(0, "strpos", &[T::CITEXT, T::CITEXT], T::INT4, position),
     f(0, "replace", &[T::CITEXT, T::CITEXT, T::CITEXT], T::TEXT, replace),

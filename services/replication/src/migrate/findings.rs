@@ -77,7 +77,7 @@ struct Finding {
     severity: Severity,
     problem: String,
     subjects: Vec<String>,
-    /// What each subject of a difference is like at the two databases. It must not be printed.
+    /// The state of each difference's subject at the two databases. It must not be printed.
     states: BTreeMap<String, String>,
     remedy: String,
 }

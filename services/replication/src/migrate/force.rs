@@ -22,7 +22,7 @@ const REACH_TIMEOUT: Duration = Duration::from_secs(15);
 /// A subscription that has got a message this recently has a living publisher.
 const SILENCE_MIN: &str = "5 s";
 
-/// What the command has achieved at the target.
+/// The state in which the command leaves the target.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Target {
     /// It may accept writes, now or when it returns.

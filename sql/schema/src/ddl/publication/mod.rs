@@ -17,7 +17,7 @@ use catalog::{DatabaseDescriptor, DescriptorKind, Feature};
 use prost::Message;
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// Of the earlier publications that one transaction stores in the database's descriptor.
+/// The size limit of the earlier publications that one transaction stores in the database's descriptor.
 const EARLIER_BYTES_MAX: usize = 1 << 20;
 
 fn all<'e>(edit: &'e Editor<'_>) -> &'e [Publication] {

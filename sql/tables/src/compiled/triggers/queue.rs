@@ -48,7 +48,7 @@ pub(super) struct Pass {
     pub origin: Option<Arc<Origin>>,
     /// The same rows as arrays, once a trigger has fired.
     arrays: [Option<Datum>; 2],
-    /// Of its events.
+    /// The turns of its events.
     pub turns: Range<u64>,
 }
 
