@@ -56,6 +56,12 @@ async fn text_follows_its_collation_and_its_client() {
         "select words from notes where to_tsvector('simple', body) @@ to_tsquery('simple', 'École')
         and not body @@ 'école'::text";
     assert_eq!(rows(&plain, searched).await, "'a—b':2 'École':1");
+    run(&plain, "create extension pg_trgm; create index on notes using gin (body gin_trgm_ops)").await;
+    run(&plain, "set enable_seqscan = off; set pg_trgm.similarity_threshold = 0.9").await;
+    let similar = "select body from notes where body % 'àcole' and body % any (array['cole'])
+        and similarity(body, 'cole') = 1 and show_trgm('é') = '{}'";
+    assert_eq!(rows(&plain, similar).await, "école");
+    assert_eq!(rows(&plain, "select body from notes where body like '%éco%'").await, "école");
     run(&client, "create database swedish encoding 'UTF8' locale 'sv_SE.UTF-8' template template0").await;
     run(&client, "create database turkish locale_provider icu icu_locale 'tr' template template0").await;
     let listed = "select datlocprovider, datcollate, daticulocale is null from pg_database where datname like '%ish' order by datname";

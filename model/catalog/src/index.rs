@@ -151,7 +151,11 @@ impl IndexColumn {
 
     /// Its class as a key of an inverted index.
     pub fn inverted_class(&self, table: &TableDescriptor) -> inverted::Class {
-        inverted::Class::of(self.sql_type(table).id, self.operator_class)
+        let knows_only_ascii = || table.collation(datum::collation::DEFAULT).is_some_and(|own| own.is_ascii);
+        match inverted::Class::of(self.sql_type(table).id, self.operator_class) {
+            inverted::Class::Trigrams if knows_only_ascii() => inverted::Class::AsciiTrigrams,
+            class => class,
+        }
     }
 }
 

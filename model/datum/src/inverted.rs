@@ -37,6 +37,8 @@ pub enum Class {
     /// Of `tsvector`.
     Lexemes,
     Trigrams,
+    /// In a database that knows only ASCII. Patterns search the terms of `Trigrams`, and similarity those of the words in ASCII.
+    AsciiTrigrams,
     /// The value is its only term, as with `btree_gin`. It has the type whose keys the terms are.
     Scalar(TypeId),
     /// The class with this OID, which an added extension declares.
@@ -88,6 +90,7 @@ impl Class {
             }
             (Class::Lexemes, _) => texts::lexemes(value),
             (Class::Trigrams, _) => texts::trigrams(value.as_str().unwrap_or_default())?,
+            (Class::AsciiTrigrams, _) => texts::both_trigrams(value.as_str().unwrap_or_default())?,
             (Class::Scalar(ty), _) => vec![scalar_term(ty, value)],
             (Class::Extension(oid), _) => (declared(oid).ok_or_else(|| undeclared(oid))?.terms)(value)?,
         })
@@ -100,7 +103,7 @@ impl Class {
             Class::Array(_) => matches!(operator, "@>" | "<@" | "&&" | "=") && operand.element().is_some(),
             Class::Jsonb(class) => class.serves(operator),
             Class::Lexemes => matches!(operator, "@@" | "@@@"),
-            Class::Trigrams => {
+            Class::Trigrams | Class::AsciiTrigrams => {
                 matches!(operator, "~~" | "~~*" | "=" | "%" | "%>" | "%>>") && operand == TypeId::TEXT
             }
             Class::Scalar(ty) => {
@@ -140,7 +143,7 @@ impl Class {
                 Search::Everything => Vec::new(),
             },
             (Class::Lexemes, _) => texts::search_lexemes(operand)?,
-            (Class::Trigrams, _) => {
+            (Class::Trigrams | Class::AsciiTrigrams, _) => {
                 texts::search_trigrams(operator, operand.as_str().unwrap_or_default(), ctx)?
             }
             (Class::Scalar(ty), "<" | "<=") => vec![Group::between(Term::new(), scalar_term(ty, operand))],

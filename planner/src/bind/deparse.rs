@@ -33,6 +33,8 @@ pub(super) fn deparse(expr: &Scalar, columns: &[String], style: Style) -> Option
             *part = value.clone();
         } else if let Some([pattern]) = arguments_of(&functions::ASCII_PATTERN, part) {
             *part = pattern.clone();
+        } else if let Some([texts]) = arguments_of(&functions::ASCII_WORDS, part) {
+            *part = texts.clone();
         } else if let Scalar::Call { function, args, .. } = part {
             // No text names the argument for the letters of ASCII.
             let is_of_citext =

@@ -5,12 +5,15 @@ use super::push_down_not::push_down_not;
 use super::spans::independent;
 use super::split_or::branches;
 use super::{Rules, implies};
+use crate::bind::collate::arguments_of;
 use crate::bind::collate::index::restate;
 use crate::bind::same::same;
 use crate::plan::{ColumnConstraint, Scan};
 use crate::scalar::Scalar;
 use catalog::{ColumnDescriptor, IndexDescriptor};
 use datum::TypeId;
+use datum::collation::functions::ASCII_WORDS;
+use datum::inverted::Class;
 use std::borrow::Cow;
 
 /// No column has this id.
@@ -193,6 +196,10 @@ fn search(
         let (operator, subject, operand) = match is_commuted {
             true => (class.commutator(operator.name)?, right, left),
             false => (operator.name, left, right),
+        };
+        let subject = match arguments_of(&ASCII_WORDS, subject) {
+            Some([text]) if class == Class::AsciiTrigrams => text,
+            _ => subject,
         };
         let is_served = same(unlabelled(&keys[key]), unlabelled(subject))
             && class.serves(operator, operand.ty().id)

@@ -6,6 +6,7 @@ use super::order::key;
 use crate::aggregates::aggregate;
 use crate::aggregates::simple::{extreme_bytes, first_value};
 use crate::compare::{compare, equal};
+use crate::extensions::pg_trgm::with_ascii_words;
 use crate::function::{Aggregate, Function};
 use crate::functions::args::{eval, get, pure};
 use crate::functions::pattern::text_like;
@@ -88,6 +89,10 @@ pub static ASCII_ILIKE: Function = f(
 pub static ASCII_PATTERN: Function =
     f(0, "pattern_ascii", &[T::ANY], T::ANY, pure!(|pattern: &Datum| crate::pattern::ascii::marked(pattern)));
 
+/// `(texts)`: an operand of `pg_trgm` in a database that knows only ASCII.
+pub static ASCII_WORDS: Function =
+    f(0, "words_ascii", &[T::ANY], T::ANY, pure!(|texts: &Datum| with_ascii_words(texts)));
+
 /// All of the above and those of citext, for whoever reads a plan.
 pub fn all() -> impl Iterator<Item = &'static Function> {
     let of_keys =
@@ -95,7 +100,7 @@ pub fn all() -> impl Iterator<Item = &'static Function> {
     of_keys
         .into_iter()
         .chain([&UPPER, &LOWER, &INITCAP, &CASEFOLD, &ILIKE, &crate::functions::array_order::COLLATED_SORT])
-        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE, &ASCII_PATTERN, &LIKE])
+        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE, &ASCII_PATTERN, &ASCII_WORDS, &LIKE])
         .chain(crate::extensions::citext::SEARCHES)
 }
 

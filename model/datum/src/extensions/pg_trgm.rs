@@ -67,6 +67,22 @@ fn set_limit(ctx: &EvalContext, limit: f32) -> Result<f32, DatumError> {
     session(ctx)?.set_config(Measure::Whole.setting(), Some(&limit.to_string()), false).map(|_| limit)
 }
 
+/// The words of a text under `LC_CTYPE` C, where every character outside ASCII ends a word.
+pub(crate) fn ascii_words(text: &str) -> String {
+    text.chars().map(|c| if c.is_ascii() { c } else { ' ' }).collect()
+}
+
+/// As `ascii_words`, for a text or an array of texts.
+pub(crate) fn with_ascii_words(value: &Datum) -> Datum {
+    match value {
+        Datum::Text(text) if !text.is_ascii() => Datum::text(ascii_words(text)),
+        Datum::Array(array) => {
+            array.with_values(array.element, array.values.iter().map(with_ascii_words).collect()).into()
+        }
+        _ => value.clone(),
+    }
+}
+
 const TEXTS: [T; 2] = [T::TEXT; 2];
 
 /// Their OIDs are of those that PostgreSQL keeps free.

@@ -1,6 +1,6 @@
 //! The terms of texts: the lexemes of a `tsvector`, or trigrams.
 
-use crate::extensions::pg_trgm::Measure;
+use crate::extensions::pg_trgm::{Measure, ascii_words};
 use crate::functions::args::FromDatum;
 use crate::packed::search::Caller;
 use crate::terms::{Group, Groups, Term, all_of, any_of};
@@ -60,6 +60,15 @@ fn as_terms(trigrams: Vec<Trigram>) -> Vec<Term> {
 
 pub(super) fn trigrams(text: &str) -> Result<Vec<Term>, DatumError> {
     Ok(as_terms(trigram::of_text(text, &Caller(None))?))
+}
+
+/// The trigrams of a text, and those of its words in ASCII.
+pub(super) fn both_trigrams(text: &str) -> Result<Vec<Term>, DatumError> {
+    let mut terms = trigrams(text)?;
+    if !text.is_ascii() {
+        terms.extend(trigrams(&ascii_words(text))?);
+    }
+    Ok(terms)
 }
 
 /// `operator` has the indexed text on its left.

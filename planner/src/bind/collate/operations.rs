@@ -7,10 +7,10 @@ use crate::scalar::{RowComparison, Scalar, SubqueryKind};
 use catalog::ClusterVersion;
 use datum::collation::functions::{
     ARRAY_REMOVE, ARRAY_REPLACE, ASCII_ILIKE, ASCII_INITCAP, ASCII_LOWER, ASCII_PATTERN, ASCII_UPPER,
-    CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LIKE, LOWER, NULLIF, UPPER,
+    ASCII_WORDS, CASEFOLD, GREATEST, ILIKE, INITCAP, LEAST, LIKE, LOWER, NULLIF, UPPER,
 };
 use datum::collation::{Collation, Order};
-use datum::extensions::citext_support;
+use datum::extensions::{citext_support, pg_trgm};
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::pattern::ascii;
 use datum::{Datum, Operator, TypeId};
@@ -59,6 +59,26 @@ fn may_need_mark(operator: &str, pattern: &Scalar) -> bool {
     }
 }
 
+/// The operands that a function or an operator of `pg_trgm` splits into words. Any other node has none.
+fn trigram_operands(node: &mut Scalar) -> Vec<&mut Scalar> {
+    let is_own = |operator: &Operator| pg_trgm::OPERATORS.iter().any(|own| own.oid == operator.oid);
+    let takes_texts =
+        |oid: u32| pg_trgm::FUNCTIONS.iter().any(|own| own.oid == oid && own.args.contains(&TypeId::TEXT));
+    match node {
+        Scalar::Call { function, args, .. } if takes_texts(function.oid) => args.iter_mut().collect(),
+        Scalar::Operator { operator, args, .. } if is_own(operator) => args.iter_mut().collect(),
+        Scalar::Quantified { operator, arg, array, .. } if is_own(operator) => vec![&mut **arg, &mut **array],
+        Scalar::Subquery(query) => match &mut query.kind {
+            SubqueryKind::Quantified { tests, left, right, .. } => {
+                let pairs = tests.iter().zip(left.iter_mut().zip(right.iter_mut()));
+                pairs.filter(|(test, _)| is_own(test)).flat_map(|(_, (left, right))| [left, right]).collect()
+            }
+            _ => Vec::new(),
+        },
+        _ => Vec::new(),
+    }
+}
+
 fn put_key(value: &mut Scalar, order: &Order) {
     *value = sort_key(std::mem::replace(value, Scalar::bool(true)), order);
 }
@@ -72,6 +92,14 @@ impl Binder<'_> {
         // Every comparison passes through here. A view is printed with the operators that it names.
         if !self.binds_leniently() && !self.views.is_describing() {
             crate::eval::incomparable::guard(&mut expr, |row| self.is_incomparable_row(row));
+        }
+
+        // Trigrams follow the database's letters, whatever the collation of their operands is.
+        for operand in trigram_operands(&mut expr) {
+            if self.knows_only_ascii() {
+                let ty = operand.ty();
+                *operand = call(&ASCII_WORDS, vec![std::mem::replace(operand, Scalar::bool(true))], ty);
+            }
         }
 
         match &mut expr {
