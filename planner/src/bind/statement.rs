@@ -7,7 +7,10 @@ use super::whole_row::Markers;
 use crate::budget::bounded;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, Statement, StatementKind, TypeName};
-use crate::parse::ddl::{AlterTable, ColumnDef, CreateTableAs, Ddl, PolicyCode, Session, TableConstraint};
+use crate::parse::ddl::{
+    AlterTable, ColumnDef, CreateTable, CreateTableAs, Ddl, PolicyCode, Session, TEMPORARY_SCHEMA,
+    TableConstraint,
+};
 use crate::parse::view::ViewStatement;
 use crate::plan::*;
 use crate::rules;
@@ -200,8 +203,9 @@ impl Binder<'_> {
             StatementKind::Ddl(d) => {
                 let mut d = d.clone();
                 if let Some(name) = d.created_name().filter(|_| self.view.creates_temporary_objects()) {
-                    name.schema.get_or_insert_with(|| crate::parse::ddl::TEMPORARY_SCHEMA.to_owned());
+                    name.schema.get_or_insert_with(|| TEMPORARY_SCHEMA.to_owned());
                 }
+                check_persistence(&d)?;
                 self.resolve_ddl(&mut d)?;
                 self.check_ddl(&d)?;
                 PlanKind::Ddl(d)
@@ -424,4 +428,21 @@ impl Binder<'_> {
             e
         })
     }
+}
+
+/// Refuses an unlogged relation in the temporary schema, where it would end with the session.
+fn check_persistence(ddl: &Ddl) -> Result<()> {
+    let name = match ddl {
+        Ddl::CreateTable(CreateTable { name, is_unlogged: true, .. })
+        | Ddl::CreateTableAs(CreateTableAs { name, is_unlogged: true, .. })
+        | Ddl::CreateSequence { name, is_unlogged: true, .. } => name,
+        _ => return Ok(()),
+    };
+    if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
+        return Ok(());
+    }
+
+    let what = "only temporary relations may be created in temporary schemas".to_owned();
+    let refusal = PlanError::new(PlanErrorKind::InvalidTableDefinition(what));
+    Err(refusal.with_hint("Name another schema, or leave out UNLOGGED.").at(name.at))
 }

@@ -294,6 +294,7 @@ pub enum Ddl {
     CreateSequence {
         name: ObjectName,
         if_not_exists: bool,
+        is_unlogged: bool,
         options: SequenceOptions,
     },
     AlterSequence {

@@ -150,7 +150,8 @@ impl Parser<'_> {
             let if_not_exists = self.eat_if_not_exists();
             let name = self.object_name()?;
             let name = if temporary { name.into_temporary()? } else { name };
-            return Ok(Ddl::CreateSequence { name, if_not_exists, options: self.sequence_options()? });
+            let options = self.sequence_options()?;
+            return Ok(Ddl::CreateSequence { name, if_not_exists, is_unlogged: unlogged, options });
         }
         if self.eat("type") {
             return self.create_type(at);

@@ -41,10 +41,6 @@ impl Parser<'_> {
         let name = self.object_name()?;
         let name = match persistence {
             Persistence::Temporary => name.into_temporary()?,
-            Persistence::Unlogged if name.schema.as_deref() == Some(TEMPORARY_SCHEMA) => {
-                let what = "only temporary relations may be created in temporary schemas".to_string();
-                return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(name.at));
-            }
             Persistence::Unsaid | Persistence::Unlogged => name,
         };
         if ["using", "with", "without", "on", "tablespace", "as"].into_iter().any(|word| self.is(word)) {

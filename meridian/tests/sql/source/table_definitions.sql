@@ -72,6 +72,13 @@ SELECT conname FROM pg_constraint WHERE contype = 'c' AND conname ~ '^td_(made|j
 DROP TABLE td_tree, td_made, td_joined, td_pair, _td_pair
 -- New objects are temporary if pg_temp leads the search path.
 DO $$ BEGIN SET LOCAL search_path = pg_temp, public; ASSERT current_schema() ~ '^pg_temp_'; CREATE TABLE td_brief (a int); DROP TABLE pg_temp.td_brief; END $$
+SET LOCAL search_path = pg_temp, public; CREATE UNLOGGED TABLE td_brief (a int)
+SET LOCAL search_path = pg_temp, public; CREATE UNLOGGED TABLE td_brief AS SELECT 1
+SET LOCAL search_path = pg_temp, public; SELECT 1 INTO UNLOGGED td_brief
+SET LOCAL search_path = pg_temp, public; CREATE UNLOGGED SEQUENCE td_brief
+SET LOCAL search_path = pg_temp, public; CREATE MATERIALIZED VIEW td_brief AS SELECT 1
+CREATE UNLOGGED TABLE pg_temp.td_brief (a int)
+CREATE MATERIALIZED VIEW pg_temp.td_brief AS SELECT 1
 
 -- An array type leaves its name to a table.
 CREATE TYPE tint AS ENUM ('red'); CREATE TABLE _tint (n int); CREATE TABLE tinted (a tint[], b _tint, c __tint)

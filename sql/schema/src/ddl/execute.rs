@@ -157,7 +157,7 @@ fn edits<'a>(
         Ddl::DropIndex { names, if_exists, cascade, .. } =>
             tagged("DROP INDEX", index::drop_all(edit, names, *if_exists, Dependents::of(*cascade))),
 
-        Ddl::CreateSequence { name, if_not_exists, options } =>
+        Ddl::CreateSequence { name, if_not_exists, options, .. } =>
             tagged("CREATE SEQUENCE", sequence::create(edit, name, *if_not_exists, options)),
         Ddl::AlterSequence { name, if_exists, options } =>
             tagged("ALTER SEQUENCE", sequence::alter(edit, name, *if_exists, options)),

@@ -129,6 +129,11 @@ async fn schema_for(edit: &mut Editor<'_>, create: &CreateView, named: &BTreeSet
     if create.kind == ViewKind::Materialized && !temporary.is_empty() {
         return Err(SqlError::unsupported("materialized views must not use temporary tables or views"));
     }
+    if create.kind == ViewKind::Materialized && name.schema.as_deref() == Some(TEMPORARY_SCHEMA) {
+        let text = "cannot create a materialized view in a temporary schema";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
+            .with_hint("Name another schema, or use CREATE TEMPORARY TABLE ... AS."));
+    }
     if !temporary.is_empty() && name.schema.is_none() {
         edit.catalog.check_unrestricted("create temporary table")?;
         edit.notice(format!("view \"{}\" will be a temporary view", name.name));
