@@ -100,6 +100,9 @@ impl Binder<'_> {
         if self.collate_extreme(function, args, ty, at)? {
             return Ok(outcome);
         }
+        for value in args.iter().filter(|value| *distinct && value.ty().id == TypeId::RECORD) {
+            self.key_of(value, Purpose::Group, at)?;
+        }
         match (function.name, &mut args[..]) {
             ("count", [value]) if *distinct => *value = self.keyed(value.clone(), Purpose::Group, at)?,
             ("mode", [value]) if self.key_of(value, Purpose::Group, at)?.is_some() => {

@@ -466,6 +466,12 @@ impl Binder<'_> {
                 let text = format!("could not identify an {kind} operator for type {ty}");
                 return super::error(PlanErrorKind::UndefinedFunction(text), at);
             }
+
+            // Ties may come in any order, but the bytes of such a field must not decide which records are equal.
+            if purpose == Purpose::Group && self.is_incomparable_row(value) {
+                let refusal = PlanError::not_supported("grouping records that have a field without equality");
+                return Err(refusal.with_hint("Cast json fields to jsonb, or the record to text.").at(at));
+            }
         }
         self.key_like(value, value, purpose, at)
     }
