@@ -100,7 +100,15 @@ pub fn all() -> impl Iterator<Item = &'static Function> {
     of_keys
         .into_iter()
         .chain([&UPPER, &LOWER, &INITCAP, &CASEFOLD, &ILIKE, &crate::functions::array_order::COLLATED_SORT])
-        .chain([&ASCII_UPPER, &ASCII_LOWER, &ASCII_INITCAP, &ASCII_ILIKE, &ASCII_PATTERN, &ASCII_WORDS, &LIKE])
+        .chain([
+            &ASCII_UPPER,
+            &ASCII_LOWER,
+            &ASCII_INITCAP,
+            &ASCII_ILIKE,
+            &ASCII_PATTERN,
+            &ASCII_WORDS,
+            &LIKE,
+        ])
         .chain(crate::extensions::citext::SEARCHES)
 }
 
