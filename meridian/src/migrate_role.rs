@@ -23,11 +23,11 @@ pub struct Options {
 #[derive(Subcommand)]
 enum Command {
     /// Reports what stands in the way of a move, and changes nothing at the source
-    Assess(Contents),
+    Assess(In),
     /// Copies roles, schema and rows, and leaves the target following the source
     Start {
         #[command(flatten)]
-        contents: Contents,
+        inward: In,
         /// The connection string by which Meridian's routers reach the source, if it is not --from
         #[arg(long, value_name = "URL", env = "MERIDIAN_SOURCE_CONNECTION", hide_env_values = true)]
         source_connection: Option<String>,
@@ -60,26 +60,32 @@ struct Databases {
 
 #[derive(Args)]
 struct Contents {
-    #[command(flatten)]
-    databases: Databases,
     /// Takes the schema from this output of `pg_dump --schema-only`, which you may have edited
     #[arg(long, value_name = "FILE", conflicts_with = "pg_dump")]
     schema: Option<PathBuf>,
-    /// The program that dumps the schema; it must be at least as new as the source
+    /// The program that dumps the schema; it must be at least as new as the database that it reads
     #[arg(long, value_name = "PROGRAM", default_value = "pg_dump")]
     pg_dump: PathBuf,
     /// Leaves the contents of this table or sequence behind; may be repeated
     #[arg(long, value_name = "SCHEMA.NAME")]
     skip_table: Vec<String>,
-    /// Lets `start` set REPLICA IDENTITY FULL on the source's tables that have no replica identity
+    /// Allows REPLICA IDENTITY FULL to be set on the tables that have no replica identity
     #[arg(long)]
     replica_identity_full: bool,
-    /// Allows a target without regions, whose rows may be stored in any region of the cluster
-    #[arg(long)]
-    any_region: bool,
     /// Goes on despite the blocker of this name, or despite one of its subjects; may be repeated
     #[arg(long, value_name = "NAME[:SUBJECT]")]
     accept: Vec<String>,
+}
+
+#[derive(Args)]
+struct In {
+    #[command(flatten)]
+    databases: Databases,
+    #[command(flatten)]
+    contents: Contents,
+    /// Allows a target without regions, whose rows may be stored in any region of the cluster
+    #[arg(long)]
+    any_region: bool,
 }
 
 #[derive(Args)]
@@ -137,21 +143,8 @@ struct Out {
     /// Allows rows that a border confines to be stored wherever PostgreSQL runs
     #[arg(long)]
     may_export: bool,
-    /// Takes the schema from this output of `pg_dump --schema-only`, which you may have edited
-    #[arg(long, value_name = "FILE", conflicts_with = "pg_dump")]
-    schema: Option<PathBuf>,
-    /// The program that dumps the schema; it must be at least as new as the database's version
-    #[arg(long, value_name = "PROGRAM", default_value = "pg_dump")]
-    pg_dump: PathBuf,
-    /// Leaves the contents of this table or sequence behind; may be repeated
-    #[arg(long, value_name = "SCHEMA.NAME")]
-    skip_table: Vec<String>,
-    /// Sets REPLICA IDENTITY FULL on the tables that have no replica identity
-    #[arg(long)]
-    replica_identity_full: bool,
-    /// Goes on despite the blocker of this name, or despite one of its subjects; may be repeated
-    #[arg(long, value_name = "NAME[:SUBJECT]")]
-    accept: Vec<String>,
+    #[command(flatten)]
+    contents: Contents,
 }
 
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
@@ -162,12 +155,12 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
 impl Command {
     async fn run(self, output: Arc<dyn Output>, stop: CancellationToken) -> anyhow::Result<()> {
         let result = match self {
-            Command::Assess(contents) => {
-                let (migration, schema, tables) = contents.resolve(output).await?;
+            Command::Assess(inward) => {
+                let (migration, schema, tables) = inward.resolve(output).await?;
                 stop.run_until_cancelled(Box::pin(migrate::assess(&migration, &schema, &tables))).await
             }
-            Command::Start { contents, source_connection } => {
-                let (migration, schema, tables) = contents.resolve(output).await?;
+            Command::Start { inward, source_connection } => {
+                let (migration, schema, tables) = inward.resolve(output).await?;
                 let address = address(source_connection, &migration.source).context("--source-connection")?;
                 stop.run_until_cancelled(Box::pin(migrate::start(&migration, &schema, &tables, &address)))
                     .await
@@ -207,17 +200,25 @@ impl Databases {
 }
 
 impl Contents {
-    async fn resolve(
-        self,
-        output: Arc<dyn Output>,
-    ) -> anyhow::Result<(Migration, SchemaSource, TableOptions)> {
+    fn resolve(self) -> (SchemaSource, TableOptions) {
         let schema = self.schema.map_or(SchemaSource::Program(self.pg_dump), SchemaSource::File);
         let tables = TableOptions {
             skipped: self.skip_table,
             replica_identity_full: self.replica_identity_full,
-            any_region: self.any_region,
+            any_region: false,
             accepted: self.accept.into_iter().collect(),
         };
+        (schema, tables)
+    }
+}
+
+impl In {
+    async fn resolve(
+        self,
+        output: Arc<dyn Output>,
+    ) -> anyhow::Result<(Migration, SchemaSource, TableOptions)> {
+        let (schema, mut tables) = self.contents.resolve();
+        tables.any_region = self.any_region;
         Ok((self.databases.resolve(output).await?, schema, tables))
     }
 }
@@ -251,16 +252,12 @@ impl Out {
         let source = config(&self.to, None).await.context("--to")?;
         let target =
             config(&self.from, std::env::var("MERIDIAN_TO_PASSWORD").ok()).await.context("--from")?;
+        let (schema, tables) = self.contents.resolve();
         let options = OutOptions {
             address: address(self.way_back_connection, &target).context("--way-back-connection")?,
             export: if self.may_export { Export::Allowed } else { Export::Forbidden },
-            schema: self.schema.map_or(SchemaSource::Program(self.pg_dump), SchemaSource::File),
-            tables: TableOptions {
-                skipped: self.skip_table,
-                replica_identity_full: self.replica_identity_full,
-                any_region: false,
-                accepted: self.accept.into_iter().collect(),
-            },
+            schema,
+            tables,
         };
         Ok((Migration { source, target, output }, options))
     }
