@@ -159,6 +159,29 @@ def a_regional_database_goes_out(scene: Scene) -> None:
 
 
 @case()
+def a_later_border_needs_consent_too(scene: Scene) -> None:
+    """All rows are in the router's own region, so no rule for streams would stop them."""
+    meridian = scene.meridian(regions=("eu",) * 3)
+    for commands in ([["out"]], [["start"], ["cutover", "--way-back"]]):
+        move = Move(scene, scene.postgres(), scene.add_database(meridian))
+        target, alter = move.target, f"alter database {move.target.name}"
+        (target if commands == [["out"]] else move.source).run("create table notes (id int primary key)")
+        target.run(f"{alter} set primary region eu")
+        for command in commands:
+            move.run(*command)
+
+        for database in (target, meridian):
+            for border in ("placement restricted", "add super region europe values eu"):
+                database.refuses(f"{alter} {border}", "42501", "way back")
+        target.run("alter publication meridian_migrate set (may_export)")
+        target.run(f"{alter} placement restricted")
+        target.refuses("alter publication meridian_migrate set (may_export = false)", "42501", "way back")
+        target.run("insert into notes values (1)")
+        same_rows(move.source, target, "notes")
+        move.run("cleanup")
+
+
+@case()
 def out_survives_kills(scene: Scene) -> None:
     """It follows a cut-over without a way back, and is killed as it sends each of its changes, under writes."""
     first, ledger = move_of(scene, LEDGER), Ledger()

@@ -12,8 +12,11 @@ use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;
 use tables::snapshot::Object;
 
+/// The publication by which PostgreSQL follows a database after `meridian migrate out` or `cutover --way-back`.
+const WAY_BACK: &str = "meridian_migrate";
+
 /// # Errors
-/// 42P16.
+/// 42P16, or 42501 for a border that the way back of a migration would cross.
 pub fn check(edit: &Editor<'_>) -> SqlResult<()> {
     let catalog = edit.snapshot();
     for table in changed_table_ids(edit).into_iter().filter_map(|id| catalog.table(id)) {
@@ -26,6 +29,29 @@ pub fn check(edit: &Editor<'_>) -> SqlResult<()> {
         check_policy_is_confined(database, &table.descriptor, before)?;
         let bordered = before.filter(|(database, _)| database.has_inner_border()).map(|(_, table)| table);
         bordered_keys::check(catalog, database, &table.descriptor, bordered)?;
+    }
+    check_way_back(edit)
+}
+
+/// Other consumers count as copies in their router's region. The way back leads to a server whose place nobody has stated, so it
+/// crosses every border. Stopping its stream instead would leave the earlier rows there, and end the way back unnoticed.
+/// A new residency policy needs a border first.
+fn check_way_back(edit: &Editor<'_>) -> SqlResult<()> {
+    let catalog = edit.snapshot();
+    for entry in edit.touched.iter().filter_map(|id| catalog.loaded(*id)) {
+        if let Object::Database(database) = &entry.object
+            && database.confines_any()
+            && database.publication(WAY_BACK).is_some_and(|publication| !publication.may_export)
+        {
+            let text = format!(
+                "the way back of `meridian migrate` would store rows of database \"{}\" in PostgreSQL, beyond their border",
+                database.name
+            );
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text).with_hint(format!(
+                "If that server may store the rows of all regions, run ALTER PUBLICATION {WAY_BACK} SET (may_export) in the \
+                 database. Otherwise run `meridian migrate cleanup`, and drop the database in PostgreSQL."
+            )));
+        }
     }
     Ok(())
 }
