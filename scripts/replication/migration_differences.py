@@ -119,6 +119,48 @@ def an_accepted_subject_is_refused_when_it_changes(scene: Scene) -> None:
         change(database, f"drop role {role}")
 
 
+@case()
+def an_accepted_setting_is_refused_when_it_changes(scene: Scene) -> None:
+    """One differs on purpose, and Meridian refuses the value of another. The same holds after `out`."""
+    move = move_of(scene, "create table t (id int primary key)")
+    alter = f"alter database {move.source.name} set"
+    move.source.run(f"{alter} transform_null_equals = on")
+    move.run("start", "--accept=settings")
+    move.source.run(f"{alter} app.tenant = 'a'")
+    move.run("verify", "--accept=changed-settings")
+    move.run("verify")
+
+    move.source.run(f"{alter} app.tenant = 'b'; {alter} app.zone = 'z'; {alter} transform_null_equals = true")
+    expected = {"changed-settings": "app.tenant, app.zone", "settings": "transform_null_equals"}
+    equal("the blockers", blockers(move.fails("cutover", says="")), expected)
+
+    out = move_of(scene, "")
+    out.run("out")
+    out.target.run(f"alter database {out.target.name} set app.tenant = 'a'")
+    out.run("out", "--accept=changed-settings")
+    out.run("out")
+    out.target.run(f"alter database {out.target.name} set app.tenant = 'b'")
+    equal("the blockers after out", blockers(out.fails("cutover", "--back", says="")), {"changed-settings": "app.tenant"})
+
+
+@case()
+def a_hidden_password_is_never_taken_for_equal(scene: Scene) -> None:
+    """The role is made a superuser as `start` advises. Its password may change at any time, so each command asks."""
+    role = scene.name("admin")
+    schema = f"""create role {role} superuser login password 'one'; create table t (id int primary key);
+        alter table t owner to {role}"""
+    move = move_of(scene, schema)
+    move.run("start", "--accept=role-attributes")
+    change(move.target, f"alter role {role} superuser")
+    move.source.run(f"alter role {role} password 'two'")
+    equal("the blockers", blockers(move.fails("cutover", says="")), {"superuser-passwords": role})
+    move.run("cutover", "--way-back", f"--accept=superuser-passwords:{role}")
+    equal("on the way back", blockers(move.fails("cutover", "--back", says="")), {"superuser-passwords": role})
+    move.run("cleanup")
+    for database in (move.source, move.target):
+        change(database, f"drop table t; drop role {role}")
+
+
 @case(versions=(15, 18))
 def texts_are_parsed_as_their_owner(scene: Scene) -> None:
     """Parsing a constant of a domain's array runs the domain's CHECK. A sequence shows that despite the rollback."""

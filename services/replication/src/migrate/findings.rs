@@ -11,6 +11,9 @@ use crate::client::literal;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The blocker for passwords that cannot be read. No digest would show their change, so its acceptance is not remembered.
+pub(super) const SUPERUSER_PASSWORDS: &str = "superuser-passwords";
+
 /// The values of `--accept`.
 #[derive(Clone, Default)]
 pub struct Accepted(BTreeSet<String>);
@@ -138,6 +141,8 @@ impl Findings {
                     });
                     if !covered.is_empty() {
                         output.line(&format!("accepted ({name}): {problem}\n  found:  {}", list(&covered)));
+                    }
+                    if name != SUPERUSER_PASSWORDS {
                         used.extend(covered.iter().map(|subject| entry_of(subject)));
                     }
                     if subjects.is_empty() {

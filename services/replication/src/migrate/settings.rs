@@ -162,19 +162,14 @@ impl Settings {
             if !is_foreign && target.run_or_reject(&key.statement(&target.database, value)).await?.is_none() {
                 continue;
             }
-            let (severity, problem) = match self.is_decisive(&key.name) {
-                true => (
-                    Severity::Acceptable("settings"),
-                    "Meridian does not have these settings, or refuses their values",
-                ),
-                false => (Severity::Warning, "settings that only tune or observe PostgreSQL are not moved"),
-            };
-            findings.add(
-                severity,
-                problem,
-                vec![key.to_string()],
-                "Check that the application does not rely on them.",
-            );
+            let remedy = "Check that the application does not rely on them.";
+            if self.is_decisive(&key.name) {
+                let problem = "Meridian does not have these settings, or refuses their values";
+                findings.add_difference("settings", problem, &key.to_string(), value, remedy);
+            } else {
+                let problem = "settings that only tune or observe PostgreSQL are not moved";
+                findings.add(Severity::Warning, problem, vec![key.to_string()], remedy);
+            }
         }
         Ok(())
     }
@@ -203,15 +198,19 @@ pub(super) async fn compare(
         differing.extend(Some(Key::of(row)?).filter(|key| !settings.values.contains_key(key)));
     }
     differing.retain(|key| !key.is_reserved() && settings.is_decisive(&key.name));
-    report_changed(differing.iter().map(ToString::to_string).collect(), findings);
+    for key in &differing {
+        report_changed(key, [settings.values.get(key), present.get(key)], findings);
+    }
     Ok(())
 }
 
-fn report_changed(names: Vec<String>, findings: &mut Findings) {
-    findings.add(
-        Severity::Acceptable("changed-settings"),
+/// An acceptance lasts while the setting keeps these values at the source and the target.
+fn report_changed(key: &Key, values: [Option<&String>; 2], findings: &mut Findings) {
+    findings.add_difference(
+        "changed-settings",
         "these settings differ between the two databases",
-        names,
+        &key.to_string(),
+        &format!("{values:?}"),
         "Make them equal with ALTER DATABASE or ALTER ROLE ... IN DATABASE, after SET default_transaction_read_only = off.",
     );
 }
@@ -241,12 +240,14 @@ pub(super) async fn copy_out(
     findings: &mut Findings,
 ) -> Result<()> {
     let roles = source.texts("SELECT rolname FROM pg_roles").await?;
+    let present = read_portable(source, &roles).await?;
     for (key, value) in read_portable(target, &roles).await? {
         let sql = key.statement(&source.database, &value);
         if source.run_or_reject(&sql).await?.is_some() {
             let (problem, remedy) =
                 ("PostgreSQL refuses these settings", "Check that the application does not rely on them.");
-            findings.add(Severity::Acceptable("changed-settings"), problem, vec![key.to_string()], remedy);
+            let state = format!("{:?}", [present.get(&key), Some(&value)]);
+            findings.add_difference("changed-settings", problem, &key.to_string(), &state, remedy);
         }
     }
     Ok(())
@@ -263,9 +264,9 @@ pub(super) async fn compare_out(
     roles.retain(|role| at_target.contains(role));
     let (one, other) = (read_portable(source, &roles).await?, read_portable(target, &roles).await?);
 
-    let differing = one.keys().filter(|key| one.get(*key) != other.get(*key));
-    let missing = other.keys().filter(|key| !one.contains_key(*key));
-    report_changed(differing.chain(missing).map(ToString::to_string).collect(), findings);
+    for key in one.keys().chain(other.keys()).filter(|key| one.get(*key) != other.get(*key)) {
+        report_changed(key, [one.get(key), other.get(key)], findings);
+    }
     Ok(())
 }
 

@@ -4,7 +4,7 @@
 //! it to such a role.
 
 use super::error::Result;
-use super::findings::{Accepted, Findings, Severity};
+use super::findings::{Accepted, Findings, SUPERUSER_PASSWORDS, Severity};
 use super::server::{Server, Side};
 use crate::client::{identifier, literal};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +23,9 @@ const ATTRIBUTES: &str = "SELECT rolname, concat_ws(' ', CASE WHEN rolcanlogin T
         'VALID UNTIL ' || quote_literal(nullif(rolvaliduntil, 'infinity')::text)),
     CASE WHEN rolsuper THEN 'SUPERUSER' ELSE concat_ws(' ', CASE WHEN rolcreaterole THEN 'CREATEROLE' END,
         CASE WHEN rolreplication THEN 'REPLICATION' END) END,
-    rolcanlogin, oid = 10 OR rolname = session_user, oid = (SELECT datdba FROM pg_database WHERE datname = current_database())
-    FROM pg_roles WHERE rolname !~ '^pg_'";
+    rolcanlogin, oid = 10 OR rolname = session_user, oid = (SELECT datdba FROM pg_database WHERE datname = current_database()),
+    rolcanlogin AND EXISTS (SELECT FROM pg_roles s WHERE s.rolsuper AND pg_has_role(r.oid, s.oid, 'MEMBER'))
+    FROM pg_roles r WHERE rolname !~ '^pg_'";
 /// Meridian does not give out the verifier of a role that has expired, or that can become a superuser.
 const TARGET_VERIFIERS: &str =
     "SELECT rolname, (SELECT passwd FROM meridian_auth_query(rolname::text)) FROM pg_roles r
@@ -50,6 +51,8 @@ struct User {
     /// The bootstrap superuser or the role of this command. Each server has its own.
     is_administrator: bool,
     is_owner: bool,
+    /// It can log in and become a superuser, so Meridian does not give out its verifier.
+    is_password_hidden: bool,
     /// Empty for a role without a password, and `None` if the server does not tell. It must not be printed.
     verifier: Option<String>,
     groups: BTreeMap<String, Membership>,
@@ -72,6 +75,7 @@ impl Users {
                 can_log_in: row.is_true(3),
                 is_administrator: row.is_true(4),
                 is_owner: row.is_true(5),
+                is_password_hidden: server.side == Side::Target && row.is_true(6),
                 verifier: None,
                 groups: BTreeMap::new(),
             };
@@ -114,7 +118,7 @@ impl Users {
                 continue;
             }
             match (one, other) {
-                (Some(one), Some(other)) => compare_user(name, one, other, old.1, findings),
+                (Some(one), Some(other)) => compare_user(name, one, other, old.1, accepted, findings),
                 (None, None) => {}
                 _ => findings.add(
                     Severity::Acceptable("roles"),
@@ -237,7 +241,7 @@ fn connected(all: &BTreeMap<String, User>, mut used: BTreeSet<String>) -> BTreeS
 }
 
 /// `start` has the user accept that the target lacks a power or a membership. The opposite difference gets another subject.
-fn compare_user(name: &str, old: &User, new: &User, old_side: Side, findings: &mut Findings) {
+fn compare_user(name: &str, old: &User, new: &User, old_side: Side, accepted: &Accepted, findings: &mut Findings) {
     let (source, target) = if old_side == Side::Source { (old, new) } else { (new, old) };
     let suffix = |is_opposite: bool| if is_opposite { " at the target" } else { "" };
 
@@ -271,6 +275,17 @@ fn compare_user(name: &str, old: &User, new: &User, old_side: Side, findings: &m
             name,
             &state,
             remedy,
+        );
+    }
+
+    // `out` has had the user accept that such a role gets no password.
+    let is_left_out = source.verifier.as_deref() == Some("") && accepted.covers("role-passwords", name);
+    if target.is_password_hidden && !is_left_out {
+        findings.add(
+            Severity::Acceptable(SUPERUSER_PASSWORDS),
+            "the passwords of these roles cannot be compared, because they can become superusers in Meridian",
+            vec![name.to_owned()],
+            "Check that each has its present password on both servers, and then accept this.",
         );
     }
 
