@@ -7,7 +7,8 @@ use clap::{Args, Subcommand};
 use parking_lot::Mutex;
 use replication::client::Config;
 use replication::migrate::{
-    self, CutoverOptions, Direction, Export, Migration, OutOptions, Output, SchemaSource, TableOptions,
+    self, CutoverOptions, Direction, Export, Migration, OutOptions, Output, SchemaSource, SequenceGap,
+    TableOptions,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -117,6 +118,9 @@ struct Cutover {
     /// Opens the source even if the target is lost, together with the writes that it has not sent
     #[arg(long, requires = "back", conflicts_with_all = ["way_back", "verify"])]
     force: bool,
+    /// The number of values that each sequence, or the named one, skips if the target is lost; may be repeated
+    #[arg(long, value_name = "[SCHEMA.NAME=]COUNT", requires = "force")]
+    sequence_gap: Vec<SequenceGap>,
     /// Compares all rows during the pause, and cuts over only if they are equal
     #[arg(long)]
     verify: bool,
@@ -171,8 +175,9 @@ impl Command {
                 stop.run_until_cancelled(Box::pin(migrate::verify(&migration, &accepted))).await
             }
             Command::Cutover(cutover) if cutover.force => {
+                let gaps = cutover.sequence_gap.clone();
                 let (migration, options) = cutover.resolve(output).await?;
-                stop.run_until_cancelled(Box::pin(migrate::force_back(migration, &options))).await
+                stop.run_until_cancelled(Box::pin(migrate::force_back(migration, &options, &gaps))).await
             }
             Command::Cutover(cutover) => {
                 let (migration, options) = cutover.resolve(output).await?;

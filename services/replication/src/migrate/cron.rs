@@ -289,6 +289,21 @@ async fn noted(server: &mut Server) -> Result<Vec<i64>> {
     server.run("SELECT id FROM meridian_migrate.jobs").await?.iter().map(|row| Ok(row.parse(0)?)).collect()
 }
 
+/// Keeps `resume` from activating the jobs that went to a target that is now lost. They may have been changed or unscheduled there.
+pub(super) async fn abandon(source: &mut Server) -> Result<()> {
+    if noted(source).await?.is_empty() {
+        return Ok(());
+    }
+    let ids = source.texts("SELECT id FROM meridian_migrate.jobs WHERE is_moved ORDER BY id").await?;
+    if !ids.is_empty() {
+        source.say(&format!(
+            "cron jobs stay inactive. Check them, and then run in pg_cron's database: UPDATE cron.job SET active = true WHERE jobid IN ({})",
+            ids.join(", ")
+        ));
+    }
+    source.run("DELETE FROM meridian_migrate.jobs WHERE is_moved").await.map(drop)
+}
+
 /// Activates the jobs that `hand_over` has noted at this server. It needs no other server.
 pub(super) async fn resume(migration: &Migration, server: &mut Server) -> Result<()> {
     let ids = noted(server).await?;

@@ -6,7 +6,8 @@
 
 use super::cutover::{CutoverOptions, tolerate};
 use super::error::{Error, Result, list};
-use super::findings::{Findings, Severity};
+use super::findings::{Accepted, Findings, Severity};
+use super::sequences::SequenceGap;
 use super::server::{Migration, Server, Side};
 use super::state::{self, Role, State};
 use super::stream::{self, SUBSCRIPTION, Stream};
@@ -32,8 +33,19 @@ enum Target {
     Drained,
 }
 
+impl Target {
+    /// Whether the target may have changes that a source of this role lacks. It has none if the source was only paused.
+    fn has_losses(self, source: Role) -> bool {
+        self != Target::Drained && source != Role::Paused
+    }
+}
+
 /// Opens the source, or closes a target that has returned since. With a default `migration.target`, it takes the subscription's address.
-pub async fn force_back(mut migration: Migration, options: &CutoverOptions) -> Result<()> {
+pub async fn force_back(
+    mut migration: Migration,
+    options: &CutoverOptions,
+    gaps: &[SequenceGap],
+) -> Result<()> {
     let mut source = migration.lock(Side::Source).await?;
     let state =
         State::read(&mut source).await?.filter(|state| state.role != Role::Loading).ok_or_else(|| {
@@ -58,6 +70,9 @@ pub async fn force_back(mut migration: Migration, options: &CutoverOptions) -> R
     }
     let outcome = match Box::pin(reach(&migration, &state)).await {
         Ok((mut target, role)) => {
+            if matches!(state.role, Role::Standby | Role::HandingOver) {
+                Box::pin(refuse_unmovable_jobs(&migration, &options.accepted)).await?;
+            }
             // A session that the timeout interrupts is of no further use.
             let mut follower = migration.connect(Side::Source).await?;
             Box::pin(close_target(&migration, &mut follower, &mut target, (&state, role), options)).await
@@ -76,15 +91,21 @@ pub async fn force_back(mut migration: Migration, options: &CutoverOptions) -> R
         cron::resume(&migration, &mut source).await?;
         migration.output.line("The source accepts writes already.");
     } else {
+        let mut findings = Findings::default();
         if outcome == Target::Unknown {
-            refuse_living_target(&mut source, options).await?;
+            check_living_target(&mut source, &mut findings).await?;
         }
-        Box::pin(open(&migration, &mut source, state.role, outcome)).await?;
+        if outcome.has_losses(state.role) {
+            Box::pin(check_losses(&mut source, gaps, &mut findings)).await?;
+        }
+        findings.report(&options.accepted, &*migration.output)?;
+        Box::pin(open(&migration, &mut source, state.role, outcome, gaps)).await?;
     }
     migration.output.line(match outcome {
         Target::Unknown => {
-            "warning: the target may accept writes when it returns. Take it out of the application's connection strings now.\n\
-             As soon as it answers, run this command again with --to, or `meridian migrate cleanup`. Both close it."
+            "warning: the target may accept writes and run its cron jobs when it returns.\n\
+             Take it out of the application's connection strings now, and keep clients away from its routers.\n\
+             To close it as soon as it answers, leave this running with --from and --to: until meridian migrate cleanup; do sleep 1; done"
         }
         Target::Closed | Target::Drained => "The target is read-only. Next: `meridian migrate cleanup`.",
     });
@@ -116,6 +137,19 @@ async fn reach(migration: &Migration, source: &State) -> Result<(Server, Role)> 
         .unwrap_or_else(|_| Err(Error::TimedOut("it does not answer".to_owned())))
 }
 
+/// Refuses cron jobs as an ordinary cut-over does, while the target is still open. A target that fails here will not be drained either.
+async fn refuse_unmovable_jobs(migration: &Migration, accepted: &Accepted) -> Result<()> {
+    let mut findings = Findings::default();
+    let check = async {
+        let mut target = migration.connect(Side::Target).await?;
+        let mut source = migration.connect(Side::Source).await?;
+        Box::pin(cron::check(migration, &mut target, &mut source, &mut findings)).await?;
+        accepted.with_remembered(&mut target).await
+    };
+    let Ok(Ok(accepted)) = timeout(REACH_TIMEOUT, Box::pin(check)).await else { return Ok(()) };
+    findings.report(&accepted, &*migration.output).map(drop)
+}
+
 /// Does as much of an ordinary cut-over as the target allows within the longest pause.
 async fn close_target(
     migration: &Migration,
@@ -126,7 +160,7 @@ async fn close_target(
 ) -> Target {
     // Such a target has never been opened since the source last had the writes.
     if matches!(target_role, Role::Loading | Role::Standby) {
-        return Target::Closed;
+        return Target::Drained;
     }
     let mut outcome = Target::Unknown;
     let steps = async {
@@ -164,22 +198,38 @@ async fn drain(migration: &Migration, stream: &mut Stream<'_>) -> Result<()> {
 }
 
 /// The source may reach a target that this machine does not, and so may the application.
-async fn refuse_living_target(source: &mut Server, options: &CutoverOptions) -> Result<()> {
+async fn check_living_target(source: &mut Server, findings: &mut Findings) -> Result<()> {
     let sql = format!(
         "SELECT subname FROM pg_stat_subscription WHERE subid = {SUBSCRIPTION} AND relid IS NULL AND received_lsn IS NOT NULL
         AND last_msg_receipt_time > now() - interval '{SILENCE_MIN}'"
     );
-    let mut findings = Findings::default();
     findings.add(
         Severity::Acceptable("target-alive"),
         "the source still hears from the target, so both would accept writes",
         source.texts(&sql).await?,
         "Name a router that answers with --to, or stop the target's routers.",
     );
-    findings.report(&options.accepted, &*source.output).map(drop)
+    Ok(())
 }
 
-async fn open(migration: &Migration, source: &mut Server, role: Role, target: Target) -> Result<()> {
+/// The stream carries neither sequences nor cron jobs, so only the user can say what has become of them.
+async fn check_losses(source: &mut Server, gaps: &[SequenceGap], findings: &mut Findings) -> Result<()> {
+    findings.add(
+        Severity::Acceptable("lost-cron-jobs"),
+        "if the target has cron jobs, they are lost, and the source's earlier versions of them stay inactive",
+        vec![source.database.clone()],
+        "Accept this, and afterwards schedule or activate the jobs that should run.",
+    );
+    sequences::plan_advance(source, gaps, findings).await.map(drop)
+}
+
+async fn open(
+    migration: &Migration,
+    source: &mut Server,
+    role: Role,
+    target: Target,
+    gaps: &[SequenceGap],
+) -> Result<()> {
     let loss = match (role, target) {
         (Role::Paused, _) => "No write is lost, because the target had not been opened.".to_owned(),
         (_, Target::Drained) => {
@@ -190,8 +240,16 @@ async fn open(migration: &Migration, source: &mut Server, role: Role, target: Ta
     migration.output.line(&loss);
 
     stream::unsubscribe(source).await?;
-    if role != Role::Paused && target != Target::Drained {
-        sequences::advance(source).await?;
+    if target.has_losses(role) {
+        // More rows may have arrived since the check.
+        let mut findings = Findings::default();
+        let statements = Box::pin(sequences::plan_advance(source, gaps, &mut findings)).await?;
+        findings.report(&Accepted::default(), &*migration.output)?;
+        if !statements.is_empty() {
+            source.say(&format!("advancing {} sequences", statements.len()));
+            source.run(&statements.join("; ")).await?;
+        }
+        cron::abandon(source).await?;
     }
     fence::open(source).await?;
     migration.output.line("The source accepts writes. Point the application at it.");
@@ -231,7 +289,7 @@ async fn describe_loss(source: &mut Server) -> Result<String> {
             "The source cannot tell which of the target's commits it has. Any of them may be lost".to_owned()
         }
     };
-    text += ", and their keys may be given out again.\nTables, definitions and privileges that changed only at the target are lost too.";
+    text += ".\nTables, definitions and privileges that changed only at the target are lost too.";
 
     let copying = format!(
         "c.oid IN (SELECT srrelid FROM pg_subscription_rel WHERE srsubid = {SUBSCRIPTION} AND srsubstate NOT IN ('s', 'r'))"

@@ -40,6 +40,7 @@ pub use error::Error;
 pub use findings::Accepted;
 pub use force::force_back;
 pub use out::{OutOptions, out};
+pub use sequences::SequenceGap;
 pub use server::{Migration, Output};
 pub use start::start;
 pub use stream::Export;

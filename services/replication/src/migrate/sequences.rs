@@ -1,9 +1,51 @@
 //! Sets the sequences of a database that takes over the writes. The stream does not carry them.
 
-use super::error::{Result, list};
+use super::error::Result;
+use super::findings::{Findings, Severity};
 use super::inventory::{self, Name, RELATIONS};
-use super::server::{Server, rejection};
+use super::server::Server;
 use crate::client::{identifier, literal};
+use std::collections::BTreeMap;
+use std::num::ParseIntError;
+use std::ops::Range;
+use std::str::FromStr;
+
+/// A value of `--sequence-gap`: the number of values that one sequence skips, or every sequence that has no gap of its own.
+#[derive(Clone)]
+pub struct SequenceGap {
+    sequence: Option<String>,
+    count: u64,
+}
+
+impl FromStr for SequenceGap {
+    type Err = ParseIntError;
+
+    fn from_str(text: &str) -> std::result::Result<SequenceGap, ParseIntError> {
+        Ok(match text.rsplit_once('=') {
+            Some((name, count)) => SequenceGap { sequence: Some(name.to_owned()), count: count.parse()? },
+            None => SequenceGap { sequence: None, count: text.parse()? },
+        })
+    }
+}
+
+/// How far a sequence has got, as far as PostgreSQL can tell. The wide type has room for a step beyond the bounds.
+struct Position {
+    /// The last value that is known to be used, or one step before the first.
+    used: i128,
+    step: i128,
+    low: i128,
+    high: i128,
+    /// The values that the types of its columns hold.
+    types: Vec<Range<i128>>,
+}
+
+impl Position {
+    /// Whether the sequence can give out this value, to every column that still takes its values.
+    fn allows(&self, value: i128) -> bool {
+        (self.low..=self.high).contains(&value)
+            && self.types.iter().all(|range| range.contains(&value) || !range.contains(&self.used))
+    }
+}
 
 pub(super) async fn copy(original: &mut Server, copy: &mut Server, sequences: &[Name]) -> Result<()> {
     if sequences.is_empty() {
@@ -24,11 +66,98 @@ pub(super) async fn copy(original: &mut Server, copy: &mut Server, sequences: &[
     copy.run(&writes.join("; ")).await.map(drop)
 }
 
-/// Moves each sequence of PostgreSQL past the values of its columns, for want of the original. None moves backwards.
+/// Returns the statements that move each sequence of PostgreSQL past all values that the lost original may have given out.
 ///
-/// A sequence's columns are those that own it, and those whose default or whose domain's default is its next value.
-pub(super) async fn advance(source: &mut Server) -> Result<()> {
-    let sql = format!(
+/// PostgreSQL cannot know these: it has no trace of deleted rows and of lost commits. So a sequence without a gap is a blocker.
+pub(super) async fn plan_advance(
+    source: &mut Server,
+    gaps: &[SequenceGap],
+    findings: &mut Findings,
+) -> Result<Vec<String>> {
+    let positions = read_positions(source).await?;
+    let names: Vec<String> = positions.keys().map(ToString::to_string).collect();
+    findings.add(
+        Severity::Blocker,
+        "--sequence-gap names no sequence",
+        gaps.iter().filter_map(|gap| gap.sequence.clone()).filter(|name| !names.contains(name)).collect(),
+        "Write schema.sequence without quotes.",
+    );
+
+    let gap_of =
+        |name: Option<String>| gaps.iter().filter(|gap| gap.sequence == name).map(|gap| gap.count).max();
+    let mut statements = Vec::new();
+    for (name, position) in positions {
+        let Position { used, step, low, high, .. } = position;
+        let subject = vec![format!("{name} (at {used})")];
+        let Some(count) = gap_of(Some(name.to_string())).or_else(|| gap_of(None)) else {
+            findings.add(
+                Severity::Blocker,
+                "the target may have taken these sequences further, for rows that are deleted or lost, so they would repeat values",
+                subject,
+                "Pass --sequence-gap COUNT, or SCHEMA.NAME=COUNT for one sequence, with more values than it can have given out beyond this position.",
+            );
+            continue;
+        };
+
+        let last = used.saturating_add(step.saturating_mul(i128::from(count)));
+        if count > 0 && !position.allows(last.saturating_add(step)) {
+            let remedy = "Pass a smaller one with --sequence-gap SCHEMA.NAME=COUNT.";
+            findings.add(Severity::Blocker, "the gap would leave these sequences no value", subject, remedy);
+        } else if (step > 0 && last >= low) || (step < 0 && last <= high) {
+            statements.push(format!("SELECT setval({}, '{}')", literal(&name.sql()), last.clamp(low, high)));
+        }
+    }
+    Ok(statements)
+}
+
+async fn read_positions(source: &mut Server) -> Result<BTreeMap<Name, Position>> {
+    let mut positions = BTreeMap::new();
+    for name in inventory::names(source, "c.relkind = 'S'").await? {
+        let sql = format!(
+            "SELECT last_value - CASE WHEN is_called THEN 0 ELSE seqincrement::numeric END, seqincrement, seqmin, seqmax
+            FROM {}, pg_sequence WHERE seqrelid = {}::regclass",
+            name.sql(),
+            literal(&name.sql())
+        );
+        let row = source.row(&sql).await?;
+        let position = Position {
+            used: row.parse(0)?,
+            step: row.parse(1)?,
+            low: row.parse(2)?,
+            high: row.parse(3)?,
+            types: Vec::new(),
+        };
+        positions.insert(name, position);
+    }
+
+    for row in source.run(&columns_query()).await? {
+        let Some(position) = positions.get_mut(&Name::of(&row)?) else { continue };
+        let (table, column, bound) = (row.text(2)?, identifier(row.text(3)?), row.parse::<i128>(4)?);
+        let (step, low, high) = (position.step, position.low, position.high);
+        position.types.push(-bound..bound);
+
+        // A value outside the sequence's bounds has not come from it.
+        let extreme = if step > 0 { "max" } else { "min" };
+        let sql = format!(
+            "SELECT round({extreme}({column})::numeric) FROM {table} WHERE {column} BETWEEN {low} AND {high}"
+        );
+        let Ok(value) = source.text(&sql).await?.parse::<i128>() else { continue };
+
+        // The sequence moves by whole steps, since the values between may be another writer's.
+        let distance = (value - position.used) * step.signum();
+        if distance > 0 {
+            position.used += (distance + step.abs() - 1) / step.abs() * step;
+        }
+    }
+    Ok(positions)
+}
+
+/// Lists the numeric columns that hold a sequence's values, each with the power of two that bounds its type.
+///
+/// These are the columns that own the sequence, and those whose default or whose domain's default is its next value. The columns of a
+/// sequence that cycles do not show its position.
+fn columns_query() -> String {
+    format!(
         r"WITH defaults AS (
             SELECT tableoid AS class, oid AS id, adrelid AS relation, adnum AS number, pg_get_expr(adbin, adrelid) AS text FROM pg_attrdef
             UNION ALL SELECT t.tableoid, t.oid, attrelid, attnum, typdefault FROM pg_type t JOIN pg_attribute ON atttypid = t.oid
@@ -39,53 +168,12 @@ pub(super) async fn advance(source: &mut Server) -> Result<()> {
             UNION ALL SELECT refobjid, relation, number, text ~ '^\(*nextval\(''([^'']|'''')*''::regclass\)(\)::[a-z ]+)*$'
                 FROM defaults JOIN pg_depend ON classid = class AND objid = id WHERE refclassid = 'pg_class'::regclass
         ), sequences AS (SELECT c.oid, n.nspname, c.relname FROM {RELATIONS} AND c.relkind = 'S')
-        SELECT s.nspname, s.relname, relation::regclass::text, attname, bool_and(is_plain AND typcategory = 'N'),
-            seqincrement, seqmin, seqmax
+        SELECT s.nspname, s.relname, relation::regclass::text, attname,
+            CASE base WHEN 'int2' THEN 32768 WHEN 'int4' THEN 2147483648 ELSE 9223372036854775808 END
         FROM sequences s JOIN pg_sequence ON seqrelid = s.oid JOIN uses ON sequence = s.oid
-            JOIN pg_class r ON r.oid = relation AND r.relkind IN ('r', 'p')
-            JOIN pg_attribute ON attrelid = relation AND attnum = number JOIN pg_type t ON t.oid = atttypid
-        WHERE NOT seqcycle GROUP BY 1, 2, 3, 4, 6, 7, 8"
-    );
-    let mut unknown = inventory::names(source, "c.relkind = 'S'").await?;
-    if !unknown.is_empty() {
-        source.say(&format!("advancing {} sequences", unknown.len()));
-    }
-
-    let mut computed = Vec::new();
-    for row in source.run(&sql).await? {
-        let name = Name::of(&row)?;
-        if !row.is_true(4) {
-            computed.push(name);
-            continue;
-        }
-        let (table, column) = (row.text(2)?, identifier(row.text(3)?));
-        let (step, low, high) = (row.parse::<i64>(5)?, row.parse::<i64>(6)?, row.parse::<i64>(7)?);
-        let (extreme, beyond) = if step > 0 { ("max", ">=") } else { ("min", "<=") };
-        // A value outside the sequence's bounds has not come from it. The sequence moves by whole steps, since the values between
-        // may be another writer's.
-        let sql = format!(
-            "SELECT setval({}, greatest({low}, least({high}, value + mod({step} - mod(value - last_value, {step}), {step})))::bigint)
-            FROM (SELECT round({extreme}({column})::numeric) FROM {table} WHERE {column} BETWEEN {low} AND {high}) own (value), {} s
-            WHERE value {beyond} last_value",
-            literal(&name.sql()),
-            name.sql()
-        );
-        // An empty table, such as an outbox, may have used any number of values.
-        let has_rows = format!("SELECT EXISTS (SELECT FROM {table})");
-        if rejection(source.run(&sql).await)?.is_none() && source.is_true(&has_rows).await? {
-            unknown.retain(|other| *other != name);
-        } else {
-            computed.push(name);
-        }
-    }
-
-    computed.retain(|name| !unknown.contains(name));
-    let names: Vec<String> = unknown.iter().chain(&computed).map(ToString::to_string).collect();
-    if !names.is_empty() {
-        source.output.line(&format!(
-            "warning: no column shows how far these sequences have got, so they may repeat values until you call setval: {}",
-            list(&names)
-        ));
-    }
-    Ok(())
+            JOIN pg_class r ON r.oid = relation AND r.relkind IN ('r', 'p') JOIN pg_attribute ON attrelid = relation AND attnum = number
+            JOIN (SELECT t.oid, t.typcategory, coalesce(b.typname, t.typname) AS base
+                FROM pg_type t LEFT JOIN pg_type b ON b.oid = t.typbasetype) t ON t.oid = atttypid
+        WHERE NOT seqcycle AND typcategory = 'N' AND base !~ '^(money|oid|reg.*)$' GROUP BY 1, 2, 3, 4, 5 HAVING bool_and(is_plain)"
+    )
 }

@@ -241,7 +241,14 @@ fn connected(all: &BTreeMap<String, User>, mut used: BTreeSet<String>) -> BTreeS
 }
 
 /// `start` has the user accept that the target lacks a power or a membership. The opposite difference gets another subject.
-fn compare_user(name: &str, old: &User, new: &User, old_side: Side, accepted: &Accepted, findings: &mut Findings) {
+fn compare_user(
+    name: &str,
+    old: &User,
+    new: &User,
+    old_side: Side,
+    accepted: &Accepted,
+    findings: &mut Findings,
+) {
     let (source, target) = if old_side == Side::Source { (old, new) } else { (new, old) };
     let suffix = |is_opposite: bool| if is_opposite { " at the target" } else { "" };
 
