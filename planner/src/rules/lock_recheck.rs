@@ -17,7 +17,7 @@
 use super::effects::has_effect;
 use super::{Rules, for_each_rel_mut, free_columns, ids, node_scalars_mut, used_by, wrap};
 use crate::bind::ctid::key_of_ctid;
-use crate::partitions::{CTID_ID, TABLEOID_ID, below, spans_children, with_carried_ctid};
+use crate::partitions::{CTID_ID, TABLEOID_ID, below, descendants, spans_children, with_carried_ctid};
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::TypeId;
@@ -335,6 +335,7 @@ impl Rules<'_, '_> {
 
         let mut wanted = free_columns(subplan);
         wanted.extend(recheck.keys.iter().flat_map(used_by));
+        wanted.extend(recheck.tables.iter().flat_map(|table| self.further_keys(table)));
         if recheck.is_by_version {
             wanted.extend(&recheck.varying);
         }
@@ -345,6 +346,30 @@ impl Rules<'_, '_> {
         let all = input.columns.iter().cloned().chain([verdict]).collect();
         let shown = std::mem::replace(&mut rel.columns, all);
         *rel = std::mem::replace(rel, Rel::one_row()).project(shown, Vec::new());
+    }
+
+    /// The identities of the columns that primary keys have beyond `key_positions`: those of partitions and children, and a
+    /// distribution column that may be NULL. They let an index find the row.
+    pub(super) fn further_keys(&self, table: &LockedTable) -> HashSet<usize> {
+        let (scan, named) = (&table.scan, key_positions(&table.scan));
+        let mut holders = vec![scan.table.clone()];
+        if named.iter().any(|at| scan.fetch[*at] == TABLEOID_ID) {
+            holders.extend(descendants(&scan.table, self.binder.view));
+        }
+
+        let mut further = HashSet::new();
+        for holder in &holders {
+            let own = &holder.descriptor;
+            let keys = own.primary.key_columns().filter_map(|key| own.column(key.column_id));
+            for key in keys.filter(|key| !key.hidden) {
+                let Some(shared) = scan.table.descriptor.shared_column(key) else { continue };
+                let at = scan.fetch.iter().position(|id| *id == shared.id);
+                if let Some(at) = at.filter(|at| !named.contains(at)) {
+                    further.extend(used_by(&table.columns[at]));
+                }
+            }
+        }
+        further
     }
 
     /// Lets the locked scans of partitioned tables yield a `ctid`, if partitions have primary keys that the parent lacks. Says

@@ -18,6 +18,7 @@ use super::effects::has_effect;
 use super::goal::{Goal, Wanted};
 use super::inline_ctes::rename_uses;
 use super::lock_recheck::{for_each_lock, has_locks, is_step, key_positions, without_step};
+use super::spans::independent;
 use super::{Rules, for_each_rel_mut, free_columns, ids, is_volatile, reads_points, used_by, wrap};
 use crate::error::Result;
 use crate::plan::*;
@@ -167,11 +168,8 @@ impl Rules<'_, '_> {
         read.extend(&computed);
 
         let mut lookups = Vec::new();
-        for LockedTable { scan, columns, kind } in &step.tables {
-            let Some(lookup) = self.lookup_by_key(scan, columns, &read)? else {
-                return Ok(without_step(input));
-            };
-            lookups.push((lookup, *kind));
+        for table in &step.tables {
+            lookups.push((self.lookup_by_key(table, &read)?, table.kind));
         }
 
         let (shown, rows) = (input.columns.clone(), input.rows);
@@ -220,22 +218,12 @@ impl Rules<'_, '_> {
         Ok(Rel::new(RelKind::Project { input: Box::new(rel), exprs }, shown))
     }
 
-    /// Locks the row whose key was read, and yields `columns`. `None`: no index finds it by that key.
-    fn lookup_by_key(
-        &mut self,
-        bound: &Scan,
-        columns: &[Scalar],
-        read: &HashMap<usize, usize>,
-    ) -> Result<Option<Rel>> {
+    /// Locks the row whose key was read, and yields its columns. If no index finds it, a scan for each row does.
+    fn lookup_by_key(&mut self, table: &LockedTable, read: &HashMap<usize, usize>) -> Result<Rel> {
+        let LockedTable { scan: bound, columns, .. } = table;
         let mut conditions = Vec::new();
         for own in key_positions(bound).into_iter().map(|at| &columns[at]) {
-            let Ok((operator, ty)) = self.binder.self_operator("=", own.ty().id, 0) else { return Ok(None) };
-            let operand = |value: Scalar| match value.ty().id == ty {
-                true => Ok(value),
-                false => self.binder.coerce(value, ty.plain(), CastContext::Implicit, 0),
-            };
-            let args = [own.clone(), as_read(own, read)].into_iter().map(operand).collect::<Result<_>>()?;
-            conditions.push(Scalar::Operator { operator, args, ty: TypeId::BOOL.plain() });
+            conditions.push(self.key_equality(own.clone(), as_read(own, read))?);
         }
 
         let scan = Scan {
@@ -259,10 +247,65 @@ impl Rules<'_, '_> {
         // The session's `enable_indexscan` must not decide which rows are locked.
         let needed: HashSet<usize> = std::mem::take(&mut self.needed);
         let allows_indexes = std::mem::replace(&mut self.methods.index_scan, true);
-        let lookup = self.choose(rel, Wanted::All)?.plan;
+        let mut rel = self.order_joins(rel).0;
+        self.expand_partitions(&mut rel)?;
+        let further = self.further_keys(table);
+        self.add_further_keys(&mut rel, &further, read)?;
+        let lookup = self.choose_path(rel, Wanted::All).plan;
         self.methods.index_scan = allows_indexes;
         self.needed.extend(needed);
-        Ok(all_scans(&lookup, &reads_points).then_some(lookup))
+        Ok(lookup)
+    }
+
+    /// Lets each scan of a lookup name those of the `further_keys` that are in its own primary key.
+    fn add_further_keys(
+        &mut self,
+        rel: &mut Rel,
+        further: &HashSet<usize>,
+        read: &HashMap<usize, usize>,
+    ) -> Result<()> {
+        if further.is_empty() {
+            return Ok(());
+        }
+        let RelKind::Scan(scan) = &mut rel.kind else {
+            return rel.inputs_mut().into_iter().try_for_each(|input| self.add_further_keys(input, further, read));
+        };
+
+        // A row that is named by its key is locked before the filter sees it, so only its own partition gets the key.
+        let mut conditions = scan.filter.take().map_or(Vec::new(), Scalar::conjuncts);
+        let guards = conditions.iter().filter(|condition| independent(condition, &scan.fetch_ids));
+        let guard = Scalar::conjunction(guards.cloned().collect());
+
+        let table = scan.table.descriptor.clone();
+        for key in table.primary.key_columns().filter_map(|key| table.column(key.column_id)) {
+            let id = scan.fetch.iter().position(|id| *id == key.id).map(|at| scan.fetch_ids[at]);
+            let Some(id) = id.filter(|id| further.contains(id)) else { continue };
+            let ty = key.sql_type();
+            let own = Scalar::column(id, ty);
+            let mut value = as_read(&own, read);
+            if let Some(guard) = &guard {
+                value = Scalar::Case { whens: vec![(guard.clone(), value)], otherwise: Box::new(Scalar::null(ty)), ty };
+            }
+
+            // Unlike IS NOT DISTINCT FROM, this form gives spans.
+            let equal = self.key_equality(own.clone(), value.clone())?;
+            let are_null = Scalar::And(vec![Scalar::is_absent(own, false), Scalar::is_absent(value, false)]);
+            conditions.push(if key.not_null { equal } else { Scalar::Or(vec![equal, are_null]) });
+        }
+
+        scan.filter = Scalar::conjunction(conditions);
+        *rel = self.order_joins(std::mem::replace(rel, Rel::one_row())).0;
+        Ok(())
+    }
+
+    fn key_equality(&mut self, own: Scalar, value: Scalar) -> Result<Scalar> {
+        let (operator, ty) = self.binder.self_operator("=", own.ty().id, 0)?;
+        let operand = |value: Scalar| match value.ty().id == ty {
+            true => Ok(value),
+            false => self.binder.coerce(value, ty.plain(), CastContext::Implicit, 0),
+        };
+        let args = [own, value].into_iter().map(operand).collect::<Result<_>>()?;
+        Ok(Scalar::Operator { operator, args, ty: TypeId::BOOL.plain() })
     }
 }
 

@@ -492,9 +492,14 @@ impl Rules<'_, '_> {
         }
         rel = self.order_joins_for(rel, &Goal::of(wanted)).0;
         self.expand_partitions(&mut rel)?;
+        Ok(self.choose_path(rel, wanted))
+    }
+
+    /// The last of these rules. Joins are ordered, and partitions expanded.
+    fn choose_path(&mut self, mut rel: Rel, wanted: Wanted) -> Path {
         self.note_probes(&mut rel);
         self.needed = prune_columns::needed(&mut rel);
-        Ok(self.best_path(rel, wanted))
+        self.best_path(rel, wanted)
     }
 
     /// The rules for a tree whose path has been chosen.
