@@ -101,6 +101,8 @@ pub struct Binder<'a> {
     next_id: usize,
     /// Innermost last.
     scopes: Vec<Scope>,
+    /// The number of queries that are being bound within one another.
+    query_depth: usize,
     pub(crate) ctes: Vec<CteEntry>,
     /// Names of CTEs in force: (name, index in `ctes`), innermost last.
     cte_names: Vec<(String, usize)>,
@@ -174,6 +176,7 @@ impl<'a> Binder<'a> {
             altered_table_id: None,
             next_id: 1,
             scopes: vec![],
+            query_depth: 0,
             ctes: vec![],
             cte_names: vec![],
             unexpanded: vec![],

@@ -27,6 +27,13 @@ pub(super) struct Target {
 
 impl Binder<'_> {
     pub(super) fn query(&mut self, q: &Query) -> Result<Rel> {
+        self.query_depth += 1;
+        let out = self.query_with_ctes(q);
+        self.query_depth -= 1;
+        out
+    }
+
+    fn query_with_ctes(&mut self, q: &Query) -> Result<Rel> {
         let named = self.cte_names.len();
         let untyped = std::mem::take(&mut self.untyped);
         if let Some(with) = &q.with {
@@ -363,7 +370,8 @@ impl Binder<'_> {
     /// unless the scans can do without one.
     pub(super) fn lock(&mut self, rel: &mut Rel, q: &Query, from: &[TableExpr]) -> Result<Option<LockStep>> {
         let is_limited = q.limit.is_some();
-        let may_pass_rows = is_limited && (!q.order_by.is_empty() || q.offset.is_some());
+        let may_stop = is_limited || self.query_depth > 1;
+        let may_pass_rows = may_stop && !q.order_by.is_empty() || is_limited && q.offset.is_some();
         let has_step = may_pass_rows || !crate::rules::is_filtered_scan(rel);
         for c in &q.locks {
             let wait = if c.nowait {
@@ -434,12 +442,22 @@ impl Binder<'_> {
                     return Err(PlanError::not_supported(what).with_hint("Name the tables to lock by OF."));
                 }
             }
+            RelKind::Distinct { .. }
+            | RelKind::DistinctOn { .. }
+            | RelKind::Window(_)
+            | RelKind::ProjectSet { .. } => {
+                if self.names_scan(rel, of) {
+                    let what = "locking the input of DISTINCT, a window function or a set-returning function";
+                    return Err(PlanError::not_supported(what)
+                        .with_hint("Name the tables to lock by OF, or lock in a subquery."));
+                }
+            }
             RelKind::CteScan { .. } | RelKind::Recursive { .. } => {}
-            // As in PostgreSQL, a subquery with a limit locks its own rows.
-            RelKind::Limit { input, limit: Some(_), .. } => {
+            // As in PostgreSQL, a subquery with a limit or an offset locks its own rows.
+            RelKind::Limit { input, limit, offset, .. } if limit.is_some() || offset.is_some() => {
                 self.lock_scans(input, RowLock { has_step: true, ..lock }, of, found)?;
                 if input.locks_rows() {
-                    let step = LockStep { is_limited: true, ..LockStep::default() };
+                    let step = LockStep { is_limited: limit.is_some(), ..LockStep::default() };
                     **input = std::mem::replace(&mut **input, Rel::one_row()).with_lock_step(step);
                 }
             }

@@ -70,7 +70,7 @@ pub fn has_effect(scalar: &Scalar) -> bool {
     acts(scalar) || calls_nextval(scalar)
 }
 
-pub(super) fn tree_has_effect(rel: &mut Rel) -> bool {
+fn tree_has_effect(rel: &mut Rel) -> bool {
     any_scalar(rel, has_effect)
 }
 
@@ -98,20 +98,20 @@ pub(crate) fn tree_acts(rel: &mut Rel) -> bool {
     locks || tree_has_effect(rel)
 }
 
-/// Gives each EXISTS with effects a LIMIT 1. As in PostgreSQL, its select list is not computed.
+/// Gives each EXISTS with effects or locks a LIMIT 1. As in PostgreSQL, its select list is not computed.
 pub(super) fn limit_exists(scalar: &mut Scalar) {
     scalar.transform(&mut |part| {
         let Scalar::Subquery(sub) = part else { return };
         super::for_each_scalar_mut(&mut sub.rel, &mut limit_exists);
-        if !matches!(sub.kind, SubqueryKind::Exists)
-            || is_first_row(&sub.rel)
-            || !tree_has_effect(&mut sub.rel)
-        {
+        if !matches!(sub.kind, SubqueryKind::Exists) || is_first_row(&sub.rel) || !tree_acts(&mut sub.rel) {
             return;
         }
 
         sub.rel = match std::mem::replace(&mut sub.rel, Rel::one_row()) {
-            Rel { kind: RelKind::Project { input, .. }, .. } => input.first_row(),
+            // The projection above a lock step hides the result of its recheck.
+            Rel { kind: RelKind::Project { input, .. }, .. } if !matches!(input.kind, RelKind::Apply(_)) => {
+                input.first_row()
+            }
             other => other.first_row(),
         };
     });

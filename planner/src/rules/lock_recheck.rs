@@ -133,7 +133,7 @@ impl Recheck {
                 let skips = lock.wait == WaitPolicy::Skip;
                 (table.kind, lock.needs_same_version) = (kind, !skips);
                 self.is_by_version |= skips;
-                (!skips || kind == JoinKind::Inner).then_some(())
+                Some(())
             }
             RelKind::Filter { input, .. }
             | RelKind::Project { input, .. }

@@ -48,7 +48,10 @@ enum Returned {
 pub(super) fn remove_if_needless(mut rel: Rel, goal: &Goal) -> Rel {
     let RelKind::Apply(apply) = &mut rel.kind else { return rel };
     let Apply { input, kind: ApplyKind::Lock(step), .. } = &mut **apply else { return rel };
-    let returned = match (step.is_limited, &goal.cut) {
+
+    // The limit may belong to an enclosing query.
+    let is_limited = step.is_limited || matches!(goal.wanted, Wanted::Rows(_));
+    let returned = match (is_limited, &goal.cut) {
         (false, _) => Returned::All,
         (true, Some(_)) => Returned::First,
         (true, None) => Returned::Unknown,
@@ -268,7 +271,10 @@ impl Rules<'_, '_> {
             return Ok(());
         }
         let RelKind::Scan(scan) = &mut rel.kind else {
-            return rel.inputs_mut().into_iter().try_for_each(|input| self.add_further_keys(input, further, read));
+            return rel
+                .inputs_mut()
+                .into_iter()
+                .try_for_each(|input| self.add_further_keys(input, further, read));
         };
 
         // A row that is named by its key is locked before the filter sees it, so only its own partition gets the key.
@@ -284,7 +290,11 @@ impl Rules<'_, '_> {
             let own = Scalar::column(id, ty);
             let mut value = as_read(&own, read);
             if let Some(guard) = &guard {
-                value = Scalar::Case { whens: vec![(guard.clone(), value)], otherwise: Box::new(Scalar::null(ty)), ty };
+                value = Scalar::Case {
+                    whens: vec![(guard.clone(), value)],
+                    otherwise: Box::new(Scalar::null(ty)),
+                    ty,
+                };
             }
 
             // Unlike IS NOT DISTINCT FROM, this form gives spans.

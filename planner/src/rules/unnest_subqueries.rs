@@ -1,7 +1,7 @@
 //! Takes subqueries out of expressions: EXISTS and IN become semi and anti joins, what is not correlated a slot evaluated
 //! once, an aggregate correlated by equality a join with a grouped subquery, and the rest an `Apply`.
 
-use super::effects::tree_has_effect;
+use super::effects::tree_acts;
 use super::hoist_subqueries::{Hoisting, row_test};
 use super::{Rules, free_columns, ids, node_scalars_mut, tree_calls_volatile, used_by};
 use crate::bind::resolve::can_coerce;
@@ -358,7 +358,7 @@ impl Rules<'_, '_> {
         let Subquery { id, kind, mut rel, ty } = *sub;
         let outer = ids(&input);
         // A join would run a correlated subquery over all of its rows, and only once.
-        let stays = !free_columns(&rel).is_empty() && tree_has_effect(&mut rel);
+        let stays = !free_columns(&rel).is_empty() && tree_acts(&mut rel);
         match kind {
             SubqueryKind::Exists if !stays && !free_columns(&rel).is_empty() => {
                 // It comes back unnested, or each level of nesting would double the work.
