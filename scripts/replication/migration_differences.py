@@ -81,6 +81,17 @@ def every_kind_of_difference_is_named(scene: Scene) -> None:
         change(database, f"drop owned by {role} cascade; drop role {role}, {role}s")
 
 
+@case(versions=(15, 18))
+def a_revoked_built_in_is_named(scene: Scene) -> None:
+    """Meridian cannot revoke it, so every role would get it back."""
+    move = move_of(scene, "create table t (id int primary key)")
+    move.run("start")
+    move.source.run("revoke execute on function pg_sleep(float8) from public; revoke select on pg_proc from public")
+    lost = {"catalog-privileges": "pg_proc, pg_sleep(double precision)"}
+    equal("the blockers", blockers(move.fails("cutover", says="")), lost)
+    move.run("cutover", "--accept", "catalog-privileges")
+
+
 @case()
 def an_accepted_difference_hides_no_later_one(scene: Scene) -> None:
     """An edited dump lacks an index, and a password changes. The parts of a missing view need no names of their own."""

@@ -133,6 +133,20 @@ const LOSSES: &[(&str, Check)] = &[
         ),
         remedy: "Store the values that these roles need with ALTER ROLE ... SET.",
     }),
+    ("catalog-privileges", Check {
+        problem: "PUBLIC has lost privileges on these built-in objects, which cannot be revoked at the target",
+        subjects: Subjects::Query(
+            "SELECT name FROM (
+                SELECT 'pg_proc'::regclass, oid, oid::regprocedure::text, proacl, acldefault('f', proowner) FROM pg_proc
+                WHERE pronamespace = 'pg_catalog'::regnamespace AND proacl IS NOT NULL
+                UNION ALL SELECT 'pg_class'::regclass, oid, relname::text, relacl, NULL FROM pg_class
+                WHERE relnamespace = 'pg_catalog'::regnamespace AND relacl IS NOT NULL
+            ) o (class, id, name, acl, standard) LEFT JOIN pg_init_privs ON (classoid, objoid, objsubid) = (class, id, 0)
+            WHERE EXISTS (SELECT privilege_type FROM aclexplode(coalesce(initprivs, standard)) WHERE grantee = 0
+                EXCEPT SELECT privilege_type FROM aclexplode(acl) WHERE grantee = 0) ORDER BY 1",
+        ),
+        remedy: "Check that every role may use them. Before `start`, also remove their statements from a dump for --schema.",
+    }),
     ("libc-collation", Check {
         problem: "Meridian sorts these locales by ICU's rules, which order punctuation and some letters differently than libc",
         subjects: Subjects::Query(
