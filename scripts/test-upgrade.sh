@@ -117,6 +117,8 @@ large_statements() { # CHANGER NAME
 after_0_10=(
   "create database closed allow_connections false"
   "grant pg_read_verifiers to keeper"
+  "create publication hidden with (publish_hidden_columns)"
+  "create subscription standby connection 'host=127.0.0.1 user=nobody' publication news with (connect = false, slot_name = none, failover)"
   "create extension if not exists \"uuid-ossp\"; revoke execute on function uuid_nil() from public"
 )
 after_0_9=(
@@ -321,6 +323,8 @@ else
   roll "$new" router
 fi
 is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
+# Only a change log has this event.
+! has_streams || on cell1 "begin; insert into events values ($((++events))); delete from events where id = $events; commit"
 all_serve router "the upgrade is finished"
 [ "$from" = 0.1 ] || finds_homes "$to"
 
