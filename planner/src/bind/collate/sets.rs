@@ -1,7 +1,7 @@
 //! Set operations and recursion under collations.
 
 use super::groups::{ascending, counting, row_number, values_of};
-use super::{Derived, implicit_mismatch, merge, shown};
+use super::{Derived, Purpose, implicit_mismatch, merge, shown};
 use crate::bind::Binder;
 use crate::bind::query::filter;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -39,6 +39,13 @@ impl Binder<'_> {
                 other => other,
             };
             self.collations.columns.insert(column.id, derived);
+        }
+
+        // Only the inputs know the fields of an anonymous record, which may have no equality.
+        for input in rel.inputs().into_iter().filter(|_| !keeps_all) {
+            for value in values_of(&input.columns).iter().filter(|value| value.ty().id == TypeId::RECORD) {
+                self.key_of(value, Purpose::Group, at)?;
+            }
         }
 
         let keys = if keeps_all { None } else { self.group_keys(&values_of(&rel.columns))? };
