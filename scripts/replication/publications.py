@@ -220,7 +220,6 @@ def a_transaction_may_change_the_surroundings_of_its_rows(scene: Scene) -> None:
     equal("the filtered rows", [message[-1:] for message in peek(database, "filtered")], [b"2"])
 
 
-# Each line is a transaction. The second publication keeps the tables logged.
 ALTERING = """
 alter publication p drop table t; delete from t where id = 1
 insert into t values (4, 4); alter publication p add table t (id); insert into t values (5, 5)
@@ -231,19 +230,46 @@ alter publication p add table u; insert into u values (1); alter publication p d
 savepoint s; delete from t where id = 9; alter publication p drop table t; rollback to s; insert into t values (10, 10)
 alter table t add c int; insert into t values (11); alter publication p set table t (id, c); insert into t values (12)
 insert into t values (13); alter table t drop c cascade; insert into t values (14)
+alter table t add d int; alter publication p set table t where (d > 0), u; insert into u values (4); alter publication p drop table u
+alter table u add c int; alter publication p add table u where (c > 0); insert into u values (5, 5), (6, 0); alter table u drop c cascade
 alter publication p add table u; insert into u values (3); drop table u
 """
+
+
+def compare_streams(scene: Scene, schema: str, transactions: str) -> None:
+    """The publication `p` must give the stream of PostgreSQL. Each line is a transaction."""
+    streams = []
+    for database in (scene.postgres(), scene.meridian()):
+        database.run(schema)
+        database.run("select pg_create_logical_replication_slot('s', 'pgoutput')")
+        for transaction in transactions.strip().splitlines():
+            database.run(f"begin; {transaction}; commit")
+        streams.append(peek(database, "p"))
+        database.run("select pg_drop_replication_slot('s')")
+    equal("the changes", streams[1], streams[0])
 
 
 @case()
 def a_change_follows_the_publication_that_its_statement_saw(scene: Scene) -> None:
     """Transactions that alternate between rows and publications give the stream of PostgreSQL."""
-    streams = []
-    for database in (scene.postgres(), scene.meridian()):
-        database.run("""create table t (id int primary key, n int); create table u (id int primary key);
-            insert into t values (1), (2), (3); create publication p for table t; create publication other for all tables""")
-        database.run("select pg_create_logical_replication_slot('s', 'pgoutput')")
-        for transaction in ALTERING.strip().splitlines():
-            database.run(f"begin; {transaction}; commit")
-        streams.append(peek(database, "p"))
-    equal("the changes", streams[1], streams[0])
+    # The second publication keeps the tables logged.
+    schema = """create table t (id int primary key, n int); create table u (id int primary key);
+        insert into t values (1), (2), (3); create publication p for table t; create publication other for all tables"""
+    compare_streams(scene, schema, ALTERING)
+
+
+ROOT = """create table m (id int primary key, a int, b int, c int) partition by range (id);
+    create table low partition of m for values from (0) to (100);
+    create publication p for table m with (publish_via_partition_root)"""
+DROPPING = """
+alter table m add d int; insert into m values (1, 2, 3, 4, 5); alter table m drop a
+alter table m add e int; insert into m values (2, 3, 4, 5, 6); alter table m drop e
+alter publication p set table m (id, b)
+alter table m add f int; insert into m values (3, 4, 5, 6, 7); alter publication p set table m (id); alter table m drop b, drop c
+"""
+
+
+@case()
+def a_row_has_the_columns_that_its_transaction_drops_from_the_root(scene: Scene) -> None:
+    """A column list still decides which of them are sent."""
+    compare_streams(scene, ROOT, DROPPING)

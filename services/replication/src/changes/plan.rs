@@ -130,7 +130,7 @@ impl Plan {
                 planned_up_to.insert(shape.table_id(), begun);
             }
 
-            for shape in passed_shapes(&before, &after)? {
+            for shape in before.passed_shapes(&after)? {
                 plan.add_passed_shape(first_read, shape, at);
             }
 
@@ -198,7 +198,7 @@ impl Plan {
         self.reads.push(logs);
     }
 
-    /// Extends the reads of the commit at `at`, which begin at the index `first_read`, to one of its `passed_shapes`.
+    /// Extends the reads of the commit at `at`, which begin at the index `first_read`, to one of `Published::passed_shapes`.
     fn add_passed_shape(&mut self, first_read: usize, shape: Arc<Shape>, at: Timestamp) {
         let is_own = |read: &&mut Read| read.is_schema_change && read.shape.table_id() == shape.table_id();
         let Some(read) = self.reads[first_read..].iter_mut().find(is_own) else {
@@ -258,21 +258,6 @@ fn shapes_not_in<'p>(own: &'p Published, other: &'p Published) -> impl Iterator<
     own.shapes
         .values()
         .filter(|shape| other.shapes.get(&shape.table_id()).is_none_or(|other| !Arc::ptr_eq(shape, other)))
-}
-
-/// Returns the shapes that tables have had only under the publications that a commit has passed through.
-fn passed_shapes(before: &Published, after: &Published) -> SqlResult<Vec<Arc<Shape>>> {
-    let mut shapes = Vec::new();
-    for earlier in before.earlier_publications(after)? {
-        let database = after.database_under(Some(earlier))?;
-        for version in [before, after] {
-            // A filter may name a column that only the other version has.
-            if let Ok(passed) = version.after(vec![(version.database_id, Some(database.clone()))]) {
-                shapes.extend(shapes_not_in(&passed, version).cloned());
-            }
-        }
-    }
-    Ok(shapes)
 }
 
 /// Whether the commit that gives a table the shape `new` has logged its published changes.

@@ -2,7 +2,7 @@
 
 use super::event::{Change, Column, Relation};
 use catalog::partitioning::is_bound_check;
-use catalog::publication::{PublishedTable, Rule};
+use catalog::publication::{DifferentColumns, PublishedTable, Rule};
 use catalog::row::IndexCodec;
 use catalog::storage::ReplicaIdentity;
 use catalog::trigger::Operation;
@@ -18,9 +18,53 @@ use tables::compiled::rewrite::draft::is_same;
 use tables::compiled::stored::bound_insert;
 use tables::publications::RowFilter;
 use tables::snapshot::CatalogSnapshot;
-use tables::{SqlError, SqlResult};
+use tables::{SqlError, SqlResult, SqlState};
+
+/// Why a published table has no shape. All but `Failed` may mean that its descriptors and publications are of different versions.
+#[derive(Debug)]
+pub enum ShapeError {
+    /// A row filter names a column that the table lacks, or has with another type.
+    UnfitFilter(SqlError),
+    /// The catalog lacks the schema of the table with this id.
+    MissingSchema(u32),
+    DifferentColumns(DifferentColumns),
+    Failed(SqlError),
+}
+
+impl ShapeError {
+    fn of_filter(error: SqlError) -> ShapeError {
+        if error.code() == SqlState::INTERNAL_ERROR {
+            ShapeError::Failed(error)
+        } else {
+            ShapeError::UnfitFilter(error)
+        }
+    }
+}
+
+impl From<SqlError> for ShapeError {
+    fn from(error: SqlError) -> ShapeError {
+        ShapeError::Failed(error)
+    }
+}
+
+impl From<ShapeError> for SqlError {
+    fn from(error: ShapeError) -> SqlError {
+        const REMEDY: &str = "Skip the transaction with pg_replication_slot_advance, and copy its tables again.";
+        match error {
+            ShapeError::UnfitFilter(error) => {
+                error.with_context("applying the row filter of a publication").with_hint(REMEDY)
+            }
+            ShapeError::MissingSchema(id) => {
+                SqlError::internal(format!("the schema of table {id} is gone")).with_hint(REMEDY)
+            }
+            ShapeError::DifferentColumns(error) => SqlError::from(error),
+            ShapeError::Failed(error) => error,
+        }
+    }
+}
 
 /// The parts of the catalog that determine a shape.
+#[derive(Clone)]
 pub struct Definition {
     pub database: Arc<DatabaseDescriptor>,
     pub table: TableRef,
@@ -61,10 +105,10 @@ pub struct Shape {
 }
 
 impl Shape {
-    pub fn new(definition: Definition, catalog: &Arc<CatalogSnapshot>) -> SqlResult<Shape> {
+    pub fn new(definition: Definition, catalog: &Arc<CatalogSnapshot>) -> Result<Shape, ShapeError> {
         let Definition { database, table, root, schema, published } = &definition;
         let descriptor = &*table.descriptor;
-        let codec = IndexCodec::new(table.id, descriptor, &descriptor.primary)?;
+        let codec = IndexCodec::new(table.id, descriptor, &descriptor.primary).map_err(SqlError::from)?;
 
         let (mut positions, mut columns) = (Vec::new(), Vec::new());
         for column in &published.columns {
@@ -87,7 +131,7 @@ impl Shape {
 
         let bind =
             |rule: &Rule| rule.filter.as_ref().map(|filter| RowFilter::new(table, root, filter)).transpose();
-        let filters = published.rules.iter().map(bind).collect::<SqlResult<_>>()?;
+        let filters = published.rules.iter().map(bind).collect::<SqlResult<Vec<_>>>().map_err(ShapeError::of_filter)?;
         let filtered_ids =
             published.rules.iter().flat_map(|rule| &rule.filter).flat_map(|filter| &filter.column_ids);
         let filtered = filtered_ids.filter_map(|id| descriptor.shared_position(root.column(*id)?));
