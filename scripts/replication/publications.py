@@ -273,3 +273,33 @@ alter table m add f int; insert into m values (3, 4, 5, 6, 7); alter publication
 def a_row_has_the_columns_that_its_transaction_drops_from_the_root(scene: Scene) -> None:
     """A column list still decides which of them are sent."""
     compare_streams(scene, ROOT, DROPPING)
+
+
+FILLING = """
+create table a (id int); insert into a values (1); alter publication p add table a
+create table b as select 2 as id; alter publication p add table b; insert into b values (3)
+create table high (like m); insert into high values (100); alter table m attach partition high default
+create schema shop; alter publication p add tables in schema shop
+create table c as select 4 as id; alter table c set schema shop
+create table shop.d as select 5 as id
+"""
+
+
+@case()
+def rows_of_a_new_table_are_sent_only_once_it_is_published(scene: Scene) -> None:
+    """The table enters the publication by name, as a partition, or with its schema."""
+    compare_streams(scene, ROOT, FILLING)
+
+
+@case()
+def restored_rows_arrive_as_insertions(scene: Scene) -> None:
+    """No log has them."""
+    database = scene.meridian(private=True)
+    database.run("create table t (id int primary key); insert into t values (1), (2); create publication p for all tables")
+    database.run(f"create backup location here at 'file://{scene.work}/backup'")
+    database.run(f"backup database {database.name} into location here")
+    database.run("select pg_create_logical_replication_slot('s', 'pgoutput')")
+
+    options = f"into_db = '{database.name}', new_table_name = 'u'"
+    database.run(f"restore database {database.name} tables (t) from location here with {options}")
+    equal("the changes", [message[:1] + message[-1:] for message in peek(database, "p")], [b"I1", b"I2"])

@@ -146,7 +146,7 @@ impl Fetcher {
         let Read { kind, from, to, .. } = plan.reads[indexes[0]];
         let (from, to, copied_for) = match kind {
             ReadKind::Logs | ReadKind::Versions { .. } => (from, to, None),
-            ReadKind::RowsBefore => (Timestamp::ZERO, from, Some(to)),
+            ReadKind::RowsBefore | ReadKind::RestoredRows => (Timestamp::ZERO, from, Some(to)),
             ReadKind::NewRows | ReadKind::RowsAfter => (Timestamp::ZERO, to, Some(to)),
         };
         let spans = indexes.iter().map(|index| span(&plan.reads[*index])).collect();

@@ -38,6 +38,8 @@ pub enum ReadKind {
     },
     /// The rows as of `to`, which count as inserted then, unless that commit has a log of the table.
     NewRows,
+    /// As `NewRows`, but as of `from`. A restore ingests its rows before the commit that creates the table, and statements do not.
+    RestoredRows,
     /// The rows as of `from` and of `to`, whose difference counts as written at `to`.
     RowsBefore,
     RowsAfter,
@@ -180,7 +182,7 @@ impl Plan {
             .extend(old.iter().flat_map(|old| &old.domiciles).filter(|id| !new.domiciles.contains(id)));
 
         if before.catalog.table(new.table_id()).is_none() {
-            self.reads.push(read(new, ReadKind::NewRows));
+            self.reads.push(read(new, ReadKind::RestoredRows));
         }
         if let Some(old) = old.filter(|old| changes_published_region(old, new)) {
             // If the rows stay in their index, only whole domiciles enter or leave. One that the table gains or loses has no rows.

@@ -158,7 +158,7 @@ impl Store {
                 };
                 match read.kind {
                     ReadKind::Logs => {}
-                    ReadKind::RowsBefore => add(read.to, as_of(read.from), None),
+                    ReadKind::RowsBefore | ReadKind::RestoredRows => add(read.to, as_of(read.from), None),
                     ReadKind::RowsAfter | ReadKind::NewRows => add(read.to, as_of(read.to), None),
                     ReadKind::Versions { .. } => {
                         for at in versions.keys().filter(|at| read.from < **at && **at <= read.to) {
