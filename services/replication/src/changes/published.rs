@@ -2,7 +2,8 @@
 
 use super::shape::{Definition, Shape, ShapeError};
 use catalog::publication::{
-    DifferentColumns, EarlierPublications, Publication, PublishedColumn, PublishedTable, Tables, published_tables,
+    DifferentColumns, EarlierPublications, Publication, PublishedColumn, PublishedTable, Tables,
+    published_tables,
 };
 use catalog::storage::ReplicaIdentity;
 use catalog::{ColumnDescriptor, DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor};
@@ -52,7 +53,8 @@ impl Published {
         let (mut shapes, mut by_root) = (BTreeMap::new(), BTreeMap::<u32, Arc<Shape>>::new());
         for published in self.tables_in(&catalog)? {
             let (table_id, root_id) = (published.table_id, published.root_id);
-            let definition = self.definition(&catalog, published).ok_or(ShapeError::MissingSchema(table_id))?;
+            let definition =
+                self.definition(&catalog, published).ok_or(ShapeError::MissingSchema(table_id))?;
             if let Some(known) = self.shapes.get(&table_id).filter(|known| known.is_valid_for(&definition)) {
                 by_root.insert(root_id, known.clone());
                 shapes.insert(table_id, known.clone());
@@ -113,7 +115,11 @@ impl Published {
     }
 
     /// Returns the shape of a table in `catalog`, unless this version has the same.
-    fn passed_shape(&self, catalog: &Arc<CatalogSnapshot>, id: u32) -> Result<Option<Arc<Shape>>, ShapeError> {
+    fn passed_shape(
+        &self,
+        catalog: &Arc<CatalogSnapshot>,
+        id: u32,
+    ) -> Result<Option<Arc<Shape>>, ShapeError> {
         let Some(mut definition) = self.definition_of(catalog, id)? else { return Ok(None) };
         if self.shapes.get(&id).is_some_and(|known| known.is_valid_for(&definition)) {
             return Ok(None);
@@ -157,7 +163,8 @@ impl Published {
         let (was_published, has_existed) = (self.shapes.contains_key(&id), self.catalog.table(id).is_some());
         let has_schema = |version: &Published| version.catalog.schema_name(table.schema_id).is_some();
         let is_schema_known = has_schema(next) || (has_existed && has_schema(self));
-        let final_schema_id = next.catalog.table(id).filter(|_| !is_schema_known).map(|own| own.descriptor.schema_id);
+        let final_schema_id =
+            next.catalog.table(id).filter(|_| !is_schema_known).map(|own| own.descriptor.schema_id);
 
         // The root or the schema of that time may exist only before the commit.
         let found = match (next.shape_with(self, id, &table, database.clone()), final_schema_id) {
@@ -216,7 +223,8 @@ impl Published {
     fn definition_of(&self, catalog: &CatalogSnapshot, id: u32) -> Result<Option<Definition>, ShapeError> {
         let tables: Tables<'_> =
             catalog.lineage(id).into_iter().filter(|(_, table)| catalog.is_publishable(table)).collect();
-        let selected = self.select(self.database_in(catalog)?, &tables).map_err(ShapeError::DifferentColumns)?;
+        let selected =
+            self.select(self.database_in(catalog)?, &tables).map_err(ShapeError::DifferentColumns)?;
         let Some(published) = selected.into_iter().find(|own| own.table_id == id) else { return Ok(None) };
         self.definition(catalog, published).map(Some).ok_or(ShapeError::MissingSchema(id))
     }
@@ -245,7 +253,11 @@ impl Published {
         Ok(self.select(self.database_in(catalog)?, &catalog.permanent_tables(self.database_id))?)
     }
 
-    fn select(&self, database: &DatabaseDescriptor, tables: &Tables<'_>) -> Result<Vec<PublishedTable>, DifferentColumns> {
+    fn select(
+        &self,
+        database: &DatabaseDescriptor,
+        tables: &Tables<'_>,
+    ) -> Result<Vec<PublishedTable>, DifferentColumns> {
         if let Selection::Publications(names) = &self.selection {
             let renamed = |oid: Option<u32>| database.publications.iter().find(|own| Some(own.oid) == oid);
             let publications: Vec<&Publication> = names
@@ -308,7 +320,11 @@ fn root_for(root: &TableDescriptor, partition: &TableDescriptor, seen: &TableDes
 
 /// Gives a root the columns that only `seen`, a version of its partition, has. Column lists and filters name them by their ids in the
 /// root, which `id_in_root` finds unless the transaction has both added and dropped the column.
-fn add_missing_columns(root: &mut TableDescriptor, seen: &TableDescriptor, id_in_root: impl Fn(u32) -> Option<u32>) {
+fn add_missing_columns(
+    root: &mut TableDescriptor,
+    seen: &TableDescriptor,
+    id_in_root: impl Fn(u32) -> Option<u32>,
+) {
     const UNUSED_ID_FIRST: u32 = 1 << 31;
     for column in seen.visible_columns() {
         if root.visible_columns().any(|own| own.name == column.name) {

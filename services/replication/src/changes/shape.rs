@@ -49,7 +49,8 @@ impl From<SqlError> for ShapeError {
 
 impl From<ShapeError> for SqlError {
     fn from(error: ShapeError) -> SqlError {
-        const REMEDY: &str = "Skip the transaction with pg_replication_slot_advance, and copy its tables again.";
+        const REMEDY: &str =
+            "Skip the transaction with pg_replication_slot_advance, and copy its tables again.";
         match error {
             ShapeError::UnfitFilter(error) => {
                 error.with_context("applying the row filter of a publication").with_hint(REMEDY)
@@ -131,7 +132,8 @@ impl Shape {
 
         let bind =
             |rule: &Rule| rule.filter.as_ref().map(|filter| RowFilter::new(table, root, filter)).transpose();
-        let filters = published.rules.iter().map(bind).collect::<SqlResult<Vec<_>>>().map_err(ShapeError::of_filter)?;
+        let filters =
+            published.rules.iter().map(bind).collect::<SqlResult<Vec<_>>>().map_err(ShapeError::of_filter)?;
         let filtered_ids =
             published.rules.iter().flat_map(|rule| &rule.filter).flat_map(|filter| &filter.column_ids);
         let filtered = filtered_ids.filter_map(|id| descriptor.shared_position(root.column(*id)?));

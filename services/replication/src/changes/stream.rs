@@ -204,8 +204,8 @@ impl Producer {
         let mut size =
             WindowSize::new(if directory.is_some() { WINDOW_BYTES_MAX } else { UNSPILLED_BYTES_MAX / 4 });
         let (mut sorting, started) = (Sorting::new(&plan, directory), Instant::now());
-        let (mut created, mut reads): (Vec<usize>, Vec<usize>) =
-            (0..plan.reads.len()).partition(|index| matches!(plan.reads[*index].kind, ReadKind::NewRows | ReadKind::RestoredRows));
+        let (mut created, mut reads): (Vec<usize>, Vec<usize>) = (0..plan.reads.len())
+            .partition(|index| matches!(plan.reads[*index].kind, ReadKind::NewRows | ReadKind::RestoredRows));
         while !reads.is_empty() || !created.is_empty() {
             let mut pages = self.fetcher.rows(&plan, &reads, &borders);
             while let Some(page) = pages.try_next().await? {

@@ -171,6 +171,8 @@ pub struct Actions {
     commit: Commit,
     /// The passes, each with its turn.
     queue: VecDeque<(u64, Vec<Removals>)>,
+    /// How many of the passes that have yet to run write children.
+    acting_passes: usize,
     suspects: Vec<Suspects>,
     written: Written,
 }
@@ -181,8 +183,14 @@ impl Actions {
     pub fn new(scope: &Scope, mut changes: Changes, commit: Commit) -> SqlResult<Actions> {
         let firing = changes.firing.take();
         let (suspects, removals) = changes.into_work();
-        let mut actions =
-            Actions { firing, commit, queue: VecDeque::new(), suspects, written: Written::StillThere };
+        let mut actions = Actions {
+            firing,
+            commit,
+            queue: VecDeque::new(),
+            acting_passes: 0,
+            suspects,
+            written: Written::StillThere,
+        };
         actions.add(scope, removals, 0)?;
         Ok(actions)
     }
@@ -192,7 +200,10 @@ impl Actions {
             return Ok(());
         }
         for (turn, lists) in turns::divide(removals, first_turn)? {
-            self.queue.extend(passes(scope, lists).into_iter().map(|pass| (turn, pass)));
+            for pass in passes(scope, lists) {
+                self.acting_passes += usize::from(pass[0].acts());
+                self.queue.push_back((turn, pass));
+            }
         }
         Ok(())
     }
@@ -204,8 +215,7 @@ impl Actions {
     /// As `run_actions`.
     pub async fn run_until_triggers(&mut self, scope: &Scope) -> SqlResult<Option<u64>> {
         while let Some((turn, pass)) = self.queue.pop_front() {
-            if self.firing.as_ref().is_some_and(|firing| firing.is_due_before(turn))
-                && (pass[0].acts() || self.queue.iter().any(|(_, later)| later[0].acts()))
+            if self.firing.as_ref().is_some_and(|firing| firing.is_due_before(turn)) && self.acting_passes > 0
             {
                 self.queue.push_front((turn, pass));
                 scope.txn.see_own_writes();
@@ -217,6 +227,7 @@ impl Actions {
     }
 
     async fn run_pass(&mut self, scope: &Scope, pass: Vec<Removals>) -> SqlResult<()> {
+        self.acting_passes -= usize::from(pass[0].acts());
         for removals in &pass {
             removals.link.check_time_zone(&scope.eval)?;
             if self.commit == Commit::Later && scope.txn.is_weak() {

@@ -342,7 +342,7 @@ impl Firing {
         let start = queue.packed.len();
         rows.into_iter().flatten().for_each(|row| table.pack(row, &mut queue.packed));
         let (origin, end) = (table.origin_after(rows), queue.packed.len());
-        let (turn, count) = (queue.turn, due.len());
+        let turn = queue.turn;
         queue.events.extend(due.into_iter().map(|trigger| Event {
             table: table.clone(),
             trigger,
@@ -351,7 +351,7 @@ impl Firing {
             origin: origin.clone(),
             turn,
         }));
-        queue.end_row(count);
+        queue.begin_turn();
         queue.check_memory(self.memory_bytes)
     }
 

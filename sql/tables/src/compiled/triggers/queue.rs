@@ -19,8 +19,6 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Each turn costs round trips for every foreign key, so the further rows of a statement share theirs.
-const ROW_TURNS_MAX: usize = 100;
 /// PostgreSQL fires triggers in the order of their names, and those of its actions begin so.
 const ACTION_NAME: &str = "RI_ConstraintTrigger_a";
 
@@ -60,8 +58,6 @@ pub struct Queue {
     pub(super) passes: Vec<Pass>,
     captured_bytes: usize,
     pub(super) turn: u64,
-    /// How many turns rows have ended.
-    row_turns: usize,
     /// The deferred events of earlier turns have left the queue.
     pub(super) sifted_turn: u64,
 }
@@ -132,15 +128,6 @@ impl Queue {
     pub(super) fn begin_turn(&mut self) -> u64 {
         self.turn += 1;
         self.turn
-    }
-
-    /// Follows the `count` events of one row.
-    pub(super) fn end_row(&mut self, count: usize) {
-        if self.row_turns < ROW_TURNS_MAX || self.events.iter().rev().take(count).any(Event::precedes_actions)
-        {
-            self.row_turns += 1;
-            self.begin_turn();
-        }
     }
 
     /// Whether the next event fires before the actions of a turn.
