@@ -103,8 +103,18 @@ impl Replica {
         }
 
         let _wait = watch::begin(Kind::Task, self.range_id);
+        let mut metrics = raft.metrics();
+        let has_ended = async { while metrics.changed().await.is_ok() {} };
+        let answer = tokio::select! {
+            biased;
+            answer = raft.with_raft_state(|_| ()) => answer,
+            // tokio's channel keeps a message that is sent just as its receiver is dropped, so that one never gets an answer.
+            // If the task has failed, the next probe learns why.
+            () = has_ended => Ok(()),
+        };
+
         // A group that was put to sleep has stopped, too. `fault` tells the two apart.
-        if let Err(stopped) = raft.with_raft_state(|_| ()).await
+        if let Err(stopped) = answer
             && !matches!(stopped, crate::raft::Fatal::Stopped)
         {
             self.group_stopped(&stopped);
