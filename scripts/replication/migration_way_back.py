@@ -61,8 +61,8 @@ def the_source_opens_without_the_target(scene: Scene) -> None:
     target.kill()
 
     move.fails("cutover", "--back", says="the target failed")
-    move.fails(*FORCE, says=r"repeat values\n.*entries_id_seq \(at 3\).*outbox_id_seq \(at 0\)\n.*--sequence-gap")
-    move.fails(*FORCE, "--sequence-gap=public.outbox_id_seq=5", says=r"repeat values\n.*odd_id_seq \(at 9\)\n")
+    move.fails(*FORCE, says=r"repeat values\n.*entries_id_seq \(at 3\).*outbox_id_seq \(at 0\).*--sequence-gap")
+    move.fails(*FORCE, "--sequence-gap=public.outbox_id_seq=5", says=r"repeat values\n.*odd_id_seq \(at 9\), public.unused")
     move.fails(*FORCE, "--sequence-gap=1", "--sequence-gap=outbox=5", says="names no sequence\n  found:  outbox\n")
     move.fails(*FORCE, "--sequence-gap=3000000000", says=r"no value\n  found:  public.falling \(at -3\)")
     source.refuses(WRITE, "25006")
