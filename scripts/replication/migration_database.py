@@ -114,6 +114,8 @@ def losses_are_accepted_by_name(scene: Scene) -> None:
     move.run("assess", says="Nothing blocks")
     move.source.run("create publication later")
     equal("a new subject", blockers(move.fails("assess", says="blockers: 1")), {"publications": "later"})
+    with move.target.connect(options="-c default_transaction_read_only=off") as client:
+        client.execute("alter subscription meridian_migrate disable")
     replace(move.target, name="postgres").run(f"alter database {move.target.name} postgres_version 18")
     later = {"publications": "later", "version": "PostgreSQL 15"}
     equal("at the cut-over", blockers(move.fails("cutover", says="blockers: 2")), later)
