@@ -47,7 +47,7 @@ pub(crate) fn scope_below(rel: &Rel, scope: &Scope) -> Scope {
     let rows_wanted = match &rel.kind {
         RelKind::Limit { limit, offset, .. } if limit.iter().chain(offset).any(is_volatile) => Some(1),
         RelKind::Limit { limit, offset, .. } => {
-            count(limit).map(|rows| rows.saturating_add(count(offset).unwrap_or(0)))
+            count(limit).or(scope.rows_wanted).map(|rows| rows.saturating_add(count(offset).unwrap_or(0)))
         }
         RelKind::Filter { .. } | RelKind::Project { .. } | RelKind::Apply(_) | RelKind::Join(_) => {
             scope.rows_wanted
