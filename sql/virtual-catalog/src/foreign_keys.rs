@@ -1,6 +1,6 @@
 //! Foreign keys in pg_catalog and information_schema, and their SQL text.
 
-use super::definition::{Rows, attnum, count, int2s, oids, row};
+use super::definition::{Rows, attnum, count, int2_vector, int2s, oids, row};
 use super::relations::{PG_CLASS, PG_CONSTRAINT};
 use super::{information_schema, names, partitions, plain_dump};
 use catalog::foreign_key::{Action, Timing};
@@ -121,6 +121,21 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             conpfeqop: operators(key, &other, &own), conppeqop: operators(key, &other, &other),
             conffeqop: operators(key, &own, &own), conperiod: key.has_period, confdelsetcols: numbers(&key.delete_set_column_ids),
         });
+    }
+}
+
+/// No trigger enforces a foreign key here. PostgreSQL shows a disabled key only by its triggers, so one row with the key's OID stands
+/// for them on each table that has disabled it.
+pub fn pg_trigger(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (id, table) in rows.selected.tables(catalog) {
+        // The list may name keys that have been dropped since.
+        for &oid in table.disabled_foreign_keys.iter().filter(|oid| definition_by_oid(catalog, **oid).is_some()) {
+            let name = format!("RI_ConstraintTrigger_{oid}");
+            row!(rows, {
+                oid: oid, tgrelid: id, tgname: &name, tgenabled: b'D', tgisinternal: true, tgconstraint: oid,
+                tgattr: int2_vector(std::iter::empty::<i16>()), tgargs: Datum::Bytea(Vec::<u8>::new().into()),
+            });
+        }
     }
 }
 

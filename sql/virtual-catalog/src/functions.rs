@@ -204,7 +204,8 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
         "pg_get_ruledef" => views::pg_get_ruledef(catalog, first, args)?,
         "pg_get_triggerdef" => {
-            text(super::triggers::definition(catalog, first, views::asked_parentheses(args)))
+            let own = super::triggers::definition(catalog, first, views::asked_parentheses(args));
+            text(own.or_else(|| super::foreign_keys::definition_by_oid(catalog, first)))
         }
         "pg_get_replica_identity_index" => {
             let table = catalog.snapshot.table(first);

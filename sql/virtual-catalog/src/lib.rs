@@ -406,7 +406,10 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_views" => views::pg_views(rows, catalog),
         "pg_matviews" => views::pg_matviews(rows, catalog),
         "pg_rewrite" => views::pg_rewrite(rows, catalog),
-        "pg_trigger" => triggers::pg_trigger(rows, catalog),
+        "pg_trigger" => {
+            triggers::pg_trigger(rows, catalog);
+            foreign_keys::pg_trigger(rows, catalog);
+        }
         "pg_publication" => publications::pg_publication(rows, catalog),
         "pg_publication_namespace" => publications::pg_publication_namespace(rows, catalog),
         "pg_publication_rel" => publications::pg_publication_rel(rows, catalog),
