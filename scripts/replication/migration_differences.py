@@ -20,6 +20,9 @@ SCHEMA = """
     create view rich as select name from salaries where cents > 100;
     create function stamp() returns trigger language plpgsql as 'begin return new; end';
     create trigger stamp before insert on notes for each row execute function stamp();
+    create type span as range (subtype = text);
+    create aggregate top(int) (sfunc = int4larger, stype = int);
+    create view names as select name from salaries;
 """
 # Each statement, with the blocker and the subject that it causes.
 CHANGES = (
@@ -37,6 +40,10 @@ CHANGES = (
     ("alter table salaries drop constraint salaries_cents_check", "definitions", "constraint salaries_cents_check on"),
     ("alter table notes disable trigger stamp", "definitions", "trigger stamp on public.notes"),
     ("create or replace view rich as select name from salaries where cents > 200", "definitions", "view public.rich"),
+    ("alter view names alter name set default ''", "definitions", "column public.names.name"),
+    ("grant select (name) on names to {role}", "privileges", "privileges on column public.names.name for {role}"),
+    ('drop type span; create type span as range (subtype = text, collation = "C")', "definitions", "type public.span"),
+    ("create or replace aggregate top(int) (sfunc = int4larger, stype = int, sortop = >)", "definitions", "public.top(integer)"),
     ("alter function stamp security definer", "definitions", "function public.stamp()"),
     ("alter type mood add value 'calm'", "definitions", "type public.mood"),
     ("alter domain positive owner to {role}", "definitions", "type public.positive"),
@@ -79,6 +86,21 @@ def every_kind_of_difference_is_named(scene: Scene) -> None:
     move.run("cutover", "--back")
     for database in (move.source, move.target):
         change(database, f"drop owned by {role} cascade; drop role {role}, {role}s")
+
+
+@case(versions=(15, 18))
+def a_disabled_foreign_key_is_named(scene: Scene) -> None:
+    """DISABLE TRIGGER ALL suspends it at the child or at the parent, also in a partition."""
+    schema = """create table parent (id int primary key); create table child (id int primary key references parent);
+        create table parts (id int primary key references parent) partition by range (id);
+        create table part partition of parts default"""
+    move = move_of(scene, schema)
+    move.run("start")
+    for table, database in ("child", move.target), ("parent", move.target), ("part", move.source):
+        change(database, f"alter table {table} disable trigger all")
+        equal("the blockers", blockers(move.fails("cutover", says="foreign key")), {"definitions": f"table public.{table}"})
+        change(move.source if database is move.target else move.target, f"alter table {table} disable trigger all")
+    move.run("cutover")
 
 
 @case(versions=(15, 18))

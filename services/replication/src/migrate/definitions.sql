@@ -2,7 +2,7 @@
 --
 -- kind, name: the object, without quotes.  parent: the object that contains it.  property, value: what is compared.
 -- form, context: how `reprint.rs` can have the value parsed.
-WITH members AS (
+WITH RECURSIVE members AS (
     SELECT classid, objid FROM pg_depend WHERE deptype = 'e'
 ), schemas AS (
     SELECT oid, nspname::text AS name, nspowner, nspacl FROM pg_namespace
@@ -33,6 +33,10 @@ WITH members AS (
     WHERE p.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_proc'::regclass AND deptype IN ('e', 'i'))
 ), collations AS (
     SELECT oid, ' COLLATE ' || collname AS clause FROM pg_collation WHERE collname <> 'default'
+), foreign_keys (oid, name) AS (
+    -- The servers name the copies for partitions differently, so these get the name of the declared key.
+    SELECT oid, conname::text FROM pg_constraint WHERE contype = 'f' AND conparentid = 0
+    UNION ALL SELECT k.oid, f.name FROM pg_constraint k JOIN foreign_keys f ON f.oid = k.conparentid
 ), owned (kind, name, parent, owner, acl) AS (
     SELECT 'database', '', '', datdba, coalesce(datacl, acldefault('d', datdba)) FROM pg_database WHERE datname = current_database()
     UNION ALL SELECT 'schema', name, '', nspowner, coalesce(nspacl, acldefault('n', nspowner)) FROM schemas
@@ -42,7 +46,8 @@ WITH members AS (
     UNION ALL SELECT 'function', name, parent, proowner, coalesce(proacl, acldefault('f', proowner)) FROM routines
 ), grants (name, parent, owner, acl) AS (
     SELECT rtrim(kind || ' ' || name), rtrim(kind || ' ' || name), owner, acl FROM owned
-    UNION ALL SELECT 'column ' || name, 'column ' || name, relowner, attacl FROM columns WHERE attacl IS NOT NULL
+    UNION ALL SELECT 'column ' || name, CASE WHEN parent ~ '^(materialized )?view ' THEN parent ELSE 'column ' || name END, relowner, attacl
+        FROM columns WHERE attacl IS NOT NULL
     UNION ALL SELECT 'new ' || CASE defaclobjtype WHEN 'r' THEN 'tables' WHEN 'S' THEN 'sequences' WHEN 'f' THEN 'functions' WHEN 'T' THEN 'types'
             WHEN 'n' THEN 'schemas' ELSE 'large objects' END || ' of ' || pg_get_userbyid(defaclrole) || coalesce(' in ' || s.name, ''),
             coalesce('schema ' || s.name, ''), defaclrole, defaclacl
@@ -115,6 +120,9 @@ WITH members AS (
             ('state', CASE tgenabled WHEN 'O' THEN 'enabled' WHEN 'D' THEN 'disabled' WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END, '')
         ) p (property, value, form)
         WHERE (NOT tgisinternal OR tgparentid <> 0 AND tgconstraint = 0) AND tgname <> 'meridian_migrate'
+    UNION ALL SELECT r.kind, r.name, r.parent, 'foreign key ' || f.name, 'disabled', '', ''
+        FROM pg_trigger JOIN relations r ON r.oid = tgrelid JOIN foreign_keys f ON f.oid = tgconstraint
+        WHERE tgenabled IN ('D', 'R') AND r.relkind = 'r'
     UNION ALL SELECT 'rule', rulename || ' on ' || name, kind || ' ' || name, 'event', ev_type::text, '', ''
         FROM pg_rewrite JOIN relations r ON r.oid = ev_class WHERE rulename <> '_RETURN'
 
@@ -134,7 +142,8 @@ WITH members AS (
 
     UNION ALL SELECT 'type', name, parent, 'labels', string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder), '', ''
         FROM pg_enum JOIN types t ON t.oid = enumtypid GROUP BY 2, 3
-    UNION ALL SELECT 'type', name, parent, 'subtype', format_type(rngsubtype, NULL), '', '' FROM pg_range JOIN types t ON t.oid = rngtypid
+    UNION ALL SELECT 'type', name, parent, 'subtype', format_type(rngsubtype, NULL) || coalesce(clause, ''), '', ''
+        FROM pg_range JOIN types t ON t.oid = rngtypid LEFT JOIN collations l ON l.oid = rngcollation
     UNION ALL SELECT 'type', name, parent, 'base type',
             format_type(typbasetype, typtypmod) || coalesce(clause, '') || CASE WHEN typnotnull THEN ' NOT NULL' ELSE '' END, '', ''
         FROM types LEFT JOIN collations l ON l.oid = typcollation WHERE typtype = 'd'
@@ -146,7 +155,8 @@ WITH members AS (
 
     UNION ALL SELECT 'function', name, parent, 'definition', pg_get_functiondef(oid), 'function', quoted_schema FROM routines WHERE prokind <> 'a'
     UNION ALL SELECT 'function', name, parent, 'definition', concat_ws(' ', 'SFUNC', aggtransfn::oid::regprocedure, 'STYPE', format_type(aggtranstype, NULL),
-            'FINALFUNC ' || nullif(aggfinalfn::oid, 0)::regprocedure::text, 'INITCOND ' || quote_literal(agginitval)), '', ''
+            'FINALFUNC ' || nullif(aggfinalfn::oid, 0)::regprocedure::text, 'INITCOND ' || quote_literal(agginitval),
+            'SORTOP ' || nullif(aggsortop, 0)::regoperator::text), '', ''
         FROM pg_aggregate JOIN routines r ON r.oid = aggfnoid::oid
     UNION ALL SELECT 'operator', name || '.' || oprname || '(' || format_type(oprleft, NULL) || ', ' || format_type(oprright, NULL) || ')',
             'schema ' || name, 'function', oprcode::oid::regprocedure::text, '', ''
