@@ -2,11 +2,12 @@
 
 import re
 import shutil
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from cluster import BINARY, LOOPBACK, until
 
-from .apply import STATE, Pair, uncommitted
+from .apply import STATE, Pair, catch_up, uncommitted
 from .harness import Database, Scene, case, equal
 from .servers import POLL_S, Postgres
 
@@ -131,6 +132,113 @@ def a_fork_before_a_copy_stops_a_subscription(scene: Scene) -> None:
     accept(pair, "timeline 2 forks at")
     pair.target.wait_for("select count(*) from t", 400)
     pair.agree("u")
+
+
+def subscribe_and_copy(scene: Scene) -> tuple[Pair, Callable[[], None]]:
+    """Takes a cold copy of the source. Returns a function that disables the subscription and restores that copy."""
+    pair = Pair(scene.postgres(private=True), scene.meridian(), f"{SCHEMA}; create table unpublished (id int)")
+    pair.subscribe("for table t")
+    pair.source.run("create publication q for table u")
+    insert(pair.source, "old", range(1))
+    pair.agree("t")
+
+    server = pair.source.server
+    assert isinstance(server, Postgres)
+    data, copy = server.data, server.home / "copy"
+    server.control("stop")
+    scene.run("cp", "-a", data, copy)
+    server.start()
+
+    def restore() -> None:
+        pair.alter("disable")
+        pair.source.kill()
+        shutil.rmtree(data)
+        scene.run("cp", "-a", copy, data)
+        pair.source.start()
+
+    return pair, restore
+
+
+@case(versions=(15, 18))
+def a_restored_source_stops_a_subscription(scene: Scene) -> None:
+    """It has lost an applied transaction, and writes past the position before the worker connects."""
+    pair, restore = subscribe_and_copy(scene)
+    pair.source.run("insert into t select generate_series(1, 1000), 'lost'")
+    pair.agree("t")
+    pair.alter("add publication q")
+    pair.agree("t")
+
+    for table in "t", "unpublished":
+        restore()
+        for first in range(2000, 12000, 100):
+            pair.source.run(f"insert into {table} select generate_series({first}, {first + 99})")
+        for _ in range(2):
+            pair.alter("enable")
+            pair.stops("log has been rewritten.*create the subscription again")
+    equal("the rows", pair.target.value("select count(*) from t"), 1001)
+
+
+@case(versions=(15, 18))
+def a_restore_matters_only_for_published_changes(scene: Scene) -> None:
+    """Only keep-alives have moved the position since the copy."""
+    pair, restore = subscribe_and_copy(scene)
+    fill = "insert into unpublished select generate_series(1, 20000)"
+    pair.source.run("insert into unpublished select generate_series(1, 5000)")
+    catch_up(pair.source, pair.target)
+
+    restore()
+    insert(pair.source, "new", range(1, 2))
+    pair.source.run(fill)
+    pair.alter("enable")
+    pair.stops("has never arrived")
+
+    restore()
+    pair.source.run(fill)
+    insert(pair.source, "new", range(1, 2))
+    pair.alter("enable")
+    pair.agree("t")
+
+
+@case(versions=(15, 18))
+def a_slot_that_falls_back_stops_nothing(scene: Scene) -> None:
+    """The source crashes after a transaction, a skipped one, and changes of the publications."""
+    pair = Pair(scene.postgres(private=True), scene.meridian(), SCHEMA)
+    pair.subscribe("for table t")
+
+    def crash(then: str = "select") -> None:
+        catch_up(pair.source, pair.target)
+        pair.alter("disable")
+        pair.source.run(then)
+        pair.source.kill()
+        pair.source.start()
+
+    insert(pair.source, "old", range(3))
+    crash()
+    pair.alter("enable")
+    pair.agree("t")
+
+    for database in pair.target, pair.source:
+        insert(database, "both", range(3, 4))
+    pair.skip("could not apply")
+    crash()
+    pair.alter("enable")
+
+    # The new publication did not exist at the last transaction, and the old one is gone just after the position.
+    insert(pair.source, "old", range(4, 5))
+    insert(pair.source, "old", range(3), "u")
+    pair.source.run("create publication q for table t, u")
+    crash("drop publication p; insert into t values (5)")
+    pair.alter("set publication q")
+    pair.alter("enable")
+    pair.agree("t", "u")
+
+    pair.source.run("create publication r for table t, u")
+    catch_up(pair.source, pair.target)
+    pair.alter("set publication r")
+    crash()
+    pair.alter("enable")
+    insert(pair.source, "new", range(6, 9))
+    pair.agree("t", "u")
 
 
 def another_system_stops(scene: Scene, first: Database, second: Database) -> None:

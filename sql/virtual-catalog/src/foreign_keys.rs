@@ -129,7 +129,9 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_trigger(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, table) in rows.selected.tables(catalog) {
         // The list may name keys that have been dropped since.
-        for &oid in table.disabled_foreign_keys.iter().filter(|oid| definition_by_oid(catalog, **oid).is_some()) {
+        for &oid in
+            table.disabled_foreign_keys.iter().filter(|oid| definition_by_oid(catalog, **oid).is_some())
+        {
             let name = format!("RI_ConstraintTrigger_{oid}");
             row!(rows, {
                 oid: oid, tgrelid: id, tgname: &name, tgenabled: b'D', tgisinternal: true, tgconstraint: oid,

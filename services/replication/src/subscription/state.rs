@@ -56,7 +56,7 @@ impl Control {
 }
 
 /// How far the stream has been applied. `State` explains the fields.
-#[derive(Clone, Copy, PartialEq, prost::Message)]
+#[derive(Clone, PartialEq, prost::Message)]
 pub struct Position {
     #[prost(uint64, tag = "1")]
     pub applied: u64,
@@ -71,6 +71,21 @@ pub struct Position {
     /// The log of this position and of the tables' copies. A worker of 0.10 drops it, and the next one learns it again.
     #[prost(message, optional, tag = "6")]
     pub log: Option<SourceLog>,
+    /// A worker of 0.10 drops this too, so it never describes an older position.
+    #[prost(message, repeated, tag = "7")]
+    pub tail: Vec<Segment>,
+}
+
+/// A part of the source's log that has been read with one list of publications. It ends at the next segment, or at the position.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Segment {
+    #[prost(uint64, tag = "1")]
+    pub start: u64,
+    /// The time of the transaction that commits at `start`, if there is one. The stream had no other in the segment.
+    #[prost(int64, optional, tag = "2")]
+    pub commit_micros: Option<i64>,
+    #[prost(string, repeated, tag = "3")]
+    pub publications: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -137,6 +152,8 @@ pub struct State {
     pub pid: i32,
     pub skip: Option<Lsn>,
     pub tables: Vec<TableState>,
+    /// The log from the last transaction that was read up to the position, by which a worker recognizes it.
+    pub tail: Vec<Segment>,
 }
 
 /// The rows of one subscription. All methods see the transaction's earlier writes.
@@ -158,6 +175,7 @@ impl Store {
             pid: position.pid,
             skip: control.skipped().filter(|skip| skip.0 >= position.applied),
             tables: self.tables(txn).await?,
+            tail: position.tail,
         })
     }
 
@@ -357,6 +375,7 @@ impl Fence {
                 Divergence::OtherSystem | Divergence::OtherBranch => 0,
             };
             position.applied = position.applied.min(common);
+            position.tail.clear();
             for table in tables {
                 // The tables of another system have other OIDs.
                 let source = table.source.clone().filter(|_| divergence != Divergence::OtherSystem);
@@ -394,7 +413,7 @@ impl Fence {
             }
             self.store.set_skip(txn, None).await?;
         }
-        self.store.put_position(txn, &Position { applied: confirmed.0, ..position }).await
+        self.store.put_position(txn, &Position { applied: confirmed.0, tail: Vec::new(), ..position }).await
     }
 }
 

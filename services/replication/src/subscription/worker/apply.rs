@@ -7,13 +7,13 @@
 use super::context::Context;
 use super::feed::Feed;
 use super::fold::{Change, Fold, Kind, Step};
-use super::publisher::Publisher;
 use super::relations::{Relations, Route};
+use super::replay;
 use super::statement;
 use super::table::{ENABLE, Lookup, Mapping, Order};
 use super::target::{Joins, Target};
 use crate::pgoutput::{Frame, Lsn, Message, OldRow};
-use crate::subscription::state::{Position, Progress};
+use crate::subscription::state::{Position, Progress, Segment};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -31,6 +31,8 @@ const FOLD_BYTES_MAX: usize = 4 << 20;
 const NARROWING: usize = 16;
 /// Serialization failures at one position, after which the caller hears of them.
 const RESTARTS_MAX: u32 = 3;
+/// The changes of the publications since the last transaction that a position remembers.
+const SEGMENTS_MAX: usize = 16;
 
 pub async fn run(cx: &Context) -> SqlResult<Infallible> {
     let mut recovery = Recovery::default();
@@ -130,12 +132,23 @@ struct Applier<'a> {
 
 impl<'a> Applier<'a> {
     async fn open(cx: &'a Context, recovery: &Recovery) -> SqlResult<Applier<'a>> {
-        let mut publisher = Publisher::connect(cx).await?;
-        publisher.check_slot(cx).await?;
+        let publisher = Box::pin(replay::connect_checked(cx)).await?;
         let (state, mut target) = (cx.state().await?, Target::open(cx).await?);
         // Under a deferrable key, even the source's order of changes can pass through duplicates.
         if !recovery.ordered.is_empty() {
             target.defer_constraints();
+        }
+
+        let (mut tail, publications) = (state.tail, &cx.assignment.subscription.publications);
+        if tail.last().is_none_or(|last| last.publications != *publications) {
+            tail.push(Segment {
+                start: state.position.0,
+                commit_micros: None,
+                publications: publications.clone(),
+            });
+        }
+        if tail.len() > SEGMENTS_MAX {
+            tail.remove(0);
         }
         Ok(Applier {
             cx,
@@ -145,6 +158,7 @@ impl<'a> Applier<'a> {
                 source_micros: state.source_micros,
                 pid: target.pid(),
                 log: cx.log.get().copied(),
+                tail,
                 ..Default::default()
             },
             target,
@@ -215,6 +229,11 @@ impl<'a> Applier<'a> {
     async fn read_transaction(&mut self, commit: Lsn, skipped: Option<Lsn>) -> SqlResult<()> {
         self.batch.transactions += 1;
         self.batch.last_commit = commit;
+        if let Some(last) = self.stored.tail.pop() {
+            self.stored.tail.clear();
+            self.stored.tail.push(Segment { start: commit.0, commit_micros: self.reached_micros, ..last });
+        }
+
         let is_skipped = skipped == Some(commit);
         if is_skipped {
             tracing::warn!(subscription = self.cx.name(), %commit, "skipping a transaction, as requested");
@@ -321,15 +340,17 @@ impl<'a> Applier<'a> {
             applied: end.0,
             source_lsn: self.reached.max(end).max(self.feed.backlog_end).0,
             source_micros: self.reached_micros,
-            ..self.stored
+            ..self.stored.clone()
         };
         if position == self.stored && self.batch.transactions == 0 {
             return Ok(());
         }
 
         position.stored_micros = Some(self.cx.now_micros());
-        let progress =
-            Progress { position: Some((self.position(), position)), tables: self.relations.take_changed() };
+        let progress = Progress {
+            position: Some((self.position(), position.clone())),
+            tables: self.relations.take_changed(),
+        };
         if self.target.is_in_transaction() {
             self.feed.during(self.target.commit(progress)).await??;
         } else {

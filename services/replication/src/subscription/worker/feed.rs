@@ -18,6 +18,8 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 const SLOT_WAIT_MAX: Duration = Duration::from_secs(5);
 const SLOT_POLL: Duration = Duration::from_millis(50);
 
+pub const RESTORED: &str = "Check the connection string. If the source was restored, empty the tables and create the subscription again.";
+
 pub struct Feed<'a> {
     cx: &'a Context,
     connection: Connection,
@@ -30,21 +32,33 @@ pub struct Feed<'a> {
 }
 
 impl<'a> Feed<'a> {
-    pub async fn open(cx: &'a Context, mut publisher: Publisher, position: Lsn) -> SqlResult<Feed<'a>> {
+    pub async fn open(cx: &'a Context, publisher: Publisher, position: Lsn) -> SqlResult<Feed<'a>> {
+        let publications = &cx.assignment.subscription.publications;
+        let feed = Feed::open_at(cx, publisher, publications, position, position).await?;
+        Ok(Feed { confirmed: position, ..feed })
+    }
+
+    /// Streams from `start`, or from the slot's position if that is higher, and confirms nothing yet. The log must reach `position`.
+    pub async fn open_at(
+        cx: &'a Context,
+        mut publisher: Publisher,
+        publications: &[String],
+        start: Lsn,
+        position: Lsn,
+    ) -> SqlResult<Feed<'a>> {
         let backlog_end: Lsn = field(&publisher.row("IDENTIFY_SYSTEM").await?, 2)?;
         if backlog_end < position {
             return Err(mismatch(
                 format!(
                     "the source's log ends at {backlog_end}, but changes up to {position} have been applied"
                 ),
-                "Check the connection string. If the source was restored, empty the tables and create the subscription again.",
+                RESTORED,
             ));
         }
 
-        let publications: Vec<String> =
-            cx.assignment.subscription.publications.iter().map(|name| identifier(name)).collect();
+        let publications: Vec<String> = publications.iter().map(|name| identifier(name)).collect();
         let command = format!(
-            "START_REPLICATION SLOT {} LOGICAL {position} (proto_version '1', publication_names {})",
+            "START_REPLICATION SLOT {} LOGICAL {start} (proto_version '1', publication_names {})",
             identifier(cx.slot_name()),
             literal(&publications.join(",")),
         );
@@ -59,7 +73,7 @@ impl<'a> Feed<'a> {
             cx,
             connection,
             backlog_end,
-            confirmed: position,
+            confirmed: Lsn::ZERO,
             status_due: Instant::now(),
             silent_since: None,
         })
@@ -67,6 +81,13 @@ impl<'a> Feed<'a> {
 
     /// The next frame, or `None` if it would have to wait beyond `deadline`.
     pub async fn next(&mut self, deadline: Option<Instant>) -> SqlResult<Option<Frame>> {
+        let frame = self.receive(deadline).await?;
+        self.check_warnings()?;
+        Ok(frame)
+    }
+
+    /// As `next`, but ignores the source's warnings.
+    pub async fn receive(&mut self, deadline: Option<Instant>) -> SqlResult<Option<Frame>> {
         loop {
             let now = Instant::now();
             if now >= self.status_due {
@@ -79,7 +100,6 @@ impl<'a> Feed<'a> {
                     read.map_err(from_source)?.ok_or_else(|| lost("the source has ended the stream"))?;
                 let frame = Frame::decode(data)?;
                 self.silent_since = None;
-                self.check_warnings()?;
                 if matches!(frame, Frame::Keepalive { wants_reply: true, .. }) {
                     self.send(self.status()).await?;
                 }

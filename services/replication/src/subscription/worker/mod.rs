@@ -15,6 +15,7 @@ mod statement;
 mod publisher;
 mod copy;
 mod feed;
+mod replay;
 mod relations;
 mod apply;
 #[cfg(test)]
@@ -24,7 +25,6 @@ pub use context::Assignment;
 
 use context::Context;
 use futures::future::BoxFuture;
-use publisher::Publisher;
 use router::server::Services;
 use schema::Report;
 use std::convert::Infallible;
@@ -42,8 +42,7 @@ pub fn run<'a>(
 ) -> BoxFuture<'a, SqlResult<Infallible>> {
     Box::pin(async move {
         let cx = Arc::new(Context::take_over(services, assignment, report).await?);
-        let mut publisher = Publisher::connect(&cx).await?;
-        publisher.check_slot(&cx).await?;
+        let mut publisher = Box::pin(replay::connect_checked(&cx)).await?;
         publisher.set_failover(&cx).await?;
         copy::pending_tables(&cx, publisher).await?;
         Box::pin(apply::run(&cx)).await

@@ -109,7 +109,8 @@ impl Publisher {
     }
 
     /// Checks that the slot can continue at the stored position. START_REPLICATION itself would skip a gap without a word.
-    pub async fn check_slot(&mut self, cx: &Context) -> SqlResult<()> {
+    /// Returns the slot's position.
+    pub async fn check_slot(&mut self, cx: &Context) -> SqlResult<Lsn> {
         let Some(confirmed) = self.slot_position(cx).await? else {
             return Err(mismatch(
                 format!(
@@ -119,7 +120,8 @@ impl Publisher {
                 "If the slot was dropped or lost in a failover, empty the tables and create the subscription again.",
             ));
         };
-        cx.follow_slot(confirmed).await
+        cx.follow_slot(confirmed).await?;
+        Ok(confirmed)
     }
 
     /// Gives the slot the subscription's option `failover`, if it has one. Meridian's slots always survive a failover.
