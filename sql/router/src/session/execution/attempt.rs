@@ -16,8 +16,10 @@ use crate::notifications::pending;
 use crate::session::Session;
 use crate::session::config::settings::Saved;
 use crate::session::locking::lock_counts::Checkpoint;
+use datum::functions::advisory::Patience;
 use rand::rngs::SmallRng;
 use std::sync::atomic::Ordering;
+use tables::error::SqlResult;
 
 /// The session as it was before work that may have to run again.
 pub(crate) struct Attempt {
@@ -59,9 +61,22 @@ impl Attempt {
         }
     }
 
-    /// Whether the session has kept all its locks since `begin`. Only the end of a client's statement releases one of them.
+    /// Whether the session has kept all its locks since `begin`.
     pub fn can_undo(&self, session: &Session) -> bool {
         session.shared.locks.lock().counts.can_return_to(&self.locks)
+    }
+
+    /// Takes the locks of `begin` that the session has released since, without waiting. Says whether it has them all.
+    ///
+    /// # Errors
+    /// As `Session::take_lock`.
+    pub async fn regain_locks(&self, session: &Session) -> SqlResult<bool> {
+        for lock in self.locks.locks() {
+            if !session.take_lock(lock, Patience::GiveUp).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Returns the session to `begin`, any number of times. New advisory locks stay granted until the statement ends, so the

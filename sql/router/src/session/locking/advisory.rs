@@ -274,11 +274,22 @@ impl Session {
         }
     }
 
-    /// As `settle_locks`, for a statement within a routine.
+    /// As `settle_locks`, for a statement within a routine. A lock from before a procedure's last COMMIT ends here only if nothing
+    /// has been written since, because another attempt would repeat these writes after other sessions have had the lock.
     pub(crate) async fn end_nested_locks(&mut self, outer: Nested) {
+        let has_called = self.shared.locks.lock().counts.has_called();
+        let ends_earlier = has_called
+            && self.frames.have_committed()
+            && !self.txn.schema.has_changes()
+            && self.txn.txn.as_ref().is_none_or(|txn| !txn.has_writes());
+
         let releasing = {
             let mut locks = self.shared.locks.lock();
-            let ended = locks.counts.end_nested(outer);
+            let mut ended = if ends_earlier { locks.counts.end_earlier() } else { Vec::new() };
+            if !ended.is_empty() {
+                self.frames.note_released_lock();
+            }
+            ended.extend(locks.counts.end_nested(outer));
             if ended.is_empty() { None } else { locks.locker().and_then(|locker| locker.release(ended)) }
         };
         if let Some(task) = releasing {

@@ -35,6 +35,12 @@ pub(crate) struct Checkpoint {
     warnings: usize,
 }
 
+impl Checkpoint {
+    pub fn locks(&self) -> Vec<Lock> {
+        self.granted.keys().copied().collect()
+    }
+}
+
 /// What a statement has of the counts while another one runs within it.
 pub(crate) struct Nested {
     has_called: bool,
@@ -95,6 +101,7 @@ impl LockCounts {
     }
 
     pub fn unlock_all(&mut self) {
+        self.has_called = true;
         for (lock, granted) in &mut self.granted {
             self.before.entry(*lock).or_insert(granted.count);
             granted.count.of_session = 0;
@@ -234,6 +241,17 @@ impl LockCounts {
         let ended = self
             .granted
             .extract_if(.., |lock, own| own.count == none && self.before.get(lock) == Some(&none));
+        let ended: Vec<Lock> = ended.map(|(lock, _)| lock).collect();
+        self.before.retain(|lock, _| !ended.contains(lock));
+        ended.into_iter().map(|(tag, mode)| (tag, mode.bit())).collect()
+    }
+
+    /// Forgets and returns the locks that the session had before the statement or its last COMMIT, and has unlocked since.
+    pub fn end_earlier(&mut self) -> Vec<(LockTag, Modes)> {
+        let none = Count::default();
+        let ended = self
+            .granted
+            .extract_if(.., |lock, own| own.count == none && self.before.get(lock).is_some_and(|then| *then != none));
         let ended: Vec<Lock> = ended.map(|(lock, _)| lock).collect();
         self.before.retain(|lock, _| !ended.contains(lock));
         ended.into_iter().map(|(tag, mode)| (tag, mode.bit())).collect()

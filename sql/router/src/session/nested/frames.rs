@@ -144,6 +144,16 @@ impl Frames {
         self.history.as_ref().is_none_or(|history| !history.is_final && history.endings == 0)
     }
 
+    /// Whether a procedure has ended a transaction, so that another attempt would go on from there.
+    pub fn have_committed(&self) -> bool {
+        self.history.as_ref().is_some_and(|history| history.resumption.is_some())
+    }
+
+    /// Keeps the enclosing statements from running again by themselves. Only a resumption takes the lock again.
+    pub fn note_released_lock(&mut self) {
+        self.history().lasting += 1;
+    }
+
     pub(super) fn history(&mut self) -> &mut History {
         self.history.get_or_insert_default()
     }

@@ -209,6 +209,9 @@ impl Session {
         self.attempt += 1;
         self.frames.history().endings += 1;
         self.rollback().await;
+        if !Box::pin(resumption.attempt.regain_locks(self)).await? {
+            return Err(error);
+        }
         resumption.attempt.undo(self);
         self.shared.locks.lock().check_held()?;
 
