@@ -42,7 +42,7 @@ pub fn acts(scalar: &Scalar) -> bool {
 
 /// Whether the value of an expression depends on how many values were drawn before.
 pub fn reads_sequence(scalar: &Scalar) -> bool {
-    calls(scalar, |function| matches!(function.name, "nextval" | "currval" | "lastval"))
+    calls(scalar, |function| matches!(function.name, "nextval" | "currval" | "lastval" | "pg_sequence_last_value"))
 }
 
 pub fn calls_nextval(scalar: &Scalar) -> bool {
@@ -54,7 +54,7 @@ pub fn observes_each_row(plan: &Plan) -> bool {
     plan.parts().any(|part| {
         let PlanKind::Insert(insert) = part else { return false };
         let observes = |scalar: &Scalar| {
-            calls(scalar, |function| matches!(function.name, "currval" | "lastval"))
+            calls(scalar, |function| matches!(function.name, "currval" | "lastval" | "pg_sequence_last_value"))
                 // An upsert looks up the keys of a whole batch in one round trip.
                 || insert.on_conflict.is_none() && calls_nextval(scalar)
                 || Calls::of(scalar) == Calls::Volatile

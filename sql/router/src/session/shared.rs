@@ -236,12 +236,21 @@ impl SessionShared {
         {
             origin.check_setval(stored)?;
         }
-        self.sequences.lock().setval(sequence, value, called).map(Datum::Int8)
+        self.sequences.lock().setval(sequence, value, called)?;
+        self.note_position(*id, value, called);
+        Ok(Datum::Int8(value))
+    }
+
+    fn draw(&self, sequence: Allowed<SequenceId>) -> Result<i64, DatumError> {
+        let id = sequence.id;
+        let value = self.sequences.lock().nextval(sequence)?;
+        self.note_drawn(id, value);
+        Ok(value)
     }
 
     fn next_identity(&self, args: &[Datum]) -> Result<Datum, DatumError> {
         let [Datum::Oid(id)] = args else { return Ok(Datum::Null) };
-        self.sequences.lock().nextval(Allowed::of_identity_column(*id)).map(Datum::Int8)
+        self.draw(Allowed::of_identity_column(*id)).map(Datum::Int8)
     }
 
     /// Suspends the calling expression for a number of seconds, for an interval, or until a time.
@@ -321,7 +330,7 @@ impl SessionInfo for SessionShared {
     }
     fn nextval(&self, sequence: u32) -> Result<i64, DatumError> {
         let sequence = self.may_move("nextval", sequence, USAGE | UPDATE)?;
-        self.sequences.lock().nextval(sequence)
+        self.draw(sequence)
     }
     fn currval(&self, sequence: u32) -> Result<i64, DatumError> {
         let catalog = self.acting_catalog();

@@ -1,6 +1,6 @@
 //! `pg_get_sequence_data`, by which pg_dump 18 reads the positions of all sequences in one query, and `pg_sequence_last_value`.
 //!
-//! A function cannot wait for a cell, so the session reads the sequences before the statement runs.
+//! A function cannot wait for a cell, so the session reads the sequences before the statement runs, and follows its own calls.
 
 use crate::session::shared::SessionShared;
 use catalog::descriptor::privilege::{SELECT, USAGE};
@@ -9,6 +9,7 @@ use datum::{Datum, DatumError, TypeId};
 use planner::{Plan, VirtualTable};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::sequence::CACHE_DEFAULT;
 use tables::snapshot::Object;
 use tables::{SessionCatalog, SqlResult};
 
@@ -46,7 +47,9 @@ pub(crate) async fn read_sequence_data(
         let reads: Vec<_> = some.iter().map(|id| position(catalog, *id)).collect();
         positions.extend(some.iter().copied().zip(futures::future::try_join_all(reads).await?));
     }
-    shared.others.lock().sequence_data = Some(positions);
+    // An enclosing statement may still ask for other sequences.
+    let known = positions.into_iter().map(|(id, position)| (id, Some(position)));
+    shared.others.lock().sequence_data.get_or_insert_default().extend(known);
     Ok(())
 }
 
@@ -81,9 +84,34 @@ impl SessionShared {
         })
     }
 
+    /// Updates the kept position after `setval`.
+    pub(crate) fn note_position(&self, id: u32, last_value: i64, is_called: bool) {
+        if let Some(kept) = self.others.lock().sequence_data.as_mut().and_then(|all| all.get_mut(&id)) {
+            *kept = Some([Datum::Int8(last_value), Datum::Bool(is_called)]);
+        }
+    }
+
+    /// Updates the kept position after `nextval`. With a cache, the value does not tell where the counter is.
+    pub(crate) fn note_drawn(&self, id: u32, value: i64) {
+        if self.others.lock().sequence_data.is_none() {
+            return;
+        }
+
+        let catalog = self.catalog();
+        let is_exact = catalog.snapshot.sequence(id).is_some_and(|(_, own)| own.cache <= CACHE_DEFAULT);
+        if let Some(kept) = self.others.lock().sequence_data.as_mut().and_then(|all| all.get_mut(&id)) {
+            *kept = is_exact.then_some([Datum::Int8(value), Datum::Bool(true)]);
+        }
+    }
+
     fn kept_position(&self, function: &str, args: &[Datum]) -> Result<Option<[Datum; 2]>, DatumError> {
         match (&self.others.lock().sequence_data, args) {
-            (Some(positions), [Datum::Oid(id)]) => Ok(positions.get(id).cloned()),
+            (Some(positions), [Datum::Oid(id)]) => match positions.get(id) {
+                Some(None) => Err(DatumError::FeatureNotSupported(format!(
+                    "{function} cannot follow nextval of a sequence with CACHE; call it in a separate statement"
+                ))),
+                kept => Ok(kept.cloned().flatten()),
+            },
             _ => Err(DatumError::FeatureNotSupported(format!("{function} can only be called in a query"))),
         }
     }

@@ -41,8 +41,8 @@ pub struct Others {
     survey: Option<Arc<Survey>>,
     /// Likewise.
     pub(crate) layouts: BTreeMap<Detail, Arc<dyn Layout>>,
-    /// The answers of `pg_get_sequence_data`, by the ids of the sequences.
-    pub(crate) sequence_data: Option<BTreeMap<u32, [datum::Datum; 2]>>,
+    /// The answers of `pg_get_sequence_data`, by the ids of the sequences. `None`: the session has drawn from a cache since.
+    pub(crate) sequence_data: Option<BTreeMap<u32, Option<[datum::Datum; 2]>>>,
     /// Signals on their way to other routers, by process id and signal: a statement sends each once.
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
     /// By process id, until the suspended call has got its result.
