@@ -219,6 +219,10 @@ pub fn current_user(settings: &Settings, snapshot: &CatalogSnapshot) -> (u32, Ar
     named(snapshot, id(settings, CURRENT_USER_ID))
 }
 
+pub(crate) fn current_user_id(settings: &Settings) -> u32 {
+    id(settings, CURRENT_USER_ID)
+}
+
 /// The catalog with the roles of the settings, apart from those of the routines beyond `depth`.
 pub(crate) fn applied_to(
     catalog: Arc<SessionCatalog>,

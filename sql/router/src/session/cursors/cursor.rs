@@ -5,6 +5,7 @@ use super::in_use::replanning;
 use super::own_changes::OwnChanges;
 use super::position::{HELD_BYTES_MAX, Place, row_bytes};
 use crate::session::Session;
+use crate::session::config::identity;
 use crate::session::execution::run::{Bound, Mode};
 use crate::session::execution::source::Source;
 use crate::session::plans::prepared::{Choosing, Portal, PortalState, Prepared, Suspended, Verb};
@@ -160,6 +161,7 @@ impl Session {
     ) -> SqlResult<u64> {
         let (compiled, started) = (portal.compiled.clone(), Instant::now());
         let _recipient = self.track_cursor(portal)?;
+        self.check_role_of(portal)?;
         // A simple query names no formats, so DECLARE BINARY decides.
         let formats = if mode.describe { &portal.formats[..] } else { formats };
         let mut writer = RowWriter::new(&compiled.fields, formats);
@@ -225,6 +227,26 @@ impl Session {
         Ok(self.reads.send_to(reads))
     }
 
+    pub(crate) fn current_role_id(&self) -> u32 {
+        identity::current_user_id(&self.shared.settings.lock())
+    }
+
+    /// A query computes rows ahead, as the role under which it has started. PostgreSQL computes each as the role that fetches it.
+    ///
+    /// # Errors
+    /// 0A000 if the role has changed, and the rows may depend on it.
+    fn check_role_of(&self, portal: &Portal) -> SqlResult<()> {
+        let is_running = matches!(portal.state, PortalState::Suspended(_)) && !portal.is_held();
+        if is_running
+            && portal.place.role_id.is_some_and(|id| id != self.current_role_id())
+            && planner::needs::reads_current_role(&portal.compiled.plan)
+        {
+            let text = "a cursor whose rows depend on the current role cannot be continued by another role";
+            return Err(SqlError::unsupported(text).with_hint("Fetch all its rows as one role."));
+        }
+        Ok(())
+    }
+
     async fn open_cursor(
         &mut self,
         present: &SessionCatalog,
@@ -245,6 +267,7 @@ impl Session {
             portal.place.changes = OwnChanges::watch(&txn, &compiled.plan, stale.declared_at);
         }
 
+        portal.place.role_id = Some(self.current_role_id());
         let token = CancellationToken::new();
         let guard = token.clone().drop_guard();
         let bound =
@@ -347,6 +370,7 @@ impl Session {
         for name in names {
             let Some(mut portal) = self.portals.remove(&name) else { continue };
             let _recipient = self.track_cursor(&mut portal)?;
+            self.check_role_of(&portal)?;
             if matches!(portal.state, PortalState::Ready) {
                 let how = Choosing { eval: None, ..self.choosing(&portal.prepared) };
                 let replan =

@@ -36,6 +36,8 @@ pub struct Place {
     kept_bytes: usize,
     /// Present while the cursor has rows of tables, and its transaction lasts.
     pub changes: Option<OwnChanges>,
+    /// The role under which a cursor's query has started.
+    pub role_id: Option<u32>,
 }
 
 /// The rows that a FETCH visits, from where the cursor stands.

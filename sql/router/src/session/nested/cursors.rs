@@ -132,10 +132,9 @@ impl Session {
             (portal.state, portal.view) = (PortalState::Ready, self.portal_view(&plan));
         }
         let changes = self.txn.txn.as_ref().and_then(|txn| OwnChanges::watch(txn, &plan, opened_at));
-        self.portals.insert(
-            name.to_string(),
-            Portal { place: Place::new(scroll, changes), _listed: Some(listed), ..portal },
-        );
+        let mut place = Place::new(scroll, changes);
+        place.role_id = Some(self.current_role_id());
+        self.portals.insert(name.to_string(), Portal { place, _listed: Some(listed), ..portal });
         self.frames.history().opened_cursors.insert(name.clone());
         Ok(())
     }
