@@ -667,7 +667,7 @@ pub struct Plan {
     /// The error of a constant expression (`1 / 0`). Executing the statement raises it, even if there are no rows.
     pub failure: Option<datum::DatumError>,
     pub open_literals: Vec<OpenLiteral>,
-    /// The statement's literals of enum types. They are constants of this plan, but a label can be renamed.
+    /// The statement's literals of enum and reg* types, which name something that can be renamed.
     pub labels: Vec<OpenLiteral>,
     /// It is the query of a cursor, whose client may fetch only a few rows.
     pub is_cursor: bool,
@@ -689,7 +689,7 @@ pub struct OpenLiteral {
 pub struct FixedLiteral {
     pub text: Arc<str>,
     pub ty: SqlType,
-    /// For rows and their arrays, this is the text of the value.
+    /// For rows, reg* values and their arrays, this is the text of the value.
     pub value: datum::Datum,
 }
 

@@ -76,12 +76,13 @@ impl Notes {
 }
 
 impl FixedLiteral {
-    /// Reads the literals of a plan whose values depend on settings, on the clock or on the labels of an enum. Names of objects stay
-    /// open, because PostgreSQL reads them again when their objects change.
+    /// Reads the literals of a plan whose values depend on settings, on the clock, on the labels of an enum or on names of objects.
+    /// Those of a prepared statement omit `regclass`, which PostgreSQL reads again when the relation changes.
     pub fn all_of(plan: &Plan, ctx: &EvalContext) -> Vec<FixedLiteral> {
+        let named = plan.labels.iter().filter(|literal| plan.is_cursor || literal.ty.id != TypeId::REGCLASS);
         let lasting = plan.open_literals.iter().filter(|literal| !literal.ty.id.innermost().is_reg());
         let read = |literal: &OpenLiteral| FixedLiteral::read(&literal.text, literal.ty, ctx);
-        let mut all: Vec<FixedLiteral> = lasting.chain(&plan.labels).filter_map(read).collect();
+        let mut all: Vec<FixedLiteral> = lasting.chain(named).filter_map(read).collect();
         all.sort_by(|a, b| a.text.cmp(&b.text));
         all.dedup_by(|a, b| a.text == b.text && a.ty == b.ty);
         all
@@ -99,6 +100,10 @@ impl FixedLiteral {
                 ..EvalContext::default()
             };
             value = Datum::text(output(&value, ty.id, &plain));
+        } else if ty.id.innermost().is_reg() {
+            // Without a session, objects print as numbers.
+            let printed_as = if ty.id.is_reg() { TypeId::OID } else { ty.id };
+            value = Datum::text(output(&value, printed_as, &EvalContext::default()));
         }
         Some(FixedLiteral { text: text.clone(), ty, value })
     }
@@ -106,6 +111,10 @@ impl FixedLiteral {
     /// Whether it has a word such as `'today'`.
     pub fn reads_clock(&self) -> bool {
         datum::datetime::has_clock_word(&self.text) && !self.ty.id.innermost().is_enum()
+    }
+
+    pub fn names_object(&self) -> bool {
+        self.ty.id.innermost().is_reg()
     }
 
     /// Whether its text still has its value.
@@ -125,8 +134,13 @@ impl Binder<'_> {
 
     /// A literal whose value depends on the session.
     pub(super) fn session_literal(&mut self, text: Arc<str>, ty: SqlType, at: usize) -> Scalar {
+        let is_name = ty.id.innermost().is_reg();
+        if is_name && !self.is_stored && !self.views.binds_definition() {
+            self.labels.push(OpenLiteral { text: text.clone(), ty, at: None });
+        }
+
         let text = match self.fixed_literal(&text, ty) {
-            Some(Datum::Text(row)) if ty.id.innermost().is_row() => row,
+            Some(Datum::Text(settled)) if is_name || ty.id.innermost().is_row() => settled,
             Some(value) => return Scalar::Const { value, ty },
             None => text,
         };

@@ -65,6 +65,7 @@ impl Session {
 
         // The query starts at the first FETCH, when its literals may mean something else.
         let literals = FixedLiteral::all_of(&compiled.plan, &self.eval_context());
+        catalog.snapshot.check_answered()?;
         if !literals.is_empty() {
             prepared = prepared.with_literals(literals);
             compiled = prepared.choose(catalog, Some(&bound.params), &how)?.planned.compiled.clone();
