@@ -694,6 +694,11 @@ pub struct FixedLiteral {
 }
 
 impl Plan {
+    /// Whether the statement has a reg* literal.
+    pub fn names_objects(&self) -> bool {
+        self.labels.iter().any(|literal| literal.ty.id.innermost().is_reg())
+    }
+
     /// Checks the constants of the statement before it runs.
     ///
     /// # Errors

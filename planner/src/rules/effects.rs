@@ -42,7 +42,9 @@ pub fn acts(scalar: &Scalar) -> bool {
 
 /// Whether the value of an expression depends on how many values were drawn before.
 pub fn reads_sequence(scalar: &Scalar) -> bool {
-    calls(scalar, |function| matches!(function.name, "nextval" | "currval" | "lastval" | "pg_sequence_last_value"))
+    calls(scalar, |function| {
+        matches!(function.name, "nextval" | "currval" | "lastval" | "pg_sequence_last_value")
+    })
 }
 
 pub fn calls_nextval(scalar: &Scalar) -> bool {

@@ -83,4 +83,9 @@ CREATE SEQUENCE lasting; SELECT pg_sequence_last_value('lasting')
 SELECT nextval('lasting')
 SELECT pg_sequence_last_value('lasting')
 SELECT pg_sequence_last_value(oid) FROM pg_class WHERE relname = 'lasting'
+SELECT pg_sequence_last_value('lasting'), nextval('lasting'), pg_sequence_last_value('lasting') FROM generate_series(1, 3)
+SELECT g, nextval('lasting'), pg_sequence_last_value('lasting') FROM (SELECT DISTINCT 1 FROM generate_series(1, 3)) d, generate_series(1, 3) g WHERE g = 2
+SELECT setval('lasting', 20), pg_sequence_last_value('lasting'), setval('lasting', 30, false), pg_sequence_last_value('lasting')
+CREATE SEQUENCE beside; CREATE FUNCTION last_beside() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''lasting''); RETURN (SELECT pg_sequence_last_value(''beside'')); END'
+SELECT last_beside(), pg_sequence_last_value('lasting')
 DROP SEQUENCE lasting

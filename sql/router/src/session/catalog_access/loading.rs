@@ -201,7 +201,9 @@ pub(crate) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
     for id in plan.lookups.names.iter().filter_map(|name| relation_named(catalog, name)) {
         snapshot.entry(id);
     }
-    for literal in plan.labels.iter().filter(|own| matches!(own.ty.id, TypeId::REGTYPE | TypeId::REGPROCEDURE)) {
+    for literal in
+        plan.labels.iter().filter(|own| matches!(own.ty.id, TypeId::REGTYPE | TypeId::REGPROCEDURE))
+    {
         // A type may be that of a table. The execution reports a wrong name.
         let _ = catalog.virtuals.reg_in(catalog, literal.ty.id.0, &literal.text);
     }

@@ -249,9 +249,9 @@ impl LockCounts {
     /// Forgets and returns the locks that the session had before the statement or its last COMMIT, and has unlocked since.
     pub fn end_earlier(&mut self) -> Vec<(LockTag, Modes)> {
         let none = Count::default();
-        let ended = self
-            .granted
-            .extract_if(.., |lock, own| own.count == none && self.before.get(lock).is_some_and(|then| *then != none));
+        let ended = self.granted.extract_if(.., |lock, own| {
+            own.count == none && self.before.get(lock).is_some_and(|then| *then != none)
+        });
         let ended: Vec<Lock> = ended.map(|(lock, _)| lock).collect();
         self.before.retain(|lock, _| !ended.contains(lock));
         ended.into_iter().map(|(tag, mode)| (tag, mode.bit())).collect()

@@ -245,14 +245,17 @@ impl Session {
             .map(|own| Host::new(own.caller.clone()));
         let runs_ahead =
             matches!(reader, Reader::Runner) && (of_statement.is_some() || self.frames.is_nested());
-        if host.is_none() && !runs_ahead {
+        // OPEN does not fix the literals of its plan, so names are looked up in the catalog of that time.
+        let keeps_catalog =
+            runs_ahead || self.frames.is_nested() && reading.plan.is_cursor && reading.plan.names_objects();
+        if host.is_none() && !keeps_catalog {
             return reading.open(rel, reader, slots).await;
         }
 
         let (mut query, lacks) = (reading.query.clone(), self.loading.wanted.lacks.clone());
         query.eval.host = host.clone().map(|host| host as _);
         let own_lacks = lacks.apart();
-        if runs_ahead {
+        if keeps_catalog {
             query.catalog = noting(&query.catalog, &own_lacks);
             query.eval.session = Some(self.shared.pinned(noting(&self.shared.catalog(), &own_lacks)));
         }

@@ -136,7 +136,7 @@ impl Session {
             || statement.kind.open_current_of().is_some()
             || plan.check_constants(&self.eval_context()).is_err()
             || plan.needs_backends
-            || prepared.is_of_cursor() && planner::needs::reads_current_role(plan)
+            || prepared.is_of_cursor() && (planner::needs::reads_current_role(plan) || plan.names_objects())
             || plan.calls.has_routines()
             || plan.fires_triggers && planner::triggers::precede_statement(&plan.kind)
             || !plan.slots.is_empty() && !matches!(work, Work::Operators)

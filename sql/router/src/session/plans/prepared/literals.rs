@@ -61,7 +61,8 @@ impl KeptLiterals {
 
         let has_names = all.iter().any(FixedLiteral::names_object);
         let ids = plan.versions.iter().map(|(id, _)| *id);
-        let basis = (has_names || all.iter().any(FixedLiteral::reads_clock)).then(|| Basis::of(ids, has_names, catalog));
+        let basis = (has_names || all.iter().any(FixedLiteral::reads_clock))
+            .then(|| Basis::of(ids, has_names, catalog));
         KeptLiterals { all, are_constants: false, basis }
     }
 
@@ -72,12 +73,18 @@ impl KeptLiterals {
 
     /// The constants for new plans, if the present plans would give a literal another value than it must have.
     pub fn changed(&mut self, ctx: &EvalContext, catalog: &SessionCatalog) -> Option<Vec<FixedLiteral>> {
-        let basis =
-            self.basis.as_ref().map(|old| Basis::of(old.objects.iter().map(|object| object.0), old.schemas.is_some(), catalog));
+        let basis = self
+            .basis
+            .as_ref()
+            .map(|old| Basis::of(old.objects.iter().map(|object| object.0), old.schemas.is_some(), catalog));
         let is_read_again = basis != self.basis;
         if is_read_again {
             let renewed = |old: FixedLiteral| {
-                if old.reads_clock() || old.names_object() { FixedLiteral::read(&old.text, old.ty, ctx) } else { Some(old) }
+                if old.reads_clock() || old.names_object() {
+                    FixedLiteral::read(&old.text, old.ty, ctx)
+                } else {
+                    Some(old)
+                }
             };
             self.all = std::mem::take(&mut self.all).into_iter().filter_map(renewed).collect();
             self.basis = basis;
