@@ -122,8 +122,10 @@ def kill_during_copy(move: Move) -> None:
 @case(versions=(15, 18))
 def both_sides_are_killed_under_load(scene: Scene) -> None:
     """Under pgbench and random transactions, during the copy and the stream. Then verify finds only a planted row."""
-    source, target = scene.postgres(), scene.meridian(private=True)
+    # A synchronized scan would begin the second copy where the first was killed, and meet the locked keys before the first row.
+    source, target = scene.postgres("synchronize_seqscans=off"), scene.meridian(private=True)
     move = Move(scene, source, target)
+    move.match_version()
     scene.run("pgbench", "--initialize", "--scale=3", source.url)
     source.run(f"{load.SCHEMA} {load.FIRST_ROWS} alter table pgbench_history replica identity full")
     load.write(source, scene.random, 100)
@@ -423,6 +425,7 @@ def a_failed_copy_discards_only_its_own_rows(scene: Scene) -> None:
 def a_rewrite_after_the_snapshot_loses_no_rows(scene: Scene) -> None:
     """The table then looks empty in the snapshot. The copy starts again, and verify says why it cannot compare."""
     move = Move(scene, source := scene.postgres(), target := scene.meridian())
+    move.match_version()
     source.run("create table t (id int primary key, n int); insert into t values (1, 1)")
     cues = [b"p.tablename = 't'"]
 

@@ -57,7 +57,7 @@ SHOP = """
 
 def move_of(scene: Scene, schema: str, *settings: str) -> Move:
     move = Move(scene, scene.postgres(*settings), scene.meridian())
-    replace(move.target, name="postgres").run(f"alter database {move.target.name} postgres_version {scene.version}")
+    move.match_version()
     move.source.run(schema)
     return move
 

@@ -37,6 +37,10 @@ class Move:
     def env(self) -> dict[str, str]:
         return {"MERIDIAN_FROM": self.source.url, "MERIDIAN_TO": self.target.url}
 
+    def match_version(self) -> None:
+        """Gives the target the version of the scene's PostgreSQL."""
+        replace(self.target, name="postgres").run(f"alter database {self.target.name} postgres_version {self.scene.version}")
+
     def run(self, *arguments: str, says: str = "", status: int = 0) -> str:
         output = self.scene.run(BINARY, "migrate", *arguments, status=status, env=self.env)
         if self.source.password in output or self.target.password in output or "SCRAM-SHA-256$" in output:

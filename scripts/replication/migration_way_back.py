@@ -175,7 +175,7 @@ def a_regional_database_goes_out(scene: Scene) -> None:
     """It has never been in PostgreSQL. Its rows keep their regions, in the copy and in the stream."""
     move, role = Move(scene, scene.postgres(), scene.meridian(regions=("eu", "us") * 3)), scene.name("app")
     source, target = move.source, move.target
-    replace(target, name="postgres").run(f"alter database {target.name} postgres_version {scene.version}")
+    move.match_version()
     for change in ("set primary region eu", "add region us", "placement restricted", "set timezone = 'Asia/Tokyo'"):
         target.run(f"alter database {target.name} {change}")
     for statement in (REGIONAL.format(role=role) + ROWS).split(";")[:-1]:
