@@ -219,17 +219,19 @@ def texts_are_parsed_as_their_owner(scene: Scene) -> None:
 @case()
 def a_change_just_before_the_fence_is_noticed(scene: Scene) -> None:
     """It comes after the comparison, at either server."""
-    move = move_of(scene, "create table t (id int primary key); grant select on t to public")
+    # A grant to PUBLIC would make the logins that other cases have left on the shared servers count.
+    role = scene.name("reader")
+    move = move_of(scene, f"create role {role}; create table t (id int primary key); grant select on t to {role}")
     move.run("start")
     for database in (move.source, move.target):
 
         def revoke(_: Process, __: Database, query: bytes, database: Database = database) -> None:
             if b"'paused'" in query:
-                change(database, "revoke select on t from public")
+                change(database, f"revoke select on t from {role}")
 
         output = move.intercept(["cutover"], revoke).output()
         equal(output, bool(re.search("accepts writes again.*schema changed", output, re.DOTALL)), True)
-        change(database, "grant select on t to public")
+        change(database, f"grant select on t to {role}")
     move.run("cutover")
 
 
