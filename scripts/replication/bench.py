@@ -8,11 +8,12 @@ import argparse
 import re
 import subprocess
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
-from itertools import count, pairwise
+from itertools import count, pairwise, product
 from pathlib import Path
 from random import Random
 from statistics import median
@@ -307,6 +308,26 @@ def consume(bench: Bench) -> Figures:
     return figures | {"median lag: seconds": median(lags), "longest lag: seconds": max(lags)}
 
 
+def bulk(bench: Bench) -> Figures:
+    """Statements of many rows, without a publication and with one. Aim: a cost under 10 %."""
+    seconds: dict[str, list[float]] = defaultdict(list)
+    with bench.databases() as (_, database):
+        for _round, name in product(range(bench.options.rounds), ("no publication", "a publication")):
+            database.run(ITEMS)
+            if name == "a publication":
+                database.run("create publication p for table items")
+
+            times = [time.monotonic()]
+            insert_items(database, bench.options.rows // 10)
+            times.append(time.monotonic())
+            database.run("update items set amount = amount + 1")
+            times.append(time.monotonic())
+            for statement, (began, ended) in zip(("INSERT", "UPDATE"), pairwise(times), strict=True):
+                seconds[f"{statement} with {name}: seconds"].append(ended - began)
+            database.run("drop publication if exists p; drop table items")
+    return {figure: median(own) for figure, own in sorted(seconds.items())}
+
+
 def transaction(bench: Bench) -> Figures:
     """One large transaction, from its commit to its arrival. Aim: the same memory for ten times the rows."""
     figures: Figures = {}
@@ -332,7 +353,7 @@ def transaction(bench: Bench) -> Figures:
     return figures
 
 
-CASES = {measure.__name__: measure for measure in (copy, apply, cutover, consume, transaction)}
+CASES = {measure.__name__: measure for measure in (copy, apply, cutover, consume, bulk, transaction)}
 
 
 def parse_options() -> argparse.Namespace:
