@@ -64,16 +64,17 @@ all_serve() { # CHANGER NAME
   is "$2; all processes serve, and the accounts balance" "4|2000" \
     "$(on "$1" "select count(*), (select sum(balance) from accounts) from $table where note = 'kept'")"
   large_statements "$1" "$2"
-  ! has_streams || follow_stream "$1" "$2"
+  ! has_streams || follow_stream "${1/router/cell1}" "$2"
 }
 
 # Two slots are made on the old release. "eager" is read in every round, and "idle" only at the end.
+# They belong to the cells' region, so the router, which has none, cannot read them.
 has_streams() { [ "$from" = 0.10 ]; }
 start_stream() {
   local slot
   on router "create table events (id int primary key); create publication events for table events"
   for slot in eager idle; do
-    on router "select from pg_create_logical_replication_slot('$slot', 'pgoutput')" >/dev/null
+    on cell1 "select from pg_create_logical_replication_slot('$slot', 'pgoutput')" >/dev/null
   done
   events=0
   add_events
@@ -374,7 +375,7 @@ roll "$new" cell3 router
 
 # --- nothing is lost
 if has_streams; then
-  read_events router idle
+  read_events cell2 idle
   is "a slot that was never read since $from has each event once, in order" "$(seq "$events")" "$(cat "$work/idle.events")"
 fi
 touch "$work/enough"
