@@ -72,11 +72,12 @@ async fn compare(
         match feed.receive(None).await {
             Ok(Some(Frame::Data { data, .. })) => match Message::decode(data)? {
                 Message::Begin { commit, .. } if commit >= end => break,
-                Message::Begin { commit, commit_micros, .. } => {
-                    if commit != start || awaited.take() != Some(commit_micros) {
-                        return Ok(Outcome::Unread(commit));
-                    }
+                Message::Begin { commit, commit_micros, .. }
+                    if commit == start && awaited == Some(commit_micros) =>
+                {
+                    awaited = None;
                 }
+                Message::Begin { commit, .. } => return Ok(Outcome::Unread(commit)),
                 _ => {}
             },
             Ok(Some(Frame::Keepalive { end: sent, .. })) if sent >= end => break,
