@@ -77,7 +77,7 @@ impl Notes {
 
 impl FixedLiteral {
     /// Reads the literals of a plan whose values depend on settings, on the clock, on the labels of an enum or on names of objects.
-    /// Those of a prepared statement omit `regclass`, which PostgreSQL reads again when the relation changes.
+    /// The literals of a prepared statement omit `regclass`, which PostgreSQL reads again when the relation changes.
     pub fn all_of(plan: &Plan, ctx: &EvalContext) -> Vec<FixedLiteral> {
         let named = plan.labels.iter().filter(|literal| plan.is_cursor || literal.ty.id != TypeId::REGCLASS);
         let lasting = plan.open_literals.iter().filter(|literal| !literal.ty.id.innermost().is_reg());
